@@ -53,7 +53,7 @@ def main() -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stopping.set())
 
-    database = create_database(settings, connections=settings.database_connections + _OWN_CONNECTIONS)
+    database = create_database(settings, connections=settings.database_connections + _OWN_CONNECTIONS, is_watched=True)
     decisions, catalogue = Decisions(database, settings.event_bus), Catalogue()
     listener = catalogue_listener(catalogue, database, broker_connection(settings))
     said = health.HealthServicer()

@@ -23,15 +23,21 @@ _POOL_SECONDS = 0.5
 _RECYCLE_SECONDS = 300
 
 
-def create_database(settings: PostgresSettings, *, connections: int, statement_seconds: int | None = None) -> Engine:
-    """An engine with a pool of so many connections; none is open yet. A caller waits half a second for a free one."""
+def create_database(
+    settings: PostgresSettings, *, connections: int, statement_seconds: int | None = None, is_watched: bool = False
+) -> Engine:
+    """An engine with a pool of so many connections; none is open yet. A caller waits half a second for a free one.
+
+    A connection is pinged before each use, unless the engine ``is_watched`` every second by a ``DatabaseWatch``: when
+    that meets a broken connection, the pool replaces all of them.
+    """
     statement = _STATEMENT_SECONDS if statement_seconds is None else statement_seconds
     database = create_engine(
         _url(settings),
         pool_size=connections,
         max_overflow=0,
         pool_timeout=_POOL_SECONDS,
-        pool_pre_ping=True,
+        pool_pre_ping=not is_watched,
         pool_recycle=_RECYCLE_SECONDS,
         connect_args={
             "connect_timeout": _CONNECT_SECONDS,

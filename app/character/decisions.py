@@ -1,51 +1,47 @@
 """Decides which character a scan has earned, and keeps each decision in PostgreSQL before anybody hears of it."""
 
-from dataclasses import asdict, dataclass, fields
+from dataclasses import dataclass, fields
 from datetime import UTC, datetime
 
-from sqlalchemy import Connection, Engine, RowMapping, select, text
+from sqlalchemy import Engine, RowMapping, column, exists, or_, select, text, true
 from sqlalchemy.exc import InternalError
 
 from app.character.catalogue.snapshot import Snapshot
 from app.character.rewards import Character, Reward, RewardRequest, RewardStatus
 from app.character.tables import events, reward_decisions
-from app.events import RewardGranted, ScanCompleted
-from app.events.store import record
+from app.events import Event, RewardGranted, ScanCompleted
+from app.events.store import Recording, event_type
 from app.rules import RECYCLABLE
 from app.settings import EventBus
 from app.tracing.spans import current_traceparent
 
 _COLUMNS = ", ".join(column.name for column in reward_decisions.columns)
 
-_DECIDE = text(f"""
-    WITH kept AS (
-        SELECT {_COLUMNS} FROM reward_decisions WHERE task_id = :task_id
-    ), made AS (
-        INSERT INTO reward_decisions ({_COLUMNS})
-        SELECT :task_id, :user_id,
-            CASE
-                WHEN CAST(:code AS text) IS NULL THEN 'none'
-                WHEN EXISTS (
-                    SELECT FROM reward_decisions
-                    WHERE user_id = :user_id AND character_code = :code AND status = 'granted'
-                ) OR EXISTS (
-                    -- Perhaps from before there were decisions.
-                    SELECT FROM character_ownerships WHERE user_id = :user_id AND character_code = :code
-                ) THEN 'owned'
-                ELSE 'granted'
-            END,
-            :code, :name, :type, :dialog, :catalogue_version, :decided_at
-        WHERE NOT EXISTS (SELECT FROM kept)
-        ON CONFLICT DO NOTHING
-        RETURNING {_COLUMNS}
-    )
-    SELECT {_COLUMNS}, true AS is_repeated FROM kept UNION ALL SELECT {_COLUMNS}, false FROM made
+_MAKE = text(f"""
+    INSERT INTO reward_decisions ({_COLUMNS})
+    SELECT :task_id, :user_id,
+        CASE
+            WHEN CAST(:code AS text) IS NULL THEN 'none'
+            WHEN EXISTS (
+                SELECT FROM reward_decisions WHERE user_id = :user_id AND character_code = :code AND status = 'granted'
+            ) OR EXISTS (
+                -- Perhaps from before there were decisions.
+                SELECT FROM character_ownerships WHERE user_id = :user_id AND character_code = :code
+            ) THEN 'owned'
+            ELSE 'granted'
+        END,
+        :code, :name, :type, :dialog, :catalogue_version, :decided_at
+    ON CONFLICT DO NOTHING
+    RETURNING {_COLUMNS}
 """)
-"""Gives no row if somebody was quicker: with this task, or with another that has earned the same character. It waits
+_MADE = _MAKE.columns(*(column(one.name) for one in reward_decisions.columns)).cte("made")
+"""Has no row if somebody was quicker: with this task, or with another that has earned the same character. It waits
 for a transaction that may be."""
 
-_TRIES = 3
-"""The second one sees another task's grant, and the third one this task's decision."""
+_HAS_HAPPENED = exists().where(or_(event_type == ScanCompleted.type, _MADE.c.status == RewardStatus.GRANTED.value))
+
+_TRIES = 2
+"""The second one sees another task's grant."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,7 +75,8 @@ class Decisions:
 
     def __init__(self, database: Engine, bus: EventBus = EventBus.RABBITMQ) -> None:
         self._database = database
-        self._bus = bus
+        self._deciding = Recording(database, bus, select(_MADE), _HAS_HAPPENED)
+        self._recording = Recording(database, bus, select(true()), true())
 
     def decide(self, request: RewardRequest, catalogue: Snapshot) -> Decision:
         """The kept decision on this task; the first time, it is made by this catalogue and committed.
@@ -87,11 +84,7 @@ class Decisions:
         Raises AnotherUsersTask.
         """
         try:
-            with self._database.begin() as connection:
-                decision = _decided(connection, request, catalogue)
-                if not decision.is_repeated:
-                    record(connection, _events(request, decision.reward), self._bus)
-                return decision
+            return self._decided(request, catalogue)
         except InternalError:
             # A database that takes no changes still tells what was decided.
             if kept := self._kept(request):
@@ -100,8 +93,7 @@ class Decisions:
 
     def record_scan(self, request: RewardRequest) -> None:
         """Keeps the event of a completed scan, once. Its reward is decided when the event comes back."""
-        with self._database.begin() as connection:
-            record(connection, [_completed(request, datetime.now(UTC))], self._bus)
+        self._recording.commit([_completed(request, datetime.now(UTC))], {})
 
     def check(self) -> bool:
         """Whether decisions can be written now: the database answers, has the tables and is not read-only."""
@@ -119,20 +111,21 @@ class Decisions:
             found = connection.execute(rows).mappings().first()
             return None if found is None else _read(found, request, is_repeated=True)
 
-
-def _decided(connection: Connection, request: RewardRequest, catalogue: Snapshot) -> Decision:
-    character = earned(request, catalogue)
-    values = {
-        "task_id": request.task_id,
-        "user_id": request.user_id,
-        "catalogue_version": catalogue.version,
-        "decided_at": datetime.now(UTC),
-        **(dict.fromkeys(_TEXTS) if character is None else asdict(character)),
-    }
-    for _ in range(_TRIES):
-        if found := connection.execute(_DECIDE, values).mappings().first():
-            return _read(found, request, is_repeated=found["is_repeated"])
-    raise AssertionError("nothing but its own task can stand in the way of a decision that grants nothing")
+    def _decided(self, request: RewardRequest, catalogue: Snapshot) -> Decision:
+        character, now = earned(request, catalogue), datetime.now(UTC)
+        values = {
+            "task_id": request.task_id,
+            "user_id": request.user_id,
+            "catalogue_version": catalogue.version,
+            "decided_at": now,
+            **(dict.fromkeys(_TEXTS) if character is None else vars(character)),
+        }
+        for _ in range(_TRIES):
+            if made := self._deciding.commit(_possible_events(request, character, now), values):
+                return _read(made, request, is_repeated=False)
+            if kept := self._kept(request):
+                return kept
+        raise AssertionError("nothing but its own task can stand in the way of a decision that grants nothing")
 
 
 _TEXTS = tuple(field.name for field in fields(Character))
@@ -151,16 +144,16 @@ def _read(found: RowMapping, request: RewardRequest, *, is_repeated: bool) -> De
     return Decision(reward=reward, is_repeated=is_repeated)
 
 
-def _events(request: RewardRequest, reward: Reward) -> list[ScanCompleted | RewardGranted]:
-    """What a new decision tells of."""
-    completed = _completed(request, reward.decided_at)
-    if reward.status is not RewardStatus.GRANTED or reward.character is None:
+def _possible_events(request: RewardRequest, character: Character | None, now: datetime) -> list[Event]:
+    """What a new decision tells of, if the user does not own the character yet."""
+    completed = _completed(request, now)
+    if character is None:
         return [completed]
     granted = RewardGranted(
         user_id=request.user_id,
         task_id=request.task_id,
-        character=reward.character,
-        granted_at=reward.decided_at,
+        character=character,
+        granted_at=now,
         traceparent=completed.traceparent,
     )
     return [completed, granted]

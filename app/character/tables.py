@@ -2,7 +2,22 @@
 
 import uuid
 
-from sqlalchemy import BigInteger, Boolean, Column, DateTime, MetaData, Sequence, Table, Text, Uuid
+from sqlalchemy import (
+    BigInteger,
+    Boolean,
+    Column,
+    ColumnElement,
+    DateTime,
+    MetaData,
+    Sequence,
+    Table,
+    Text,
+    Uuid,
+    column,
+    select,
+    text,
+)
+from sqlalchemy.dialects.postgresql import Insert, insert
 
 metadata = MetaData()
 
@@ -94,6 +109,13 @@ my_scans = Table(
 )
 
 _OWNERSHIPS = uuid.uuid5(uuid.NAMESPACE_DNS, "ownership.eco2")
+
+
+def insert_given(table: Table, condition: ColumnElement[bool]) -> Insert:
+    """Inserts those rows for which the condition holds. They are a JSON array in the parameter of the table's name."""
+    names = [one.name for one in table.columns if one is not events.c.position]
+    rows = text(f"json_populate_recordset(CAST(NULL AS {table.name}), :{table.name})")
+    return insert(table).from_select(names, select(*map(column, names)).select_from(rows).where(condition))
 
 
 def ownership_id(user_id: str, character_code: str) -> uuid.UUID:

@@ -7,23 +7,27 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-from sqlalchemy import Connection, Engine, bindparam, func, or_, select
-from sqlalchemy.dialects.postgresql import insert
+from sqlalchemy import CTE, Connection, Engine, Table, bindparam, exists, func, or_, select
+from sqlalchemy.dialects.postgresql import Insert, insert
 
 from app.character.rewards import Character
-from app.character.tables import my_scans, user_characters
+from app.character.tables import insert_given, my_scans, user_characters
 from app.events import Event, RewardGranted, ScanCompleted
 from app.savers.batch import Save
-from app.savers.saving import or_newer, saving, user_character_rows
+from app.savers.saving import Row, or_newer, saving, user_character_rows
 
 _OF_SCAN = ("major_category", "middle_category", "completed_at")
-_given = insert(my_scans)
-_SCAN = _given.on_conflict_do_update(
-    index_elements=["user_id", "task_id"],
-    set_={name: _given.excluded[name] for name in _OF_SCAN},
-    where=or_(*(my_scans.c[name].is_distinct_from(_given.excluded[name]) for name in _OF_SCAN)),
-)
-_CHARACTER = or_newer(insert(user_characters))
+
+
+def _or_corrected(given: Insert) -> Insert:
+    return given.on_conflict_do_update(
+        index_elements=["user_id", "task_id"],
+        set_={name: given.excluded[name] for name in _OF_SCAN},
+        where=or_(*(my_scans.c[name].is_distinct_from(given.excluded[name]) for name in _OF_SCAN)),
+    )
+
+
+_INSERTS = {my_scans: _or_corrected(insert(my_scans)), user_characters: or_newer(insert(user_characters))}
 _COUNTED = {"preserve_rowcount": True}
 
 
@@ -67,6 +71,22 @@ def project(connection: Connection, events: Sequence[Event]) -> int:
 
     Events may come again, in any order, and of types that it has no use for.
     """
+    return sum(
+        connection.execute(_INSERTS[table], rows, execution_options=_COUNTED).rowcount
+        for table, rows in projected_rows(events).items()
+        if rows
+    )
+
+
+def projecting(stored: CTE) -> list[Insert]:
+    """The same as parts of the statement that stores a scan's events. They are given ``projected_rows``."""
+    return [
+        _or_corrected(insert_given(my_scans, exists().where(stored.c.type == ScanCompleted.type))),
+        or_newer(insert_given(user_characters, exists().where(stored.c.type == RewardGranted.type))),
+    ]
+
+
+def projected_rows(events: Sequence[Event]) -> dict[Table, list[Row]]:
     # In one order for all: two that write the same rows then wait for each other, and cannot lock each other out.
     scans = sorted((event for event in events if isinstance(event, ScanCompleted)), key=lambda scan: scan.task_id)
     rows = [
@@ -80,10 +100,7 @@ def project(connection: Connection, events: Sequence[Event]) -> int:
         for scan in scans
     ]
     characters = user_character_rows([event for event in events if isinstance(event, RewardGranted)])
-    given = ((_SCAN, rows), (_CHARACTER, characters))
-    return sum(
-        connection.execute(statement, found, execution_options=_COUNTED).rowcount for statement, found in given if found
-    )
+    return {my_scans: rows, user_characters: characters}
 
 
 _CATEGORY = (my_scans.c.major_category, my_scans.c.middle_category)
