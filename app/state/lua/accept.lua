@@ -17,11 +17,8 @@ end
 if redis.call('XLEN', outbox) >= bound then
   return 'outbox full'
 end
-for i = 6, #ARGV, 2 do
-  redis.call('HSET', task, ARGV[i], ARGV[i + 1])
-end
 local now = now_ms()
-redis.call('HSET', task, 'created_at', now, 'updated_at', now)
+redis.call('HSET', task, 'created_at', now, 'updated_at', now, unpack(ARGV, 6))
 redis.call('EXPIRE', task, ttl)
 if bytes ~= '' then
   redis.call('SET', photo, bytes, 'EX', ttl)

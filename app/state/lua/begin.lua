@@ -7,38 +7,37 @@ local task, step, quarantine = KEYS[1], KEYS[2], KEYS[3]
 local owner, lease_ms, ttl, name, progress = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4], tonumber(ARGV[5])
 local suspicious, quarantine_ms = tonumber(ARGV[6]), ARGV[7]
 
-local record = redis.call('HMGET', task, 'status', 'step', 'progress')
+local record = redis.call('HMGET', task, 'status', 'step', 'progress', 'user', 'image_url', 'user_input')
 if not record[1] then
   return {'gone'}
 end
 if record[1] == 'failed' then
   return {'failed'}
 end
-if redis.call('HEXISTS', step, 'output') == 1 then
+local output, before, losses, fence = unpack(redis.call('HMGET', step, 'output', 'owner', 'losses', 'fence'))
+losses, fence = tonumber(losses or 0), (fence or 0) + 1
+if output then
   return {'done'}
 end
 -- The owner's own lease is a remnant: it could not give it back, and asks only for steps that it does not run.
-local before = redis.call('HGET', step, 'owner')
 if before and before ~= owner then
   if runner(step) then
     return {'busy'}
   end
-  redis.call('HINCRBY', step, 'losses', 1)
+  losses = redis.call('HINCRBY', step, 'losses', 1)
   redis.call('HDEL', step, 'owner', 'until')
   redis.call('EXPIRE', step, ttl)
 end
-local losses = tonumber(redis.call('HGET', step, 'losses') or 0)
 if losses >= suspicious and not redis.call('SET', quarantine, name, 'NX', 'PX', quarantine_ms) then
   return {'suspect'}
 end
-local fence = redis.call('HINCRBY', step, 'fence', 1)
-redis.call('HSET', step, 'owner', owner, 'until', now_ms() + lease_ms)
+redis.call('HSET', step, 'fence', fence, 'owner', owner, 'until', now_ms() + lease_ms)
 redis.call('EXPIRE', step, ttl)
 local is_news = record[1] ~= 'processing' or record[2] ~= name
 if is_news and progress >= tonumber(record[3]) then
   change(task, {status = 'processing', step = name, progress = progress}, ttl)
 end
-local begun = {'begun', fence, losses, redis.call('HMGET', task, 'user', 'image_url', 'user_input')}
+local begun = {'begun', fence, losses, {unpack(record, 4)}}
 begun[5] = redis.call('GET', KEYS[4])
 for i = 5, #KEYS do
   begun[i + 1] = redis.call('HGET', KEYS[i], 'output')

@@ -5,26 +5,33 @@ local CHANNEL = 'task-changes'
 -- Above it the oldest webhooks that wait for the broker are given up: they must not take the memory that scans need.
 local WEBHOOKS_MAX = 10000
 
+local now
 local function now_ms()
-  local time = redis.call('TIME')
-  return time[1] * 1000 + math.floor(time[2] / 1000)
+  if not now then
+    local time = redis.call('TIME')
+    now = time[1] * 1000 + math.floor(time[2] / 1000)
+  end
+  return now
 end
 
 -- Writes fields (a table of names and values) to the record, counts its version up and tells the event hubs.
 -- Each change but a wait ends the scan's wait.
 -- Results, rewards and errors are JSON texts already; a reward is shown as the last field of its result. They are joined, not encoded: cjson turns an empty array into {}.
 local function change(task, fields, ttl)
+  local written = {'updated_at', now_ms()}
   for name, value in pairs(fields) do
-    redis.call('HSET', task, name, value)
+    written[#written + 1] = name
+    written[#written + 1] = value
   end
-  if not fields.waiting then
-    redis.call('HDEL', task, 'waiting')
-  end
-  redis.call('HSET', task, 'updated_at', now_ms())
+  redis.call('HSET', task, unpack(written))
   redis.call('HINCRBY', task, 'version', 1)
   redis.call('EXPIRE', task, ttl)
   local r = redis.call('HMGET', task, 'id', 'version', 'status', 'step', 'progress', 'partial_result', 'result', 'error',
     'reward', 'waiting', 'callback_url', 'user', 'attempt')
+  if r[10] and not fields.waiting then
+    redis.call('HDEL', task, 'waiting')
+    r[10] = false
+  end
   local result = r[7] or 'null'
   if r[7] and r[9] then
     result = string.sub(r[7], 1, -2) .. ',"reward":' .. r[9] .. '}'
