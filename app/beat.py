@@ -13,10 +13,10 @@ from celery.beat import PersistentScheduler
 
 from app import topology
 from app.celery_app import create_celery
+from app.confirms import FAILURES
 from app.health import LoopHealth, serve
 from app.logs import configure_logging
 from app.messages import TaskMessage
-from app.publishing import FAILURES
 from app.settings import BeatSettings
 
 logger = logging.getLogger(__name__)
@@ -42,7 +42,7 @@ def reporting_scheduler(health: LoopHealth) -> type[PersistentScheduler]:
             try:
                 self.app.publish(message)
             except FAILURES as failure:
-                # The pooled connection has died in its sleep: between two publishes nobody sends its heartbeats.
+                # The pooled connection has died in its sleep: between two publishes nobody reads from it.
                 logger.info("tries again with a new connection: %r", failure)
                 self.app.publish(message)
 

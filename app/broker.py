@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from kombu import Connection, Exchange, Producer
 
-from app.publishing import CONFIRM_SECONDS
+from app.confirms import CONFIRM_SECONDS
 from app.settings import BrokerSettings
 
 HEARTBEAT_SECONDS = 6
@@ -76,7 +76,7 @@ def opened(connection: Connection) -> Iterator[Connection]:
 def publish_json(connection: Connection, exchange: str, document: dict[str, Any]) -> None:
     """Publishes one message to a fanout exchange and returns when the broker has confirmed it.
 
-    Raises one of ``app.publishing.FAILURES``: then the connection must be thrown away, and nobody knows whether the
+    Raises one of ``app.confirms.FAILURES``: then the connection must be thrown away, and nobody knows whether the
     message has arrived.
     """
     producer = Producer(connection, serializer="json", auto_declare=False)

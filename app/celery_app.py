@@ -11,7 +11,8 @@ from kombu.entity import Exchange, Queue
 
 from app import topology
 from app.broker import broker_tls, broker_url
-from app.publishing import CONFIRM_SECONDS, ConfirmingCelery
+from app.confirms import CONFIRM_SECONDS
+from app.publishing import ConfirmingCelery
 from app.settings import BrokerSettings
 
 _CONNECT_SECONDS = 4
@@ -20,15 +21,15 @@ _HEARTBEAT_SECONDS = 30
 
 def create_celery(settings: BrokerSettings, *, name: str, publishing_connections: int) -> ConfirmingCelery:
     """A Celery application for this broker and topology. It knows no tasks yet and connects to nothing yet."""
-    celery = ConfirmingCelery(name, set_as_current=False)
+    celery = ConfirmingCelery(name, set_as_current=False, publishing_connections=publishing_connections)
     signals.setup_logging.connect(_keep_our_logging)
-    celery.conf.update(_broker(settings, publishing_connections) | _messages())
+    celery.conf.update(_broker(settings) | _messages())
     # Else they are loaded at the first publish, and a scan waits for 120 ms of CPU.
     _ = celery.loader, celery.amqp, celery.conf.broker_url
     return celery
 
 
-def _broker(settings: BrokerSettings, publishing_connections: int) -> dict[str, Any]:
+def _broker(settings: BrokerSettings) -> dict[str, Any]:
     return {
         "broker_url": broker_url(settings),
         "broker_use_ssl": broker_tls(settings),
@@ -38,9 +39,7 @@ def _broker(settings: BrokerSettings, publishing_connections: int) -> dict[str, 
         # A queue or a right that is not there yet, or for a moment, is no reason to end the worker.
         "broker_channel_error_retry": True,
         "broker_heartbeat": _HEARTBEAT_SECONDS,
-        "broker_pool_limit": publishing_connections,
         "broker_transport_options": {
-            "confirm_publish": True,
             # One attempt to connect per publish: how often to try again is app/publishing.py's decision.
             "max_retries": 1,
             "interval_start": 0,

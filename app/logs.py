@@ -8,9 +8,6 @@ from datetime import UTC, datetime
 current_task_id: ContextVar[str | None] = ContextVar("current_task_id", default=None)
 """The id of the scan that this thread or request works on; each line logged meanwhile carries it."""
 
-SETTLING = logging.getLogger("celery.worker.request")
-"""Told of acknowledgements that come too late."""
-
 _CHATTY = (
     "amqp",
     "kombu",
@@ -38,10 +35,6 @@ class JsonFormatter(logging.Formatter):
         return json.dumps(line, ensure_ascii=False)
 
 
-def _is_no_late_acknowledgement(record: logging.LogRecord) -> bool:
-    return not str(record.msg).startswith("Couldn't ack")
-
-
 def configure_logging(level: str) -> None:
     """Sends every logger's records to stderr as JSON. Chatty libraries are left their errors."""
     handler = logging.StreamHandler()
@@ -49,5 +42,3 @@ def configure_logging(level: str) -> None:
     logging.basicConfig(level=level.upper(), handlers=[handler], force=True)
     for name in _CHATTY:
         logging.getLogger(name).setLevel(logging.ERROR)
-    # A broker that goes away would leave a traceback for each step in flight. Their messages are delivered again.
-    SETTLING.addFilter(_is_no_late_acknowledgement)

@@ -4,8 +4,7 @@ A task's message is acknowledged when the next one is safe. So a worker's publis
 in the task's own thread: nothing else could be published meanwhile either. Only the end of the process ends the
 patience, and then the task's message is given back to the broker.
 
-A broker confirms also what no binding takes. Every message here is mandatory, so that it comes back as a failure: it
-waits for its binding where the topology is not there yet, or not any more.
+A message that no binding takes is a failure too: it waits where the topology is not there yet, or not any more.
 """
 
 import logging
@@ -15,30 +14,25 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from amqp.exceptions import AMQPError, MessageNacked
+from amqp import Message
+from amqp.exceptions import MessageNacked
 from celery import Celery
 from celery.exceptions import Reject
+from kombu import Connection
 from kombu.entity import PERSISTENT_DELIVERY_MODE
-from kombu.exceptions import LimitExceeded, OperationalError
 
+from app.confirms import CONFIRM_SECONDS, FAILURES, Publication, PublisherPool
 from app.messages import TaskMessage
 from app.topology import RetryDelay
 from app.tracing.messages import carried, sending
 
 logger = logging.getLogger(__name__)
 
-CONFIRM_SECONDS = 10
-"""How long the broker may take to confirm. An idle one takes 3 ms, one with a disk alarm never does."""
-
 PUBLISHED_AT = "eco2-published-at"
 """The header of each message with the time at which it was sent, in seconds since the epoch."""
 
-_POOL_SECONDS = 30
 _FIRST_WAIT_SECONDS = 0.1
 _LONGEST_WAIT_SECONDS = 5.0
-
-FAILURES = (OperationalError, AMQPError, MessageNacked, LimitExceeded, OSError)
-"""What a publish raises that did not end in a confirm. The message may have arrived all the same."""
 
 
 class ConfirmingCelery(Celery):
@@ -48,8 +42,9 @@ class ConfirmingCelery(Celery):
     ``going_down`` is set, the next failure raises ``Reject``, which gives the message back.
     """
 
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
+    def __init__(self, *args: Any, publishing_connections: int, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
+        self._publishers = PublisherPool(self._connection_for_publishing, publishing_connections)
         self.is_worker = False
         self.going_down = threading.Event()
         self.waits_for_room = True
@@ -90,31 +85,20 @@ class ConfirmingCelery(Celery):
                     raise Reject(reason, requeue=True) from failure
 
     def _publish_once(
-        self,
-        body: bytes,
-        exchange: str,
-        key: str,
-        *,
-        headers: dict[str, Any],
-        content_type: str,
-        **properties: Any,
+        self, body: bytes, exchange: str, key: str, *, headers: dict[str, Any], **properties: Any
     ) -> None:
-        """By the channel itself: kombu's producer declares, serializes and compresses, and nothing here needs that."""
-        with self.pool.acquire(block=True, timeout=_POOL_SECONDS) as connection:
-            try:
-                channel = connection.default_channel
-                message = channel.prepare_message(
-                    body,
-                    content_type=content_type,
-                    content_encoding="utf-8",
-                    headers=headers | {PUBLISHED_AT: time.time()},
-                    properties={"delivery_mode": PERSISTENT_DELIVERY_MODE, **properties},
-                )
-                channel.basic_publish(message, exchange, key, mandatory=True, confirm_timeout=CONFIRM_SECONDS)
-            except FAILURES:
-                # A confirm that comes late would be taken for the next message's: this channel must not be used again.
-                connection.collect(socket_timeout=1)
-                raise
+        message = Message(
+            body,
+            content_encoding="utf-8",
+            application_headers=headers | {PUBLISHED_AT: time.time()},
+            delivery_mode=PERSISTENT_DELIVERY_MODE,
+            **properties,
+        )
+        self._publishers.publish(Publication(exchange, key, message))
+
+    def _connection_for_publishing(self) -> Connection:
+        # The time-out is for what the protocol owes, such as the answer to opening a channel.
+        return self.connection_for_write(transport_options={"read_timeout": CONFIRM_SECONDS})
 
 
 def _waits() -> Iterator[float]:

@@ -84,7 +84,7 @@ class ApiSettings(Settings, WebhookSettings):
     """Answer 202 only when the scan is on Redis' disk. Costs up to a second where the AOF is synced every second."""
 
     publisher_threads: PositiveInt = 8
-    """Scans that one process hands to the broker at the same time; each has a connection of its own."""
+    """Scans that one process hands to the broker at the same time."""
 
     streams_max: PositiveInt = 2000
     """Event streams that one process keeps open."""
@@ -98,8 +98,8 @@ class WorkerSettings(BrokerSettings):
     worker_concurrency: PositiveInt
     """Tasks that one worker runs at a time, a thread for each."""
 
-    broker_pool_size: PositiveInt = 20
-    """Connections for publishing. A confirm takes some 3 ms, so 20 of them are far above what two cores can publish."""
+    broker_pool_size: PositiveInt = 2
+    """Connections for publishing. Each has many confirms under way; more of them make for smaller batches."""
 
     shutdown_seconds: PositiveInt = 80
     """How long tasks may finish after SIGTERM. Below the pod's grace period of 90 s, above a model call's 60 s."""

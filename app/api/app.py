@@ -23,7 +23,7 @@ from app.broker import broker_connection
 from app.celery_app import create_celery
 from app.settings import ApiSettings
 from app.startup import freeze_gc
-from app.state.connection import connect_async
+from app.state.connection import connect, connect_async
 from app.state.record import Ending
 from app.state.scans import ScanStore
 from app.tracing import close as close_tracing
@@ -31,8 +31,10 @@ from app.tracing import close as close_tracing
 logger = logging.getLogger(__name__)
 
 _REDIS_CONNECTIONS = 64
-_RESTART_SECONDS = 1.0
 _WEBHOOK_THREADS = 2
+_BROKER_CONNECTIONS = _WEBHOOK_THREADS + 1
+"""Webhooks whose queue does not answer leave one for the scans."""
+_RESTART_SECONDS = 1.0
 _FAIL_SCAN_SECONDS = 10.0
 
 
@@ -59,7 +61,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
 def _lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
     @asynccontextmanager
     async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Services]]:
-        redis, waiting = connect_async(settings, _REDIS_CONNECTIONS), connect_async(settings, 3, listens=True)
+        redis, waiting = connect_async(settings, _REDIS_CONNECTIONS), connect_async(settings, 1, listens=True)
         scans = ScanStore(
             redis,
             ttl_seconds=settings.state_ttl_seconds,
@@ -75,15 +77,18 @@ def _lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             webhooks=Webhooks(settings),
         )
         app.state.hub = services.hub
-        celery = create_celery(settings, name="scan-api", publishing_connections=settings.publisher_threads)
-        relays = [Relay(waiting, celery, threads=settings.publisher_threads)]
+        celery = create_celery(settings, name="scan-api", publishing_connections=_BROKER_CONNECTIONS)
+        outbox = connect(settings, 2, repeats=False)
+        relays = [Relay(outbox, celery, threads=settings.publisher_threads)]
         if services.webhooks.are_sent:
-            relays.append(WebhookRelay(waiting, celery, threads=_WEBHOOK_THREADS))
+            relays.append(WebhookRelay(outbox, celery, threads=_WEBHOOK_THREADS))
         dead_letters = DeadLetters(
             broker_connection(settings, heartbeat_seconds=HEARTBEAT_SECONDS, awaits_confirms=False), _in_loop(scans)
         )
-        runs = (services.hub.run, services.hub.break_silence, services.memory.run, *(relay.run for relay in relays))
+        runs = (services.hub.run, services.hub.break_silence, services.memory.run)
         loops = [asyncio.create_task(_for_ever(run)) for run in runs]
+        for relay in relays:
+            relay.start()
         dead_letters.start()
         freeze_gc()
         try:
@@ -93,8 +98,8 @@ def _lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             for loop in loops:
                 loop.cancel()
             await asyncio.gather(*loops, return_exceptions=True)
-            for relay in relays:
-                relay.close()
+            await asyncio.gather(*(asyncio.to_thread(relay.stop) for relay in relays))
+            outbox.close()
             services.uploads.close()
             await services.users.close()
             await waiting.aclose()

@@ -23,8 +23,8 @@ from app.authz.check import AuthorizationService
 from app.authz.external_auth_pb2_grpc import add_AuthorizationServicer_to_server
 from app.authz.sync import Sync
 from app.broker import broker_connection, opened, publish_json
+from app.confirms import FAILURES
 from app.logs import configure_logging
-from app.publishing import FAILURES
 from app.settings import AuthzSettings
 from app.startup import freeze_gc
 from app.state.connection import connect

@@ -6,18 +6,19 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from itertools import islice
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 
 from amqp import Message
-from amqp.exceptions import AMQPError, NotFound
+from amqp.exceptions import AMQPError, MessageNacked, NotFound
 from kombu import Connection
 from kombu.exceptions import OperationalError
 
 from app import topology
 from app.broker import broker_connection, opened
+from app.confirms import Confirm, ConfirmChannel, Publication
 from app.deadletters.message import REPLAYS, REPLAYS_RUN, WORK_QUEUE, DeadLetter
 from app.messages import BROKERS_OWN, DEATHS
-from app.publishing import CONFIRM_SECONDS, PUBLISHED_AT
+from app.publishing import PUBLISHED_AT
 from app.settings import BrokerSettings
 from app.tracing.messages import linked
 
@@ -37,12 +38,6 @@ _ROUTING = ("CC", "BCC")
 _REFUSED = ("user_id", "expiration", "cluster_id", "reply_to")
 """Properties of the first publishing that a second one must not have. Another user's name is refused, and so may be an
 address for replies, for which nobody waits any more. A message that expires is no message that is kept."""
-
-
-class Publication(NamedTuple):
-    exchange: str
-    routing_key: str
-    message: Message
 
 
 def for_work(letter: DeadLetter, queue: str, *, replay: str | None = None) -> Publication:
@@ -111,25 +106,11 @@ class ConfirmingPublisher:
     @_unavailable("the broker has not confirmed")
     def publish(self, publications: Sequence[Publication]) -> list[bool]:
         """Publishes all and waits for their confirms; which of them the broker has taken."""
-        taken: dict[int, bool] = {}
-
-        def on_confirm(is_taken: bool, number: int, is_multiple: bool) -> None:
-            for confirmed in range(1, number + 1) if is_multiple else (number,):
-                taken.setdefault(confirmed, is_taken)
-
-        # A new channel counts from 1, and hears no late confirm of an earlier message.
+        batch = [Confirm(publication) for publication in publications]
         channel = self._connection.channel()
-        channel.events["basic_ack"].add(partial(on_confirm, True))
-        channel.events["basic_nack"].add(partial(on_confirm, False))
-        channel.confirm_select()
-        for exchange, routing_key, message in publications:
-            # The broker also confirms a message that finds no queue. A mandatory one comes back before, as an error.
-            channel.basic_publish(message, exchange, routing_key, mandatory=True)
-        deadline = time.monotonic() + CONFIRM_SECONDS
-        while len(taken) < len(publications):
-            self._connection.drain_events(timeout=max(0.01, deadline - time.monotonic()))
+        ConfirmChannel(channel).publish(batch)
         channel.close()
-        return [taken[number] for number in range(1, len(publications) + 1)]
+        return [_is_taken(confirm) for confirm in batch]
 
     @_unavailable("the broker does not answer")
     def count(self, queue: str) -> tuple[int, int]:
@@ -140,6 +121,14 @@ class ConfirmingPublisher:
         except NotFound as error:
             raise NoSuchQueue(queue) from error
         return int(declared.message_count), int(declared.consumer_count)
+
+
+def _is_taken(confirm: Confirm) -> bool:
+    try:
+        confirm.wait()
+    except MessageNacked:
+        return False
+    return True
 
 
 class QueueBrowser:

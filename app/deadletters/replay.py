@@ -16,11 +16,11 @@ from redis.exceptions import LockError, RedisError
 
 from app import topology
 from app.character.client import CharacterClient
+from app.confirms import Publication
 from app.deadletters.broker import (
     BrokerUnavailable,
     Browse,
     NoSuchQueue,
-    Publication,
     QueueBrowser,
     connected,
     for_archive,

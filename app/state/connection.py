@@ -4,6 +4,8 @@ The connections' pools make a caller wait for a free one: redis-py's plain pool 
 """
 
 from importlib.resources import files
+from queue import Empty
+from typing import Any
 from urllib.parse import quote
 
 import redis
@@ -41,16 +43,32 @@ def script(name: str) -> str:
     return (folder / "common.lua").read_text() + (folder / f"{name}.lua").read_text()
 
 
-def connect(settings: RedisSettings, connections: int) -> redis.Redis:
-    """A client for many threads."""
+class _Pool(redis.BlockingConnectionPool):
+    """Hands connections out as they are: a command opens its connection, and notices by itself if that has died.
+
+    redis-py's own pool polls each one first and keeps statistics, which takes as much CPU as the command.
+    """
+
+    def get_connection(self, *_: Any, **__: Any) -> Any:
+        try:
+            return self.pool.get(timeout=self.timeout) or self.make_connection()  # type: ignore[no-untyped-call]
+        except Empty:
+            raise redis.ConnectionError("No connection is free.") from None
+
+    def release(self, connection: Any) -> None:
+        self.pool.put_nowait(connection)
+
+
+def connect(settings: RedisSettings, connections: int, *, repeats: bool = True) -> redis.Redis:
+    """A client for many threads. One that ``repeats`` sends a command once more if its connection was lost."""
     return redis.Redis.from_pool(
-        redis.BlockingConnectionPool.from_url(
+        _Pool.from_url(
             _url(settings),
             max_connections=connections,
             timeout=_THREAD_SECONDS,
             socket_connect_timeout=_CONNECT_SECONDS,
             socket_timeout=_ANSWER_SECONDS,
-            retry=Retry(NoBackoff(), 1, supported_errors=_LOST),
+            retry=Retry(NoBackoff(), 1 if repeats else 0, supported_errors=_LOST),
         )
     )
 

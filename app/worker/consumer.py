@@ -4,25 +4,24 @@ import logging
 import os
 import socket
 import threading
-import time
 from collections.abc import Callable, Sequence
-from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from celery import signals
-from celery.concurrency.thread import TaskPool
 from celery.worker.consumer import Consumer
-from kombu.asynchronous.hub import Hub
 from kombu.connection import Connection
 from kombu.message import Message
 from prometheus_client import Counter
 
+from app.amqp_io import receive
 from app.health import ConsumerHealth, serve
 from app.publishing import ConfirmingCelery
 from app.settings import WorkerSettings
 from app.startup import freeze_gc
 from app.tracing import close as close_tracing
+from app.worker.pool import DrainingPool
 
 logger = logging.getLogger(__name__)
 
@@ -30,9 +29,6 @@ REJECTED = Counter("scan_messages_buried_total", "Messages that no task could be
 
 _BEAT_SECONDS = 2.0
 _RECONNECT_SECONDS = 4
-
-_LAST_ACKS_SECONDS = 0.5
-"""RabbitMQ drops acknowledgements that it has not yet passed to a quorum queue when their channel closes."""
 
 
 def run_worker(celery: ConfirmingCelery, settings: WorkerSettings, queues: Sequence[str]) -> int:
@@ -75,6 +71,11 @@ def _prepare_going_down(celery: ConfirmingCelery, health: ConsumerHealth, patien
 def _leave() -> None:
     logger.error("tasks are still running: their messages go back to the broker")
     os._exit(1)
+
+
+def _read(connection: Any) -> None:
+    with suppress(TimeoutError):
+        receive(connection, 0)
 
 
 def reporting_consumer(health: ConsumerHealth) -> type[Consumer]:
@@ -133,49 +134,8 @@ def reporting_consumer(health: ConsumerHealth) -> type[Consumer]:
             super().register_with_event_loop(hub)
             # Celery takes the loop's timers away when its connection is lost.
             hub.call_repeatedly(_BEAT_SECONDS, health.beat)
+            # In place of kombu's reader, which takes one message in each round of the loop.
+            connection = self.connection.connection
+            hub.add_reader(connection.sock, _read, connection)
 
     return ReportingConsumer
-
-
-class DrainingPool(TaskPool):
-    """When it stops, it keeps the worker's event loop going until the last task has ended.
-
-    The loop sends the acknowledgements, one by one as tasks end, and the heartbeats. Celery's own pool only waits, and
-    all acknowledgements go out in the moment in which the connection is closed: most of them for nothing.
-    """
-
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        super().__init__(*args, **kwargs)
-        self._hub: Hub | None = None
-        self._running: set[Future[Any]] = set()
-        self._is_stopping = False
-
-    def register_with_event_loop(self, loop: Hub) -> None:
-        super().register_with_event_loop(loop)
-        self._hub = loop
-
-    def submit(self, work: Callable[..., None], *args: object) -> None:
-        """Has ``work`` done in a thread. A pool that stops does nothing: the message goes to another worker."""
-        if not self._is_stopping:
-            running = self.executor.submit(work, *args)
-            self._running.add(running)
-            running.add_done_callback(self._running.discard)
-
-    def on_stop(self) -> None:
-        self._is_stopping = True
-        # What waits for a thread was not begun; unacknowledged, it goes to another worker.
-        self.executor.shutdown(wait=False, cancel_futures=True)
-        try:
-            self._drain()
-        except Exception as error:
-            logger.warning("the last acknowledgements may be lost: %r", error)
-        super().on_stop()
-
-    def _drain(self) -> None:
-        end: float | None = None
-        while self._hub is not None and (end is None or time.monotonic() < end):
-            if end is None and not self._running:
-                end = time.monotonic() + _LAST_ACKS_SECONDS
-                # Ends the loop's wait for events.
-                self._hub.call_later(_LAST_ACKS_SECONDS, lambda: None)
-            self._hub.run_once()

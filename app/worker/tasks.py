@@ -18,7 +18,7 @@ from kombu.message import Message
 from prometheus_client import Counter, Gauge, Histogram
 
 from app import topology
-from app.logs import SETTLING, current_task_id
+from app.logs import current_task_id
 from app.messages import DELIVERY_COUNT, TaskMessage
 from app.publishing import PUBLISHED_AT, ConfirmingCelery
 from app.steps.running import Decision, Defer, Duplicate, Reject, Retry, Succeeded, Wait
@@ -78,7 +78,7 @@ class Runner:
         errors = consumer.connection_errors + consumer.channel_errors
 
         def receive(message: Message, body: Any, ack: Any, reject: Any, callbacks: Any) -> None:
-            settle = partial(ack, SETTLING, errors), partial(reject, SETTLING, errors)
+            settle = partial(consumer.pool.acknowledge, message), partial(reject, logger, errors)
             consumer.pool.submit(self.run, TaskMessage.read(message), *settle)
 
         return receive

@@ -10,7 +10,8 @@ import redis
 from amqp import Message
 
 from app import topology
-from app.deadletters.broker import ConfirmingPublisher, Publication
+from app.confirms import Publication
+from app.deadletters.broker import ConfirmingPublisher
 from app.deadletters.message import REPLAYS
 from app.deadletters.replay import LOCK, MAX_REPLAYS
 from app.state.record import photo_key, task_key

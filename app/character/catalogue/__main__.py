@@ -22,7 +22,7 @@ from app.character.catalogue import store
 from app.character.catalogue.snapshot import Row
 from app.character.catalogue.sync import RELOAD, change_message
 from app.character.database import create_database
-from app.publishing import FAILURES
+from app.confirms import FAILURES
 from app.rules import RECYCLABLE_MIDDLE_CATEGORIES
 from app.settings import CharacterSettings
 

@@ -12,7 +12,7 @@ from app.settings import BrokerSettings, ScanWorkerSettings
 from app.steps.running import Succeeded
 from app.worker.consumer import run_worker
 from app.worker.tasks import register
-from tests.bench.chain.common import PUBLISHERS, Moments, Place, main, turns
+from tests.bench.chain.common import Moments, Place, main, turns
 
 TASKS = topology.SCAN_TASKS
 
@@ -24,16 +24,17 @@ class Settings(BrokerSettings):
     metrics_port: int = 9900
     shutdown_seconds: int = 10
     worker_concurrency: int = ScanWorkerSettings.model_fields["worker_concurrency"].default
-    broker_pool_size: int = 20
+    broker_pool_size: int = ScanWorkerSettings.model_fields["broker_pool_size"].default
 
 
-def celery_app(connections: int) -> ConfirmingCelery:
-    return create_celery(Settings(), name="bench", publishing_connections=connections)
+def celery_app() -> ConfirmingCelery:
+    settings = Settings()
+    return create_celery(settings, name="bench", publishing_connections=settings.broker_pool_size)
 
 
 def work() -> None:
     place, settings = Place.of_environment(), Settings()
-    celery = celery_app(settings.broker_pool_size)
+    celery = celery_app()
     for step, task in enumerate(TASKS):
         register(celery, task, partial(done, place, step))
     run_worker(celery, settings, [task.queue for task in TASKS])  # type: ignore[arg-type]
@@ -44,7 +45,7 @@ def done(place: Place, step: int, moments: Moments, retries_left: int) -> Succee
 
 
 def drive(count: int, per_second: float) -> None:
-    place, celery = Place.of_environment(), celery_app(PUBLISHERS)
+    place, celery = Place.of_environment(), celery_app()
 
     def publish(sent: float) -> None:
         scan = TaskMessage.of_scan(str(uuid.uuid4()))

@@ -1,15 +1,17 @@
 """A broker that keeps what is published, and a worker that works on it."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections import defaultdict
 from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any, Self
+from unittest.mock import Mock
 
 import pytest
 from kombu.exceptions import OperationalError
 from kombu.message import Message
 
+from app import confirms
+from app.confirms import Publication, PublisherPool
 from app.publishing import ConfirmingCelery
 
 
@@ -24,7 +26,7 @@ class Sent:
 
     @property
     def headers(self) -> dict[str, Any]:
-        return dict(self.options["headers"])
+        return dict(self.options["application_headers"])
 
     def delivered(self, **headers: Any) -> Message:
         """As a consumer gets it, with headers of the broker."""
@@ -38,36 +40,45 @@ class Sent:
 
 
 class FakeBroker:
-    """Refuses a number of publishes, then confirms. Stands in for the pool of connections and its channels."""
+    """Refuses a number of publishes, then confirms. Stands in for the pool of connections."""
 
     def __init__(self, refusals: int = 0, refusal: Exception | None = None) -> None:
         self._refusals = refusals
         self._refusal = refusal or OperationalError("no broker")
         self.sent: list[Sent] = []
-        self.dropped_connections = 0
-        self.default_channel = self
 
-    @contextmanager
-    def acquire(self, **_: Any) -> Iterator[Self]:
-        yield self
-
-    def collect(self, **_: Any) -> None:
-        self.dropped_connections += 1
-
-    def prepare_message(self, body: bytes, *, properties: dict[str, Any], **options: Any) -> tuple[bytes, Any]:
-        return body, options | properties
-
-    def basic_publish(self, message: tuple[bytes, Any], exchange: str, routing_key: str, **options: Any) -> None:
+    def publish(self, publication: Publication) -> None:
         if self._refusals:
             self._refusals -= 1
             raise self._refusal
-        body, properties = message
-        self.sent.append(Sent(body, (exchange, routing_key), properties | options))
+        exchange, routing_key, message = publication
+        self.sent.append(Sent(message.body, (exchange, routing_key), message.properties))
 
     def serve(self, monkeypatch: pytest.MonkeyPatch) -> Self:
         """To every Celery application of the test."""
-        monkeypatch.setattr(ConfirmingCelery, "pool", self)
+        monkeypatch.setattr(PublisherPool, "publish", self.publish)
         return self
+
+
+class FakeConnection:
+    """A connection and its channel. ``answers`` are the broker's events, one for each read; then it is silent."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, *answers: tuple[Any, ...]) -> None:
+        self.answers = list(answers)
+        self.events: Any = defaultdict(set)
+        self.default_channel = self.connection = self
+        self.sock, self.send_method, self.confirm_select, self.close, self.collect = (Mock() for _ in range(5))
+        monkeypatch.setattr(confirms, "receive", lambda connection, _: connection.answer())
+
+    def channel(self) -> Self:
+        return self
+
+    def answer(self) -> None:
+        if not self.answers:
+            raise TimeoutError
+        event, *words = self.answers.pop(0)
+        for callback in self.events[event]:
+            callback(*words)
 
 
 def work(celery: ConfirmingCelery, message: Message, told: list[str] | None = None) -> str:
@@ -80,9 +91,11 @@ def work(celery: ConfirmingCelery, message: Message, told: list[str] | None = No
     def reject(_: Any, __: Any, requeue: bool) -> None:
         ends.append("requeued" if requeue else "rejected")
 
-    pool = SimpleNamespace(submit=lambda run, *arguments: run(*arguments))
+    pool = SimpleNamespace(
+        submit=lambda run, *arguments: run(*arguments), acknowledge=lambda _: ends.append("acknowledged")
+    )
     consumer = SimpleNamespace(connection_errors=(), channel_errors=(), pool=pool)
     receive = celery.tasks[message.headers["task"]].start_strategy(celery, consumer)
-    receive(message, None, lambda *_: ends.append("acknowledged"), reject, [])
+    receive(message, None, None, reject, [])
     [end] = ends
     return end

@@ -11,14 +11,18 @@ PHOTO = next((Path(__file__).parents[2] / "data").glob("*.jpg"))
 
 FIRST_PUBLISH = """
 from app.celery_app import create_celery
+from app.confirms import FAILURES
 from app.messages import TaskMessage
 from app.settings import ApiSettings
 
 celery = create_celery(ApiSettings(), name="test", publishing_connections=1)
-celery.conf.update(broker_url="memory://", broker_transport_options={})
+celery.conf.update(broker_url="amqp://127.0.0.1:1")
 
 def use():
-    celery.publish(TaskMessage.of_scan("1"))
+    try:
+        celery.publish(TaskMessage.of_scan("1"))
+    except FAILURES:
+        pass
 """
 
 FIRST_PHOTO = f"""

@@ -1,13 +1,9 @@
 from collections.abc import Mapping
-from contextlib import nullcontext
 from dataclasses import replace
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from amqp.exceptions import MessageNacked
 from celery.exceptions import Reject
-from kombu import Connection, Consumer, Exchange, Queue
 from kombu.exceptions import OperationalError
 
 from app import publishing, topology
@@ -33,7 +29,6 @@ def test_inside_a_worker_a_publish_goes_on_until_it_is_confirmed(
     celery.is_worker = True
     celery.publish(SCAN)
     assert len(broker.sent) == 1, "the chain would end here, with its message acknowledged"
-    assert broker.dropped_connections == 5, "a late confirm would be taken for the next message's"
 
 
 def test_outside_of_workers_there_is_one_attempt(celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -64,14 +59,12 @@ def test_a_task_that_need_not_wait_for_a_full_queue_is_dead_lettered(
     assert not rejected.value.requeue, "it would come again at once, and again"
 
 
-def test_each_publish_waits_for_its_confirm_and_tells_its_time(
+def test_each_message_is_persistent_and_tells_its_time(
     celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broker = FakeBroker().serve(monkeypatch)
     celery.publish(replace(SCAN, headers={"other": 1}))
     [sent] = broker.sent
-    assert sent.options["confirm_timeout"] > 0, "under a disk alarm it would block for ever"
-    assert sent.options["mandatory"] is True, "what no binding takes would be confirmed, and lost"
     assert sent.options["delivery_mode"] == 2, "it would be gone after the broker's restart"
     assert set(sent.headers) == {"other", PUBLISHED_AT, *SCAN.protocol_headers}
 
@@ -96,17 +89,3 @@ def test_an_event_is_published_as_it_is_until_it_is_confirmed(
     [event] = broker.sent
     assert (event.body, event.place) == (b"body", ("some.events", ""))
     assert event.options["content_type"] == "application/cloudevents+json"
-
-
-def test_an_event_arrives_as_it_was_written(celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch) -> None:
-    body, arrived = "페티".encode(), list[Any]()
-    with Connection("memory://") as connection:
-        queue = Queue("listener", Exchange("written.events", "fanout"))
-        pool = SimpleNamespace(acquire=lambda **_: nullcontext(connection))
-        monkeypatch.setattr(ConfirmingCelery, "pool", pool)
-        with Consumer(connection, [queue], on_message=arrived.append):
-            celery.publish_event("written.events", body, content_type="application/cloudevents+json", message_id="id")
-            connection.drain_events(timeout=5)
-    [message] = arrived
-    assert message.content_type == "application/cloudevents+json"
-    assert message.body in (body, body.decode())

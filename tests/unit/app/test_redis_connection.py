@@ -94,9 +94,25 @@ def test_a_change_that_a_former_primary_refuses_goes_to_the_new_one(
             await waiting.set("a", "b")
         assert await waiting.set("a", "b"), "its loop tries again, and would for ever"
         await waiting.aclose()
+
+        redis_.connections = 0
+        with connection.connect(ApiSettings(), 1, repeats=False) as relays:
+            with pytest.raises(redis.ReadOnlyError):
+                await asyncio.to_thread(relays.set, "a", "b")
+            assert await asyncio.to_thread(relays.set, "a", "b")
         server.close()
 
     asyncio.run(change())
+
+
+def test_threads_share_a_bounded_number_of_connections(environment: Mapping[str, str]) -> None:
+    pool = connection.connect(ApiSettings(), 1).connection_pool
+    pool.timeout = 0.01
+    only = pool.get_connection()
+    with pytest.raises(redis.ConnectionError):
+        pool.get_connection()
+    pool.release(only)
+    assert pool.get_connection() is only
 
 
 def test_a_busy_workers_threads_wait_longer_for_their_turn_than_clients_do(environment: Mapping[str, str]) -> None:

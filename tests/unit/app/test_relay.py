@@ -1,7 +1,7 @@
 """The relay over a small stand-in for the outbox' stream."""
 
-import asyncio
 import threading
+import time
 from typing import Any
 
 import pytest
@@ -10,6 +10,7 @@ from redis.exceptions import ConnectionError, OutOfMemoryError
 
 from app.api import relay
 from app.api.relay import Relay
+from tests.common.clients import wait_for
 
 Entries = dict[bytes, bytes]
 
@@ -22,32 +23,33 @@ class Outbox:
         self._dead = [(number + 1000, name) for number, name in enumerate(dead or [])]
         self._own: list[tuple[int, str]] = []
         self.faults = 0
+        self.fault: type[Exception] = ConnectionError
         self.is_full = False
 
     @property
     def waiting(self) -> list[str]:
         return [name for _, name in [*self._own, *self._new, *self._dead]]
 
-    async def xgroup_create(self, *_: Any, **__: Any) -> None:
+    def xgroup_create(self, *_: Any, **__: Any) -> None:
         if self.is_full:
             raise OutOfMemoryError("command not allowed when used memory > 'maxmemory'.")
 
-    async def xreadgroup(self, group: str, consumer: str, streams: dict[str, str], **_: Any) -> Any:
+    def xreadgroup(self, group: str, consumer: str, streams: dict[str, str], **_: Any) -> Any:
         if self.faults:
             self.faults -= 1
-            raise ConnectionError
+            raise self.fault
         [start] = streams.values()
         if start == ">":
-            await asyncio.sleep(0.001)
+            time.sleep(0.001)
             self._own, self._new = self._own + self._new, []
         return [[b"outbox", [(number, {b"task_id": name.encode()}) for number, name in self._own]]]
 
-    async def xautoclaim(self, *_: Any, **__: Any) -> Any:
+    def xautoclaim(self, *_: Any, **__: Any) -> Any:
         claimed, self._dead = self._dead, []
         self._own = claimed + self._own
         return [b"0-0", claimed, []]
 
-    async def xinfo_consumers(self, *_: Any) -> list[Any]:
+    def xinfo_consumers(self, *_: Any) -> list[Any]:
         return []
 
     def pipeline(self, **_: Any) -> "Outbox":
@@ -58,7 +60,7 @@ class Outbox:
     def xdel(self, stream: str, *numbers: int) -> None:
         self._own = [entry for entry in self._own if entry[0] not in numbers]
 
-    async def execute(self) -> None: ...
+    def execute(self) -> None: ...
 
 
 class Broker:
@@ -94,18 +96,12 @@ def relay_to(publish: Any, outbox: Any, *, threads: int) -> Relay:
 
 
 def run_until_empty(outbox: Any, broker: Broker, threads: int = 2) -> None:
-    async def run() -> None:
-        one = relay_to(broker.publish, outbox, threads=threads)
-        task = asyncio.create_task(one.run())
-        try:
-            async with asyncio.timeout(5):
-                while outbox.waiting:
-                    await asyncio.sleep(0.002)
-        finally:
-            task.cancel()
-            one.close()
-
-    asyncio.run(run())
+    one = relay_to(broker.publish, outbox, threads=threads)
+    one.start()
+    try:
+        wait_for("an empty outbox", lambda: not outbox.waiting, every_seconds=0.002)
+    finally:
+        one.stop()
 
 
 def test_entries_are_published_and_deleted() -> None:
@@ -148,19 +144,17 @@ def test_a_relay_that_is_told_to_stop_finishes_what_it_has_begun() -> None:
         may_end.wait(5)
         published.append(task_id)
 
-    async def run() -> None:
-        task = asyncio.create_task(relay_to(publish, outbox, threads=1).run())
-        await asyncio.to_thread(begun.wait, 5)
-        task.cancel()
-        asyncio.get_running_loop().call_later(0.02, may_end.set)
-        await asyncio.gather(task, return_exceptions=True)
-
-    asyncio.run(run())
+    one = relay_to(publish, outbox, threads=1)
+    one.start()
+    begun.wait(5)
+    threading.Timer(0.02, may_end.set).start()
+    one.stop()
     assert (published, outbox.waiting) == (["a"], []), "the scan would wait until another process takes it over"
 
 
-def test_the_relay_survives_redis_being_away() -> None:
+@pytest.mark.parametrize("fault", [ConnectionError, LookupError])
+def test_the_relay_survives_redis_being_away_and_its_own_faults(fault: type[Exception]) -> None:
     outbox, broker = Outbox(["a"]), Broker()
-    outbox.faults = 3
+    outbox.faults, outbox.fault = 3, fault
     run_until_empty(outbox, broker)
     assert broker.published == ["a"]

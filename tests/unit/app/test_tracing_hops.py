@@ -93,10 +93,7 @@ def relayed(entry: dict[bytes, bytes], publish: Any) -> bool:
     nothing: Any = None
     relay = Relay(nothing, nothing, threads=1)
     relay.publish = publish  # type: ignore[method-assign]
-    try:
-        return relay._hand_over({b"task_id": SCAN.encode(), **entry}, threading.Event())
-    finally:
-        relay.close()
+    return relay._hand_over({b"task_id": SCAN.encode(), **entry}, threading.Event())
 
 
 def test_the_relay_goes_on_with_the_trace_of_an_entry(recorded: Recorded) -> None:

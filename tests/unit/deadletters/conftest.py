@@ -10,7 +10,8 @@ from uuid import uuid4
 import pytest
 
 from app import topology
-from app.deadletters.broker import BrokerUnavailable, Publication
+from app.confirms import Publication
+from app.deadletters.broker import BrokerUnavailable
 from app.deadletters.message import DeadLetter
 
 REWARD = topology.REWARD_TASK.queue

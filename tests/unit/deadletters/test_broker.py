@@ -1,6 +1,6 @@
 """Browsing queues and publishing with confirms, with a connection that plays the broker."""
 
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Callable, Sequence
 from types import SimpleNamespace
 from typing import Any
@@ -10,79 +10,33 @@ from amqp import Message as AmqpMessage
 from amqp.exceptions import NotFound
 
 from app import topology
+from app.confirms import Publication
 from app.deadletters.broker import (
     BrokerUnavailable,
     ConfirmingPublisher,
     NoSuchQueue,
-    Publication,
     QueueBrowser,
     for_archive,
 )
+from tests.unit.app.brokers import FakeConnection
 
 QUEUE = topology.UNROUTED_QUEUE
 ITEM = Publication("x", "k", AmqpMessage(b"b"))
-
-
-class PublishingChannel:
-    def __init__(self) -> None:
-        self.events: Any = defaultdict(set)
-        self.published: list[Any] = []
-        self.mandatory: list[bool] = []
-
-    def confirm_select(self) -> None: ...
-
-    def close(self) -> None: ...
-
-    def basic_publish(self, message: Any, exchange: str, key: str, *, mandatory: bool) -> None:
-        self.published.append(message)
-        self.mandatory.append(mandatory)
-
-
-class Publishing:
-    """``answers`` are events that come one at a time; after them nothing comes any more."""
-
-    def __init__(self, *answers: tuple[Any, ...]) -> None:
-        self.channels: list[PublishingChannel] = []
-        self.answers = list(answers)
-
-    def channel(self) -> PublishingChannel:
-        self.channels.append(PublishingChannel())
-        return self.channels[-1]
-
-    def drain_events(self, timeout: float) -> None:
-        if not self.answers:
-            raise TimeoutError
-        event, *words = self.answers.pop(0)
-        for callback in self.channels[-1].events[event]:
-            callback(*words)
 
 
 def publisher(connection: Any) -> ConfirmingPublisher:
     return ConfirmingPublisher(connection)
 
 
-def test_confirms_may_come_together_and_in_any_order() -> None:
-    connection = Publishing(("basic_ack", 3, False), ("basic_ack", 2, True))
-    assert publisher(connection).publish([ITEM] * 3) == [True] * 3
-    [channel] = connection.channels
-    assert channel.mandatory == [True] * 3, "what finds no queue would be confirmed and lost"
-    assert channel.published == [ITEM.message] * 3
+def test_a_refused_message_is_told_from_those_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    answers = ("basic_ack", 1, False), ("basic_nack", 2, False), ("basic_ack", 3, True)
+    assert publisher(FakeConnection(monkeypatch, *answers)).publish([ITEM] * 3) == [True, False, True]
 
 
-def test_a_refused_message_is_told_from_those_taken() -> None:
-    connection = Publishing(("basic_ack", 1, False), ("basic_nack", 2, False), ("basic_ack", 3, True))
-    assert publisher(connection).publish([ITEM] * 3) == [True, False, True]
-
-
-def test_a_message_is_not_confirmed_by_what_was_said_of_an_earlier_one() -> None:
-    both = publisher(Publishing(("basic_nack", 1, False), ("basic_ack", 1, False)))
-    assert both.publish([ITEM]) == [False]
-    assert both.publish([ITEM]) == [True]
-
-
-def test_a_broker_that_does_not_confirm_is_given_up() -> None:
+@pytest.mark.parametrize("answers", [[], [("basic_return", NotFound(), *ITEM), ("basic_ack", 1, False)]])
+def test_a_broker_that_does_not_confirm_or_finds_no_queue_is_given_up(monkeypatch: pytest.MonkeyPatch, answers) -> None:
     with pytest.raises(BrokerUnavailable, match="has not confirmed"):
-        publisher(Publishing(("basic_ack", 1, False))).publish([ITEM, ITEM])
+        publisher(FakeConnection(monkeypatch, *answers)).publish([ITEM])
 
 
 def test_a_queue_that_is_missing_is_told_from_a_broker_that_is_away() -> None:

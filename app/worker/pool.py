@@ -1,0 +1,103 @@
+"""The threads of a worker, and the acknowledgements of what they have done."""
+
+import logging
+import socket
+import time
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from itertools import groupby
+from operator import attrgetter
+from typing import Any
+
+from celery.concurrency.thread import TaskPool
+from kombu.asynchronous.hub import Hub
+from kombu.message import Message
+
+from app.amqp_io import corked
+
+logger = logging.getLogger(__name__)
+
+ACK_DELAY_SECONDS = 0.2
+"""So long an acknowledgement may wait for others. A quorum queue writes to its disk for each that comes alone."""
+
+_LAST_ACKS_SECONDS = 0.5
+"""RabbitMQ drops acknowledgements that it has not yet passed to a quorum queue when their channel closes."""
+
+
+class DrainingPool(TaskPool):
+    """When it stops, it keeps the worker's event loop going until the last task has ended.
+
+    The loop sends the acknowledgements and the heartbeats. Celery's own pool only waits, and all acknowledgements go
+    out in the moment in which the connection is closed: most of them for nothing.
+    """
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._hub: Hub = None
+        self._running: set[Future[Any]] = set()
+        self._done: deque[Message] = deque()
+        self._has_timer = False
+        self._is_stopping = False
+
+    def register_with_event_loop(self, loop: Hub) -> None:
+        """With each new connection. Celery may have cancelled the timers of the last one."""
+        super().register_with_event_loop(loop)
+        self._hub = loop
+        self._has_timer = False
+
+    def submit(self, work: Callable[..., None], *args: object) -> None:
+        """Has ``work`` done in a thread. A pool that stops does nothing: the message goes to another worker."""
+        if not self._is_stopping:
+            running = self.executor.submit(work, *args)
+            self._running.add(running)
+            running.add_done_callback(self._running.discard)
+
+    def acknowledge(self, message: Message) -> None:
+        """From any thread. It does not wait for others where the broker may soon hold messages back for want of it."""
+        self._done.append(message)
+        if self._is_stopping or 2 * (len(self._running) + len(self._done)) > self.limit:
+            self._hub.call_soon(self._send_acknowledgements)
+        elif not self._has_timer:
+            self._has_timer = True
+            self._hub.call_soon(self._hub.call_later, ACK_DELAY_SECONDS, self._on_timer)
+
+    def _on_timer(self) -> None:
+        self._has_timer = False
+        self._send_acknowledgements()
+
+    def _send_acknowledgements(self) -> None:
+        """Messages of a lost connection are delivered again."""
+        done = [self._done.popleft() for _ in range(len(self._done))]
+        for connection, messages in groupby(done, attrgetter("channel.connection")):
+            if connection is None or not connection.connected:
+                continue
+            try:
+                with corked(connection.sock):
+                    for message in messages:
+                        message.ack()
+            except OSError:
+                # The loop reads the end and connects anew. An error from here could break off its cleaning up.
+                with suppress(OSError):
+                    connection.sock.shutdown(socket.SHUT_RDWR)
+
+    def on_stop(self) -> None:
+        self._is_stopping = True
+        # What waits for a thread was not begun; unacknowledged, it goes to another worker.
+        self.executor.shutdown(wait=False, cancel_futures=True)
+        try:
+            self._send_acknowledgements()
+            self._drain()
+        except Exception as error:
+            logger.warning("the last acknowledgements may be lost: %r", error)
+        super().on_stop()
+
+    def _drain(self) -> None:
+        end: float | None = None
+        while self._hub is not None and (end is None or time.monotonic() < end):
+            if end is None and not self._running:
+                end = time.monotonic() + _LAST_ACKS_SECONDS
+                # Ends the loop's wait for events.
+                self._hub.call_later(_LAST_ACKS_SECONDS, lambda: None)
+            self._hub.run_once()
