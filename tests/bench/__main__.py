@@ -3,8 +3,9 @@
 Every figure is measured in rounds, beside its rivals on the same broker. A round goes through all figures that were
 asked for, so that a slow minute of the machine is in one round of each at most. For the last ones there may be time for
 some figures only: those come first whose rounds the machine's host disturbed. Prints a line a figure, and writes
-docs/benchmarks.md and .lab/bench.json: a list of {figure, value (the median), least, most, rounds, unit, goal,
-verdict, rivals, note, core_seconds, stolen, command, cores, commit, versions}. What makes a verdict stands on the
+.lab/bench.json: a list of {figure, value (the median), least, most, rounds, unit, goal, verdict, rivals, note,
+core_seconds, stolen, command, cores, commit, versions}. A goal is met if every round is within 1.05 times of it, and
+missed if every round is beyond 1.15 times. Without names, it measures the figures of docs/benchmarks.md and writes that
 page. Loads are bounded in count and time. The figures that need a lab take the one that is up, or bring one up and
 leave it. What rivals print goes to .lab/bench.log.
 """
@@ -35,6 +36,7 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "chain": chains.steady,
     "hops": chains.hops,
     "steady": pipeline.steady,
+    "rate": pipeline.rate,
     "burst": pipeline.burst,
     "flight": pipeline.flight,
     "rewards": pipeline.rewards,
@@ -47,15 +49,13 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "cold-tools": lab.cold_tools,
 }
 NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues")
-BY_NAME_ALONE = ("up", "flight", "workers", "up-prod", "cold-tools")
-"""They take long by themselves."""
-BY_DEFAULT = tuple(name for name in FIGURES if name not in BY_NAME_ALONE)
-"""Half an hour on 2 cores."""
+BY_DEFAULT = ("load", "steady", "rate", "chain-burst", "chain", "posts")
+"""Those of docs/benchmarks.md."""
 ONCE = ("workers", "cold-tools")
 """A quarter of an hour each, in which slow minutes are evened out."""
 ROUNDS = 3
-LIMIT_MINUTES = 27
-"""Half an hour with the lab's start. On a machine that is too slow for three rounds by then there are fewer, unless
+LIMIT_MINUTES = 17
+"""20 minutes with the lab's start. On a machine that is too slow for three rounds by then there are fewer, unless
 they are asked for."""
 MOST_ROUNDS = 5
 """Where some of them were disturbed."""
@@ -95,6 +95,8 @@ def main() -> int:
             sys.stderr.write(f"fewer rounds than wanted, or disturbed ones: {', '.join(fewer)} (see --rounds)\n")
     finally:
         sys.stdout.writelines(line(figure.result) + "\n" for figure in figures.values())
+    if page.write([figure.entry("make bench") for figure in figures.values()]):
+        sys.stderr.write("wrote docs/benchmarks.md and docs/capacity.md\n")
     return int(failed)
 
 
@@ -126,9 +128,8 @@ def measured(name: str, figures: dict[str, Figure], stolen: Callable[[], float])
             this_round = replace(figure, core_seconds=(speed,), stolen=(stolen(),))
             figures[figure.name] = this_round.after(figures.get(figure.name))
             keep(figures[figure.name].entry(f"make bench ONLY={name}"))
-        page.write()
     except Exception:
-        # Half an hour of other figures is not given up for the fault of one.
+        # The other figures are not given up for the fault of one.
         sys.stderr.write(f"{name} could not be measured:\n{traceback.format_exc()}")
         return False
     return True

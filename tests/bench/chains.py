@@ -68,7 +68,7 @@ class Chain:
 
 @dataclass(frozen=True)
 class Run:
-    """All chains of one run, and what the whole machine took for them: the start of their publisher is in it."""
+    """All chains of one run, and what the whole machine took for them, without the start of their publisher."""
 
     chains: list[Chain]
     cpu_seconds: float
@@ -142,7 +142,7 @@ def run(
         with LOG.open("ab") as log, working(contender, environment, replace(broker, vhost=VHOST), log):
             before = machine_seconds()
             drive = _command(contender, "drive", count, per_second)
-            subprocess.run(drive, cwd=ROOT, env=environment, stdout=log, stderr=log, check=True)
+            before += float(subprocess.check_output(drive, cwd=ROOT, env=environment, stderr=log))
             patience = 60 + count / per_second + model_seconds
             wait_for(f"{count} chains of {contender.name}", lambda: _lines(output) >= count, patience)
             cpu_seconds = machine_seconds() - before

@@ -1,7 +1,4 @@
-"""Curves: what more workers drain a second, and what larger messages cost.
-
-Each point is a figure of its own, because docs/capacity.md is checked against them.
-"""
+"""Curves: what more workers drain a second, and what larger messages cost."""
 
 import asyncio
 import statistics

@@ -29,9 +29,11 @@ from tests.common.rewards import CAN, FLUSH_SECONDS, Arrivals, Rows, submit
 VISION_SECONDS, ANSWER_SECONDS = 3.5, 7.0
 MODEL_SECONDS = VISION_SECONDS + ANSWER_SECONDS
 BURST = 1000
+RATE_CLIENTS = 100
+SCANS_A_SECOND = "scans, highest rate"
 FLIGHT_SECONDS = 60
 FLIGHT_RATES = (40, 100)
-"""Scans a second. Two cores are enough for the first; the second is the goal's, and needs four (docs/profiles.md)."""
+"""Scans a second."""
 PATIENCE_SECONDS = 600
 """For one request. A slow machine of two cores has four minutes of work in a minute of 100 scans a second."""
 
@@ -74,6 +76,20 @@ def steady() -> Iterator[Figure]:
     for name, values in in_turns({OURS: one}).items():
         unit = "%" if name == "completed of accepted" else "ms"
         yield Figure(f"20 scans/s: {name}", unit, values, goals.get(name), f"{NOTE}, model 1.5 s")
+
+
+def rate() -> Iterator[Figure]:
+    """As many scans as the machine completes: each client sends its next photo when it has its answer."""
+
+    def one() -> Round:
+        with lab_model(lab_stack().shell).set(vision_seconds=0.1, answer_seconds=0.1):
+            body, begun = Body(FORM_TYPE, form(photo())), time.monotonic()
+            scans = asyncio.run(load(body, count=BURST, per_second=1e6, clients=RATE_CLIENTS))
+            return {"rate": sum(scan.done is not None for scan in scans) / (time.monotonic() - begun)}
+
+    yield Figure(
+        SCANS_A_SECOND, "scans/s", in_turns({OURS: one})["rate"], note=f"{NOTE}, model 0.2 s, {RATE_CLIENTS} clients"
+    )
 
 
 def burst() -> Iterator[Figure]:
@@ -150,11 +166,16 @@ def rewards() -> Iterator[Figure]:
         yield Figure(f"rewards: {name}", unit, values, goal, f"{per_second} scans/s, the model's time left out")
 
 
-async def load(body: Body, *, count: int, per_second: float) -> list[Scan]:
-    """Posts scans at a rate and follows each by its event stream."""
+async def load(body: Body, *, count: int, per_second: float, clients: int | None = None) -> list[Scan]:
+    """Posts scans at a rate and follows each by its event stream. No more than ``clients`` are under way at a time."""
+    free = asyncio.Semaphore(clients or count)
     async with many_connections(lab_stack().shell.environment["API_URL"], "bench", PATIENCE_SECONDS) as http:
 
         async def one(_: int) -> Scan:
+            async with free:
+                return await followed()
+
+        async def followed() -> Scan:
             started = time.monotonic()
             events_url = await accepted_post(http, body)
             accepted = time.monotonic() - started

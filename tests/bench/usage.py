@@ -89,7 +89,7 @@ ROWS_SECONDS = 7
 """Within which the last reward stands in both tables."""
 COST = "CPU of a scan: "
 """Begins the figures that say what one takes."""
-CLIENTS, MACHINE = "the clients", "the whole machine"
+STACK, CLIENTS, MACHINE = "all pods", "the clients", "the whole machine"
 
 
 def load() -> Iterator[Figure]:
@@ -125,7 +125,11 @@ def spent(shell: Shell, run: Callable[[], object]) -> dict[str, float]:
     """CPU seconds that each component took meanwhile, and the whole machine, clients and lab included."""
     clients, machine = time.process_time(), machine_seconds()
     pods = pods_spent(shell, run)
-    return pods | {CLIENTS: time.process_time() - clients, MACHINE: machine_seconds() - machine}
+    return pods | {
+        STACK: sum(pods.values()),
+        CLIENTS: time.process_time() - clients,
+        MACHINE: machine_seconds() - machine,
+    }
 
 
 def start() -> Iterator[Figure]:

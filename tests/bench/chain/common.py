@@ -11,6 +11,7 @@ Only the standard library: rivals have environments of their own.
 import argparse
 import json
 import os
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -96,4 +97,6 @@ def main(work: Callable[[], object], drive: Callable[[int, float], object]) -> N
     if arguments.role == "work":
         work()
     else:
+        # The CPU time of its imports, which is no chain's.
+        sys.stdout.write(f"{time.process_time()}\n")
         drive(arguments.count, arguments.per_second)

@@ -1,69 +1,50 @@
-"""The page says what the results say, and no more."""
+"""The pages say what one run has measured, and no more."""
 
-import json
 from pathlib import Path
-from xml.etree import ElementTree
 
-from tests.bench.page import slug, write
-from tests.bench.record import OURS, Figure, Goal
+import pytest
 
-BURST = Figure(
-    "chain: burst of 1,000",
-    "chains/s",
-    {OURS: [300.0, 310.0], "faststream": [290.0, 295.0]},
-    Goal(rival="faststream", is_least=True),
-    core_seconds=(0.654, 1.3),
-    stolen=(0.2, 4.4),
-)
-IDLE = Figure("idle: memory", "MiB", {OURS: [2345.6]})
+from tests.bench import capacity
+from tests.bench.page import ROWS, write
+from tests.bench.record import OURS, Figure
+from tests.bench.usage import COST
+
+BURST = "chain: burst of 1,000"
+COSTS = [COST + name for name in (capacity.WORKER, capacity.BROKER, capacity.REDIS, capacity.POSTGRES)]
 
 
-def test_the_page_has_each_figure_and_a_picture_of_those_with_rivals(tmp_path: Path) -> None:
-    results, page = tmp_path / "bench.json", tmp_path / "docs" / "benchmarks.md"
-    results.write_text(json.dumps([BURST.entry("make bench ONLY=chain"), IDLE.entry("make bench ONLY=idle")]))
-    write(results, page)
-    text = page.read_text()
-    assert (
-        "| chain: burst of 1,000 | 305 | (300–310) | chains/s | ≥ faststream | met | faststream 292 (290–295) |" in text
-    )
-    assert "|  | 0.65–1.30 s | 0–4 % | `make bench ONLY=chain` | `" in text, "nobody can tell how quick the machine was"
-    assert "| idle: memory | 2,346 |" in text
-    assert [file.name for file in page.parent.glob("*.svg")] == ["chain-burst-of-1-000.svg"]
-    assert f"({slug(BURST.name)}.svg)" in text
-    picture = ElementTree.parse(page.with_name("chain-burst-of-1-000.svg"))
-    widths = {
-        rect.get("class"): float(rect.get("width", 0)) for rect in picture.iter("{http://www.w3.org/2000/svg}rect")
-    }
-    assert widths["ours"] > widths["bar"] > 0
+@pytest.fixture(scope="module")
+def entries():
+    values = {name: {OURS: [50.0, 50.0]} for name in (*ROWS, "idle: memory")}
+    values |= {name: {OURS: [6.0, 6.0]} for name in COSTS}
+    values[BURST] = {OURS: [300.0, 310.0], "celery": [90.0, 95.0], "kombu": [777.0, 777.0]}
+    machine = {"core_seconds": (0.654, 1.3), "stolen": (0.2, 4.4)}
+    return [Figure(name, "1/s", its, note="how", **machine).entry("make bench") for name, its in values.items()]
 
 
-def test_results_from_before_the_machine_was_watched_stay_on_the_page(tmp_path: Path) -> None:
-    results, page = tmp_path / "bench.json", tmp_path / "benchmarks.md"
-    kept = IDLE.entry("make bench ONLY=idle")
-    del kept["core_seconds"], kept["stolen"]
-    results.write_text(json.dumps([kept]))
-    write(results, page)
-    assert "| idle: memory | 2,346 |" in page.read_text()
-
-
-def test_the_page_says_how_well_growth_was_predicted(tmp_path: Path) -> None:
-    results, page = tmp_path / "bench.json", tmp_path / "docs" / "benchmarks.md"
-    sizes = {"1 kB": 3.0, "10 kB": 3.0, "100 kB": 5.0, "1 MB": 23.0}
-    figures = [Figure(f"message of {name}: publish → consume, p50", "ms", {OURS: [ms]}) for name, ms in sizes.items()]
-    results.write_text(json.dumps([figure.entry("make bench ONLY=sizes") for figure in figures]))
-    write(results, page)
-    assert "| message of 10 kB: publish → consume, p50, ms | 3.18 | 3 | +6 % |" in page.read_text()
-
-
-def test_what_to_run_is_computed_anew_between_its_marks(tmp_path: Path) -> None:
-    results, page = tmp_path / "bench.json", tmp_path / "benchmarks.md"
-    components = ("scan/scan-worker", "rabbitmq/rabbitmq", "redis/redis", "postgres/postgres")
-    figures = [Figure(f"CPU of a scan: {name}", "ms", {OURS: [6.0]}) for name in components]
-    figures.append(Figure("POST, highest rate", "1/s", {OURS: [50.0]}))
-    results.write_text(json.dumps([figure.entry("make bench ONLY=load") for figure in figures]))
+@pytest.fixture
+def docs(tmp_path: Path) -> Path:
+    (tmp_path / "benchmarks.md").write_text("old")
     (tmp_path / "capacity.md").write_text("before\n<!-- computed -->\nold\n<!-- end -->\nafter\n")
-    write(results, page)
-    text = (tmp_path / "capacity.md").read_text()
+    return tmp_path
+
+
+def test_the_page_is_one_table_with_a_column_for_each_rival(entries, docs: Path) -> None:
+    assert write(entries, docs)
+    text = (docs / "benchmarks.md").read_text()
+    assert "| Chains: highest rate | 1/s | 305 (300–310) |  | 92.5 (90–95) |  | how |" in text
+    assert sum(line.startswith("|") for line in text.splitlines()) == 2 + len(ROWS)
+    assert "0.65–1.30 s" in text, "nobody can tell how quick the machine was"
+
+
+def test_a_run_of_some_figures_leaves_the_pages_alone(entries, docs: Path) -> None:
+    assert not write([entry for entry in entries if entry["figure"] != BURST], docs)
+    assert all("old" in page.read_text() for page in docs.iterdir())
+
+
+def test_what_to_run_is_computed_anew_between_its_marks(entries, docs: Path) -> None:
+    write(entries, docs)
+    text = (docs / "capacity.md").read_text()
     assert text.startswith("before\n<!-- computed -->\n")
     assert text.endswith("<!-- end -->\nafter\n")
     assert "| 1,000,000 | 57.9/s | 608 | 2 | 2 |" in text
