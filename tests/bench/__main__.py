@@ -54,7 +54,7 @@ BY_DEFAULT = ("load", "steady", "rate", "chain-burst", "chain", "posts")
 ONCE = ("workers", "cold-tools")
 """A quarter of an hour each, in which slow minutes are evened out."""
 ROUNDS = 3
-LIMIT_MINUTES = 17
+LIMIT_MINUTES = 16
 """20 minutes with the lab's start. On a machine that is too slow for three rounds by then there are fewer, unless
 they are asked for."""
 MOST_ROUNDS = 5
