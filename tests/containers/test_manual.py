@@ -39,6 +39,8 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """This one under another name, without what was made in it."""
     folder = tmp_path_factory.mktemp("own") / "checkout"
     shutil.copytree(ROOT, folder, ignore=shutil.ignore_patterns(".*", "__pycache__"))
+    # Without it the image would be another one, which tests that run meanwhile remove as outdated.
+    shutil.copy(ROOT / "app" / ".dockerignore", folder / "app")
     compose = folder / "compose.yaml"
     compose.write_text(compose.read_text().replace("name: eco2\n", f"name: {project()}\n"))
     return folder
