@@ -36,6 +36,8 @@ OUTBOX_MAX_ENTRIES = 20
 EXPIRING = 1000
 EXPIRE_SECONDS = 5
 """Long enough to publish all of them before the first expires, also on a slow machine: it takes some 0.3 s."""
+FORWARD_AGAIN_SECONDS = 180
+"""A broker that starts may look for the dead-letter exchange too soon, and tries again after this time."""
 RUNG = topology.REWARD_LADDER[0]
 TARGET = topology.archive_queue(topology.DEFAULT_QUEUE)
 """A queue that nobody consumes. A retry queue hands its messages to the queue that their routing key names."""
@@ -89,7 +91,7 @@ class Expiring:
             return found == self.ids
 
         try:
-            wait_for("all messages", are_all_there)
+            wait_for("all messages", are_all_there, FORWARD_AGAIN_SECONDS + 60)
         except AssertionError as error:
             raise AssertionError(f"{len(self.ids - found)} of {EXPIRING} messages are lost") from error
 
