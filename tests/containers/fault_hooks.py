@@ -14,7 +14,7 @@ from functools import cache
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from redis import Redis
+from redis import Redis, RedisError
 
 from app.api.relay import Relay
 from app.messages import TaskMessage
@@ -69,9 +69,17 @@ def order(scan_id: str) -> dict[str, list[str]]:
     return parse_qs(urlsplit(address.decode() if isinstance(address, bytes) else "").query)
 
 
+def is_ordered(scan_id: str, point: str) -> bool:
+    """Not while Redis is away. An error from here would dead-letter a message that the worker has rightly put off."""
+    try:
+        return order(scan_id).get("fault") == [point]
+    except RedisError:
+        return False
+
+
 def reach(scan_id: str, point: str) -> None:
     """Does what is ordered for a scan that comes to ``point``."""
-    if order(scan_id).get("fault") != [point]:
+    if not is_ordered(scan_id, point):
         return
     seen = int(redis().incr(f"fault-seen:{scan_id}:{point}"))
     if seen > int(order(scan_id)["times"][0]):

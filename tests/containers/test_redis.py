@@ -7,15 +7,17 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import httpx
 
 from app.steps.chain import ANSWER_FORM, CLASSIFICATION_FORM
+from app.steps.running import Defer
 from tests.common.clients import Json, Model, Scans, wait_for
 from tests.common.load import ENDS, Load
 from tests.common.processes import frozen, kill
-from tests.containers.application import Application
+from tests.containers.application import WORKER, Application
 
 ANSWER_SECONDS = 6.0
 """A client has to be told that Redis is away while it still listens: after one wait for it, not after two."""
@@ -109,6 +111,18 @@ def test_a_redis_that_goes_away_or_dies_loses_no_scan_and_clients_are_told(
     left = load.not_completed(timeout_seconds=90)
     assert not left, f"{len(left)} of {len(load.accepted)} scans that were answered 202 are lost: {left}"
     assert {scans.finish(task_id)["status"] for task_id in just_taken} == {"completed"}
+
+
+def test_a_message_comes_again_if_its_worker_cannot_reach_redis(
+    scans: Scans, photo: Path, application: Application
+) -> None:
+    deferred = partial(application.metric, WORKER, "scan_tasks_ended_total", Defer.end)
+    before = deferred()
+    with application.well_afterwards(), application.unreachable(6379, WORKER):
+        task_id = scans.submit(photo)
+        wait_for("the message to be put off twice", lambda: deferred() >= before + 2)
+    state = scans.finish(task_id)
+    assert state["status"] == "completed", state
 
 
 def test_a_frozen_redis_makes_nobody_wait_for_long_and_no_model_answer_twice(
