@@ -1,6 +1,7 @@
 """The gateway of a stack that has an issuer: each of its pods, with authz and the whole application behind them."""
 
 import json
+import ssl
 import statistics
 import time
 import uuid
@@ -27,6 +28,8 @@ GATEWAY_PORT = 8080
 TRIES = 15
 REFUSED_SECONDS = 0.1
 BLOCKED_SECONDS = 1.0
+UNUSED_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+"""Without one, httpx loads all public authorities for each request, and that would count as the gateway's time."""
 
 
 @pytest.fixture(scope="module")
@@ -77,7 +80,13 @@ def gateways(shell: Shell) -> list[str]:
 def post(gateway: str, token: str | None, **headers: str) -> httpx.Response:
     """Over a new connection: authz is asked by each thread of the gateway in its turn."""
     authorization = {} if token is None else {"Authorization": f"Bearer {token}"}
-    return httpx.post(f"{gateway}/classify/async", json={"image_url": CAN}, headers=authorization | headers, timeout=30)
+    return httpx.post(
+        f"{gateway}/classify/async",
+        json={"image_url": CAN},
+        headers=authorization | headers,
+        timeout=30,
+        verify=UNUSED_TLS,
+    )
 
 
 def accepted(shell: Shell) -> float:
