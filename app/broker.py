@@ -1,4 +1,4 @@
-"""Connections to the broker for processes that run no Celery, and publishing with them."""
+"""Connections to the broker, and publishing with them. Only a Celery worker's consumer and beat open their own."""
 
 import ssl
 from collections.abc import Iterator
@@ -14,7 +14,17 @@ from app.settings import BrokerSettings
 HEARTBEAT_SECONDS = 6
 """A cut is noticed after two of them."""
 
-_CONNECT_SECONDS = 4
+CONNECT_SECONDS = 4
+
+TRANSPORT_OPTIONS = {
+    "confirm_publish": True,
+    "write_timeout": CONFIRM_SECONDS,
+    # Connecting fails at once: the caller decides when to try again.
+    "max_retries": 1,
+    "interval_start": 0,
+    "interval_step": 0,
+    "interval_max": 0,
+}
 
 
 def broker_url(settings: BrokerSettings) -> str:
@@ -47,14 +57,13 @@ def broker_connection(
     return Connection(
         broker_url(settings),
         ssl=broker_tls(settings),
-        connect_timeout=_CONNECT_SECONDS,
+        connect_timeout=CONNECT_SECONDS,
         heartbeat=heartbeat_seconds,
         transport_options={
+            **TRANSPORT_OPTIONS,
             "confirm_publish": awaits_confirms,
-            "write_timeout": CONFIRM_SECONDS,
             # For an answer that the protocol owes, for example to opening a channel. Not for messages to come.
             "read_timeout": CONFIRM_SECONDS,
-            "max_retries": 1,
         },
     )
 

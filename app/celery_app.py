@@ -4,28 +4,29 @@ Celery declares nothing here: its queues and exchanges are ``no_declare`` and ca
 queue can never contradict the broker's (406), and its delayed-delivery queues never come to be.
 """
 
+from functools import partial
 from typing import Any
 
 from celery import signals
 from kombu.entity import Exchange, Queue
 
 from app import topology
-from app.broker import broker_tls, broker_url
-from app.confirms import CONFIRM_SECONDS
+from app.broker import CONNECT_SECONDS, TRANSPORT_OPTIONS, broker_connection, broker_tls, broker_url
+from app.confirms import PublisherPool
 from app.publishing import ConfirmingCelery
 from app.settings import BrokerSettings
 
-_CONNECT_SECONDS = 4
 _HEARTBEAT_SECONDS = 30
 
 
 def create_celery(settings: BrokerSettings, *, name: str, publishing_connections: int) -> ConfirmingCelery:
     """A Celery application for this broker and topology. It knows no tasks yet and connects to nothing yet."""
-    celery = ConfirmingCelery(name, set_as_current=False, publishing_connections=publishing_connections)
+    # Nobody would send the heartbeats of an idle connection.
+    new_connection = partial(broker_connection, settings, heartbeat_seconds=0, awaits_confirms=False)
+    publishers = PublisherPool(new_connection, publishing_connections)
+    celery = ConfirmingCelery(name, set_as_current=False, publishers=publishers)
     signals.setup_logging.connect(_keep_our_logging)
     celery.conf.update(_broker(settings) | _messages())
-    # Else they are loaded at the first publish, and a scan waits for 120 ms of CPU.
-    _ = celery.loader, celery.amqp, celery.conf.broker_url
     return celery
 
 
@@ -33,20 +34,13 @@ def _broker(settings: BrokerSettings) -> dict[str, Any]:
     return {
         "broker_url": broker_url(settings),
         "broker_use_ssl": broker_tls(settings),
-        "broker_connection_timeout": _CONNECT_SECONDS,
+        "broker_connection_timeout": CONNECT_SECONDS,
         "broker_connection_retry_on_startup": True,
         "broker_connection_max_retries": None,
         # A queue or a right that is not there yet, or for a moment, is no reason to end the worker.
         "broker_channel_error_retry": True,
         "broker_heartbeat": _HEARTBEAT_SECONDS,
-        "broker_transport_options": {
-            # One attempt to connect per publish: how often to try again is app/publishing.py's decision.
-            "max_retries": 1,
-            "interval_start": 0,
-            "interval_step": 0,
-            "interval_max": 0,
-            "write_timeout": CONFIRM_SECONDS,
-        },
+        "broker_transport_options": dict(TRANSPORT_OPTIONS),
     }
 
 

@@ -18,10 +18,9 @@ from amqp import Message
 from amqp.exceptions import MessageNacked
 from celery import Celery
 from celery.exceptions import Reject
-from kombu import Connection
 from kombu.entity import PERSISTENT_DELIVERY_MODE
 
-from app.confirms import CONFIRM_SECONDS, FAILURES, Publication, PublisherPool
+from app.confirms import FAILURES, Publication, PublisherPool
 from app.messages import TaskMessage
 from app.topology import RetryDelay
 from app.tracing.messages import carried, sending
@@ -42,9 +41,9 @@ class ConfirmingCelery(Celery):
     ``going_down`` is set, the next failure raises ``Reject``, which gives the message back.
     """
 
-    def __init__(self, *args: Any, publishing_connections: int, **kwargs: Any) -> None:
+    def __init__(self, *args: Any, publishers: PublisherPool, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self._publishers = PublisherPool(self._connection_for_publishing, publishing_connections)
+        self._publishers = publishers
         self.is_worker = False
         self.going_down = threading.Event()
         self.waits_for_room = True
@@ -95,10 +94,6 @@ class ConfirmingCelery(Celery):
             **properties,
         )
         self._publishers.publish(Publication(exchange, key, message))
-
-    def _connection_for_publishing(self) -> Connection:
-        # The time-out is for what the protocol owes, such as the answer to opening a channel.
-        return self.connection_for_write(transport_options={"read_timeout": CONFIRM_SECONDS})
 
 
 def _waits() -> Iterator[float]:

@@ -58,6 +58,10 @@ def test_the_workers_take_every_queue_that_tasks_go_to() -> None:
     }
 
 
+def test_the_broker_confirms_what_celery_itself_publishes(celery: ConfirmingCelery) -> None:
+    assert celery.connection_for_write().transport_options["confirm_publish"]
+
+
 def test_a_password_of_any_characters_reaches_the_broker_whole(celery: ConfirmingCelery) -> None:
     connection = celery.connection_for_write()
     assert (connection.userid, connection.password, connection.virtual_host) == ("scan-api", "b@/ker", topology.VHOST)

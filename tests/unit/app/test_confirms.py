@@ -2,12 +2,14 @@
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 from amqp import Message
 from amqp.exceptions import MessageNacked
 
-from app.confirms import Confirm, ConfirmChannel, Publication, PublisherPool
+from app import confirms
+from app.confirms import CONFIRM_SECONDS, Confirm, ConfirmChannel, Publication, PublisherPool
 from tests.common.clients import wait_for
 from tests.unit.app.brokers import FakeConnection
 
@@ -22,6 +24,21 @@ def test_confirms_may_come_together_and_in_any_order(monkeypatch):
         batch.pop(2).wait()
     for confirm in batch:
         confirm.wait()
+
+
+def test_a_batch_has_one_time_limit_for_all_its_confirms(monkeypatch):
+    channel = FakeConnection(monkeypatch, ("basic_ack", 1, False), ("basic_ack", 2, False))
+    waits = []
+
+    def answer_after_three_seconds(connection, timeout_seconds):
+        waits.append(timeout_seconds)
+        connection.answer()
+
+    monkeypatch.setattr(confirms, "receive", answer_after_three_seconds)
+    monkeypatch.setattr(confirms, "time", SimpleNamespace(monotonic=lambda: 3 * len(waits)))
+    with pytest.raises(TimeoutError):
+        ConfirmChannel(channel).publish([Confirm(ITEM) for _ in range(3)])
+    assert waits == [CONFIRM_SECONDS, CONFIRM_SECONDS - 3, CONFIRM_SECONDS - 6]
 
 
 def test_a_connection_that_has_not_confirmed_is_not_used_again(monkeypatch):

@@ -15,8 +15,7 @@ from app.confirms import FAILURES
 from app.messages import TaskMessage
 from app.settings import ApiSettings
 
-celery = create_celery(ApiSettings(), name="test", publishing_connections=1)
-celery.conf.update(broker_url="amqp://127.0.0.1:1")
+celery = create_celery(ApiSettings(rabbitmq_host="127.0.0.1", rabbitmq_port=1), name="test", publishing_connections=1)
 
 def use():
     try:
