@@ -119,6 +119,7 @@ class Relay:
         each = self._threads.map if len(entries) > 1 else map
         are_out = list(each(lambda entry: self._hand_over(entry[1], is_refused), entries))
         if done := [number for (number, _), is_out in zip(entries, are_out, strict=True) if is_out]:
+            # In this order: an entry that was acknowledged, but not deleted, would stay in the stream for ever.
             pipeline = self._redis.pipeline(transaction=False)
             pipeline.xdel(self.stream, *done)
             pipeline.xack(self.stream, _GROUP, *done)

@@ -76,6 +76,7 @@ class Decisions:
     def __init__(self, database: Engine, bus: EventBus = EventBus.RABBITMQ) -> None:
         self._database = database
         self._deciding = Recording(database, bus, select(_MADE), _HAS_HAPPENED)
+        # For an event that depends on no decision: there is nothing to ask, and it has always happened.
         self._recording = Recording(database, bus, select(true()), true())
 
     def decide(self, request: RewardRequest, catalogue: Snapshot) -> Decision:

@@ -21,8 +21,8 @@ event_type: ColumnElement[str] = column("type")
 class Recording:
     """A query that also stores events of one scan, and hands them to the bus. Those that are there already stay.
 
-    All of it is one statement, because a round trip to PostgreSQL costs more CPU than an INSERT. So it is given every
-    event that may happen, and ``has_happened`` says by their ``event_type`` which of them have.
+    All of it is one statement, which saves round trips to PostgreSQL. So it is given every event that may happen, and
+    ``has_happened`` says by their ``event_type`` which of them have.
     """
 
     def __init__(self, database: Engine, bus: EventBus, query: Select[Any], has_happened: ColumnElement[bool]) -> None:

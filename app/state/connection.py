@@ -46,7 +46,7 @@ def script(name: str) -> str:
 class _Pool(redis.BlockingConnectionPool):
     """Hands connections out as they are: a command opens its connection, and notices by itself if that has died.
 
-    redis-py's own pool polls each one first and keeps statistics, which takes as much CPU as the command.
+    redis-py's own pool spends CPU before every command: it polls the socket and keeps statistics.
     """
 
     def get_connection(self, *_: Any, **__: Any) -> Any:

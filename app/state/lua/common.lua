@@ -5,13 +5,9 @@ local CHANNEL = 'task-changes'
 -- Above it the oldest webhooks that wait for the broker are given up: they must not take the memory that scans need.
 local WEBHOOKS_MAX = 10000
 
-local now
 local function now_ms()
-  if not now then
-    local time = redis.call('TIME')
-    now = time[1] * 1000 + math.floor(time[2] / 1000)
-  end
-  return now
+  local time = redis.call('TIME')
+  return time[1] * 1000 + math.floor(time[2] / 1000)
 end
 
 -- Writes fields (a table of names and values) to the record, counts its version up and tells the event hubs.
