@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from app import topology
 from tests.chaos.clients import PATIENCE_SECONDS, Scan
 from tests.chaos.faults import FAULTS, Times
 from tests.chaos.result import Result, summarised
@@ -23,8 +24,8 @@ from tests.common.rewards import FLUSH_SECONDS, Rows
 
 BEFORE_SECONDS = 3
 AFTER_SECONDS = 5
-REWARD_SECONDS = 240
-"""A reward that failed thrice waits for its ladder (60 s), or for the next replay of dead letters."""
+REWARD_SECONDS = sum(rung.delay.total_seconds() for rung in topology.REWARD_LADDER) + 60
+"""A reward that fails three times waits in every retry queue of its ladder. A minute is for the work on it."""
 MODEL_SECONDS = 0.5
 """Each of the two calls: a scan takes a second of the model's time."""
 
