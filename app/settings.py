@@ -1,14 +1,47 @@
 """The environment of the app's containers, read once per process. No secret has a default."""
 
+import string
 from enum import StrEnum
 from typing import Annotated
 
-from pydantic import Field, HttpUrl, NonNegativeInt, PositiveFloat, PositiveInt, SecretStr
-from pydantic_settings import BaseSettings
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+    HttpUrl,
+    NonNegativeInt,
+    PositiveFloat,
+    PositiveInt,
+    SecretStr,
+)
+from pydantic_settings import BaseSettings, SettingsConfigDict
 
 from app.topology import VHOST
 
 Port = Annotated[int, Field(ge=1, le=65535)]
+
+_WRAPPING = string.whitespace + "\ufeff\u200b\u00a0\u3000\"'“”‘’"
+"""What files, shells and clipboards leave around a value."""
+
+
+def _trimmed(value: object) -> object:
+    return value.strip(_WRAPPING) if isinstance(value, str) else value
+
+
+def _fit_for_a_header(key: SecretStr) -> SecretStr:
+    text = key.get_secret_value()
+    if not (text.isascii() and text.isprintable()):
+        raise ValueError("the key must be one line of printable ASCII characters")
+    return key
+
+
+ModelName = Annotated[str, BeforeValidator(_trimmed)]
+
+
+class Environment(BaseSettings):
+    """The base of all settings. An error names the variable, and shows no value: there are secrets among them."""
+
+    model_config = SettingsConfigDict(hide_input_in_errors=True)
 
 
 class EventBus(StrEnum):
@@ -20,7 +53,7 @@ class EventBus(StrEnum):
     """Debezium reads them from PostgreSQL's log."""
 
 
-class ProcessSettings(BaseSettings):
+class ProcessSettings(Environment):
     """How a process tells what it does."""
 
     log_level: str = "INFO"
@@ -40,7 +73,7 @@ class BrokerSettings(ProcessSettings):
     """PEM certificates of who may vouch for the broker; it must then speak TLS, under its host's name. Empty: plain."""
 
 
-class RedisSettings(BaseSettings):
+class RedisSettings(Environment):
     """Where the scans are."""
 
     redis_host: str
@@ -57,7 +90,7 @@ class Settings(BrokerSettings, RedisSettings):
     """What the processes of a scan need."""
 
 
-class WebhookSettings(BaseSettings):
+class WebhookSettings(Environment):
     """How scans' ends are told to receivers."""
 
     webhook_secret: SecretStr = SecretStr("")
@@ -106,10 +139,12 @@ class WorkerSettings(BrokerSettings):
 
 
 class ScanWorkerSettings(WorkerSettings, Settings):
-    model_base_url: HttpUrl
-    model_api_key: SecretStr
-    model_vision: str
-    model_answer: str
+    model_base_url: Annotated[HttpUrl, BeforeValidator(_trimmed), Field(repr=False)]
+    """It may hold a password, or a key in its query."""
+    model_api_key: Annotated[SecretStr, BeforeValidator(_trimmed), AfterValidator(_fit_for_a_header)] = SecretStr("")
+    """Empty: the model needs none."""
+    model_vision: ModelName
+    model_answer: ModelName
     model_timeout_seconds: PositiveFloat = 60
     """Wall time of one model call, from the connection to the last byte."""
 
@@ -139,7 +174,7 @@ class WebhookWorkerSettings(WorkerSettings, WebhookSettings):
     """Nearly all of them wait for a receiver, for up to 15 s."""
 
 
-class PostgresSettings(BaseSettings):
+class PostgresSettings(Environment):
     """Where the decisions, the catalogue and the ownerships are."""
 
     postgres_host: str
@@ -236,7 +271,7 @@ class BeatSettings(BrokerSettings):
     """Where it keeps what it has sent last. It may be lost."""
 
 
-class GatewaySettings(BaseSettings):
+class GatewaySettings(Environment):
     """What Envoy's configuration is made of. Without an issuer the gateway believes the header X-User-ID."""
 
     api_host: str = "scan-api"
