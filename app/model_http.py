@@ -34,7 +34,7 @@ class Poster:
         path = self._url._replace(scheme="", netloc="", fragment="").geturl()
         self._target = path
         if self._proxy and self._tls is None:
-            self._target = url
+            self._target = f"http://{host}{path}"
             self._headers |= _login(self._proxy)
         self._idle: deque[tuple[HTTPConnection, float]] = deque()
 
@@ -133,10 +133,13 @@ class _BoundedReader(io.RawIOBase):
 
 def _login(proxy: SplitResult) -> dict[str, str]:
     """The header by which a proxy knows its user."""
-    if proxy.username is None:
-        return {}
-    names = f"{unquote(proxy.username)}:{unquote(proxy.password or '')}"
-    return {"Proxy-Authorization": f"Basic {base64.b64encode(names.encode()).decode()}"}
+    return {} if proxy.username is None else {"Proxy-Authorization": basic_credentials(proxy)}
+
+
+def basic_credentials(url: SplitResult) -> str:
+    """The user and the password of an address, as the value of a header."""
+    names = f"{unquote(url.username or '')}:{unquote(url.password or '')}"
+    return f"Basic {base64.b64encode(names.encode()).decode()}"
 
 
 def _left(end: float) -> float:

@@ -4,6 +4,7 @@ import json
 import ssl
 import threading
 import time
+import traceback
 from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -34,14 +35,14 @@ class Said(BaseModel):
     text: str
 
 
-def completion(content: str | None, refusal: str | None = None, finish_reason: str = "stop", **others: Any) -> bytes:
+def completion(content: object, refusal: str | None = None, finish_reason: str = "stop", **others: Any) -> bytes:
     message = {"role": "assistant", "content": content, "refusal": refusal}
     choice = {"index": 0, "finish_reason": finish_reason, "logprobs": None, "message": message}
     document = {"id": "1", "object": "chat.completion", "created": 1, "model": "m", "choices": [choice], **others}
     return json.dumps(document).encode()
 
 
-def error(**fields: str | None) -> bytes:
+def error(**fields: object) -> bytes:
     return json.dumps({"error": fields}).encode()
 
 
@@ -87,6 +88,7 @@ class Server:
         self.behaviour: Behaviour = hanging
         self.asked: list[dict[str, Any]] = []
         self.paths: list[str] = []
+        self.headers: dict[str, str] = {}
         self.callers: set[int] = set()
         """Their ports."""
         self.tunnels: list[tuple[str, str | None]] = []
@@ -95,6 +97,7 @@ class Server:
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 outer.paths.append(self.path)
+                outer.headers = dict(self.headers)
                 outer.callers.add(self.client_address[1])
                 outer.asked.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
                 try:
@@ -124,9 +127,26 @@ def server() -> Iterator[Server]:
     server.http.shutdown()
 
 
-def ask(url: str, timeout_seconds: float = PATIENT_SECONDS) -> Said:
-    with closing(ModelClient(base_url=url, api_key="key", timeout_seconds=timeout_seconds)) as client:
-        return client.complete(model="m", name="said", messages=[{"role": "user", "content": "?"}], answer=Said)
+UPLOAD = "data:image/jpeg;base64,/9j/4AAQSkZJRgABAQ"
+ADDRESS = "https://images.example/alice/can.jpg?signature=opensesame"
+HELLO = '{"text": "hello"}'
+NO_URLS = error(message="image URLs are not currently supported, please use base64 encoded data instead")
+
+
+def show(client: ModelClient, picture: str = UPLOAD, text: str = "?") -> Said:
+    content = [{"type": "image_url", "image_url": {"url": picture}}, {"type": "text", "text": text}]
+    return client.complete(model="m", name="said", messages=[{"role": "user", "content": content}], answer=Said)
+
+
+def ask(url: str, timeout_seconds: float = PATIENT_SECONDS, key: str = "sk-made-up", **given: str) -> Said:
+    with closing(ModelClient(base_url=url, api_key=key, timeout_seconds=timeout_seconds)) as client:
+        return show(client, **given)
+
+
+def failure(url: str, **given: Any) -> Exception:
+    with pytest.raises((ModelUnavailable, ModelRejected)) as failed:
+        ask(url, **given)
+    return failed.value
 
 
 def test_an_answer_in_the_form_that_was_asked_for_is_read(server: Server) -> None:
@@ -176,7 +196,7 @@ def test_a_call_ends_by_the_wall_clock(server: Server, behaviour: Behaviour) -> 
 @pytest.mark.parametrize(
     "behaviour",
     [
-        pytest.param(answering(400, b"{}"), id="400"),
+        pytest.param(answering(413, b"{}"), id="413"),
         pytest.param(answering(400, error(message="The response was filtered", param="prompt")), id="filtered prompt"),
         pytest.param(answering(403, error(message="Your input was flagged")), id="flagged"),
         pytest.param(answering(200, completion(None, refusal="no")), id="refusal"),
@@ -332,8 +352,154 @@ def test_a_proxy_of_the_environment_is_asked(server: Server, monkeypatch: pytest
     monkeypatch.setenv("https_proxy", proxy)
     monkeypatch.setenv("no_proxy", "")
     server.behaviour = answering(200, completion('{"text": "hello"}'))
-    assert ask("http://model.example/v1") == Said(text="hello")
+    assert ask("http://me:word@model.example/v1") == Said(text="hello")
     assert server.paths == ["http://model.example/v1/chat/completions"]
     with pytest.raises(ModelUnavailable):
         ask("https://model.example/v1")
     assert server.tunnels == [("model.example:443", f"Basic {b64encode(b'me:p@ss').decode()}")]
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "meaning"),
+    [
+        (400, error(message="This response_format type is unavailable now"), Cause.REQUEST),
+        (400, error(message="messages[1]: unknown variant `image_url`, expected `text`"), Cause.REQUEST),
+        (400, error(message="image_url is only supported by certain models.", param="messages"), Cause.REQUEST),
+        (400, b'{"object": "error", "message": "m is not a multimodal model"}', Cause.REQUEST),
+        (422, b'{"message": {"detail": [{"loc": ["body", "response_format"], "msg": "Extra"}]}}', Cause.REQUEST),
+        (404, error(message="No endpoints found that support image input"), Cause.REQUEST),
+        (500, error(message="image input is not supported - hint: mmproj"), Cause.REQUEST),
+        (400, b"[%s]" % error(code=400, message="Not here.", status="FAILED_PRECONDITION"), Cause.PERMISSION),
+        (400, error(message="Your credit balance is too low"), Cause.QUOTA),
+        (403, b'{"code": "permission-denied", "error": "It has used all available credits"}', Cause.QUOTA),
+        (400, b'{"code": "invalid-argument", "error": "Incorrect API key provided: sk***up."}', Cause.KEY),
+        (400, error(code="model_decommissioned"), Cause.ADDRESS),
+        (400, NO_URLS, Cause.IMAGE_URL),
+        (400, b"""{"error": "'url' field must be a base64 encoded image."}""", Cause.IMAGE_URL),
+        (200, b'{"error": "Unexpected endpoint or method."}', Cause.ADDRESS),
+        (200, error(code=402), Cause.QUOTA),
+        (200, b'{"choices": [%s]}' % error(code=401), Cause.KEY),
+        (200, error(code=400, metadata={"raw": error(param="response_format").decode()}), Cause.REQUEST),
+        (200, error(code=403, message="Your input was flagged"), ModelRejected),
+        (400, error(message="Unable to process input image."), ModelRejected),
+        (400, error(message="Cannot download it: 401 Wrong API key"), ModelRejected),
+        (412, b'{"error": "Fetching image failed"}', ModelRejected),
+        (400, error(message="API key, response_format", param="messages", code="invalid_image"), ModelRejected),
+        (400, error(message="No timeout while downloading", code="invalid_image_url"), ModelRejected),
+        (400, error(message="Timeout while downloading it", code="invalid_image_url"), ModelUnavailable),
+        (400, error(param="response_format", code="json_validate_failed"), ModelUnavailable),
+        (400, error(message="Bad: {'input': {'response_format': 1}}"), ModelUnavailable),
+        (429, error(message="Too many calls with this API key"), ModelUnavailable),
+        (200, error(code=502, message="The image service is down"), ModelUnavailable),
+        (400, b"{}", ModelUnavailable),
+        pytest.param(400, b"[" * 100_000, ModelUnavailable, id="deep"),
+    ],
+)
+def test_the_errors_of_providers_are_understood(server: Server, status: int, body: bytes, meaning: object) -> None:
+    server.behaviour = answering(status, body)
+    failed = failure(server.url, picture=ADDRESS)
+    assert (failed.cause if isinstance(failed, ModelMisconfigured) else type(failed)) is meaning
+
+
+@pytest.mark.parametrize(("status", "code"), [(200, 429), (402, 402)])
+def test_a_wait_in_disguise_is_a_wait(server: Server, status: int, code: int) -> None:
+    server.behaviour = answering(status, error(code=code), Retry_After="3")
+    with pytest.raises(ModelUnavailable) as busy:
+        ask(server.url)
+    assert busy.value.retry_after_seconds == 3
+
+
+@pytest.mark.parametrize(
+    ("given", "echo"),
+    [
+        ({"text": "my API key"}, "my API key"),
+        ({"text": "api\nkey"}, r"api\\nkey"),
+        ({"text": "response_formats"}, "response_format..."),
+        ({"picture": "https://a.example/response_format"}, "https://a.example/response_format"),
+        ({"picture": "https://a.example/%20credit%20balance"}, "https://a.example/ credit balance"),
+        ({"picture": "https://api-key.example/"}, "api-key.example"),
+    ],
+)
+def test_a_users_words_raise_no_alert_and_are_not_logged(server: Server, given: dict[str, str], echo: str) -> None:
+    server.behaviour = answering(400, error(message=f"Bad image: {echo}"))
+    failed = failure(server.url, **given)
+    assert (type(failed), str(failed)) == (ModelRejected, "status 400: Bad image: …")
+
+
+@pytest.mark.parametrize(
+    "echo",
+    ["sk-made-up", "sk-m***up", UPLOAD, "4AAQSkZJRg", ADDRESS, "opensesame", "hunter2", "swordfish", "\x1b[0m\n"],
+)
+def test_the_log_has_the_providers_reason_without_secrets(
+    server: Server, echo: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    server.behaviour = answering(400, error(message=f"Your credit balance is too low for {echo} today."))
+    failure(server.url.replace("//", "//me:hunter2@") + "?code=swordfish", picture=ADDRESS)
+    assert "(status 400: Your credit balance is too low for … today.)" in caplog.text
+
+
+@pytest.mark.parametrize(("query", "key"), [("", "sk-made-up\r"), ("?key=made-up 1", "")])
+def test_a_call_that_cannot_be_written_shows_no_secret(server: Server, query: str, key: str) -> None:
+    assert "made-up" not in "".join(traceback.format_exception(failure(server.url + query, key=key)))
+
+
+def test_uploads_do_not_end_the_alert_while_scans_with_an_address_wait(
+    server: Server, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def alert_after_a_refusal_and_an_answer_to(picture: str) -> float:
+        server.behaviour = answering(400, NO_URLS)
+        with pytest.raises(ModelMisconfigured):
+            show(client, ADDRESS)
+        server.behaviour = answering(200, completion(HELLO))
+        show(client, picture)
+        return MISCONFIGURED.labels(Cause.IMAGE_URL)._value.get()
+
+    with closing(ModelClient(base_url=server.url, api_key="", timeout_seconds=PATIENT_SECONDS)) as client:
+        assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 1
+        assert alert_after_a_refusal_and_an_answer_to(ADDRESS) == 0
+        assert caplog.text.count("cannot be used") == 1
+        monkeypatch.setattr("app.model._WAITING_SECONDS", 0)
+        assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 0
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        f"```json\n{HELLO}\n```",
+        f"<think>A can.</think>{HELLO}",
+        f'Not {{"text": "draft"}} but {HELLO}, of {{"type": "object"}}.',
+        [{"type": "thinking", "thinking": [{"type": "text", "text": "A can."}]}, {"type": "text", "text": HELLO}],
+        [{"type": "text", "text": HELLO[:5]}, {"type": "text", "text": HELLO[5:]}],
+    ],
+)
+def test_an_answer_is_taken_out_of_its_wrapper(server: Server, content: object) -> None:
+    server.behaviour = answering(200, completion(content, error=None))
+    assert ask(server.url) == Said(text="hello")
+
+
+@pytest.mark.parametrize("ending", ["", "/", "//", "/chat/completions", "/chat/completions/"])
+@pytest.mark.parametrize("query", ["", "?api-version=2024-10-21&a=b%2Fc/"])
+def test_the_route_is_added_to_the_path_once(server: Server, ending: str, query: str) -> None:
+    server.behaviour = answering(200, completion(HELLO))
+    ask(f"{server.url}{ending}{query}#fragment")
+    assert server.paths == [f"/v1/chat/completions{query}"]
+
+
+@pytest.mark.parametrize(
+    ("form", "key", "authorization", "azures"),
+    [
+        ("http://{}", "k", "Bearer k", None),
+        ("http://{}", "", None, None),
+        ("http://{}/openai/deployments/eco", "k", "Bearer k", "k"),
+        ("http://{}?api-version=1", "k", "Bearer k", "k"),
+        ("http://{}?api-version=1", "", None, None),
+        ("http://me:p%40ss@{}", "", f"Basic {b64encode(b'me:p@ss').decode()}", None),
+    ],
+)
+def test_a_call_says_who_makes_it(
+    server: Server, form: str, key: str, authorization: str | None, azures: str | None
+) -> None:
+    server.behaviour = answering(200, completion(HELLO))
+    ask(form.format(server.url.removeprefix("http://")), key=key)
+    assert (server.headers.get("Authorization"), server.headers.get("api-key")) == (authorization, azures)
+    assert server.headers["User-Agent"] == "Eco2-Scans"

@@ -1,0 +1,155 @@
+"""What the model's endpoint says in an error, told apart from what it only repeats of the call.
+
+Errors quote keys, photos, and users' texts and addresses. None of these may decide what an error means, or be logged.
+"""
+
+import json
+import re
+import textwrap
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import groupby
+from typing import Any
+from urllib.parse import unquote
+
+_READ_CHARACTERS = 1000
+_SHOWN_CHARACTERS = 200
+_FRAGMENT_CHARACTERS = 6
+"""A shorter word is often a part of another by chance."""
+_HIDDEN = "…"
+
+_WORD = re.compile(r"\w+", re.ASCII)
+_ESCAPE = re.compile(r"\\++(?:u[0-9a-f]{4}|x[0-9a-f]{2}|[bfnrt])?")
+_URL = re.compile(r"(?:https?://|data:)\S+")
+_QUOTED_REQUEST = re.compile(r"""['"]input['"]:|input_value=""")
+_NAME = r"(?:[A-Z]?[a-z]{1,16}[0-9]{0,2}|[A-Z]{1,16}s?|[0-9]{1,4})"
+_PLAIN_WORD = re.compile(rf"""[('"`]?{_NAME}(?:[-_.']{_NAME}){{0,3}}[)'"`]?[.,:;!]?""")
+"""Words, small numbers and names of fields. Addresses, base64, masked keys and control characters do not match."""
+
+
+@dataclass(frozen=True)
+class Sent:
+    """What an error may repeat of a call."""
+
+    messages: Sequence[Mapping[str, Any]]
+    secrets: str
+
+    @cached_property
+    def picture_urls(self) -> list[str]:
+        """The addresses that the endpoint has to fetch."""
+        urls = (part["image_url"]["url"] for part in self._users_parts() if "image_url" in part)
+        return [url for url in urls if not url.startswith("data:")]
+
+    @cached_property
+    def users_words(self) -> str:
+        """The words of the user's texts and addresses, as they were sent and decoded."""
+        text = " ".join([*self.picture_urls, *(part.get("text", "") for part in self._users_parts())])
+        return _words(f"{text} {unquote(text)} {_ESCAPE.sub(' ', text)}")
+
+    def _users_parts(self) -> list[Mapping[str, Any]]:
+        contents = (message["content"] for message in self.messages if message["role"] == "user")
+        return [part for one in contents for part in ([{"text": one}] if isinstance(one, str) else one)]
+
+
+@dataclass(frozen=True)
+class Complaint:
+    """An error in one form, whichever the endpoint has used."""
+
+    status: int
+    message: str
+    codes: tuple[str, ...]
+    """Its names for programs, in small letters."""
+    parameter: str
+    """The field of the request that it names, if any."""
+    sent: Sent
+
+    def says(self, *phrases: str) -> bool:
+        """Whether one of the phrases is a code, or is in the message and cannot be the user's."""
+        return any(
+            phrase in self.codes or (f" {phrase} " in self._words and phrase not in self.sent.users_words)
+            for phrase in phrases
+        )
+
+    def mentions(self, *stems: str) -> bool:
+        """Whether one of the stems is anywhere in the codes or in the message, whoever wrote it."""
+        return any(stem in text for stem in stems for text in (self._words, *self.codes))
+
+    @property
+    def reason(self) -> str:
+        """One short line for the log."""
+        private = self.sent.users_words + _words(self.sent.secrets)
+        words = (self.message or " ".join(self.codes)).split()
+        shown = (word if _is_harmless(word, private) else _HIDDEN for word in words)
+        text = textwrap.shorten(" ".join(word for word, _ in groupby(shown)), _SHOWN_CHARACTERS, placeholder=_HIDDEN)
+        return f"status {self.status}: {text}" if text else f"status {self.status}"
+
+    @cached_property
+    def _words(self) -> str:
+        # A word takes the place of an address, so that its neighbours do not join to a phrase.
+        return _words(_URL.sub("_", self.message))
+
+
+def read_complaint(status: int, body: bytes, sent: Sent) -> Complaint | None:
+    """The error in an answer, or None. An error inside a success gets the status that it names, or else 400."""
+    document = _document(body.decode("utf-8-sig", errors="replace"))
+    error = _error_in(document)
+    if 200 <= status < 300:
+        if error is None:
+            return None
+        code = str(error.get("code"))
+        status = int(code) if re.fullmatch("[45][0-9][0-9]", code) else 400
+    match error:
+        case {"metadata": {"raw": str(raw)}} if raw:
+            # OpenRouter passes on the error of the provider behind it.
+            document = _document(raw)
+            error = _error_in(document)
+    return _complaint(status, error or document, sent)
+
+
+def _document(text: str) -> dict[str, Any]:
+    """The object in a body, which Google puts into a list. A body that is no JSON is taken as a message."""
+    try:
+        match json.loads(text):
+            case dict(document) | [dict(document), *_]:
+                return document
+    except (ValueError, RecursionError):
+        pass
+    return {"message": text}
+
+
+def _error_in(document: dict[str, Any]) -> dict[str, Any] | None:
+    match document:
+        case {"error": dict(error)} | {"choices": [{"error": dict(error)}, *_]} if any(error.values()):
+            return error
+        case {"error": str(message)} if message:
+            return {"message": message} | document
+        case {"object": "error"}:
+            return document
+    return None
+
+
+def _complaint(status: int, error: dict[str, Any], sent: Sent) -> Complaint:
+    message = _message(error.get("message") or error)[:_READ_CHARACTERS]
+    names = (error.get(field) for field in ("code", "type", "status"))
+    codes = tuple(name[:_SHOWN_CHARACTERS].lower() for name in names if isinstance(name, str))
+    return Complaint(status, _QUOTED_REQUEST.split(message)[0], codes, _message(error.get("param")), sent)
+
+
+def _message(value: object) -> str:
+    match value:
+        case str(text) | {"detail": str(text)}:
+            return text
+        case {"detail": [{"loc": list(place), "msg": str(text)}, *_]}:
+            return f"{'.'.join(name for name in place if isinstance(name, str))}: {text}"
+    return ""
+
+
+def _words(text: str) -> str:
+    """The words in small letters, each with a space before and after it."""
+    return f" {' '.join(_WORD.findall(text.lower()))} "
+
+
+def _is_harmless(word: str, private: str) -> bool:
+    pieces = (piece if len(piece) >= _FRAGMENT_CHARACTERS else f" {piece} " for piece in _words(word).split())
+    return _PLAIN_WORD.fullmatch(word) is not None and not any(piece in private for piece in pieces)
