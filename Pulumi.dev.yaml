@@ -13,6 +13,8 @@ config:
   eco2:saverCpuRequest: 20m
   eco2:authzCpuRequest: 20m
   eco2:gatewayResources: {cpuRequest: 20m}
+  # For model builtin, which needs modelImage in place of modelApiKey.
+  eco2:modelResources: {cpuRequest: 50m, memoryRequest: 640Mi}
   # For eventBus kafka.
   eco2:kafkaReplicas: 1
   eco2:kafkaResources: {cpuRequest: 50m}

@@ -28,6 +28,8 @@ config:
   eco2:postgresMemoryLimit: 1Gi
   eco2:characterReplicas: 2
   eco2:authzReplicas: 2
+  # For model builtin, which needs modelImage in place of modelApiKey.
+  eco2:modelReplicas: 2
   # Alerts: two workers of 500 slots. Reward worker and savers hold a few hundred messages more when they are busy.
   eco2:alertQueueMessages: 2000
   eco2:alertUnackedMessages: 1500

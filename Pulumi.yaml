@@ -43,6 +43,10 @@ config:
     type: string
     default: quay.io/debezium/connect:3.7.1.Final
     description: Image of Kafka Connect with Debezium, for eventBus kafka
+  modelImage:
+    type: string
+    default: ""
+    description: Image built from app/builtin_model/Dockerfile, with a tag or digest; must be set for model builtin
   imageDigests:
     type: string
     default: optional
@@ -641,14 +645,18 @@ config:
     description: Memory limit of an authz pod; older way to set authzResources.memoryLimit
 
   # model
+  model:
+    type: string
+    default: external
+    description: external for the endpoint that the next four keys describe, or builtin for a model in the cluster that needs modelImage and no key
   modelBaseUrl:
     type: string
     default: https://api.openai.com/v1
-    description: Base URL of an OpenAI-compatible endpoint
+    description: Base URL of an OpenAI-compatible endpoint; it may have a query, such as Azure's api-version
   modelApiKey:
     type: string
-    secret: true
-    description: Key for that endpoint
+    default: unset
+    description: Key for that endpoint; model external needs it, and in a stack's file it is set with --secret
   modelVision:
     type: string
     default: gpt-5.2
@@ -657,6 +665,22 @@ config:
     type: string
     default: gpt-5.2
     description: Model that writes the answer
+  modelReplicas:
+    type: integer
+    default: 1
+    description: Number of pods of the built-in model
+  modelThreads:
+    type: integer
+    default: 1
+    description: Photos that one pod of the built-in model works on at the same time; each takes a core
+  modelResources:
+    type: object
+    default:
+      cpuRequest: 500m
+      cpuLimit: "2"
+      memoryRequest: 768Mi
+      memoryLimit: 1280Mi
+    description: CPU and memory of a pod of the built-in model; what a stack leaves out stays as it is here
 
   # monitoring
   monitoringOperator:

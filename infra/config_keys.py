@@ -1,7 +1,7 @@
 """How a group of settings says which config keys its fields are read from, and how it is read and checked."""
 
 from collections.abc import Callable
-from dataclasses import dataclass, fields
+from dataclasses import MISSING, dataclass, fields
 from functools import cache
 from pathlib import Path
 from typing import Any, ClassVar, get_args, get_type_hints
@@ -47,7 +47,13 @@ class Group:
 
     @classmethod
     def values(cls, config: pulumi.Config) -> dict[str, Any]:
-        return {field: value(config, type_, key) for field, (type_, key) in cls.keys().items()}
+        """A field keeps its own default where nobody sets its key, and Pulumi.yaml is too old to declare it."""
+        needed = {field.name for field in fields(cls) if field.default is MISSING}  # type: ignore[arg-type]
+        return {
+            field: value(config, type_, key)
+            for field, (type_, key) in cls.keys().items()
+            if field in needed or key.name in defaults() or config.get(key.name) is not None
+        }
 
 
 def value(config: pulumi.Config, type_: type, key: Key) -> object:

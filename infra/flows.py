@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from infra import (
+    _builtin_model,
     authz,
     character,
     gateway,
@@ -108,6 +109,7 @@ def _operator(name: str) -> Pods:
 GATEWAY = pods_of(namespaces.SCAN, gateway.APPLICATION, gateway.SERVICE)
 API = pods_of(namespaces.SCAN, scan.APPLICATION, scan.API)
 SCAN_WORKER = pods_of(namespaces.SCAN, scan.APPLICATION, scan.WORKER)
+_BUILTIN_MODEL = pods_of(namespaces.SCAN, _builtin_model.APPLICATION, _builtin_model.SERVICE)
 REWARD_WORKER = pods_of(namespaces.SCAN, rewards.APPLICATION, rewards.WORKER)
 WEBHOOK_WORKER = pods_of(namespaces.SCAN, webhooks.APPLICATION, webhooks.WORKER)
 BEAT = pods_of(namespaces.SCAN, rewards.APPLICATION, rewards.BEAT)
@@ -148,7 +150,7 @@ USE_KUBERNETES = (CLUSTER_OPERATOR, TOPOLOGY_OPERATOR, BROKERS)
 """The brokers find each other by their StatefulSet's Endpoints."""
 TRACED = (GATEWAY, API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, CHARACTER, *SAVERS)
 """What a scan comes through."""
-IN_MESH = (GATEWAY, API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, *SAVERS, AUTHZ)
+IN_MESH = (GATEWAY, API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, *SAVERS, AUTHZ, _BUILTIN_MODEL)
 """The pods with sidecars. A Job's would never end."""
 
 
@@ -159,7 +161,7 @@ MEASURED = (
         (pods, (METRICS.number,))
         for pods in (SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, *SAVERS, AUTHZ)
     ),
-    *((pods, (METRICS.number,)) for pods in (OUTBOX, EVENTS_WORKER)),
+    *((pods, (METRICS.number,)) for pods in (OUTBOX, EVENTS_WORKER, _BUILTIN_MODEL)),
     *((pods, (METRICS.number,)) for pods in (REDIS, POSTGRES)),
     (BROKERS, (rabbitmq.METRICS_PORT,)),
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
@@ -186,14 +188,20 @@ def flows(
 ) -> tuple[Flow, ...]:
     """All rows. DNS is not among them: every pod may ask it. ``postgres_host`` is an external server's name, and
     ``events`` is the Kafka by which they go, if they do."""
-    own = ((REDIS, own_redis), (POSTGRES, own_postgres), (GATEWAY, own_gateway), *((pods, events) for pods in EVENTS))
+    own = (
+        (REDIS, own_redis),
+        (POSTGRES, own_postgres),
+        (GATEWAY, own_gateway),
+        (_BUILTIN_MODEL, model.is_builtin),
+        *((pods, events) for pods in EVENTS),
+    )
     elsewhere = {pods for pods, is_own in own if not is_own}
     rows = (
         *broker_flows(network, USE_BROKER, amqp_port=amqp_port, topology_webhooks=topology_webhooks),
         *_stores(network, postgres_host, own_redis=own_redis, own_postgres=own_postgres),
         *(Flow(client, CHARACTER, (character.GRPC.number,)) for client in (API, REWARD_WORKER, EVENTS_WORKER)),
         *(_events(network, events) if events else ()),
-        _called(SCAN_WORKER, model.base_url, cidrs("modelCidrs", network.model_cidrs), network.model_pod_port),
+        *_model(network, model),
         *_receivers(webhook_private_cidrs),
         *_traces(network, tracing),
         *_clients(network, own_gateway),
@@ -224,6 +232,15 @@ def _stores(network: Network, postgres_host: str, *, own_redis: bool, own_postgr
         yield Flow(client, REDIS if own_redis else outside, (redis.PORT,))
     for client in (*USE_POSTGRES, *EVENTS):
         yield Flow(client, POSTGRES if own_postgres else _behind(postgres_host, outside), (postgres_config.PORT,))
+
+
+def _model(network: Network, model: Model) -> Iterator[Flow]:
+    """The built-in model downloads the photos that users name by their addresses."""
+    if model.is_builtin:
+        yield Flow(SCAN_WORKER, _BUILTIN_MODEL, (_builtin_model.HTTP.number,))
+        yield Flow(_BUILTIN_MODEL, INTERNET, (443,))
+    else:
+        yield _called(SCAN_WORKER, model.base_url, cidrs("modelCidrs", network.model_cidrs), network.model_pod_port)
 
 
 def _receivers(private: str) -> Iterator[Flow]:

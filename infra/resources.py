@@ -107,7 +107,7 @@ class Component(Group):
         key, flat = cls.resources_key(), super().values(config)
         own = chosen(key, config.get_object(key, {}))
         if not cls.has_flat_keys:
-            return flat | chosen(key, defaults()[key]) | own
+            return flat | chosen(key, defaults().get(key, {})) | own
         for field, value in own.items():
             older = cls.keys()[field][1].name
             if flat[field] not in (value, defaults()[older]):

@@ -1,4 +1,4 @@
-"""The scan service: the API that takes photos, and the workers that run the chain."""
+"""The scan service: the API that takes photos, the workers that run the chain, and their model if it is built in."""
 
 from dataclasses import dataclass
 
@@ -6,7 +6,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Service
 
 from app.gateway.bootstrap import Address
-from infra import character, gateway, namespaces
+from infra import _builtin_model, character, gateway, namespaces
 from infra.app_service import (
     HEALTH,
     KEEP_ALL,
@@ -62,7 +62,7 @@ class Scan(pulumi.ComponentResource):
         super().__init__("eco2:scan:Scan", name, None, opts)
         credentials = Credentials(namespace=args.namespace, application=APPLICATION, parent=self)
         redis_secret = credentials.redis(args.platform)
-        model_secret = credentials.secret(MODEL_SECRET, {MODEL_KEY: args.model.api_key})
+        model = self._model(args, credentials)
         of_api = [redis_secret]
         if args.webhooks is not None:
             of_api.append(credentials.secret(SECRET, {SECRET_KEY: args.webhooks.secret}))
@@ -70,11 +70,18 @@ class Scan(pulumi.ComponentResource):
         AppService(
             WORKER,
             worker_args(args),
-            pulumi.ResourceOptions(parent=self, depends_on=[redis_secret, model_secret]),
+            pulumi.ResourceOptions(parent=self, depends_on=[redis_secret, model]),
         )
         assert api.service is not None
         self.service = api.service if args.gateway is None else self._behind_gateway(args, args.gateway, api)
         self.register_outputs({})
+
+    def _model(self, args: ScanArgs, credentials: Credentials) -> pulumi.Resource:
+        """What the workers need before they start: the built-in model, or the key of an external one."""
+        if not args.model.is_builtin:
+            return credentials.secret(MODEL_SECRET, {MODEL_KEY: args.model.api_key})
+        server = _builtin_model.server_args(args, args.model)
+        return AppService(_builtin_model.SERVICE, server, pulumi.ResourceOptions(parent=self))
 
     def _behind_gateway(self, args: ScanArgs, settings: GatewaySettings, api: AppService) -> Service:
         """The Service is the API's child, as it is without a gateway: Pulumi would replace it, with its address."""
@@ -139,13 +146,15 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
         WORKER,
         args.worker,
         command=["app.worker", "scan"],
-        env=[*redis_env(args.platform), *model_env(args.model), *concurrency, *state_env(args.api)],
-        secrets=[args.platform.redis.password, args.model.api_key],
+        env=[*redis_env(args.platform), *model_env(args.model, args.namespace), *concurrency, *state_env(args.api)],
+        secrets=[args.platform.redis.password, *([] if args.model.is_builtin else [args.model.api_key])],
     )
 
 
-def model_env(model: Model) -> list[EnvVarArgs]:
+def model_env(model: Model, namespace: str = namespaces.SCAN) -> list[EnvVarArgs]:
     address = {"MODEL_BASE_URL": model.base_url, "MODEL_VISION": model.vision, "MODEL_ANSWER": model.answer}
+    if model.is_builtin:
+        return plain_env(address | {"MODEL_BASE_URL": _builtin_model.base_url(namespace)})
     return [*plain_env(address), secret_env("MODEL_API_KEY", MODEL_SECRET, MODEL_KEY)]
 
 

@@ -2,7 +2,7 @@
 
 import re
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, Any
 from urllib.parse import urlsplit
 
 import pulumi
@@ -11,7 +11,7 @@ from pulumi.runtime.config import is_config_secret
 from infra.checks import check_api_key, check_password
 from infra.config_keys import Group, Key, SettingsError, at_least, one_of
 from infra.network_settings import cidrs
-from infra.resources import Component
+from infra.resources import Component, quantity
 
 FIXED, HPA, KEDA = "none", "hpa", "keda"
 """Who decides how many pods there are: the stack's file alone, or an autoscaler within its bounds."""
@@ -135,16 +135,52 @@ class Authz(Replicated):
     component = "authz"
 
 
+_EXTERNAL, _BUILTIN = "external", "builtin"
+_NO_KEY = "unset"
+"""The default of modelApiKey, without which the engine would ask every stack for a key. An empty key is a valid one."""
+
+
+def _check_key_is_given(config: pulumi.Config) -> None:
+    """The engine does not see to a secret that has a default."""
+    key, remedy = config.get("modelApiKey", _NO_KEY), "Use: pulumi config set --secret eco2:modelApiKey"
+    if key == _NO_KEY:
+        raise SettingsError(f"modelApiKey is not set. An external model needs it; model builtin does not. {remedy}")
+    if key and not is_config_secret("eco2:modelApiKey"):
+        pulumi.log.warn(f"modelApiKey stands in the stack's file for all to read. {remedy}")
+
+
 @dataclass(frozen=True, kw_only=True)
-class Model(Group):
+class Model(Replicated):
+    """Address, key and names are those of an external model. Pods, threads, CPU and memory are the built-in one's."""
+
+    component = "model"
+    has_flat_keys = False
+    kind: Annotated[str, Key("model", one_of(_EXTERNAL, _BUILTIN))] = _EXTERNAL
     base_url: Annotated[str, Key("modelBaseUrl")]
     api_key: Annotated[pulumi.Output[str], Key("modelApiKey", check_api_key)]
     vision: Annotated[str, Key("modelVision")]
     answer: Annotated[str, Key("modelAnswer")]
+    replicas: Annotated[int, Key("modelReplicas", at_least(1))] = 1
+    threads: Annotated[int, Key("modelThreads", at_least(1))] = 1
+    cpu_request: Annotated[str, Key("modelCpuRequest", quantity)] = "500m"
+    cpu_limit: Annotated[str, Key("modelCpuLimit", quantity)] = "2"
+    memory_request: Annotated[str, Key("modelMemoryRequest", quantity)] = "768Mi"
+    memory_limit: Annotated[str, Key("modelMemoryLimit", quantity)] = "1280Mi"
 
     def __post_init__(self) -> None:
+        super().__post_init__()
         if not re.match(r"https?://[^/]", self.base_url):
             raise SettingsError(f"modelBaseUrl must start with http:// or https:// (got {self.base_url!r}).")
+
+    @property
+    def is_builtin(self) -> bool:
+        return self.kind == _BUILTIN
+
+    @classmethod
+    def values(cls, config: pulumi.Config) -> dict[str, Any]:
+        if config.get("model", _EXTERNAL) == _EXTERNAL:
+            _check_key_is_given(config)
+        return super().values(config)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -56,6 +56,7 @@ class Images(Group):
     postgres_exporter: Annotated[str, Key("postgresExporterImage", check_image)]
     gateway: Annotated[str, Key("gatewayImage", check_image)] = ""
     kafka_connect: Annotated[str, Key("kafkaConnectImage", check_image)] = ""
+    model: Annotated[str, Key("modelImage", check_image)] = ""
 
     def by_key(self) -> dict[str, str]:
         images = {key.name: getattr(self, field) for field, (_, key) in self.keys().items()}
@@ -198,6 +199,11 @@ class Settings:
                 "eventBus kafka cannot be used with rdsInstanceClass: Debezium reads PostgreSQL's log by a role that "
                 "nobody can make there. Use PostgreSQL in the cluster, or eventBus rabbitmq."
             )
+        if self.model.is_builtin and not self.images.model:
+            raise SettingsError(
+                "model builtin needs modelImage, the image that holds its weights. Build it from "
+                "app/builtin_model/Dockerfile, push it, and use: pulumi config set eco2:modelImage NAME:TAG"
+            )
         if self.images.digests == REQUIRED:
             check_digests(self.images_run())
 
@@ -224,6 +230,8 @@ class Settings:
             elsewhere.add("gatewayImage")
         if not self.kafka.is_used:
             elsewhere.add("kafkaConnectImage")
+        if not self.model.is_builtin:
+            elsewhere.add("modelImage")
         return {key: image for key, image in self.images.by_key().items() if key not in elsewhere}
 
 

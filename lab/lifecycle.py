@@ -12,7 +12,7 @@ from lab.cluster import Cluster
 from lab.console import Phases, say
 from lab.errors import LabError
 from lab.image_store import ImageStore
-from lab.images import ImageBuilder
+from lab.images import MODEL_FOR_NODES, ImageBuilder
 from lab.layout import Checkout, cache_root
 from lab.lock import exclusive
 from lab.manifests import Manifests
@@ -20,7 +20,7 @@ from lab.nodes import nodes_of
 from lab.preflight import check_machine
 from lab.records import Record
 from lab.stack import Stack
-from lab.stack_file import kafka_values, read, uses_kafka
+from lab.stack_file import kafka_values, read, uses_builtin_model, uses_kafka
 from lab.teardown import clean_leftovers, take_down
 
 
@@ -42,13 +42,17 @@ def up(checkout: Checkout, options: Options) -> None:
     nodes_of(options.stack)
     check_machine(checkout)
     project.ensure(checkout)
-    with_kafka = uses_kafka(read(checkout.project / f"Pulumi.{options.stack}.yaml"), options.settings)
+    own = read(checkout.project / f"Pulumi.{options.stack}.yaml")
+    with_kafka, with_model = uses_kafka(own, options.settings), uses_builtin_model(own, options.settings)
     phases = Phases()
     with exclusive():
         make_room(checkout, options)
         with phases.phase("packages"):
             packages.install_missing()
-        with building_tools(checkout) as tools, building_images(checkout, tools, with_kafka=with_kafka) as images:
+        with (
+            building_tools(checkout) as tools,
+            building_images(checkout, tools, with_kafka=with_kafka, with_model=with_model) as images,
+        ):
             with phases.phase("programs and images"):
                 images.for_nodes()
             url = run_stack(checkout, options, tools.programs, images, phases)
@@ -71,7 +75,9 @@ def run_stack(
     if not options.deploy:
         return ""
     manifests = Manifests(cache, checkout.tools, programs["kubectl"])
-    settings = {**(kafka_values(cluster.pinned_image) if addons.KAFKA in images else {}), **options.settings}
+    kafka = kafka_values(cluster.pinned_image) if addons.KAFKA in images else {}
+    model = {"modelImage": cluster.pinned_image(MODEL_FOR_NODES)} if MODEL_FOR_NODES in images else {}
+    settings = {**kafka, **model, **options.settings}
     with phases.phase("stack"):
         url = Stack(checkout, options.stack, settings, programs, cluster.pinned_image, manifests).deploy()
         cluster.wait_for_stack()

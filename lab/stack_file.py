@@ -102,8 +102,21 @@ def lab_values(image: Callable[[str], str], manifest: Callable[[str], Path]) -> 
 
 def uses_kafka(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
     """Whether the stack's events go by Kafka. ``settings`` are laid over those of its own file."""
-    own = stack.get("config") or {}
-    return settings.get("eventBus", own.get(f"{NAMESPACE}:eventBus")) == "kafka"
+    return _setting("eventBus", stack, settings) == "kafka"
+
+
+def uses_builtin_model(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
+    """Whether the stack runs the built-in model. ``settings`` are laid over those of its own file."""
+    return _setting("model", stack, settings) == "builtin"
+
+
+def needed_secrets(stack: Mapping[str, Any]) -> list[str]:
+    """Keys of the secrets that the stack uses: the built-in model takes no key."""
+    return [key for key in SECRETS if key != "modelApiKey" or not uses_builtin_model(stack, {})]
+
+
+def _setting(key: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -> object:
+    return settings.get(key, (stack.get("config") or {}).get(f"{NAMESPACE}:{key}"))
 
 
 def kafka_values(image: Callable[[str], str]) -> dict[str, str]:
@@ -116,6 +129,7 @@ PINNED_MANIFESTS = {f"{NAMESPACE}:{key}Sha256": tool for key, tool in _MANIFEST_
 
 _PLACEHOLDERS = {
     "appImage": f"registry.example/eco2-app@sha256:{'0' * 64}",
+    "modelImage": f"registry.example/eco2-model:preview@sha256:{'0' * 64}",
     "awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003",
     "awsClusterSecurityGroupId": "sg-00000001",
     "awsVpcId": "vpc-00000001",

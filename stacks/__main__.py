@@ -235,6 +235,7 @@ watched = targets.targets(
     own_postgres=own_postgres,
     own_gateway=config.own_gateway is not None,
     by_kafka=config.kafka.is_used,
+    builtin_model=config.model.is_builtin,
 )
 Targets("targets", TargetsArgs(rows=watched, broker=CLUSTER, release=monitoring.release), after(*definers, network))
 AlertRules(
@@ -247,7 +248,9 @@ AlertRules(
     ),
     after(*definers, network),
 )
-Dashboards("dashboards", DashboardsArgs(namespace=spaces.monitoring), after(network))
+Dashboards(
+    "dashboards", DashboardsArgs(namespace=spaces.monitoring, builtin_model=config.model.is_builtin), after(network)
+)
 if monitoring.operator:
     Prometheus(
         targets.PROMETHEUS,

@@ -8,8 +8,8 @@ import pulumi
 from pulumi_kubernetes.core.v1 import Service, ServicePortArgs, ServiceSpecArgs
 
 from app import topology
-from infra import authz as auth
 from infra import (
+    _builtin_model,
     character,
     exceptions,
     gateway,
@@ -22,6 +22,7 @@ from infra import (
     scan,
     webhooks,
 )
+from infra import authz as auth
 from infra.app_service import METRICS
 from infra.labels import labels, metadata_of, selector
 from infra.monitoring.objects import RELEASE, MonitoringObject, found_by
@@ -81,6 +82,7 @@ OPERATORS = (
     of_operator("messaging-topology-operator", TOPOLOGY_OPERATOR_PORT),
 )
 GATEWAY = of_app(namespaces.SCAN, gateway.APPLICATION, gateway.SERVICE)
+_BUILTIN_MODEL = of_app(namespaces.SCAN, _builtin_model.APPLICATION, _builtin_model.SERVICE)
 REDIS = of_app(namespaces.REDIS, redis.COMPONENT, redis.COMPONENT)
 POSTGRES = of_app(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
 EVENTS = tuple(
@@ -94,11 +96,18 @@ OURSELVES = (
 
 
 def targets(
-    *, own_prometheus: bool, own_redis: bool, own_postgres: bool, own_gateway: bool = False, by_kafka: bool = False
+    *,
+    own_prometheus: bool,
+    own_redis: bool,
+    own_postgres: bool,
+    own_gateway: bool = False,
+    by_kafka: bool = False,
+    builtin_model: bool = False,
 ) -> tuple[Target, ...]:
     """All rows but the brokers', who bring a Service of their own. What the stack does not run is left out."""
     optional = (
         (GATEWAY, own_gateway),
+        (_BUILTIN_MODEL, builtin_model),
         (REDIS, own_redis),
         (POSTGRES, own_postgres),
         *((row, by_kafka) for row in EVENTS),

@@ -15,7 +15,7 @@ from lab.render import applying, directory, plan, secrets
 from lab.render.objects import check_known, rendered
 from lab.render.plan import Resource
 from lab.render.waves import waves
-from lab.stack_file import PINNED_MANIFESTS, SECRETS, placeholders
+from lab.stack_file import PINNED_MANIFESTS, needed_secrets, placeholders, read
 from lab.workspace import Workspace
 
 GUIDE = "README.md"
@@ -43,8 +43,9 @@ def render(checkout: Checkout, options: Options) -> None:
         workspace.install(["kubernetes", "aws"])
         workspace.configure({**left_open, **options.settings})
         resources = planned(workspace)
+        needed = needed_secrets(read(workspace.stack_file))
     schema = yaml.safe_load((checkout.root / "Pulumi.yaml").read_text())["config"]
-    files = written(resources, {key: schema[key]["description"] for key in SECRETS})
+    files = written(resources, {key: schema[key]["description"] for key in needed})
     chosen = {key: value for key, value in left_open.items() if key not in options.settings}
     unset = sorted(key for key, value in chosen.items() if any(value in text for text in files.values()))
     directory.write(options.out, {**files, GUIDE: guide(options.stack, unset)})

@@ -81,10 +81,11 @@ def is_open(entry: Part, peers: str) -> bool:
             "events/events-entity-operator",
             "scan/scan-worker",
             "scan/webhook-worker",
+            "scan/builtin-model",
             "scan/gateway",
         ],
         "policies of pods that may call every address: only the cluster knows that of its API, the model or an issuer, "
-        "and users name the receivers of webhooks",
+        "and users name the receivers of webhooks and the addresses of photos",
     ),
     ingress=Setting(
         ["*/messaging-topology-operator", "scan/gateway", "scan/scan-api"],

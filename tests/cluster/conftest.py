@@ -29,6 +29,7 @@ GROWTH = "test_growth.py"
 FIRST = (GROWTH, "test_recovery.py")
 """They bring up what the others find."""
 LAST = (
+    "test_builtin_model.py",
     "test_kafka.py",
     "test_gateway.py",
     "test_protection.py",

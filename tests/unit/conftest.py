@@ -30,6 +30,8 @@ PROMETHEUS_OPERATOR = CLUSTER_OPERATOR.with_name("prometheus-operator.yaml")
 SPECIAL = "4dabf18193072939515e22adb298388d"
 SECRET = "1b47061264138c4ac30d75fd1eb44270"
 """The marks by which Pulumi's protocol says that a value is a secret."""
+ENCRYPTED = ["eco2:modelApiKey"]
+"""The keys of which the engine would say that they were set with --secret."""
 
 
 @dataclass(frozen=True)
@@ -173,7 +175,7 @@ def record(program: Callable[[], object], config: Mapping[str, Any] | None = Non
         loop.set_exception_handler(lambda _loop, _context: None)
         asyncio.set_event_loop(loop)
         pulumi.runtime.set_mocks(_Echo(), project="eco2", stack=stack, preview=False, monitor=_Monitor(recording))
-        pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()})
+        pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()}, ENCRYPTED)
         pulumi.runtime.test(program_then_outputs)()
 
     contextvars.Context().run(run)

@@ -7,6 +7,7 @@ from pulumi_kubernetes.core.v1 import ConfigMap
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from infra.labels import labels
+from infra.monitoring.dashboards import _model
 from infra.monitoring.dashboards.broker import BROKERS
 from infra.monitoring.dashboards.dead_letters import DEAD_LETTERS
 from infra.monitoring.dashboards.pipeline import PIPELINE
@@ -20,6 +21,8 @@ FOUND_BY = {"grafana_dashboard": "1"}
 @dataclass(frozen=True, kw_only=True)
 class DashboardsArgs:
     namespace: pulumi.Input[str]
+    builtin_model: bool = False
+    """Whether the stack runs the built-in model, which has a dashboard of its own."""
 
 
 class Dashboards(pulumi.ComponentResource):
@@ -27,7 +30,7 @@ class Dashboards(pulumi.ComponentResource):
 
     def __init__(self, name: str, args: DashboardsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Dashboards", name, None, opts)
-        for dashboard in ALL:
+        for dashboard in (*ALL, *([_model.DASHBOARD] if args.builtin_model else [])):
             ConfigMap(
                 f"{name}-{dashboard.name}",
                 metadata=ObjectMetaArgs(

@@ -34,7 +34,7 @@ def test_a_key_is_described_and_read_as_the_type_that_it_is_declared_as(key: str
 
 @pytest.mark.parametrize("key", SCHEMA)
 def test_what_is_read_as_a_secret_must_be_stored_as_one(key: str) -> None:
-    is_optional = SCHEMA[key].get("default") == ""
+    is_optional = SCHEMA[key].get("default") in ("", "unset")
     assert SCHEMA[key].get("secret", False) == (config_keys()[key] == pulumi.Output[str] and not is_optional)
     assert "default" not in SCHEMA[key] or not SCHEMA[key].get("secret"), "the engine takes none"
 

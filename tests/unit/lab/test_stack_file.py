@@ -11,8 +11,10 @@ from lab.stack_file import (
     lab_values,
     merged,
     missing_secrets,
+    needed_secrets,
     placeholders,
     read,
+    uses_builtin_model,
     uses_kafka,
 )
 
@@ -81,6 +83,14 @@ def test_the_labs_kafka_is_for_stacks_that_use_one() -> None:
     assert not uses_kafka({}, {})
 
 
+def test_the_builtin_model_is_chosen_by_the_file_or_the_command_line_and_needs_no_key() -> None:
+    own = {"config": {"eco2:model": "builtin"}}
+    assert uses_builtin_model({}, {"model": "builtin"})
+    assert not uses_builtin_model(own, {"model": "external"})
+    assert needed_secrets(own) == ["redisPassword", "postgresPassword"]
+    assert needed_secrets({}) == list(SECRETS)
+
+
 def test_a_preview_sets_what_the_stack_leaves_open_and_nothing_else(manifest: Path) -> None:
     values = placeholders({"eco2:appImage": "registry/app:7"}, {})
     assert "appImage" not in values, "the plan would not be the stack's own"
@@ -91,7 +101,7 @@ def test_a_preview_of_a_stack_that_asks_for_digests_has_a_placeholder_for_every_
     images = {
         key: value for key, value in placeholders({"eco2:imageDigests": "required"}, {}).items() if "Image" in key
     }
-    assert len(images) == 13
+    assert len(images) == 14
     assert all(value.endswith(f":preview@sha256:{'0' * 64}") for value in images.values()), "it could be taken for real"
     own = {"eco2:imageDigests": "required", "eco2:redisImage": "r@sha256:1"}
     assert "redisImage" not in placeholders(own, {})

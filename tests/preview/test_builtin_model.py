@@ -1,0 +1,41 @@
+"""What the real engine says of a stack without a key for a model. `make preview` would make one up."""
+
+import pytest
+import yaml
+
+from lab.layout import Checkout
+from lab.preview import NO_AMBIENT_CLUSTER, policy_packs, scratch, settings_of, tools
+from lab.stack_file import PINNED_MANIFESTS, placeholders, read
+from lab.workspace import Workspace
+from tests.preview.test_preview import POLICY_PACK, ROOT
+
+pytestmark = pytest.mark.long
+
+
+def preview_without_key(stack: str, **settings: str) -> int:
+    with scratch(Checkout(ROOT)) as place:
+        programs, manifests = tools(place, unpinned=set(PINNED_MANIFESTS))
+        workspace = Workspace(place, stack, programs)
+        workspace.install(["kubernetes", "aws"])
+        workspace.configure(placeholders(settings_of(place, stack), manifests) | settings)
+        content = read(workspace.stack_file)
+        del content["config"]["eco2:modelApiKey"]
+        workspace.stack_file.write_text(yaml.safe_dump(content))
+        return workspace.on_terminal("preview", *policy_packs(place, stack), environment=NO_AMBIENT_CLUSTER)
+
+
+@pytest.mark.parametrize("stack", ["dev", "prod"])
+def test_the_builtin_model_needs_no_key_and_passes_the_policies(stack: str, capfd: pytest.CaptureFixture[str]) -> None:
+    assert preview_without_key(stack, model="builtin") == 0
+    printed = "".join(capfd.readouterr())
+    assert POLICY_PACK in printed
+    assert "kubernetes:apps/v1:Deployment builtin-model create" in printed
+    assert "Secret scan-model" not in printed
+    assert "modelApiKey" not in printed
+
+
+def test_an_external_model_without_a_key_is_refused_with_the_remedy(capfd: pytest.CaptureFixture[str]) -> None:
+    assert preview_without_key("dev") != 0
+    printed = "".join(capfd.readouterr())
+    assert "modelApiKey is not set" in printed
+    assert "Traceback" not in printed
