@@ -19,12 +19,12 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Hundreds of modules of Pulumi's SDKs are imported by each of many processes: compiled once, not every time.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run stop logs up down preview render test test-cluster test-all images environment unit containers plans previews manifests sbom chaos bench compare lint lock settings proto browser checkov preflight python
+.PHONY: help run stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests sbom chaos bench compare lint lock settings vectors proto browser checkov preflight python
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 10
 
-run: python ## The application in containers, without Kubernetes; ends with its address: make run [API_PORT=8000]
+run: python ## The application in containers, without Kubernetes; ends with its address: make run [API_PORT=8000] [MODEL=stand-in]
 	@$(PYTHON) -m lab run
 
 stop: python ## End these containers; what they have stored stays, but for: make stop DATA=delete
@@ -33,6 +33,9 @@ DATA := keep
 
 logs: python ## What these containers say: make logs [SERVICE=scan-api]
 	@$(PYTHON) -m lab compose logs $(SERVICE)
+
+accuracy: python ## How many labelled photos the running application gets right: make accuracy PHOTOS=dir
+	@$(PYTHON) -m lab accuracy $(if $(PHOTOS),"$$PHOTOS",--help)
 
 python:
 	@$(PYTHON) -c 'import sys; sys.exit("error: Python 3.11 or newer is needed, $(PYTHON) is " + sys.version.split()[0] if sys.version_info < (3, 11) else 0)'
@@ -91,7 +94,7 @@ MARK := -m 'not long'
 plans: previews manifests ## Previews and rendered objects of both stacks, and what the checkers say of them: no lab
 
 previews: $(VENV)/installed
-	@$(RUN)/pytest tests/preview
+	@$(RUN)/pytest $(MARK) tests/preview
 
 manifests: $(VENV)/installed checkov
 	@$(RUN)/pytest tests/render
@@ -119,8 +122,9 @@ lint: $(VENV)/installed $(RUN)/actionlint ## Style, types, the direction of impo
 	@$(RUN)/actionlint -shellcheck= -pyflakes=
 
 lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes included
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --extra app --extra test pyproject.toml -o requirements.lock
-	@$(RUN)/python -c '$(OF_APP)' | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
+	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
+	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/containers/requirements.in -o lab/containers/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.13 lab/envoy/requirements.in -o lab/envoy/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
@@ -129,12 +133,15 @@ lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes i
 	@jars=$$(mktemp -d) && \
 	mvn --batch-mode --quiet --file lab/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=$$jars && \
 	(cd $$jars && sha256sum *.jar) >lab/kafka/jars.lock && rm -r $$jars
-# With the extra alone: the image runs none of the package's own dependencies.
-OF_APP := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"]["app"], sep="\n")
+# With its extra alone: an image runs none of the package's own dependencies.
+EXTRA := import sys, tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"][sys.argv[1]], sep="\n")
 LOCK_FLAGS := --generate-hashes --no-header --no-emit-index-url --no-emit-find-links
 
 settings: $(VENV)/installed ## Write docs/settings.md, the table of all settings, from Pulumi.yaml
 	@$(RUN)/python -m infra.settings_page
+
+vectors: $(VENV)/installed ## Write the vectors of the built-in model's prompts anew: make vectors [MODEL_WEIGHTS=dir]
+	@$(RUN)/python -m app.builtin_model.vectors
 
 proto: $(VENV)/installed ## Write the Python modules of the gRPC services anew
 	@$(RUN)/python -m grpc_tools.protoc -I. --python_out=. --pyi_out=. --grpc_python_out=. app/*/*.proto

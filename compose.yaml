@@ -204,11 +204,20 @@ services:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD}
     volumes: ["postgres:/var/lib/postgresql/data"]
 
-  # Stands in for the model: a real HTTP API that looks at colour and shape, and takes as long as a real one.
+  # The built-in model, or with MODEL=stand-in the stand-in for tests (docs/model.md).
   model:
-    <<: *app
-    command: [python, -m, lab.model.server]
-    volumes: ["./lab/model:/srv/lab/model:ro"]
+    extends:
+      file: lab/containers/models.yaml
+      service: ${MODEL:-builtin}
+    restart: unless-stopped
+    stop_grace_period: 60s
+    environment:
+      MODEL_THREADS: ${MODEL_THREADS:-1}
+      DRAIN_SECONDS: "0"
+    volumes:
+      # `make run` fills a folder that all checkouts share. Without it the model downloads its weights into the volume.
+      - ${WEIGHTS_MOUNT:-weights:/weights}
+      - ./lab/model:/srv/lab/model:ro
 
   # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/kafka.md).
   kafka:
@@ -288,3 +297,4 @@ volumes:
   postgres:
   rabbitmq:
   redis:
+  weights:

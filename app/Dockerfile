@@ -1,4 +1,4 @@
-# The image of all of the app's containers: docker build app
+# The image of all of the app's containers but the built-in model's: docker build app
 ARG BASE=python:3.13-slim
 ARG BUILDER=python:3.13
 
@@ -24,7 +24,7 @@ ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/b
 WORKDIR /srv
 # The root file system is read-only later: bytecode is written now or at every start in vain. Of the packages that is what
 # the programs import, less than half of them; the first two only once there is an endpoint for traces.
-RUN python -m compileall -q app && python -c "import app.tracing.sdk, requests, $(grep -rl --include=*.py '__name__ == .__main__.' app \
+RUN python -m compileall -q app && python -c "import app.tracing.sdk, requests, $(grep -rl --include=*.py --exclude-dir=builtin_model '__name__ == .__main__.' app \
     | sed 's/\.py$//; s,/,.,g' | paste -sd,)"
 ENV PYTHONDONTWRITEBYTECODE=1
 USER 10001:10001

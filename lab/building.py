@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager, nullcontext
 from lab import packages
 from lab.cache import Cache
 from lab.console import say
-from lab.images import APPLICATION, IMAGES, KAFKA, ImageBuilder
+from lab.images import APPLICATION, IMAGES, KAFKA, MODEL_FOR_COMPOSE, MODEL_FOR_NODES, ImageBuilder
 from lab.layout import Checkout, cache_root
 from lab.official_pulumi import official_pulumi
 from lab.preflight import check_machine
@@ -28,22 +28,28 @@ def building_tools(checkout: Checkout, names: Sequence[str] = ()) -> Iterator[To
 
 
 @contextmanager
-def building_images(checkout: Checkout, tools: ToolBuilder, *, with_kafka: bool = False) -> Iterator[ImageBuilder]:
+def building_images(
+    checkout: Checkout, tools: ToolBuilder, *, with_kafka: bool = False, with_model: bool = False
+) -> Iterator[ImageBuilder]:
     """Build the images that are missing, in the background."""
-    wanted = [image for image in IMAGES if with_kafka or image.name not in KAFKA]
+    optional = {**dict.fromkeys(KAFKA, with_kafka), MODEL_FOR_NODES: with_model, MODEL_FOR_COMPOSE: False}
+    wanted = [image for image in IMAGES if optional.get(image.name, True)]
     with closing(ImageBuilder(Cache(cache_root()), checkout.root, tools, wanted)) as images:
         images.start()
         yield images
 
 
 @contextmanager
-def building_application(checkout: Checkout, *, with_kafka: bool = False) -> Iterator[ImageBuilder]:
+def building_application(
+    checkout: Checkout, *, with_kafka: bool = False, with_model: bool = False
+) -> Iterator[ImageBuilder]:
     """Build the images of the application and its stores, for which no program is compiled.
 
     Where all are there it waits for nobody: a lab that comes up holds the lock for minutes.
     """
     cache = Cache(cache_root())
-    wanted = [image for image in IMAGES if image.name in (*APPLICATION, *(KAFKA if with_kafka else ()))]
+    optional = {**dict.fromkeys(KAFKA, with_kafka), MODEL_FOR_COMPOSE: with_model}
+    wanted = [image for image in IMAGES if optional.get(image.name, image.name in APPLICATION)]
     with (
         closing(ToolBuilder(cache, [])) as tools,
         closing(ImageBuilder(cache, checkout.root, tools, wanted)) as images,
@@ -76,7 +82,7 @@ def build_images(checkout: Checkout) -> None:
 def build_application(checkout: Checkout) -> None:
     """Build the images that the application runs in without Kubernetes, and list them."""
     packages.install_missing(packages.FOR_IMAGES)
-    with building_application(checkout) as images:
+    with building_application(checkout, with_model=True) as images:
         _show(images)
 
 

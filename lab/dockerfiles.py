@@ -31,8 +31,10 @@ class Buildah:
             *("--root", str(storage / "root"), "--runroot", str(storage / "run")),
         ]
 
-    def build(self, context: Path, *, bases: Mapping[str, tuple[str, Path]], name: str, directory: Path) -> None:
-        """Build ``context/Dockerfile`` into ``directory/image.tar``.
+    def build(
+        self, context: Path, *options: str, bases: Mapping[str, tuple[str, Path]], name: str, directory: Path
+    ) -> None:
+        """Build ``context`` into ``directory/image.tar``, with these ``options`` of buildah.
 
         ``bases`` has the images that it is built on, name and archive, by the arguments that name them.
         """
@@ -49,6 +51,7 @@ class Buildah:
                 *(f"--volume={mount}" for mount in mounts),
                 *maven,
                 *(f"--build-arg={argument}={base}" for argument, (base, _) in bases.items()),
+                *options,
                 *("--tag", name, context),
             ]
         )

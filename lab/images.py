@@ -35,6 +35,10 @@ listened to a fanout exchange failed at its next start, and came back with the s
 
 POSTGRES_PROGRAMS = "/usr/lib/postgresql/17/bin"
 
+MODEL_FOR_COMPOSE = "builtin-model"
+MODEL_FOR_NODES = "builtin-model-with-weights"
+"""Each is built only where the built-in model runs."""
+
 _KEPT_BUILDS = 3
 _PARALLEL_BUILDS = 2
 _LAYER = "layer.tar"
@@ -78,6 +82,9 @@ class DockerfileImage:
     context: str
     bases: Mapping[str, str]
     """Other images of this table that it is built on, by the Dockerfile's arguments."""
+    dockerfile: str = "Dockerfile"
+    target: str = ""
+    """The stage that is the image, if that is not the last one."""
 
 
 Image = DebianImage | ProgramImage | DockerfileImage
@@ -95,6 +102,16 @@ IMAGES: tuple[Image, ...] = (
         name="python-builder", files=RootFileSystem(packages=("python3", "python3-venv", "binutils", "ca-certificates"))
     ),
     DockerfileImage(name="app", context="app", bases={"BASE": "python", "BUILDER": "python-builder"}),
+    *(
+        DockerfileImage(
+            name=name,
+            context="app",
+            bases={"BASE": "python", "BUILDER": "python-builder"},
+            dockerfile="builtin_model/Dockerfile",
+            target=target,
+        )
+        for name, target in ((MODEL_FOR_COMPOSE, "service"), (MODEL_FOR_NODES, ""))
+    ),
     DebianImage(name="debian", files=RootFileSystem(packages=("ca-certificates",))),
     DockerfileImage(name="envoy", context="lab/envoy", bases={"BASE": "debian", "BUILDER": "python-builder"}),
     DebianImage(name="maven", files=RootFileSystem(packages=("maven", "openssl"))),
@@ -264,8 +281,10 @@ class ImageBuilder:
         match image:
             case DockerfileImage():
                 bases = {argument: (self.reference(base), self.archive(base)) for argument, base in image.bases.items()}
+                context = self._root / image.context
+                options = (f"--file={context / image.dockerfile}", f"--target={image.target}")
                 with self._buildah_lock:
-                    self._buildah.build(self._root / image.context, bases=bases, name=name, directory=directory)
+                    self._buildah.build(context, *options, bases=bases, name=name, directory=directory)
                 return
             case DebianImage():
                 image.files.build(layer, self._minimal_debian())

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        lock: [requirements.lock, app/requirements.lock]
+        lock: [requirements.lock, app/requirements.lock, app/builtin_model/requirements.lock]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

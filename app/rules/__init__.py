@@ -40,6 +40,9 @@ RECYCLABLE_MIDDLE_CATEGORIES = (
 )
 """Only recyclable waste has middle categories."""
 
+NO_WASTE_TAG = "쓰레기_아님"
+UNSURE_TAG = "판단_어려움"
+
 SITUATION_TAGS = (
     # 내용물과 오염
     "내용물_남음",
@@ -129,8 +132,8 @@ SITUATION_TAGS = (
     "사진_흐림",
     "일부만_보임",
     "물건_안보임",
-    "쓰레기_아님",
-    "판단_어려움",
+    NO_WASTE_TAG,
+    UNSURE_TAG,
     "용도_불분명",
 )
 """What a photo shows beside the thing itself. The rules give advice for many of them."""

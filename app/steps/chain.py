@@ -217,6 +217,12 @@ APOLOGY = {
 }
 """What is answered where no rule holds. The model is not asked: it could only guess."""
 
+_NO_WASTE = {
+    "disposal_steps": [],
+    "insufficiencies": ["사진에서 버릴 물건을 찾지 못했어요."],
+    "answer": "이 사진에는 버릴 물건이 없는 것 같아요. 버리려는 물건 하나가 크게 보이도록 다시 찍어 주세요.",
+}
+
 
 @dataclass(frozen=True, kw_only=True)
 class Answer(ScanStep):
@@ -233,7 +239,8 @@ class Answer(ScanStep):
         rule_name = needed_output(given, Step.RULE)["rule"]
         classification = seen["classification"]
         rule = rules.find(classification["major_category"], classification["middle_category"])
-        advice = APOLOGY if rule is None else self._advice(rule, seen, given.user_input)
+        apology = _NO_WASTE if rules.NO_WASTE_TAG in seen["situation_tags"] else APOLOGY
+        advice = apology if rule is None else self._advice(rule, seen, given.user_input)
         return Outcome(
             # The fields of app.character.rewards.RewardRequest.
             output={

@@ -105,7 +105,7 @@ def load(settings: Alerts) -> Iterator[Alert]:
     yield critical(
         name="ModelMisconfigured",
         expr="max by (cause) (scan_model_misconfigured) > 0",
-        summary="The model refuses every call: {{ $labels.cause }}",
+        summary="The model refuses calls: {{ $labels.cause }}",
         description="No scan gets an answer until somebody repairs it. Scans wait for up to an hour and then fail.",
     )
     yield critical(

@@ -41,7 +41,7 @@ def start(checkout: Checkout) -> None:
         _check_free({name: port for name, port in ports.items() if name != "KAFKA_PORT" or compose.profiles})
     launch(compose)
     checks_tokens = bool({**there, **os.environ}.get("AUTH_ISSUER"))
-    _tell(ports, checkout.root / "tests" / "data" / "pet-bottle.jpg", checks_tokens=checks_tokens)
+    _tell(ports, checkout.root / "tests" / "data" / "can.jpg", checks_tokens=checks_tokens)
 
 
 def stop(checkout: Checkout, *, delete_data: bool) -> None:
@@ -84,7 +84,9 @@ def _wait_until_ready(compose: Compose) -> None:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.5)
-    pages = (*_HEALTH_PAGES, *(_KAFKA_PAGES if compose.profiles else ()))
+    pages = [*_HEALTH_PAGES, *(_KAFKA_PAGES if compose.profiles else ())]
+    if compose.has_builtin_model:
+        pages.append("http://model:9000/readyz")
     if compose.show("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages):
         logs = compose.checkout.command("logs")
         raise LabError(f"the application is not ready; `{logs}` shows what its containers say")

@@ -6,6 +6,8 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 
 from lab.commands import run
+from lab.containers import weights
+from lab.containers.variables import BUILTIN, NAME, read
 from lab.errors import LabError
 from lab.layout import Checkout
 
@@ -33,6 +35,16 @@ class Compose(ABC):
         return {**os.environ, **self.environment}
 
     @property
+    def has_builtin_model(self) -> bool:
+        return self.environment.get("MODEL") == BUILTIN
+
+    def _fetch_weights(self) -> None:
+        """The built-in model's image must be there."""
+        given = {**read(self.checkout.folder / NAME), **self.variables}
+        image = given.get("BUILTIN_MODEL_IMAGE") or "eco2-builtin-model"
+        self.environment["WEIGHTS_MOUNT"] = weights.fetch(self.engine, image, given, self.checkout.folder)
+
+    @property
     def _command(self) -> tuple[str, ...]:
         return (*self.command, *(f"--profile={profile}" for profile in self.profiles))
 
@@ -50,5 +62,11 @@ class DockerCompose(Compose):
     """Docker's own. It pulls and builds what is missing, and shows its progress."""
 
     def up(self) -> None:
-        if self.show("up", "--detach", "--build", "--remove-orphans"):
+        self._do("build")
+        if self.has_builtin_model:
+            self._fetch_weights()
+        self._do("up", "--detach", "--remove-orphans")
+
+    def _do(self, *words: str) -> None:
+        if self.show(*words):
             raise LabError("the containers did not start; Docker's reason stands above")

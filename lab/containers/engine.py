@@ -8,7 +8,7 @@ from pathlib import Path
 from lab.commands import CommandError, run, succeeds
 from lab.containers.compose import Compose, DockerCompose
 from lab.containers.podman import installed_podman
-from lab.containers.variables import NAME, folder_variables, profiles
+from lab.containers.variables import NAME, folder_variables, model, profiles
 from lab.errors import LabError
 from lab.layout import Checkout
 from lab.preflight import distribution
@@ -18,7 +18,8 @@ _ANSWER_SECONDS = 20
 
 def find_engine(checkout: Checkout) -> Compose:
     """Docker where it answers; Podman, installed for it, where root may do that. Raises ``LabError``."""
-    return replace(_engine(checkout), profiles=profiles(checkout.folder / NAME))
+    file, engine = checkout.folder / NAME, _engine(checkout)
+    return replace(engine, profiles=profiles(file), environment={**engine.environment, "MODEL": model(file)})
 
 
 def _engine(checkout: Checkout) -> Compose:

@@ -20,7 +20,7 @@ from lab.containers import oci_runtime
 from lab.containers.compose import Compose
 from lab.containers.variables import NAME, folder_variables, read
 from lab.errors import LabError
-from lab.images import ImageBuilder
+from lab.images import MODEL_FOR_COMPOSE, ImageBuilder
 from lab.layout import Checkout, cache_root
 from lab.preflight import GIBIBYTE, free_bytes
 
@@ -61,9 +61,13 @@ class PodmanCompose(Compose):
 
     def up(self) -> None:
         _check_disk()
-        with building_application(self.checkout, with_kafka=bool(self.profiles)) as images:
+        with building_application(
+            self.checkout, with_kafka=bool(self.profiles), with_model=self.has_builtin_model
+        ) as images:
             for name in self._images:
-                self.environment[f"{name.upper()}_IMAGE"] = self._loaded(images, name)
+                self.environment[f"{name.upper().replace('-', '_')}_IMAGE"] = self._loaded(images, name)
+        if self.has_builtin_model:
+            self._fetch_weights()
         if self._was_killed():
             self.read("down")
         say("starting the containers ...")
@@ -75,7 +79,8 @@ class PodmanCompose(Compose):
 
     @property
     def _images(self) -> tuple[str, ...]:
-        return (*_IN_COMPOSE_FILE, "kafka") if self.profiles else _IN_COMPOSE_FILE
+        optional = {"kafka": bool(self.profiles), MODEL_FOR_COMPOSE: self.has_builtin_model}
+        return (*_IN_COMPOSE_FILE, *(name for name, is_wanted in optional.items() if is_wanted))
 
     def _forget_old_images(self) -> None:
         """Each change of the application makes another one. Those that a container still has stay."""

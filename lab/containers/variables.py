@@ -11,6 +11,8 @@ from lab.errors import LabError
 from lab.layout import Checkout
 
 NAME = ".env"
+BUILTIN = "builtin"
+STAND_IN = "stand-in"
 _PASSWORD = re.compile(r"\$\{(\w*PASSWORD\w*)")
 _PORT = re.compile(r"\$\{(\w+_PORT):-(\d+)\}")
 _LINE = re.compile(r"^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(.*?)[ \t]*$", re.MULTILINE)
@@ -52,6 +54,18 @@ def profiles(file: Path) -> tuple[str, ...]:
     if bus not in ("rabbitmq", "kafka"):
         raise LabError(f"EVENT_BUS is rabbitmq or kafka (got {bus!r})")
     return ("kafka",) if bus == "kafka" else ()
+
+
+def model(file: Path) -> str:
+    """What the service ``model`` is, by the environment or by ``file``. Raises ``LabError``."""
+    given = {**read(file), **os.environ}
+    if given.get("MODEL_BASE_URL"):
+        # Nobody calls it then, and this one needs neither weights nor an image.
+        return STAND_IN
+    name = given.get("MODEL") or BUILTIN
+    if name not in (BUILTIN, STAND_IN):
+        raise LabError(f"MODEL is {BUILTIN} or {STAND_IN} (got {name!r}); MODEL_BASE_URL names any other model")
+    return name
 
 
 def folder_variables(checkout: Checkout) -> dict[str, str]:

@@ -127,7 +127,7 @@ class Application:
         self._compose = replace(
             engine,
             command=(*engine.command, *options),
-            environment={**engine.environment, **published, "EVENT_BUS": event_bus},
+            environment={**engine.environment, **published, "EVENT_BUS": event_bus, "MODEL": variables.STAND_IN},
             profiles=("kafka",) if event_bus == "kafka" else (),
         )
 

@@ -32,6 +32,7 @@ SUPPORT = {
     "manual.py",
     "processes.py",
     "reader.py",
+    "reference.py",
     "reachability.py",
     "workloads.py",
     "rewards.py",

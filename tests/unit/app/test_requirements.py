@@ -12,8 +12,11 @@ APP = Path(__file__).parents[3] / "app"
 
 
 def imported() -> Iterator[str]:
-    """Every module that the app imports and that is neither Python's nor its own."""
-    for source in APP.rglob("*.py"):
+    """Every module that the app imports and that is neither Python's nor its own.
+
+    The built-in model has another image, whose build fails if it lacks a module.
+    """
+    for source in set(APP.rglob("*.py")) - set(APP.glob("builtin_model/*.py")):
         for node in ast.walk(ast.parse(source.read_text())):
             if isinstance(node, ast.Import):
                 found = [alias.name for alias in node.names]

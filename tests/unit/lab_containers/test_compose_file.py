@@ -22,10 +22,10 @@ PASSWORDS = re.findall(r"\$\{(\w*PASSWORD\w*)", (ROOT / "compose.yaml").read_tex
 
 
 @cache
-def project(*files: str) -> dict[str, Any]:
+def project(*files: str, **variables: str) -> dict[str, Any]:
     """As the Compose Specification's reference implementation reads it; each password is the name of its variable."""
     assert PROGRAM.exists(), f"{PROGRAM} is missing: make compose-spec"
-    environment = {"PATH": os.environ["PATH"], **{name: name for name in PASSWORDS}}
+    environment = {"PATH": os.environ["PATH"], **{name: name for name in PASSWORDS}, **variables}
     done = subprocess.run([PROGRAM, *files], cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     found: dict[str, Any] = json.loads(done.stdout)
@@ -36,6 +36,13 @@ def project(*files: str) -> dict[str, Any]:
 def test_docker_takes_it(images: str) -> None:
     services = project(*FILES[images])["services"]
     assert {service.name for service in topology.SERVICES} < set(services)
+
+
+def test_the_model_is_the_builtin_one_or_on_demand_the_stand_in() -> None:
+    build = project("compose.yaml")["services"]["model"]["build"]
+    assert ROOT / build["context"] / build["dockerfile"] == ROOT / "app" / "builtin_model" / "Dockerfile"
+    stand_in = project("compose.yaml", MODEL="stand-in")["services"]["model"]
+    assert (stand_in["command"][-1], stand_in.get("build")) == ("lab.model.server", None)
 
 
 def test_without_passwords_it_says_how_to_get_them() -> None:

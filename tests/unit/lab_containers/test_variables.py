@@ -76,3 +76,18 @@ def test_kafka_runs_where_the_event_bus_is_kafka(tmp_path: Path, monkeypatch: py
     monkeypatch.setenv("EVENT_BUS", "nats")
     with pytest.raises(LabError, match="rabbitmq or kafka"):
         variables.profiles(file)
+
+
+@pytest.mark.parametrize(
+    ("lines", "model"),
+    [("", "builtin"), ("MODEL=stand-in", "stand-in"), ("MODEL=builtin\nMODEL_BASE_URL=http://mine/v1", "stand-in")],
+)
+def test_the_builtin_model_runs_unless_another_is_named(tmp_path: Path, lines: str, model: str) -> None:
+    (tmp_path / ".env").write_text(lines)
+    assert variables.model(tmp_path / ".env") == model
+
+
+def test_an_unknown_model_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MODEL", "gpt-5.2")
+    with pytest.raises(LabError, match=r"builtin or stand-in.*MODEL_BASE_URL"):
+        variables.model(tmp_path / ".env")

@@ -1,0 +1,38 @@
+# The image of the built-in model, with its weights: docker build --file app/builtin_model/Dockerfile app
+ARG BASE=python:3.13-slim
+ARG BUILDER=python:3.13
+
+FROM ${BUILDER} AS packages
+COPY builtin_model/requirements.lock /tmp/
+RUN python3 -m venv /opt/app \
+    && /opt/app/bin/pip install --no-cache-dir --no-compile --only-binary :all: --require-hashes --no-deps -r /tmp/requirements.lock \
+    && /opt/app/bin/pip uninstall --yes pip \
+    && rm -rf /opt/app/lib/python3*/site-packages/onnx/backend/test
+
+# Without the weights, for compose.yaml, which mounts them.
+FROM ${BASE} AS service
+COPY --from=packages /opt/app /opt/app
+COPY . /srv/app
+# What large pictures took goes back to the kernel.
+ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+    PYTHONUNBUFFERED=1 \
+    MALLOC_MMAP_THRESHOLD_=2000000 \
+    OPENBLAS_NUM_THREADS=1 \
+    HF_HUB_DISABLE_TELEMETRY=1
+WORKDIR /srv
+# The import writes the bytecode, for the root file system is read-only later.
+RUN python -c "import app.builtin_model.__main__" && install --directory --owner=10001 /weights
+USER 10001:10001
+EXPOSE 8000 9000
+CMD ["python", "-m", "app.builtin_model"]
+
+# `--build-context checkpoint=FOLDER` puts a folder with model.safetensors in this stage's place. Nothing is downloaded then.
+FROM ${BASE} AS checkpoint
+
+FROM packages AS weights
+COPY builtin_model/weights.py /tmp/
+RUN --mount=type=bind,from=checkpoint,target=/checkpoint \
+    HF_HUB_DISABLE_TELEMETRY=1 /opt/app/bin/python /tmp/weights.py /weights $(find /checkpoint -maxdepth 1 -name model.safetensors)
+
+FROM service
+COPY --from=weights /weights /weights

@@ -1,0 +1,70 @@
+"""Runs the built-in model: ``python -m app.builtin_model``."""
+
+import asyncio
+import logging
+import signal
+import socket
+import sys
+from pathlib import Path
+
+from aiohttp import web
+from pydantic import PositiveInt
+
+from app.builtin_model import weights
+from app.builtin_model.admission import Admission
+from app.builtin_model.recognition import Recogniser
+from app.builtin_model.server import create_app
+from app.health import LoopHealth, serve
+from app.logs import configure_logging
+from app.settings import Port, ProcessSettings
+
+_BACKLOG = 2048
+"""Each scan-worker may open 500 connections at once."""
+_SHUTDOWN_SECONDS = 50
+"""Longer than any call takes."""
+
+logger = logging.getLogger(__name__)
+
+
+class Settings(ProcessSettings):
+    port: Port = 8000
+    metrics_port: Port = 9000
+    weights_folder: Path = Path("/weights")
+
+    model_threads: PositiveInt = 1
+    """Photos that are recognised at the same time, on a core each."""
+
+    drain_seconds: float = 5
+    """From SIGTERM on new calls are still taken for so long: meanwhile nodes hear that this process goes away."""
+
+
+def main() -> None:
+    settings = Settings()
+    configure_logging(settings.log_level)
+    # Before the weights are loaded: calls wait meanwhile, and do not use up their scans' tries.
+    listener = socket.create_server(("", settings.port), backlog=_BACKLOG)
+    try:
+        recogniser = Recogniser(weights.ensure(settings.weights_folder))
+    except weights.WeightsMissing as error:
+        sys.exit(f"error: {error}")
+    asyncio.run(_serve(create_app(Admission(recogniser, settings.model_threads)), listener, settings))
+
+
+async def _serve(app: web.Application, listener: socket.socket, settings: Settings) -> None:
+    """Serves until SIGTERM, then finishes the calls under way."""
+    ending, health = asyncio.Event(), LoopHealth()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ending.set)
+    runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_SECONDS)
+    await runner.setup()
+    await web.SockSite(runner, listener, backlog=_BACKLOG).start()
+    serve(health, settings.metrics_port)
+    logger.info("%s is ready", weights.REPOSITORY)
+    while not ending.is_set():
+        health.beat()
+        await asyncio.sleep(0.5)
+    await asyncio.sleep(settings.drain_seconds)
+    await runner.cleanup()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,100 @@
+"""The chat-completions route, as far as scan-worker uses it. The names of models and API keys are ignored."""
+
+import base64
+import json
+import logging
+import time
+import uuid
+from http import HTTPStatus
+from typing import Any
+
+from aiohttp import web
+from prometheus_client import Counter, Gauge
+
+from app import rules
+from app.api.problems import Problem
+from app.builtin_model import answers
+from app.builtin_model.admission import Admission, Busy
+from app.builtin_model.download import DownloadFailed
+from app.builtin_model.weights import REPOSITORY
+
+_REQUEST_BYTES = 4 * 1024 * 1024
+"""A photo that the API has shrunk has less than half of it, in base64."""
+_FORMS = "This model answers in the forms waste_classification and disposal_answer alone, as scan-worker asks for them."
+
+_OPEN = Gauge("builtin_model_photos_open", "Photos that wait in the service or are worked on.")
+_PHOTOS = Counter("builtin_model_photos", "Calls with a photo, by how they have ended.", ["outcome"])
+for _outcome in ("recognised", "unsure", "no_waste", "refused", "busy"):
+    _PHOTOS.labels(_outcome)
+
+logger = logging.getLogger(__name__)
+
+
+def create_app(admission: Admission) -> web.Application:
+    async def complete(request: web.Request) -> web.Response:
+        try:
+            asked = _read(await request.read())
+            if isinstance(asked, answers.Question):
+                return _completion(answers.disposal(asked))
+        except (ValueError, RecursionError):
+            return _error(HTTPStatus.BAD_REQUEST, "unsupported_value", _FORMS, "response_format")
+        with _OPEN.track_inprogress():
+            outcome, response = await _classify(admission, asked)
+        _PHOTOS.labels(outcome).inc()
+        return response
+
+    app = web.Application(client_max_size=_REQUEST_BYTES)
+    app.router.add_post("/v1/chat/completions", complete)
+    return app
+
+
+def _read(body: bytes) -> answers.Question | bytes | str:
+    """A question, a picture's content, or its address. Raises ``ValueError``."""
+    match json.loads(body):
+        case {
+            "response_format": {"json_schema": {"name": "disposal_answer"}},
+            "messages": [*_, {"content": str(document)}],
+        }:
+            return answers.Question.model_validate_json(document)
+        case {
+            "response_format": {"json_schema": {"name": "waste_classification"}},
+            "messages": [*_, {"content": [{"image_url": {"url": str(url)}}, *_]}],
+        }:
+            return base64.b64decode(url.partition(",")[2]) if url.startswith("data:") else url
+    raise ValueError("no known form")
+
+
+async def _classify(admission: Admission, picture: bytes | str) -> tuple[str, web.Response]:
+    """The outcome, and the response that tells it."""
+    try:
+        seen = await admission.recognise(picture)
+    except Busy as busy:
+        response = _error(HTTPStatus.TOO_MANY_REQUESTS, "rate_limit_exceeded", str(busy))
+        response.headers["Retry-After"] = str(busy.retry_after_seconds)
+        return "busy", response
+    except DownloadFailed as failure:
+        logger.info("no download: %s", failure)
+        status = HTTPStatus.BAD_GATEWAY if failure.may_pass else HTTPStatus.BAD_REQUEST
+        return "refused", _error(status, "invalid_image_url", str(failure))
+    except Problem as problem:
+        return "refused", _error(HTTPStatus.BAD_REQUEST, "invalid_image", problem.detail)
+    outcome = {None: "unsure", rules.UNKNOWN: "no_waste"}.get(seen.rule, "recognised")
+    return outcome, _completion(answers.classification(seen))
+
+
+def _completion(answer: dict[str, Any]) -> web.Response:
+    message = {"role": "assistant", "content": json.dumps(answer, ensure_ascii=False)}
+    return web.json_response(
+        {
+            "id": f"chatcmpl-{uuid.uuid4().hex}",
+            "object": "chat.completion",
+            "created": int(time.time()),
+            "model": REPOSITORY,
+            "choices": [{"index": 0, "message": message, "finish_reason": "stop"}],
+        }
+    )
+
+
+def _error(status: HTTPStatus, code: str, message: str, parameter: str = "messages") -> web.Response:
+    error = {"message": message, "type": "invalid_request_error", "param": parameter, "code": code}
+    return web.json_response({"error": error}, status=status)

@@ -1,0 +1,140 @@
+"""Fetches the weights of the built-in model, from Hugging Face or from a copy of its model.safetensors.
+
+Three quarters of that file read texts, which the service does not do. So only two ranges of it are kept: its header,
+and the image encoder at its end.
+"""
+
+import argparse
+import fcntl
+import hashlib
+import os
+import sys
+from collections.abc import Callable, Iterator
+from functools import partial
+from http import HTTPStatus
+from pathlib import Path
+from typing import BinaryIO
+
+from httpx2 import HTTPError
+from huggingface_hub import constants, get_session, hf_hub_url
+from huggingface_hub.utils import build_hf_headers  # type: ignore[attr-defined]
+from tqdm import tqdm
+
+REPOSITORY = "google/siglip2-base-patch16-224"
+REVISION = "75de2d55ec2d0b4efc50b3e9ad70dba96a7b2fa2"
+CHECKPOINT = "model.safetensors"
+
+_RANGES = (range(49_024), range(1_129_264_008, 1_500_800_904))
+_SHA256 = "6fe38e4e77df5f63da0f0ab0b38bacd10f13122921b8c28c7d2926ad9701c3d9"
+"""Of both ranges, one after the other."""
+_CHUNK_BYTES = 1024 * 1024
+
+Reader = Callable[[range], Iterator[bytes]]
+
+
+class WeightsMissing(Exception):
+    """One line with the cause and the ways out."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__(
+            f"the built-in model has no weights ({' '.join(cause.split())}). Set MODEL_WEIGHTS to a folder with "
+            f"{CHECKPOINT} of {REPOSITORY}, or choose another model by MODEL_BASE_URL or MODEL=stand-in"
+        )
+
+
+def ensure(folder: Path, checkpoint: Path | None = None) -> Path:
+    """The verified file of the weights in ``folder``, which is only read if it has them. Raises ``WeightsMissing``."""
+    file = folder / f"siglip2-{REVISION[:12]}.bin"
+    try:
+        if not _is_intact(file):
+            _fetch(file, partial(_copy, checkpoint) if checkpoint else _download)
+    except HTTPError as error:
+        raise WeightsMissing(f"the download failed: {str(error) or type(error).__name__}") from error
+    except OSError as error:
+        raise WeightsMissing(str(error)) from error
+    return file
+
+
+def _is_intact(file: Path) -> bool:
+    if not file.exists():
+        return False
+    with file.open("rb") as content:
+        return hashlib.file_digest(content, "sha256").hexdigest() == _SHA256
+
+
+def _fetch(file: Path, read: Reader) -> None:
+    """Goes on where an earlier try has ended. Of several processes one fetches, and the others wait for it."""
+    file.parent.mkdir(parents=True, exist_ok=True)
+    incomplete = file.with_suffix(".incomplete")
+    with file.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if _is_intact(file):
+            return
+        with incomplete.open("ab") as output:
+            _append_rest(output, read)
+        if not _is_intact(incomplete):
+            incomplete.unlink()
+            raise WeightsMissing(f"the checksum is not that of revision {REVISION[:12]}")
+        incomplete.replace(file)
+
+
+def _append_rest(output: BinaryIO, read: Reader) -> None:
+    with tqdm(
+        desc="the model's weights",
+        total=sum(map(len, _RANGES)),
+        initial=output.tell(),
+        unit="B",
+        unit_scale=True,
+        mininterval=1,
+        delay=1,
+    ) as progress:
+        begin = 0
+        for whole in _RANGES:
+            while rest := whole[output.tell() - begin :]:
+                _append_some(output, read(rest), progress.update)
+            begin += len(whole)
+
+
+def _append_some(output: BinaryIO, chunks: Iterator[bytes], count: Callable[[int], object]) -> None:
+    """A connection that breaks is no error as long as it has brought something."""
+    before = output.tell()
+    try:
+        for chunk in chunks:
+            count(output.write(chunk))
+    except HTTPError:
+        if output.tell() == before:
+            raise
+    if output.tell() == before:
+        raise WeightsMissing("the download was empty")
+
+
+def _download(part: range) -> Iterator[bytes]:
+    url = hf_hub_url(REPOSITORY, CHECKPOINT, revision=REVISION)
+    headers = {**build_hf_headers(), "Range": f"bytes={part[0]}-{part[-1]}", "Accept-Encoding": "identity"}
+    with get_session().stream("GET", url, headers=headers, timeout=constants.HF_HUB_DOWNLOAD_TIMEOUT) as response:
+        if response.status_code != HTTPStatus.PARTIAL_CONTENT:
+            raise WeightsMissing(f"{response.url.host} answers a range request with status {response.status_code}")
+        yield from response.iter_bytes()
+
+
+def _copy(checkpoint: Path, part: range) -> Iterator[bytes]:
+    if (size := checkpoint.stat().st_size) != _RANGES[-1].stop:
+        raise WeightsMissing(f"the given {CHECKPOINT} has {size:,} bytes in place of {_RANGES[-1].stop:,}")
+    with checkpoint.open("rb") as content:
+        for start in part[::_CHUNK_BYTES]:
+            yield os.pread(content.fileno(), min(_CHUNK_BYTES, part.stop - start), start)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m app.builtin_model.weights", description=__doc__)
+    parser.add_argument("folder", type=Path, help="where to keep them")
+    parser.add_argument("checkpoint", type=Path, nargs="?", help=f"a {CHECKPOINT} (default: download them)")
+    arguments = parser.parse_args()
+    try:
+        ensure(arguments.folder, arguments.checkpoint)
+    except WeightsMissing as error:
+        sys.exit(f"error: {error}")
+
+
+if __name__ == "__main__":
+    main()

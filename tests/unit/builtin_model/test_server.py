@@ -1,0 +1,130 @@
+"""scan-worker's own steps and client against the service, in which only the encoder is replaced."""
+
+import asyncio
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import replace
+from io import BytesIO
+from itertools import islice
+
+import httpx
+import pytest
+from aiohttp import web
+
+from app.api.pictures import prepare
+from app.builtin_model import admission
+from app.builtin_model.download import DownloadFailed
+from app.builtin_model.recognition import Recognition
+from app.builtin_model.server import create_app
+from app.model import ModelClient
+from app.state.record import Reason, Step
+from app.steps.chain import Answer, Vision
+from app.steps.running import StepFailed
+from tests.unit.app.conftest import GIVEN
+
+SEEN = {b"can": Recognition("재활용폐기물_금속류", "음료캔"), b"cat": Recognition("미분류"), b"blur": Recognition()}
+
+
+@pytest.fixture
+def working():
+    """The model stands still while this is cleared."""
+    event = threading.Event()
+    event.set()
+    return event
+
+
+@pytest.fixture
+def url(working, monkeypatch):
+    def recognise(photo):
+        assert working.wait(30)
+        return SEEN.get(photo) or prepare(BytesIO(photo))
+
+    async def download(url):
+        name = url.rpartition("/")[2]
+        if name.encode() not in SEEN:
+            raise DownloadFailed("There is none.", may_pass=name == "later")
+        return name.encode()
+
+    async def start():
+        runner = web.AppRunner(create_app(admission.Admission(recognise, 1)))
+        await runner.setup()
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
+        return runner
+
+    monkeypatch.setattr(admission, "_UPLOADS_PER_THREAD", 3)
+    monkeypatch.setattr(admission, "download", download)
+    loop = asyncio.new_event_loop()
+    runner = loop.run_until_complete(start())
+    thread = threading.Thread(target=loop.run_forever)
+    thread.start()
+    yield f"http://127.0.0.1:{runner.addresses[0][1]}/v1"
+    asyncio.run_coroutine_threadsafe(runner.cleanup(), loop).result()
+    loop.call_soon_threadsafe(loop.stop)
+    thread.join()
+    loop.close()
+
+
+@pytest.fixture
+def scan(url):
+    """Gives the result, and whether a rule holds, without which there is no reward."""
+
+    def run(photo=None, **others):
+        given = replace(GIVEN, photo=photo, **others)
+        seen = Vision(model=client, model_name="any").run("id", given).output
+        given = replace(given, outputs={Step.VISION: seen, Step.RULE: {"rule": None}})
+        outcome = Answer(model=client, model_name="any").run("id", given)
+        return json.loads(outcome.changes[-1]["result"]), outcome.output["has_rules"]
+
+    client = ModelClient(base_url=url, api_key="", timeout_seconds=60)
+    yield run
+    client.close()
+
+
+@pytest.mark.parametrize(
+    ("given", "words", "has_rule"),
+    [
+        ({"photo": b"can"}, "음료캔", True),
+        ({"image_url": "https://photos.example/can"}, "음료캔", True),
+        ({"photo": b"can", "user_input": '"뚜껑"은요?'}, "언어 모델", True),
+        ({"photo": b"cat"}, "버릴 물건이 없는", False),
+        ({"photo": b"blur"}, "알려 드리기 어려워요", False),
+    ],
+)
+def test_a_scan_is_answered(scan, given, words, has_rule):
+    result, may_earn = scan(**given)
+    assert words in result["answer"]
+    assert may_earn == bool(result["disposal_steps"]) == has_rule
+
+
+@pytest.mark.parametrize(
+    ("given", "reason"),
+    [
+        ({"photo": b"<html>"}, Reason.MODEL_REJECTED),
+        ({"image_url": "https://photos.example/gone"}, Reason.MODEL_REJECTED),
+        ({"image_url": "https://photos.example/later"}, Reason.MODEL_UNAVAILABLE),
+    ],
+)
+def test_a_bad_picture_concerns_its_own_scan_alone(scan, given, reason):
+    with pytest.raises(StepFailed) as failure:
+        scan(**given)
+    assert (failure.value.reason, failure.value.retry_after_seconds) == (reason, 0)
+
+
+@pytest.mark.parametrize(("wait_seconds", "taken"), [(30, 3), (0.1, 1)], ids=["too many", "too long"])
+def test_scans_that_it_cannot_take_are_told_to_wait(scan, working, monkeypatch, wait_seconds, taken):
+    monkeypatch.setattr(admission, "_WAIT_SECONDS", wait_seconds)
+    working.clear()
+    with ThreadPoolExecutor(8) as pool:
+        ended = as_completed([pool.submit(scan, b"can") for _ in range(8)])
+        assert {one.exception().retry_after_seconds for one in islice(ended, 8 - taken)} == {15}
+        working.set()
+        assert [one.result()[1] for one in ended] == [True] * taken
+    assert scan(b"can")[1]
+
+
+@pytest.mark.parametrize("body", [b"", b"\xff", b"[" * 5000, b'{"messages": [{"content": "hello"}]}'], ids=len)
+def test_another_call_is_told_what_the_model_can_do(url, body):
+    response = httpx.post(f"{url}/chat/completions", content=body)
+    assert response.status_code == 400
+    assert "waste_classification" in response.json()["error"]["message"]

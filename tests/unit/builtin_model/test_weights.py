@@ -1,0 +1,90 @@
+"""With a small checkpoint, on a hub of the test's own."""
+
+import hashlib
+import random
+import re
+from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+
+from app.builtin_model import weights
+from tests.common.servers import LocalServer
+
+WHOLE = random.Random(0).randbytes(1000)
+KEPT = WHOLE[:100] + WHOLE[600:]
+
+
+class Hub(LocalServer):
+    """Breaks each connection after ``at_once`` bytes, and fails once it has sent ``in_all``."""
+
+    def __init__(self):
+        self.content, self.sent, self.at_once, self.in_all = WHOLE, 0, 1000, 10_000
+        hub = self
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self):
+                if hub.sent >= hub.in_all:
+                    return self.send_error(503)
+                if self.path != "/cdn":
+                    self.send_response(302)
+                    self.send_header("Location", "/cdn")
+                    return self.end_headers()
+                first, last = map(int, re.findall(r"\d+", self.headers["Range"]))
+                part = hub.content[first : last + 1]
+                self.send_response(206)
+                self.send_header("Content-Length", str(len(part)))
+                self.end_headers()
+                hub.sent += len(part[: hub.at_once])
+                self.wfile.write(part[: hub.at_once])
+
+        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+
+
+@pytest.fixture
+def hub(monkeypatch):
+    with Hub() as started:
+        monkeypatch.setattr(weights, "_RANGES", (range(100), range(600, 1000)))
+        monkeypatch.setattr(weights, "_SHA256", hashlib.sha256(KEPT).hexdigest())
+        monkeypatch.setattr(weights, "hf_hub_url", lambda *_, **__: f"http://127.0.0.1:{started.server.server_port}/")
+        monkeypatch.setattr(weights.constants, "HF_HUB_DISABLE_TELEMETRY", True)
+        yield started
+
+
+def test_they_are_downloaded_once_for_all_who_ask(hub, tmp_path):
+    with ThreadPoolExecutor(3) as pool:
+        assert {file.read_bytes() for file in pool.map(weights.ensure, [tmp_path] * 6)} == {KEPT}
+    assert hub.sent == len(KEPT)
+
+
+@pytest.mark.parametrize("cut", [0, 70, 100, 240])
+def test_a_failure_is_one_line_with_the_ways_out_and_the_next_try_goes_on(hub, tmp_path, cut):
+    hub.at_once, hub.in_all = 70, cut
+    with pytest.raises(weights.WeightsMissing, match=r"^.*503.*MODEL_WEIGHTS.*MODEL_BASE_URL.*MODEL=stand-in$"):
+        weights.ensure(tmp_path)
+    hub.in_all = 10_000
+    assert weights.ensure(tmp_path).read_bytes() == KEPT
+    assert hub.sent == len(KEPT)
+
+
+def test_other_weights_are_refused_and_not_kept(hub, tmp_path):
+    hub.content = WHOLE[::-1]
+    with pytest.raises(weights.WeightsMissing, match="checksum"):
+        weights.ensure(tmp_path)
+    hub.content = WHOLE
+    assert weights.ensure(tmp_path).read_bytes() == KEPT
+
+
+def test_a_damaged_file_is_fetched_again(hub, tmp_path):
+    weights.ensure(tmp_path).write_bytes(bytes(len(KEPT)))
+    assert weights.ensure(tmp_path).read_bytes() == KEPT
+
+
+def test_a_checkpoint_of_the_user_needs_no_hub(hub, tmp_path):
+    checkpoint = tmp_path / weights.CHECKPOINT
+    checkpoint.write_text("a pointer of Git LFS")
+    with pytest.raises(weights.WeightsMissing, match="has 20 bytes in place of 1,000"):
+        weights.ensure(tmp_path, checkpoint)
+    checkpoint.write_bytes(WHOLE)
+    assert weights.ensure(tmp_path, checkpoint).read_bytes() == KEPT
+    assert hub.sent == 0
