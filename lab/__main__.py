@@ -37,6 +37,11 @@ def parser() -> argparse.ArgumentParser:
     logs.add_argument("service", nargs="*", metavar="SERVICE", help="as in compose.yaml (default: all)")
     compose = command("compose", "do what `docker compose` does, with the engine of this machine", "ps")
     compose.add_argument("words", nargs=argparse.REMAINDER, metavar="ARGUMENT", help="as in: compose logs --follow")
+    accuracy = command("accuracy", "send labelled photos to the running API, and count the right answers", "photos")
+    accuracy.add_argument("photos", type=Path, metavar="FOLDER", help=_PHOTOS)
+    accuracy.add_argument(
+        "--url", help="of the API (default: that of `run`); the variable TOKEN may hold an access token"
+    )
     init = command("init", "write a Pulumi project of your own that uses these components", "shop --example queues")
     init.add_argument("folder", nargs="?", type=Path, default=Path(), help="new, or without such files (default: this)")
     init.add_argument("--example", choices=EXAMPLES, default="stack", help=_EXAMPLES)
@@ -69,6 +74,9 @@ def parser() -> argparse.ArgumentParser:
     return top
 
 
+_PHOTOS = (
+    "with a folder of photos for each category, such as 금속류, or with a labels.csv of the columns file and accepted"
+)
 _EXAMPLES = (
     "what it declares: Eco²'s own stack, to be changed (stack, the default), or a service with two queues (queues)"
 )
@@ -114,6 +122,10 @@ def _run(arguments: argparse.Namespace) -> int:
             from lab.containers.engine import find_engine
 
             return find_engine(checkout).show("logs", *arguments.service)
+        case "accuracy":
+            from lab.accuracy.command import measure
+
+            return measure(checkout, arguments.photos.expanduser(), arguments.url)
         case "init":
             from lab.project import create
 

@@ -14,10 +14,12 @@ from app import topology
 from app.definitions import ADMINISTRATOR, password_variable
 from lab.containers import variables
 from tests.common import manual
-from tests.common.clients import ROOT, Broker, wait_for
+from tests.common.clients import ROOT, Broker, Scans, wait_for
+from tests.common.pages import ScanPage, chromium
 from tests.containers.application import free_ports
 
 Run = Callable[[str], str]
+DATA = ROOT / "tests" / "data"
 IMPORT = "rabbitmqctl import_definitions definitions.json"
 HALF_A_DAY = "43200000"
 """Milliseconds, as a policy has them."""
@@ -82,7 +84,38 @@ def run(checkout: Path, ports: dict[str, str]) -> Iterator[Run]:
 def test_the_application_runs_and_its_last_line_shows_what_becomes_of_a_photo(run: Run) -> None:
     *_, address, line = run("make run").splitlines()
     assert re.fullmatch(r"API http://localhost:\d+", address)
-    assert '"status":"completed"' in run(line)
+    events = run(line)
+    assert '"status":"completed"' in events
+    assert "‘음료캔’ 같아요" in events, "the built-in model answers unless another one is named"
+
+
+def test_a_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
+    with chromium() as browser:
+        page = ScanPage(browser.new_page(), f"http://localhost:{ports['API_PORT']}")
+        page.open()
+        page.ask(DATA / "real" / "cup.jpg")
+        page.expect_answer()
+        assert page.find("#thing").inner_text() == "도자기 그릇"
+
+
+def test_answers_to_labelled_photos_are_counted(run: Run, checkout: Path) -> None:
+    for label, photos in {"금속류": ("can.jpg", "real/cup.jpg", "real/cat.jpg"), "미분류": ("real/cat.jpg",)}.items():
+        (checkout / "photos" / label).mkdir(parents=True)
+        for photo in photos:
+            shutil.copy(DATA / photo, checkout / "photos" / label)
+    *_, cans, no_waste, _, summary = run("make accuracy PHOTOS=photos").splitlines()
+    assert cans.split() == ["3", "1", "1", "1", "0", "금속류"]
+    assert no_waste.split() == ["1", "1", "0", "0", "0", "미분류"]
+    assert summary == "75.0% answered, and 66.7% of the answers right"
+
+
+@pytest.mark.long
+def test_more_scans_than_the_model_can_take_wait_and_complete(run: Run, ports: dict[str, str]) -> None:
+    with httpx.Client(base_url=f"http://localhost:{ports['API_PORT']}", timeout=30) as http:
+        scans = Scans(http)
+        sent = [scans.submit(DATA / "can.jpg") for _ in range(250)]
+        wait_for("a scan that waits", lambda: any(scans.status(one)["waiting"] for one in sent[-20:]))
+        assert {scans.settle(one, 600)["status"] for one in sent} == {"completed"}
 
 
 def test_it_is_looked_into_by_its_commands(run: Run, checkout: Path, ports: dict[str, str]) -> None:
@@ -130,7 +163,7 @@ def test_a_backup_is_restored_into_a_new_instance(run: Run) -> None:
         "python3 -m lab compose exec -T postgres pg_dump --username=postgres --format=custom character > character.dump"
     )
     run("make stop DATA=delete")
-    run("make run")
+    run("MODEL=stand-in make run")
     assert "char-cup" not in run(f"{characters} list")
     run(
         "python3 -m lab compose exec -T postgres pg_restore --username=postgres --dbname=character"

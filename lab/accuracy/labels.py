@@ -1,0 +1,88 @@
+"""Which categories count as right for each photo of a folder: by its labels.csv, or by the names of its subfolders."""
+
+import codecs
+import csv
+import io
+import unicodedata
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from lab.errors import LabError
+
+NO_WASTE = "미분류"
+
+_TABLE = "labels.csv"
+_COLUMNS = ("file", "accepted")
+_SUFFIXES = {".avif", ".bmp", ".gif", ".heic", ".heif", ".jfif", ".jpeg", ".jpg", ".png", ".tif", ".tiff", ".webp"}
+
+
+def category(rule: str) -> str:
+    """A rule's name without its major category. macOS writes the syllables of file names as single letters."""
+    return unicodedata.normalize("NFC", rule).strip().rpartition("_")[2]
+
+
+def read_labels(folder: Path, known: Collection[str]) -> dict[Path, tuple[str, ...]]:
+    """Raises ``LabError`` with the place and the cause."""
+    if not folder.is_dir():
+        raise LabError(f"{folder} is no folder")
+    labels: dict[Path, tuple[str, ...]] = {}
+    for place, photo, label in _in_table(folder / _TABLE) if (folder / _TABLE).is_file() else _in_subfolders(folder):
+        accepted = tuple(map(category, label.split("|")))
+        if unknown := [one for one in accepted if one not in known]:
+            raise LabError(f"{place}: {unknown[0]!r} is no category. These are: {', '.join(sorted(known))}")
+        if labels.setdefault(photo, accepted) != accepted:
+            raise LabError(f"{place}: {photo.name} has another label above. Write several in one row, with | between")
+    if not labels:
+        raise LabError(
+            f"{folder} has no labelled photos: sort them into folders such as 금속류, or list them in {_TABLE}"
+        )
+    return labels
+
+
+def _in_subfolders(folder: Path) -> Iterator[tuple[str, Path, str]]:
+    for photo in sorted(folder.rglob("*")):
+        parts = photo.relative_to(folder).parts
+        if photo.suffix.lower() in _SUFFIXES and not any(part.startswith(".") for part in parts):
+            if len(parts) == 1:
+                raise LabError(f"{photo} has no label: move it into a folder such as 금속류, or write a {_TABLE}")
+            yield str(folder / parts[0]), photo, parts[0]
+
+
+def _in_table(table: Path) -> Iterator[tuple[str, Path, str]]:
+    try:
+        for line, name, label in _rows(_text(table)):
+            place = f"{table}, line {line}"
+            spellings = (table.parent / unicodedata.normalize(form, name.replace("\\", "/")) for form in ("NFC", "NFD"))
+            photo = next(filter(Path.is_file, spellings), None)
+            if photo is None:
+                raise LabError(f"{place}: there is no file {name!r}")
+            yield place, photo, label
+    except (csv.Error, OSError) as error:
+        raise LabError(f"{table}: {error}") from error
+
+
+def _rows(text: str) -> Iterator[tuple[int, str, str]]:
+    """Line, file and label of each row below the header, which also tells the delimiter."""
+    for delimiter in ",;\t":
+        reader = csv.reader(io.StringIO(text, newline=None), delimiter=delimiter, skipinitialspace=True)
+        headers = ([cell.strip().lower() for cell in row] for row in reader)
+        if header := next((one for one in headers if set(_COLUMNS) <= set(one)), None):
+            break
+    else:
+        raise csv.Error(f"no line names the columns {' and '.join(_COLUMNS)}, with a comma, semicolon or tab between")
+    for row in reader:
+        cells = dict(zip(header, row, strict=False))
+        name, label = (cells.get(column, "").strip() for column in _COLUMNS)
+        if name or label:
+            yield reader.line_num, name, label
+
+
+def _text(table: Path) -> str:
+    """Excel writes CP949 on a Korean Windows, and UTF-16 for "Unicode text"."""
+    content = table.read_bytes()
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    for encoding in ("utf-16",) if is_utf16 else ("utf-8-sig", "cp949"):
+        with suppress(UnicodeDecodeError):
+            return content.decode(encoding)
+    raise LabError(f"{table} is not UTF-8: save it in that encoding")
