@@ -1,11 +1,11 @@
 """SigLIP 2's two encoders, which turn a picture or a text into a vector of length 1.
 
-Its makers publish weights and no ONNX file. The graphs are written here, and onnxruntime reads the weights in place.
+Its makers publish weights and no ONNX file. So the graphs are written here, and refer to the weights in their file.
 """
 
 import json
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -27,19 +27,25 @@ _TOKENS = 64
 _END_TOKEN = 1
 _FLOAT_BYTES = 4
 
+_QUANTISED_LAYERS = range(4, _LAYERS)
+"""Integers here save a quarter of the CPU time. In the first layers, or in any ``fc2``, they spoil the vectors."""
+_INTEGER_MAX = 63
+"""With all 8 bits, sums overflow on x86 processors without VNNI."""
+
 
 class ImageEncoder:
     """May be called by several threads, each of which then uses one core."""
 
-    def __init__(self, weights: Path) -> None:
+    def __init__(self, weights: Path, *, quantised: bool = True) -> None:
         graph = _Graph(weights, "vision_model")
         patches = graph.linear("input", "embeddings.patch_embedding.")
-        states = graph.norm(graph.encoder(patches), "post_layernorm.")
+        states = graph.norm(graph.encoder(patches, _QUANTISED_LAYERS if quantised else ()), "post_layernorm.")
         # One learned query attends to all patches. Its three projections are stored as one matrix.
         inputs = (graph.weight("head.probe"), states, states)
         projected = (graph.linear(one, "head.attention.in_proj_", third) for third, one in enumerate(inputs))
         pooled = graph.linear(graph.attention(*projected), "head.attention.out_proj.")
-        output = graph.node("Add", pooled, graph.mlp(graph.norm(pooled, "head.layernorm."), "head.mlp."))
+        hidden = graph.norm(pooled, "head.layernorm.")
+        output = graph.node("Add", pooled, graph.mlp(hidden, "head.mlp.", graph.linear))
         self._session = graph.session(TensorProto.FLOAT, [(_SIDE // _PATCH) ** 2, 3 * _PATCH**2], output)
 
     def __call__(self, picture: Image.Image) -> Vectors:
@@ -109,12 +115,21 @@ class _Graph:
         matrix, bias = self.weight(f"{prefix}weight", third), self.weight(f"{prefix}bias", third)
         return self.node("Gemm", states, matrix, bias, transB=1)
 
+    def quantised_linear(self, states: str, prefix: str) -> str:
+        stored = self._header[f"{self._encoder}.{prefix}weight"]
+        offset = self._origin + stored["data_offsets"][0]
+        matrix = np.memmap(self._file, np.float32, "r", offset, tuple(stored["shape"])).T
+        scales = np.abs(matrix).max(axis=0) / _INTEGER_MAX
+        integers = self.constant(np.rint(matrix / scales).astype(np.int8))
+        inputs = (states, integers, self.constant(scales), "", self.weight(f"{prefix}bias"))
+        return self.node("DynamicQuantizeMatMul", *inputs, domain="com.microsoft")
+
     def norm(self, states: str, prefix: str) -> str:
         scale, bias = self.weight(f"{prefix}weight"), self.weight(f"{prefix}bias")
         return self.node("LayerNormalization", states, scale, bias, epsilon=_EPSILON)
 
-    def mlp(self, states: str, prefix: str) -> str:
-        return self.linear(self.node("Gelu", self.linear(states, f"{prefix}fc1."), approximate="tanh"), f"{prefix}fc2.")
+    def mlp(self, states: str, prefix: str, first: Callable[[str, str], str]) -> str:
+        return self.linear(self.node("Gelu", first(states, f"{prefix}fc1."), approximate="tanh"), f"{prefix}fc2.")
 
     def attention(self, query: str, key: str, value: str) -> str:
         size = _WIDTH // _HEADS
@@ -127,14 +142,16 @@ class _Graph:
         mixed = self.node("Transpose", self.node("MatMul", shares, by_head(value, 1, 0, 2)), perm=(1, 0, 2))
         return self.node("Reshape", mixed, self.constant([-1, _WIDTH]))
 
-    def encoder(self, embedded: str) -> str:
+    def encoder(self, embedded: str, quantised_layers: Sequence[int] = ()) -> str:
         states = self.node("Add", embedded, self.weight("embeddings.position_embedding.weight"))
         for number in range(_LAYERS):
             layer = f"encoder.layers.{number}."
+            linear = self.quantised_linear if number in quantised_layers else self.linear
             normed = self.norm(states, f"{layer}layer_norm1.")
-            attended = self.attention(*(self.linear(normed, f"{layer}self_attn.{one}_proj.") for one in "qkv"))
-            states = self.node("Add", states, self.linear(attended, f"{layer}self_attn.out_proj."))
-            states = self.node("Add", states, self.mlp(self.norm(states, f"{layer}layer_norm2."), f"{layer}mlp."))
+            attended = self.attention(*(linear(normed, f"{layer}self_attn.{one}_proj.") for one in "qkv"))
+            states = self.node("Add", states, linear(attended, f"{layer}self_attn.out_proj."))
+            normed = self.norm(states, f"{layer}layer_norm2.")
+            states = self.node("Add", states, self.mlp(normed, f"{layer}mlp.", linear))
         return states
 
     def session(self, input_type: int, input_shape: Sequence[int], output: str) -> Any:

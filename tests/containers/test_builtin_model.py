@@ -22,14 +22,15 @@ def file():
     return weights.ensure(cache_root() / "weights")
 
 
-def test_its_vectors_are_those_of_transformers(file):
-    encode = ImageEncoder(file)
+@pytest.mark.parametrize(("quantised", "least"), [(False, 0.9999), (True, 0.99)])
+def test_its_vectors_are_those_of_transformers(file, quantised, least):
+    encode = ImageEncoder(file, quantised=quantised)
     ours = dict(zip(PROMPTS, prompt_vectors(), strict=True))
     ours |= {photo.name: encode(Image.open(photo)) for photo in (DATA / "real").glob("*.jpg")}
     with np.load(DATA / "real" / "reference.npz") as reference:
-        differences = {name: np.abs(ours[name] - vector).max() for name, vector in reference.items()}
-    assert len(differences) == 5
-    assert max(differences.values()) < 0.001, differences
+        cosines = {name: ours[name] @ vector / np.linalg.norm(ours[name]) for name, vector in reference.items()}
+    assert len(cosines) == 5
+    assert min(cosines.values()) > least, cosines
 
 
 def test_it_recognises_the_drawn_things(file):
