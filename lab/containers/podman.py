@@ -29,8 +29,8 @@ SETTINGS = Path("/run/eco2-containers")
 
 PACKAGES = (*packages.FOR_IMAGES, "aardvark-dns", "iproute2", "iptables", "netavark", "podman", "runc")
 
-COLD_DISK = 5 * GIBIBYTE
-"""Images, what they are built from, and their unpacked copies."""
+COLD_DISK = 6 * GIBIBYTE
+"""Images, what they are built from, their unpacked copies, and the model's weights."""
 WARM_DISK = 1 * GIBIBYTE
 """What the stores and the logs write in the beginning."""
 _STORAGE = Path("/var/lib/containers")
