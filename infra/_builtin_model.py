@@ -14,7 +14,7 @@ SERVICE = "builtin-model"
 
 HTTP = Port(name="http", number=8000)
 PROBES = Probes(startup="/readyz", startup_seconds=180, readiness="/readyz")
-"""A pod is ready when it has loaded the weights, which takes up to 20 s where it gets a whole core."""
+"""A pod is ready when it has loaded the weights, which takes about 3 s of CPU."""
 
 
 def base_url(namespace: str) -> str:
