@@ -14,13 +14,16 @@ LAB = "/eco2-lab/"
 
 
 def in_control_group(mark: str) -> list[int]:
-    """The processes whose control group has ``mark`` in its path; a pod's has the pod's UID."""
-    found = []
+    """The processes whose control group has ``mark`` in its path; a pod's has the pod's UID.
+
+    The oldest comes first, and lives as long as its pod or container. Its number need not be the lowest: they wrap.
+    """
+    started = {}
     for entry in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):  # it has ended meanwhile
             if mark in (entry / "cgroup").read_text():
-                found.append(int(entry.name))
-    return found
+                started[int(entry.name)] = int((entry / "stat").read_text().rpartition(")")[2].split()[19])
+    return sorted(started, key=started.__getitem__)
 
 
 def running(program: str, mark: str) -> list[int]:
