@@ -2,6 +2,7 @@
 # Still to be set: every image by its digest (docs/cluster.md, "Images by digest"), and the secrets redisPassword,
 # postgresPassword and modelApiKey (docs/cluster.md);
 # for AWS awsSubnetIds and awsClusterSecurityGroupId (docs/aws.md). Without AWS: awsClusterName "".
+# Before the first update: highAvailability and backups (docs/availability.md).
 # Before users come: an issuer of tokens, HTTPS and the users' limits (docs/cluster.md, "Before users come").
 config:
   aws:region: ap-northeast-2

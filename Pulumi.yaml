@@ -207,6 +207,12 @@ config:
     default: false
     description: Refuse to delete namespaces, the RabbitmqCluster, the vhost, its queues, Redis and PostgreSQL
 
+  # availability
+  highAvailability:
+    type: boolean
+    default: false
+    description: Redis and PostgreSQL with replicas that take over, and at least two pods of each service; needs three nodes beside those of the brokers; docs/availability.md has the steps for a running stack
+
   # brokers
   rabbitmqNodeDomain:
     type: string

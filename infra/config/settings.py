@@ -15,6 +15,7 @@ from ..library.checks import SettingsError, at_least
 from ..library.kubernetes.flows import ANYWHERE as ANYWHERE
 from ..library.kubernetes.resources import amount, quantity
 from ..library.stores.redis import RedisSettings
+from .availability import Availability
 from .aws import Aws
 from .checks import check_digests, check_password
 from .cluster import CONFIG_NAMESPACE, REQUIRED, Images, Operators, Rabbitmq, Storage
@@ -132,6 +133,7 @@ class Settings:
     kafka: Kafka = field(default_factory=lambda: read(Kafka))
     kafka_connect: KafkaConnect = field(default_factory=lambda: read(KafkaConnect))
     events_worker: EventsWorker = field(default_factory=lambda: read(EventsWorker))
+    availability: Availability = field(default_factory=lambda: read(Availability))
 
     def __post_init__(self) -> None:
         self._check_way_in()
@@ -174,6 +176,14 @@ class Settings:
         return None if self.network.gateway_namespace else self.gateway
 
     @property
+    def _has_own_redis(self) -> bool:
+        return not self.aws.elasticache_node_type
+
+    @property
+    def _has_own_postgres(self) -> bool:
+        return not (self.aws.rds_instance_class or self.postgres.host)
+
+    @property
     def is_open_to_anybody(self) -> bool:
         """The user's id in each request is believed, whoever sends it."""
         if self.api.service_type != _LOAD_BALANCER or self.gateway.issuer:
@@ -184,9 +194,9 @@ class Settings:
 
     def images_run(self) -> dict[str, str]:
         elsewhere: set[str] = set()
-        if self.aws.elasticache_node_type:
+        if not self._has_own_redis:
             elsewhere |= {"redisImage", "redisExporterImage"}
-        if self.aws.rds_instance_class or self.postgres.host:
+        if not self._has_own_postgres:
             elsewhere |= {"postgresImage", "postgresExporterImage"}
         if self.rabbitmq.existing:
             elsewhere.add("rabbitmqImage")
@@ -207,11 +217,25 @@ def load() -> Settings:
     """Reads the whole configuration of the stack. Raises ``SettingsError`` for the first value that cannot work."""
     for warning in misspelt(pulumi.runtime.get_config_env()):
         pulumi.log.warn(warning)
-    read_groups: dict[str, Any] = {name: read(group) for name, group in groups().items()}
+    availability = read(Availability)
+    read_groups: dict[str, Any] = {name: availability._applied_to(read(group)) for name, group in groups().items()}
     settings = Settings(**read_groups)
-    for warning in _load_balancer_warnings(settings):
+    for warning in (*_load_balancer_warnings(settings), *_availability_warnings(settings)):
         pulumi.log.warn(warning)
     return settings
+
+
+def _availability_warnings(settings: Settings) -> Iterator[str]:
+    """A stack that protects its data is taken for one in production."""
+    stores = {"Redis": settings._has_own_redis, "PostgreSQL": settings._has_own_postgres}
+    single = " and ".join(name for name, is_own in stores.items() if is_own)
+    if single and settings.storage.protect_data and not settings.availability.high:
+        yield (
+            f"The stack has a single pod of {single}, so the death of one node is an outage. Set highAvailability; "
+            "docs/availability.md has the steps for a running stack."
+        )
+    if settings.availability.high and settings.rabbitmq.replicas == 1:
+        yield "No scan is answered while the node of the only broker is away. Set rabbitmqReplicas 3."
 
 
 def _load_balancer_warnings(settings: Settings) -> Iterator[str]:

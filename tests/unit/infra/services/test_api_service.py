@@ -30,6 +30,7 @@ AS_DOCUMENTED = ISSUER | {
     "apiLoadBalancerScheme": "internet-facing",
     "userOpenScans": "5",
     "userScansPerDay": "200",
+    "highAvailability": True,
 }
 WITH_SECRET = {"gatewayTlsSecret": "gateway-tls"}
 
@@ -65,7 +66,7 @@ def admitted(stack: Recording, pods: str) -> dict[int, list[str]]:
 def warnings(monkeypatch: pytest.MonkeyPatch, **overlay: object) -> list[str]:
     told: list[str] = []
     monkeypatch.setattr(pulumi.log, "warn", told.append)
-    record(settings.load, stack_config("prod", **overlay))
+    record(settings.load, stack_config("prod", **{"highAvailability": True} | overlay))
     return told
 
 

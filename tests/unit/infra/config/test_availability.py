@@ -1,0 +1,44 @@
+"""What the setting highAvailability makes of the others, and who is told to set it."""
+
+import pulumi
+import pytest
+
+from infra.config import settings
+from infra.config.services import Replicated
+from tests.unit.conftest import STORES, record, stack_config
+
+
+def loaded(stack: str, **overlay: object) -> settings.Settings:
+    found: list[settings.Settings] = []
+    record(lambda: found.append(settings.load()), stack_config(stack, **overlay))
+    return found[0]
+
+
+def replicas(config: settings.Settings) -> dict[str, int]:
+    return {name: group.replicas for name, group in vars(config).items() if isinstance(group, Replicated)}
+
+
+def test_every_service_gets_two_pods_and_keeps_more() -> None:
+    before = replicas(loaded("dev", apiReplicas=5))
+    assert 1 in before.values()
+    assert replicas(loaded("dev", apiReplicas=5, highAvailability=True)) == dict.fromkeys(before, 2) | {"api": 5}
+
+
+@pytest.mark.parametrize(
+    ("stack", "overlay", "expected"),
+    [
+        ("dev", {}, None),
+        ("prod", {}, "a single pod of Redis and PostgreSQL, so"),
+        ("prod", {"postgresHost": "db.example"}, "a single pod of Redis, so"),
+        ("prod", STORES, None),
+        ("prod", {"highAvailability": True}, None),
+        ("dev", {"highAvailability": True}, "rabbitmqReplicas 3"),
+    ],
+)
+def test_a_stack_is_warned_of_what_one_node_takes_along(
+    stack: str, overlay: dict[str, object], expected: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    told: list[str] = []
+    monkeypatch.setattr(pulumi.log, "warn", told.append)
+    loaded(stack, apiServiceType="ClusterIP", **overlay)
+    assert [expected in warning for warning in told] == ([True] if expected else [])
