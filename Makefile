@@ -63,6 +63,7 @@ test-cluster: preflight ## What needs root, Go, Kubernetes, the operators or Pul
 	@$(if $(ONLY)$(TOGETHER),,$(MAKE) --no-print-directory unit containers WHICH=privileged)
 	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(OR_NONE)
 	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
+	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
 # A subject may have tests for one of the stacks alone.
 OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
 

@@ -47,20 +47,34 @@ LAST = (
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--stack", choices=("dev", "prod"), default="dev", help="the stack that the cluster tests run in")
+    parser.addoption(
+        "--high-availability",
+        action="store_true",
+        help="with --stack=prod: bring it up with highAvailability, and run only the tests that are marked for that",
+    )
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """What is marked ``prod`` runs in that stack only, ``every_stack`` in both, and everything else in dev."""
+    """What is marked ``prod`` runs in that stack only, ``every_stack`` in both, and everything else in dev.
+
+    What is marked ``high_availability`` runs with that option only, and nothing else runs with it.
+    """
+    stack, is_high = config.getoption("--stack"), config.getoption("--high-availability")
+    if is_high and stack != "prod":
+        raise pytest.UsageError("--high-availability needs --stack=prod")
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.cluster)
-    unwanted = [item for item in items if not runs_in(config.getoption("--stack"), item)]
+    unwanted = [item for item in items if not runs_in(stack, item, is_high)]
     config.hook.pytest_deselected(items=unwanted)
     items[:] = [item for item in items if item not in set(unwanted)]
     items.sort(key=order)
 
 
-def runs_in(stack: str, item: pytest.Item) -> bool:
+def runs_in(stack: str, item: pytest.Item, is_high: bool = False) -> bool:
+    is_marked = bool(item.get_closest_marker("high_availability"))
+    if is_high or is_marked:
+        return is_high and is_marked
     if item.get_closest_marker("every_stack"):
         return True
     return bool(item.get_closest_marker("prod")) == (stack == "prod")
@@ -97,6 +111,8 @@ def shell(lab_was_ours: bool, pytestconfig: pytest.Config, request: pytest.Fixtu
         "--take-over",
         *(f"--set={key}={value}" for key, value in tracing.items()),
     ]
+    if pytestconfig.getoption("--high-availability"):
+        up_command.append("--set=highAvailability=true")
     with capture.global_and_fixture_disabled():
         if any(item.path.name == GROWTH for item in request.session.items):
             # A cluster never shrinks: the test that lets it grow needs a new one.
