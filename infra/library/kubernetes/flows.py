@@ -58,6 +58,8 @@ class Flow:
     client: Peer
     server: Peer
     ports: tuple[int, ...]
+    with_udp: bool = False
+    """The same ports are open for UDP as well."""
 
 
 def pods_of(namespace: str, application: str, component: str) -> Pods:

@@ -104,7 +104,8 @@ def policy_spec(pods: Pods, flows: Sequence[Flow]) -> NetworkPolicySpecArgs:
 
 
 def ports(flow: Flow) -> list[NetworkPolicyPortArgs]:
-    return [NetworkPolicyPortArgs(protocol="TCP", port=port) for port in flow.ports]
+    protocols = ("TCP", "UDP") if flow.with_udp else ("TCP",)
+    return [NetworkPolicyPortArgs(protocol=protocol, port=port) for port in flow.ports for protocol in protocols]
 
 
 def peers(peer: Peer) -> list[NetworkPolicyPeerArgs]:

@@ -1,4 +1,4 @@
-"""prometheus-operator and a Prometheus, for a cluster that has neither."""
+"""prometheus-operator, a Prometheus and an Alertmanager, for a cluster that has none of them."""
 
 from collections.abc import Sequence
 from dataclasses import asdict, replace
@@ -14,8 +14,10 @@ from ..kubernetes.operators import Operator
 from ..kubernetes.probes import METRICS
 from ..kubernetes.resources import Resources, quantity
 from ..rabbitmq.cluster import METRICS_PORT
+from . import _alertmanager
 from .operator import operator_args
 from .prometheus import Prometheus, PrometheusArgs, PrometheusSettings
+from .receivers import AlertReceivers
 from .targets import OPERATOR, PROMETHEUS
 
 _CLUSTER = Cluster()
@@ -25,7 +27,8 @@ _RESOURCES = Resources(cpu_request="100m", cpu_limit="1", memory_request="256Mi"
 class Monitoring(pulumi.ComponentResource):
     """Installs prometheus-operator and a Prometheus into the namespace ``name``. A cluster can have one of these.
 
-    The Prometheus takes up the monitors and alerts of every namespace, also those of other stacks.
+    The Prometheus takes up the monitors and alerts of every namespace, also those of other stacks. With
+    ``receivers``, an Alertmanager sends the alerts to them.
     """
 
     cluster: Cluster
@@ -40,9 +43,12 @@ class Monitoring(pulumi.ComponentResource):
         retention_days: int = 15,
         resources: Resources = _RESOURCES,
         metrics_ports: Sequence[int] = (),
+        receivers: AlertReceivers | None = None,
+        replicas: int = 1,
         opts: pulumi.ResourceOptions | None = None,
     ) -> None:
         _check(name, storage, retention_days, resources, metrics_ports)
+        at_least(1)("Monitoring's replicas", replicas)
         settings = PrometheusSettings(
             release=cluster.prometheus_release,
             manifest=cluster.prometheus_manifest,
@@ -52,10 +58,12 @@ class Monitoring(pulumi.ComponentResource):
             storage=storage,
             **asdict(resources),
         )
-        pinned = operator_args(settings, cluster.images, name)
+        pinned = operator_args(settings, cluster.images, name, alertmanager=receivers is not None)
         super().__init__("eco2:monitoring:Monitoring", name, None, opts)
         space = Namespaces(name, NamespacesArgs(names=(name,), protect=cluster.protect_data), self._after())
         flows = _flows(name, cluster, metrics_ports)
+        if receivers is not None:
+            flows += tuple(_alertmanager.flows(name, receivers, replicas))
         network = Network(name, NetworkArgs(flows=flows, names=(name,), dns=cluster.dns), self._after(space))
         operator = Operator(OPERATOR, pinned, self._after(network))
         server = PrometheusArgs(
@@ -66,8 +74,23 @@ class Monitoring(pulumi.ComponentResource):
             watched=(),
             watches_cluster=True,
             avoid_domain=cluster.node_domain,
+            replicas=replicas,
+            alertmanager=receivers is not None,
         )
         Prometheus(PROMETHEUS, server, self._after(operator, network))
+        if receivers is not None:
+            sender = _alertmanager.AlertmanagerArgs(
+                namespace=name,
+                receivers=receivers,
+                replicas=replicas,
+                version=cluster.alertmanager_version,
+                images=cluster.images,
+                storage=cluster,
+                avoid_domain=cluster.node_domain,
+                release=cluster.prometheus_release,
+                runbooks=cluster.runbooks,
+            )
+            _alertmanager.Alertmanager(sender, self._after(operator, network))
         self.cluster = replace(cluster, prometheus_namespace=name, prometheus_operator=operator)
         self.register_outputs({})
 

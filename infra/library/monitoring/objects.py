@@ -18,7 +18,7 @@ def found_by(release: str) -> dict[str, str]:
 
 
 class MonitoringObject(CustomResource):
-    """A ServiceMonitor, PrometheusRule or Prometheus. ``condition`` is awaited in its status if there is one."""
+    """A monitor, rules, or a server of the operator. ``condition`` is awaited in its status if there is one."""
 
     def __init__(
         self,

@@ -17,17 +17,31 @@ DEFINITIONS = frozenset(
 )
 """Of the ten in the manifest, those without which the operator does not run a Prometheus. Nobody here makes a
 PodMonitor or a Probe, but the operator lists them before it begins."""
+_OF_ALERTMANAGER = frozenset(f"{plural}.monitoring.coreos.com" for plural in ("alertmanagers", "alertmanagerconfigs"))
+"""Those without which it does not run an Alertmanager."""
 
 RELOADER_FLAG = "--prometheus-config-reloader="
 KUBELET_FLAG = "--kubelet-"
 """Flags that make it keep a Service of all kubelets in kube-system. Nothing here asks kubelets."""
 
 
-def operator_args(monitoring: PrometheusSettings, images: Images, namespace: str) -> OperatorArgs:
+def operator_args(
+    monitoring: PrometheusSettings, images: Images, namespace: str, *, alertmanager: bool = False
+) -> OperatorArgs:
     manifest = Manifest("prometheusOperatorManifest", monitoring.manifest, monitoring.sha256)
-    objects = [one for one in manifest.objects() if is_wanted(one)]
+    objects = [
+        one
+        for one in manifest.objects()
+        if is_wanted(one) or (alertmanager and one["metadata"]["name"] in _OF_ALERTMANAGER)
+    ]
     for one in objects:
         adapt(one, namespace, images.config_reloader)
+        if alertmanager and one["kind"] == "Deployment":
+            # The operator looks for definitions when it starts. New flags also restart one that is running.
+            for container in one["spec"]["template"]["spec"]["containers"]:
+                container["args"] += [
+                    f"--alertmanager-{kind}-namespaces={namespace}" for kind in ("instance", "config")
+                ]
     return OperatorArgs(
         objects=objects,
         image=images.prometheus_operator,

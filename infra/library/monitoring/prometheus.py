@@ -1,11 +1,11 @@
-"""The Prometheus of this stack, of which prometheus-operator makes the pod."""
+"""The Prometheus of this stack, of which prometheus-operator makes the pods."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import pulumi
-from pulumi_kubernetes.core.v1 import Service, ServiceAccount, ServicePortArgs, ServiceSpecArgs
+from pulumi_kubernetes.core.v1 import AffinityArgs, Service, ServiceAccount, ServicePortArgs, ServiceSpecArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from pulumi_kubernetes.rbac.v1 import (
     ClusterRole,
@@ -19,13 +19,14 @@ from pulumi_kubernetes.rbac.v1 import (
 
 from ..cluster import Images, Storage
 from ..kubernetes import exceptions
+from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.labels import labels, metadata_of, selector
-from ..kubernetes.placement import off_nodes
+from ..kubernetes.placement import off_nodes, one_per_node
 from ..kubernetes.resources import Resources, amount, requirements
 from ..kubernetes.security import APP_UID, pod_context
 from ..stores.store import volume_claim
 from .objects import MonitoringObject, found_by
-from .targets import INTERVAL_SECONDS, PROMETHEUS
+from .targets import _ALERTMANAGER, INTERVAL_SECONDS, PROMETHEUS
 
 PORT = 9090
 DISCOVERY = [
@@ -59,6 +60,10 @@ class PrometheusArgs:
     avoid_domain: str
     watches_cluster: bool = False
     """Every namespace is watched, also one that is made later."""
+    replicas: int = 1
+    """Each has a node of its own, measures everything and computes every alert."""
+    alertmanager: bool = False
+    """Alerts go to the Alertmanager of the same namespace."""
 
 
 class Prometheus(pulumi.ComponentResource):
@@ -84,11 +89,16 @@ class Prometheus(pulumi.ComponentResource):
             opts=pulumi.ResourceOptions(parent=self, depends_on=needed),
         )
         spec = ServiceSpecArgs(
-            selector=selector(name, PROMETHEUS), ports=[ServicePortArgs(name="web", port=PORT, target_port="web")]
+            selector=selector(name, PROMETHEUS),
+            ports=[ServicePortArgs(name="web", port=PORT, target_port="web")],
+            # The pods measure at different moments, so a dashboard that asked them in turn would flicker.
+            session_affinity="ClientIP" if args.replicas > 1 else None,
         )
         told = exceptions.annotations("Service", name, args.namespace)
         visible = metadata_of(name, args.namespace, name, PROMETHEUS, told)
         Service(name, metadata=visible, spec=spec, opts=pulumi.ResourceOptions(parent=self, depends_on=[server]))
+        if args.replicas > 1:
+            one_at_a_time(name, metadata, selector(name, PROMETHEUS), child)
         self.register_outputs({})
 
     def _may_look_at(self, name: str, watched: str, namespace: str) -> RoleBinding:
@@ -121,15 +131,16 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
     every = f"{INTERVAL_SECONDS}s"
     ours: dict[str, Any] = {"matchLabels": found_by(settings.release)}
     everywhere: dict[str, Any] = {}
+    alerting = {"alertmanagers": [{"namespace": args.namespace, "name": _ALERTMANAGER, "port": "web"}]}
     return {
         "image": args.images.prometheus,
         "imagePullPolicy": args.images.pull_policy,
         "version": f"v{settings.version}",
-        "replicas": 1,
+        "replicas": args.replicas,
         "podMetadata": {"labels": selector(name, PROMETHEUS)},
         "serviceAccountName": name,
         "securityContext": pod_context(uid=APP_UID, fs_group=APP_UID),
-        "affinity": off_nodes(args.avoid_domain),
+        "affinity": _apart(selector(name, PROMETHEUS), args.replicas, args.avoid_domain),
         "resources": requirements(settings),
         "scrapeInterval": every,
         "evaluationInterval": every,
@@ -143,4 +154,15 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
         "retention": f"{settings.retention_days}d",
         "retentionSize": f"{int(amount(settings.storage) * FULL_AT)}B",
         "storage": {"volumeClaimTemplate": {"spec": volume_claim(args.storage, settings.storage)}},
+        **({"alerting": alerting} if args.alertmanager else {}),
     }
+
+
+def _apart(pods: Mapping[str, str], replicas: int, avoid_domain: str) -> AffinityArgs | None:
+    """Off the brokers' nodes, and each pod on another node."""
+    affinity = off_nodes(avoid_domain)
+    if replicas == 1:
+        return affinity
+    return AffinityArgs(
+        node_affinity=affinity.node_affinity if affinity else None, pod_anti_affinity=one_per_node(pods)
+    )

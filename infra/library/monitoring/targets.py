@@ -20,6 +20,7 @@ QUEUE_FAMILIES = ("queue_coarse_metrics", "queue_consumer_count")
 """Of /metrics/detailed: by queue, which /metrics adds up. https://www.rabbitmq.com/docs/prometheus#detailed-endpoint"""
 
 PROMETHEUS = "prometheus"
+_ALERTMANAGER = "alertmanager"
 OPERATOR = "prometheus-operator"
 PROMETHEUS_OPERATOR_PORT = 8080
 

@@ -1,0 +1,66 @@
+"""Settings of who is told of alerts. See infra/config/settings.py, which reads them."""
+
+import re
+from dataclasses import dataclass, field
+from typing import Annotated, Any
+
+import pulumi
+from pulumi.runtime.config import is_config_secret
+
+from ..library.checks import SettingsError
+from ..library.monitoring.receivers import AlertReceivers
+from .keys import Group, Key
+from .network import cidrs, port_numbers
+
+URLS = ("alertWebhookUrl", "alertSlackUrl")
+
+
+def _check_version(name: str, value: str) -> None:
+    if not re.fullmatch(r"\d+\.\d+\.\d+", value):
+        raise SettingsError(f"{name} must be a full version such as 0.28.1 (got {value!r}).")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Alerting(Group):
+    """The fields are named like those of ``AlertReceivers``, which makes secrets of the URLs."""
+
+    webhook_url: Annotated[str, Key("alertWebhookUrl")] = field(default="", repr=False)
+    slack_url: Annotated[str, Key("alertSlackUrl")] = field(default="", repr=False)
+    ports: Annotated[str, Key("alertReceiverPorts", port_numbers)] = "443"
+    cidrs: Annotated[str, Key("alertReceiverCidrs")] = ""
+    namespace: Annotated[str, Key("alertReceiverNamespace")] = ""
+    version: Annotated[str, Key("alertmanagerVersion", _check_version)] = "0.28.1"
+
+    @classmethod
+    def values(cls, config: pulumi.Config) -> dict[str, Any]:
+        """The engine does not see to a secret that has a default."""
+        for key in URLS:
+            if config.get(key) and not is_config_secret(config.full_key(key)):
+                pulumi.log.warn(
+                    f"{key} stands in the stack's file for all to read. Use: pulumi config set --secret eco2:{key}"
+                )
+        return super().values(config)
+
+    @property
+    def receivers(self) -> AlertReceivers | None:
+        if not (self.webhook_url or self.slack_url):
+            return None
+        return _FromSettings(
+            webhook_url=self.webhook_url or None,
+            slack_url=self.slack_url or None,
+            ports=port_numbers("alertReceiverPorts", self.ports),
+            cidrs=cidrs("alertReceiverCidrs", self.cidrs) if self.cidrs else (),
+            namespace=self.namespace,
+        )
+
+    def check_prometheus(self, *, is_own: bool) -> None:
+        if self.receivers is not None and not is_own:
+            raise SettingsError(
+                f"{' and '.join(URLS)} need the stack's own Prometheus, and monitoringOperator is false. Unset them, "
+                "and add the receiver to the Alertmanager of the cluster's Prometheus, which gets Eco²'s alerts."
+            )
+
+
+class _FromSettings(AlertReceivers):
+    def _called(self, argument: str) -> str:
+        return Alerting.keys()[argument][1].name

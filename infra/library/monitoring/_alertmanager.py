@@ -1,0 +1,154 @@
+"""The Alertmanager beside the stack's Prometheus, of which prometheus-operator makes the pods."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import pulumi
+import yaml
+from pulumi_kubernetes.core.v1 import Service, ServiceAccount, ServicePortArgs, ServiceSpecArgs
+
+from ..cluster import Images, Storage
+from ..kubernetes import exceptions
+from ..kubernetes.credentials import secret
+from ..kubernetes.disruption import one_at_a_time
+from ..kubernetes.flows import Flow, pods_of
+from ..kubernetes.labels import labels, metadata_of, selector
+from ..kubernetes.resources import Resources, requirements
+from ..kubernetes.security import APP_UID, pod_context
+from ..stores.store import volume_claim
+from .objects import MonitoringObject
+from .prometheus import _apart
+from .receivers import AlertReceivers
+from .rules import Alert, Severity, _declare_rules, _groups, warning
+from .targets import _ALERTMANAGER as NAME
+from .targets import PROMETHEUS, _declare_monitor, endpoint
+
+PORT = 9093
+GOSSIP_PORT = 9094
+"""By which the pods tell each other of silences and of what they have sent, so that a message is sent once."""
+RESOURCES = Resources(cpu_request="10m", cpu_limit="500m", memory_request="64Mi", memory_limit="256Mi")
+STORAGE = "1Gi"
+FILES = "/etc/alertmanager/config"
+"""Where the operator puts the other keys of the configuration's Secret. They are read for each message."""
+
+SLACK_TITLE = (
+    '{{ if eq .Status "firing" }}{{ .CommonLabels.severity | title }}{{ else }}Resolved{{ end }}: '
+    "{{ .GroupLabels.alertname }}{{ with .GroupLabels.namespace }} in {{ . }}{{ end }}"
+)
+SLACK_TEXT = """\
+{{ range .Alerts.Firing }}• {{ .Annotations.summary }}
+{{ end }}{{ range .Alerts.Resolved }}• Resolved: {{ .Annotations.summary }}
+{{ end }}{{ if eq .Status "firing" }}{{ with .CommonAnnotations.description }}{{ . }}
+{{ end }}{{ end }}{{ with .CommonAnnotations.runbook_url }}Runbook: {{ . }}{{ end }}"""
+
+UNDELIVERED: Alert = warning(
+    name="AlertsUndelivered",
+    expr=f'sum by (integration) (increase(alertmanager_notifications_failed_total{{job="{NAME}"}}[15m])) > 0',
+    summary="Alertmanager could not send a message by {{ $labels.integration }}",
+    description="The receiver is down or refuses its URL, or a NetworkPolicy keeps Alertmanager from it.",
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class AlertmanagerArgs:
+    namespace: str
+    receivers: AlertReceivers
+    replicas: int
+    version: str
+    """Of Alertmanager in its image: the operator chooses flags by it."""
+    images: Images
+    storage: Storage
+    avoid_domain: str
+    release: str
+    runbooks: str
+
+
+class Alertmanager(pulumi.ComponentResource):
+    """Ready when all of its pods answer. They have no access to the Kubernetes API."""
+
+    def __init__(self, args: AlertmanagerArgs, opts: pulumi.ResourceOptions | None = None) -> None:
+        super().__init__("eco2:monitoring:Alertmanager", NAME, None, opts)
+        child = pulumi.ResourceOptions(parent=self)
+        if not args.runbooks.startswith(("http://", "https://")):
+            pulumi.log.warn(
+                f"Alerts link to {args.runbooks}, which their readers cannot open. Set eco2:alertRunbooks (or the "
+                "Cluster's runbooks) to the URL of the runbooks."
+            )
+        metadata, pods = metadata_of(NAME, args.namespace, NAME, NAME), selector(NAME, NAME)
+        files = {"alertmanager.yaml": yaml.safe_dump(configuration(args.receivers)), **args.receivers._checked_urls()}
+        needed = [
+            secret(NAME, metadata, files, child),
+            ServiceAccount(NAME, metadata=metadata, automount_service_account_token=False, opts=child),
+        ]
+        server = MonitoringObject(
+            NAME,
+            "Alertmanager",
+            name=NAME,
+            namespace=args.namespace,
+            labels=labels(NAME, NAME),
+            spec=_spec(args),
+            condition="Available",
+            opts=pulumi.ResourceOptions(parent=self, depends_on=needed),
+        )
+        Service(
+            NAME,
+            metadata=metadata_of(
+                NAME, args.namespace, NAME, NAME, exceptions.annotations("Service", NAME, args.namespace)
+            ),
+            spec=ServiceSpecArgs(selector=pods, ports=[ServicePortArgs(name="web", port=PORT, target_port="web")]),
+            opts=pulumi.ResourceOptions(parent=self, depends_on=[server]),
+        )
+        if args.replicas > 1:
+            one_at_a_time(NAME, metadata, pods, child)
+        _declare_monitor(NAME, args.namespace, pods, [endpoint("web")], release=args.release, opts=child)
+        _declare_rules(NAME, args.namespace, _groups({NAME: [UNDELIVERED]}, args.runbooks), args.release, child)
+        self.register_outputs({})
+
+
+def configuration(receivers: AlertReceivers) -> dict[str, Any]:
+    """alertmanager.yaml. It names the files that hold the URLs."""
+    people: dict[str, Any] = {"name": "people"}
+    if receivers.webhook_url is not None:
+        people["webhook_configs"] = [{"url_file": f"{FILES}/webhook_url", "send_resolved": True}]
+    if receivers.slack_url is not None:
+        # Slack's default link leads to the pod's own address, which no reader can open.
+        message = {"title": SLACK_TITLE, "fallback": SLACK_TITLE, "title_link": "", "text": SLACK_TEXT}
+        people["slack_configs"] = [{"api_url_file": f"{FILES}/slack_url", "send_resolved": True, **message}]
+    route = {
+        "receiver": people["name"],
+        "group_by": ["alertname", "namespace", "severity"],
+        "group_wait": "30s",
+        "group_interval": "1m",
+        "repeat_interval": "24h",
+        "routes": [{"matchers": [f'severity="{Severity.CRITICAL}"'], "repeat_interval": "4h"}],
+    }
+    return {"route": route, "receivers": [people]}
+
+
+def _spec(args: AlertmanagerArgs) -> dict[str, Any]:
+    return {
+        "image": args.images.alertmanager,
+        "imagePullPolicy": args.images.pull_policy,
+        "version": f"v{args.version}",
+        "replicas": args.replicas,
+        "configSecret": NAME,
+        "podMetadata": {"labels": selector(NAME, NAME)},
+        "serviceAccountName": NAME,
+        "automountServiceAccountToken": False,
+        "securityContext": pod_context(uid=APP_UID, fs_group=APP_UID),
+        "affinity": _apart(selector(NAME, NAME), args.replicas, args.avoid_domain),
+        "resources": requirements(RESOURCES),
+        # Silences outlast a pod, but not the Alertmanager.
+        "storage": {"volumeClaimTemplate": {"spec": volume_claim(args.storage, STORAGE)}},
+        "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Delete"},
+    }
+
+
+def flows(namespace: str, receivers: AlertReceivers, replicas: int) -> Iterator[Flow]:
+    pods = pods_of(namespace, NAME, NAME)
+    yield Flow(pods_of(namespace, PROMETHEUS, PROMETHEUS), pods, (PORT,))
+    if replicas > 1:
+        yield Flow(pods, pods, (GOSSIP_PORT,), with_udp=True)
+    for peer, ports in receivers._destinations():
+        yield Flow(pods, peer, ports)

@@ -1,0 +1,43 @@
+"""Eco²'s Alertmanager, and the pods by which alerting outlasts a node."""
+
+from collections.abc import Iterator
+
+import pulumi
+
+from ...config.settings import Settings
+from ...library.kubernetes.flows import Flow, pods_of
+from ...library.monitoring import _alertmanager
+from ...library.monitoring.prometheus import PORT
+from ...library.monitoring.targets import PROMETHEUS
+from ..namespaces import MONITORING
+
+
+def replicas(config: Settings) -> int:
+    """Of Prometheus, and of Alertmanager."""
+    return 2 if config.availability.high else 1
+
+
+def flows(config: Settings) -> Iterator[Flow]:
+    if config.monitoring.operator and replicas(config) > 1:
+        # Each measures the other.
+        prometheus = pods_of(MONITORING, PROMETHEUS, PROMETHEUS)
+        yield Flow(prometheus, prometheus, (PORT,))
+    if receivers := config.alerting.receivers:
+        yield from _alertmanager.flows(MONITORING, receivers, replicas(config))
+
+
+def declare_alertmanager(config: Settings, opts: pulumi.ResourceOptions) -> None:
+    """Declares nothing without a receiver."""
+    if receivers := config.alerting.receivers:
+        args = _alertmanager.AlertmanagerArgs(
+            namespace=MONITORING,
+            receivers=receivers,
+            replicas=replicas(config),
+            version=config.alerting.version,
+            images=config.images,
+            storage=config.storage,
+            avoid_domain=config.rabbitmq.node_domain,
+            release=config.monitoring.release,
+            runbooks=config.alerts.runbooks,
+        )
+        _alertmanager.Alertmanager(args, opts)
