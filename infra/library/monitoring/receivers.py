@@ -75,7 +75,7 @@ class AlertReceivers:
     def _checked(self, argument: str, url: str) -> str:
         """Refuses a URL to which no alert could be sent. No message repeats a part of it that could be a token."""
         # Manifests are rendered with markers in place of secrets.
-        if "ECO2_PASSWORD_MARKER" in os.environ:
+        if pulumi.runtime.is_dry_run() and "ECO2_PASSWORD_MARKER" in os.environ:
             return url
         called = self._called(argument)
         host, port = _host_and_port(called, url)
