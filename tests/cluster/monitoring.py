@@ -1,10 +1,54 @@
-"""A client for the lab's Prometheus."""
+"""A client for the lab's Prometheus, and a receiver for its Alertmanager."""
 
+import json
 from dataclasses import dataclass
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx
 
 from tests.common.clients import Json
+from tests.common.collector import LAB
+from tests.common.servers import LocalServer
+
+RECEIVER = (LAB[0], 9095)
+WEBHOOK, SLACK = "/webhook/token-of-the-test", "/slack/token-of-the-test"
+RUNBOOKS = "https://docs.example/runbooks.md"
+ALERTING = {
+    "alertWebhookUrl": "http://{}:{}{}".format(*RECEIVER, WEBHOOK),
+    "alertSlackUrl": "http://{}:{}{}".format(*RECEIVER, SLACK),
+    "alertReceiverCidrs": f"{RECEIVER[0]}/32",
+    "alertReceiverPorts": str(RECEIVER[1]),
+    "alertRunbooks": RUNBOOKS,
+}
+"""By which a stack of the lab sends its alerts to ``Receiver``."""
+
+
+class Receiver(LocalServer):
+    """Takes Alertmanager's messages while the block runs, and answers as Slack does."""
+
+    def __init__(self) -> None:
+        self._messages: list[tuple[str, Json]] = []
+        messages = self._messages
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                messages.append((self.path, json.loads(self.rfile.read(int(self.headers["Content-Length"])))))
+                self.send_response(HTTPStatus.OK)
+                self.end_headers()
+                self.wfile.write(b"ok")
+
+            def log_message(self, format: str, *args: object) -> None: ...
+
+        self.server = ThreadingHTTPServer(RECEIVER, Handler)
+
+    def webhooks(self, alert: str, status: str) -> list[Json]:
+        bodies = [body for path, body in list(self._messages) if path == WEBHOOK]
+        return [body for body in bodies if (body["groupLabels"]["alertname"], body["status"]) == (alert, status)]
+
+    def in_slack(self, title: str) -> list[Json]:
+        attachments = [body["attachments"][0] for path, body in list(self._messages) if path == SLACK]
+        return [one for one in attachments if one["title"] == title]
 
 
 @dataclass(frozen=True)

@@ -49,7 +49,7 @@ def test_each_pod_of_a_workload_is_watched(shell: Shell, prometheus: Prometheus)
 
 @pytest.mark.every_stack
 def test_prometheus_has_the_rules_that_were_declared_and_can_compute_them(shell: Shell, prometheus: Prometheus) -> None:
-    groups = shell.get("prometheusrules", "alerts", namespace="monitoring")["spec"]["groups"]
+    groups = [group for item in shell.get("prometheusrules")["items"] for group in item["spec"]["groups"]]
     declared = {rule.get("alert") or rule["record"] for group in groups for rule in group["rules"]}
     wait_for(
         "the rules to be loaded", lambda: {rule["name"] for rule in prometheus.rules()} == declared, SCRAPES_SECONDS
