@@ -17,7 +17,7 @@ from .targets import _declare_monitor
 class Watch:
     name: str
     kind: str
-    """The label by which its alerts name the component: ``rabbitmq`` or ``celery_app``."""
+    """The label by which its alerts name the component, such as ``rabbitmq`` or ``celery_app``."""
     namespace: str
     cluster: Cluster
     opts: pulumi.ResourceOptions

@@ -15,6 +15,7 @@ from ..kubernetes.probes import METRICS
 from ..kubernetes.resources import Resources, quantity
 from ..rabbitmq.cluster import METRICS_PORT
 from . import _alertmanager
+from ._stores import POSTGRES_METRICS_PORT
 from .operator import operator_args
 from .prometheus import Prometheus, PrometheusArgs, PrometheusSettings
 from .receivers import AlertReceivers
@@ -113,6 +114,10 @@ def _flows(namespace: str, cluster: Cluster, metrics_ports: Sequence[int]) -> tu
     server = pods_of(namespace, PROMETHEUS, PROMETHEUS)
     operator = Pods(namespace, OPERATOR, (("app.kubernetes.io/name", OPERATOR),))
     return (
-        Flow(server, EVERY_NAMESPACE, tuple(sorted({METRICS_PORT, METRICS.number, *metrics_ports}))),
+        Flow(
+            server,
+            EVERY_NAMESPACE,
+            tuple(sorted({METRICS_PORT, METRICS.number, POSTGRES_METRICS_PORT, *metrics_ports})),
+        ),
         *(Flow(client, Addresses(cluster.api_cidrs), cluster.api_ports) for client in (server, operator)),
     )

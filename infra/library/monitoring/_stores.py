@@ -1,0 +1,169 @@
+"""The monitors and alerts of stores with replicas: Redis with Sentinel, and PostgreSQL by CloudNativePG.
+
+Pods are judged by what Prometheus can reach, so that silence counts as absence.
+"""
+
+from collections.abc import Iterator, Mapping
+
+import pulumi
+
+from ..cluster import Cluster
+from ..kubernetes.flows import Pods
+from ..kubernetes.probes import METRICS
+from ._watch import Watch
+from .queries import _of_job
+from .rules import Alert, critical, warning
+from .targets import Target, _as_job, _declare_service, endpoint
+
+POSTGRES_METRICS_PORT = 9187
+
+
+def watch_redis(
+    name: str, *, servers: Pods, sentinels: Pods, pods: int, cluster: Cluster, opts: pulumi.ResourceOptions
+) -> None:
+    """There are ``pods`` of each kind, each with an exporter. Declares nothing in a cluster without Prometheus."""
+    if not cluster.prometheus_namespace:
+        return
+    watch = Watch(name, "redis", servers.namespace, cluster, opts)
+    of_servers = _monitor(watch, "servers", dict(servers.labels), METRICS.name)
+    of_sentinels = _monitor(watch, "sentinels", dict(sentinels.labels), METRICS.name)
+    watch.alerts(redis_alerts(of_servers, of_sentinels, pods))
+
+
+def watch_postgres(
+    name: str,
+    *,
+    namespace: str,
+    instances: int,
+    backup_max_age_hours: int,
+    cluster: Cluster,
+    opts: pulumi.ResourceOptions,
+) -> None:
+    """Watches CloudNativePG's Cluster ``name``, which has no backups if their age is 0.
+
+    Declares nothing in a cluster without Prometheus.
+    """
+    if not cluster.prometheus_namespace:
+        return
+    watch = Watch(name, "postgres", namespace, cluster, opts)
+    job = _monitor(watch, "instances", instances_of(name), POSTGRES_METRICS_PORT)
+    watch.alerts(postgres_alerts(job, name, instances, backup_max_age_hours))
+
+
+def instances_of(name: str) -> dict[str, str]:
+    """The operator's labels."""
+    return {"cnpg.io/cluster": name, "cnpg.io/podRole": "instance"}
+
+
+def _monitor(watch: Watch, part: str, pods: Mapping[str, str], port: int | str) -> str:
+    """Returns the job."""
+    target, job = Target(name=f"{watch.name}-{part}", namespace=watch.namespace, pods=pods, port=port), watch.job(part)
+    watch.monitor(part, _declare_service(target, watch.opts), endpoint(METRICS.name) | {"relabelings": [_as_job(job)]})
+    return job
+
+
+def _count(series: str) -> str:
+    return f"(count({series}) or vector(0))"
+
+
+def redis_alerts(servers: str, sentinels: str, pods: int) -> Iterator[Alert]:
+    """``servers`` and ``sentinels`` are jobs."""
+    primaries = _of_job("redis_instance_info", servers, 'role="master"')
+    replicas = _count(f"{_of_job('redis_master_link_up', servers)} == 1")
+    yield critical(
+        name="RedisWithoutPrimary",
+        expr=f"{_count(primaries)} == 0",
+        lasting="1m",
+        summary="No server of Redis is the primary",
+        description="Nothing can be written, and the Sentinels have not promoted a replica.",
+    )
+    yield critical(
+        name="RedisWithoutReplicas",
+        expr=f"{replicas} == 0 and on () {primaries}",
+        lasting="1m",
+        summary="No replica follows the primary of Redis",
+        description="The primary refuses writes until one does.",
+    )
+    yield warning(
+        name="RedisReplicaDown",
+        expr=f"{replicas} < {pods - 1}",
+        lasting="5m",
+        summary=f"{{{{ $value }}}} of {pods - 1} replicas follow the primary of Redis",
+        description="The next loss may stop all writes.",
+    )
+    # A Sentinel says itself whether it reaches enough of the others, for the quorum and for the election.
+    able = _count(f"{_of_job('redis_sentinel_master_ckquorum_status', sentinels)} == 1")
+    yield critical(
+        name="SentinelsWithoutQuorum",
+        expr=f"{able} == 0",
+        lasting="1m",
+        summary="Too few Sentinels reach each other for a failover",
+        description="If the primary of Redis fails, no replica takes over.",
+    )
+    yield warning(
+        name="SentinelDown",
+        expr=f"{able} < {pods}",
+        lasting="5m",
+        summary=f"{{{{ $value }}}} of {pods} Sentinels can take part in a failover",
+        description="After the next loss, a failover of Redis may be impossible.",
+    )
+
+
+def postgres_alerts(job: str, name: str, instances: int, backup_max_age_hours: int) -> Iterator[Alert]:
+    # An instance that is down or fenced goes on showing the results of its last queries.
+    primary = (
+        f"({_of_job('cnpg_pg_replication_in_recovery', job)} == 0"
+        f" and on (pod) {_of_job('cnpg_collector_up', job)} == 1"
+        f" unless on (pod) {_of_job('cnpg_collector_fencing_on', job)} == 1)"
+    )
+    yield critical(
+        name="PostgresWithoutPrimary",
+        expr=f"{_count(primary)} == 0",
+        lasting="2m",
+        summary="No instance of PostgreSQL is the primary",
+        description="Nothing can be read or written, and the operator has not promoted a standby.",
+    )
+    if instances > 1:
+        yield from _standby_alerts(job, name, instances, primary)
+    if backup_max_age_hours:
+        yield from _backup_alerts(job, backup_max_age_hours, primary)
+
+
+def _standby_alerts(job: str, name: str, instances: int, primary: str) -> Iterator[Alert]:
+    # By the instances' names: Debezium and pg_basebackup are clients of replication as well.
+    senders = _of_job("cnpg_pg_stat_replication_backend_start", job, f'application_name=~"{name}-[0-9]+"')
+    standbys = _count(f"{senders} and on (pod) {primary}")
+    yield critical(
+        name="PostgresWithoutStandby",
+        expr=f"{standbys} == 0 and on () {primary}",
+        lasting="2m",
+        summary="No standby follows the primary of PostgreSQL",
+        description="Every commit waits for a synchronous standby.",
+    )
+    yield warning(
+        name="PostgresStandbyDown",
+        expr=f"{standbys} < {instances - 1}",
+        lasting="5m",
+        summary=f"{{{{ $value }}}} of {instances - 1} standbys follow the primary of PostgreSQL",
+        description="The next loss may stop all writes.",
+    )
+
+
+def _backup_alerts(job: str, max_age_hours: int, primary: str) -> Iterator[Alert]:
+    # The time is 0 before the first backup, which has as long as the alert lasts.
+    last = f"(max({_of_job('cnpg_collector_last_available_backup_timestamp', job)}) or vector(0))"
+    yield warning(
+        name="BackupTooOld",
+        expr=f"time() - {last} > {max_age_hours} * 3600",
+        lasting="30m",
+        summary=f"PostgreSQL has no good backup of the last {max_age_hours} hours",
+        description="A restore would begin at an older backup, if there is one.",
+    )
+    failed, archived = (_of_job(f"cnpg_pg_stat_archiver_last_{end}_time", job) for end in ("failed", "archived"))
+    yield critical(
+        name="WalArchivingFails",
+        expr=f"{failed} > {archived} and on (pod) {primary}",
+        lasting="10m",
+        summary="{{ $labels.pod }} cannot write PostgreSQL's log to the backups' bucket",
+        description="A restore would lack all changes since then, and the log stays on the volume until that is full.",
+    )
