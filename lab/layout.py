@@ -61,6 +61,11 @@ class Checkout:
         return self.lab / "tools"
 
     @property
+    def optional_tools(self) -> Path:
+        """The folder of the Go modules whose programs only some stacks need."""
+        return self.lab / "optional-tools"
+
+    @property
     def scratch(self) -> Path:
         """Everything that the running lab writes."""
         return self.other_scratch or self.folder / ".lab"

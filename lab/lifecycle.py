@@ -8,15 +8,15 @@ from pathlib import Path
 from lab import packages
 from lab.builder.building import building_images, building_tools
 from lab.builder.cache import Cache
-from lab.builder.images import MODEL_FOR_NODES, OLD_BROKER, PROJECT_BASE, ImageBuilder
-from lab.builder.manifests import Manifests
+from lab.builder.images import ALERTMANAGER, MODEL_FOR_NODES, OLD_BROKER, PROJECT_BASE, ImageBuilder
 from lab.builder.project_image import build_project_image
 from lab.console import Phases, say
 from lab.deploy import project
+from lab.deploy.needs import Needs, needs_of
 from lab.deploy.stack import API_OUTPUT, TRY_OUTPUT, Stack
-from lab.deploy.stack_file import has_prometheus, kafka_values, read, uses_builtin_model, uses_kafka
+from lab.deploy.stack_file import backup_secrets, has_prometheus, kafka_values, read, uses_builtin_model, uses_kafka
 from lab.errors import LabError
-from lab.kubernetes import addons
+from lab.kubernetes import addons, s3
 from lab.kubernetes.cluster import Cluster
 from lab.kubernetes.image_store import ImageStore
 from lab.kubernetes.nodes import nodes_of
@@ -25,6 +25,9 @@ from lab.lock import exclusive
 from lab.preflight import check_machine
 from lab.records import Record
 from lab.teardown import clean_leftovers, take_down
+
+_BY_NAME = {"rabbitmqImage": OLD_BROKER, "alertmanagerImage": ALERTMANAGER}
+"""Images of the lab that ``--set`` asks for by their names, by key."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,13 +53,14 @@ def up(checkout: Checkout, options: Options) -> None:
     with_old_broker = options.settings.get("rabbitmqImage") == OLD_BROKER
     image_key = project.image_key(checkout.project)
     with_prometheus = not image_key or has_prometheus(own, options.settings) or project.monitors(checkout.project)
+    needs = needs_of(checkout, options.stack, own, options.settings)
     phases = Phases()
     with exclusive():
         make_room(checkout, options)
         with phases.phase("packages"):
             packages.install_missing()
         with (
-            building_tools(checkout) as tools,
+            building_tools(checkout, requested=needs.tools) as tools,
             building_images(
                 checkout,
                 tools,
@@ -65,12 +69,13 @@ def up(checkout: Checkout, options: Options) -> None:
                 with_old_broker=with_old_broker,
                 for_project=bool(image_key),
                 with_prometheus=with_prometheus,
+                requested=needs.images,
             ) as images,
         ):
             with phases.phase("programs and images"):
                 own_images = {image_key: own_image(checkout, images)} if image_key else {}
                 images.for_nodes()
-            outputs = run_stack(checkout, options, tools.programs, images, own_images, phases)
+            outputs = run_stack(checkout, options, needs, tools.programs, images, own_images, phases)
             tools.prune()
             images.prune()
     say(phases.summary())
@@ -89,6 +94,7 @@ def own_image(checkout: Checkout, images: ImageBuilder) -> tuple[str, Path]:
 def run_stack(
     checkout: Checkout,
     options: Options,
+    needs: Needs,
     programs: Mapping[str, Path],
     images: ImageBuilder,
     own_images: Mapping[str, tuple[str, Path]],
@@ -98,24 +104,27 @@ def run_stack(
 
     ``own_images`` are the project's, reference and archive, by the key of the setting that names each.
     """
-    cache = Cache(cache_root())
-    store = ImageStore(cache, programs["containerd"], programs["ctr"])
-    cluster = Cluster(checkout, options.stack, programs, images, store)
+    store = ImageStore(Cache(cache_root()), programs["containerd"], programs["ctr"])
+    cluster = Cluster(checkout, options.stack, programs, images, store, needs.high_availability)
     bring_up(cluster, phases)
     store.prune()
+    if needs.bucket:
+        s3.ensure_bucket(cluster.kubectl, needs.bucket)
     if own_images:
         with phases.phase("project's image to the nodes"):
             cluster.add_images(dict(own_images.values()))
     if not options.deploy:
         return {}
-    manifests = Manifests(cache, checkout.tools, programs["kubectl"])
     kafka = kafka_values(cluster.pinned_image) if addons.KAFKA in images else {}
     model = {"modelImage": cluster.pinned_image(MODEL_FOR_NODES)} if MODEL_FOR_NODES in images else {}
-    broker = {"rabbitmqImage": cluster.pinned_image(OLD_BROKER)} if OLD_BROKER in images else {}
+    by_name = {key: cluster.pinned_image(name) for key, name in _BY_NAME.items() if options.settings.get(key) == name}
     own = {key: cluster.pinned(reference) for key, (reference, _) in own_images.items()}
-    settings = {**kafka, **model, **own, **options.settings, **broker}
+    backups = {"backupEndpoint": s3.ENDPOINT} if needs.bucket else {}
+    secrets = backup_secrets(cluster.s3_keys) if needs.bucket else {}
+    settings = {**kafka, **model, **own, **backups, **options.settings, **by_name}
     with phases.phase("stack"):
-        outputs = Stack(checkout, options.stack, settings, programs, cluster.pinned_image, manifests).deploy()
+        stack = Stack(checkout, options.stack, settings, programs, cluster.pinned_image, cluster.manifests, secrets)
+        outputs = stack.deploy()
         cluster.wait_for_stack()
         return outputs
 
@@ -146,6 +155,9 @@ def bring_up(cluster: Cluster, phases: Phases) -> None:
     if record and not reason:
         with phases.phase("images to the nodes"):
             cluster.add_images(cluster.images.for_nodes())
+        if cluster.missing_nodes():
+            with phases.phase("more nodes"):
+                cluster.add_nodes(record, cluster.unpacked_images())
     else:
         if record is not None:
             say(f"the running lab cannot be kept, starting anew: {reason}")

@@ -38,7 +38,10 @@ data:
   Corefile: |
     cluster.local:53 in-addr.arpa:53 ip6.arpa:53 {
         errors
-        health
+        # A pod that ends goes on answering until the nodes have taken it out of the Service.
+        health {
+            lameduck 5s
+        }
         ready
         reload
         kubernetes cluster.local in-addr.arpa ip6.arpa
@@ -100,6 +103,17 @@ spec:
       volumes:
         - name: config
           configMap: {name: coredns}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: coredns
+  namespace: kube-system
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      k8s-app: kube-dns
 ---
 apiVersion: v1
 kind: Service

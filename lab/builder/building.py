@@ -4,7 +4,7 @@ Standard library only, like all that this imports: ``python -m lab images`` buil
 still being installed.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext
 
 from lab import packages
@@ -16,12 +16,13 @@ from lab.builder.images import (
     MODEL_FOR_COMPOSE,
     MODEL_FOR_NODES,
     OLD_BROKER,
+    ON_REQUEST,
     ONLY_FOR_ECO2,
     PROJECT_BASE,
     PROMETHEUS,
     ImageBuilder,
 )
-from lab.builder.tools import ToolBuilder, all_tools
+from lab.builder.tools import ToolBuilder, all_tools, optional_tools
 from lab.console import say
 from lab.deploy.official_pulumi import official_pulumi
 from lab.layout import Checkout, cache_root
@@ -29,11 +30,19 @@ from lab.preflight import check_machine
 
 
 @contextmanager
-def building_tools(checkout: Checkout, names: Sequence[str] = ()) -> Iterator[ToolBuilder]:
-    """Build the named tools that are missing (or all), in the background. Nobody else builds meanwhile."""
+def building_tools(
+    checkout: Checkout, names: Sequence[str] = (), *, requested: Sequence[str] = ()
+) -> Iterator[ToolBuilder]:
+    """Build the named tools that are missing (or all), in the background. Nobody else builds meanwhile.
+
+    Of the optional tools only the ``requested`` ones are built.
+    """
     cache = Cache(cache_root())
     tools = [tool for tool in all_tools(checkout.tools) if not names or tool.name in names]
+    tools += optional_tools(checkout.optional_tools, requested)
     wanted = [tool for tool in tools if tool.name != "pulumi" or not official_pulumi()]
+    # Pulumi is in no image, so it is built while the nodes start.
+    wanted.sort(key=lambda tool: tool.name == "pulumi")
     with cache.locked(), closing(ToolBuilder(cache, wanted)) as builder:
         yield builder
 
@@ -48,6 +57,7 @@ def building_images(
     with_old_broker: bool = False,
     for_project: bool = False,
     with_prometheus: bool = True,
+    requested: Collection[str] = (),
 ) -> Iterator[ImageBuilder]:
     """Build the images that are missing, in the background. ``for_project``: it has an image of its own."""
     optional = {
@@ -58,6 +68,7 @@ def building_images(
         MODEL_FOR_NODES: with_model,
         MODEL_FOR_COMPOSE: False,
         OLD_BROKER: with_old_broker,
+        **{name: name in requested for name in ON_REQUEST},
     }
     wanted = [image for image in IMAGES if optional.get(image.name, True)]
     with closing(ImageBuilder(Cache(cache_root()), checkout.root, tools, wanted)) as images:

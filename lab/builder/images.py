@@ -29,6 +29,11 @@ RABBITMQ_BEFORE = conda.Package(
 )
 """The series before, from which tests update brokers."""
 
+SEAWEEDFS = conda.Package(
+    file="linux-64/seaweedfs-4.18-hfc2019e_0.conda",
+    sha256="9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288",
+)
+
 _ERLANG = ("base", "eldap", "inets", "mnesia", "os-mon", "runtime-tools", "ssl", "syntax-tools", "tools", "xmerl")
 """The parts of Erlang that RabbitMQ uses. Debian's are a fraction of conda-forge's, which also brings Perl."""
 
@@ -44,6 +49,24 @@ _RABBITMQ_LAYOUT = (
 )
 
 POSTGRES_PROGRAMS = "/usr/lib/postgresql/17/bin"
+
+_SLIM_POSTGRES = (
+    "cd $1 && rm -rf var/lib/postgresql/17 etc/postgresql/17 usr/lib/postgresql/17/lib/llvmjit.so "
+    "usr/lib/postgresql/17/lib/bitcode usr/lib/*/libLLVM* usr/lib/*/libz3*"
+)
+"""The package makes a database of its own when it is installed. Half of it is a compiler of queries."""
+
+_POSTGRES_ENVIRONMENT = {"PATH": f"{SEARCH_PATH}:{POSTGRES_PROGRAMS}", "LANG": "C.UTF-8"}
+
+_CLOUDNATIVE_PG_UID = 26
+"""The user and group that CloudNativePG runs PostgreSQL as."""
+
+ALERTMANAGER = "alertmanager"
+S3 = "seaweedfs"
+CLOUDNATIVE_PG = ("cloudnative-pg", "postgres-cluster")
+AUTOSCALERS = ("keda-operator", "keda-metrics-apiserver", "keda-admission-webhooks", "metrics-server")
+ON_REQUEST = (ALERTMANAGER, S3, *CLOUDNATIVE_PG, *AUTOSCALERS)
+"""Each is built only for a stack that needs it (deploy/needs.py)."""
 
 MODEL_FOR_COMPOSE = "builtin-model"
 MODEL_FOR_NODES = "builtin-model-with-weights"
@@ -80,6 +103,8 @@ class ProgramImage:
     user: str = "1000:1000"
     program: str = ""
     """Its name among the programs, if that is another one than the image's."""
+    copies: tuple[str, ...] = ()
+    """Further paths at which it lies."""
 
     @property
     def source(self) -> str:
@@ -173,17 +198,20 @@ IMAGES: tuple[Image, ...] = (
         name="postgres",
         files=RootFileSystem(
             packages=("postgresql-17",),
-            # A volume has its owner from the folder that it is mounted on: here as in the official image. The package
-            # makes a database of its own when it is installed. Half of it is a compiler of queries.
+            # A volume has its owner from the folder that it is mounted on: here as in the official image.
             finish="chroot $1 install --directory --owner=postgres --group=postgres /var/lib/postgresql/data && "
-            "cd $1 && rm -rf var/lib/postgresql/17 etc/postgresql/17 usr/lib/postgresql/17/lib/llvmjit.so "
-            "usr/lib/postgresql/17/lib/bitcode usr/lib/*/libLLVM* usr/lib/*/libz3*",
+            + _SLIM_POSTGRES,
         ),
-        config=ImageConfig(
-            entrypoint=("postgres",),
-            user="10001:10001",
-            environment={"PATH": f"{SEARCH_PATH}:{POSTGRES_PROGRAMS}", "LANG": "C.UTF-8"},
+        config=ImageConfig(entrypoint=("postgres",), user="10001:10001", environment=_POSTGRES_ENVIRONMENT),
+    ),
+    DebianImage(
+        name="postgres-cluster",
+        files=RootFileSystem(
+            packages=("postgresql-17", "barman-cli-cloud", "python3-boto3", "ca-certificates"),
+            finish=f"chroot $1 groupmod --non-unique --gid {_CLOUDNATIVE_PG_UID} postgres && "
+            f"chroot $1 usermod --uid {_CLOUDNATIVE_PG_UID} postgres && {_SLIM_POSTGRES}",
         ),
+        config=ImageConfig(user=f"{_CLOUDNATIVE_PG_UID}:{_CLOUDNATIVE_PG_UID}", environment=_POSTGRES_ENVIRONMENT),
     ),
     DebianImage(
         name="redis",
@@ -198,6 +226,17 @@ IMAGES: tuple[Image, ...] = (
         name="prometheus",
         files=RootFileSystem(packages=("prometheus",)),
         config=ImageConfig(entrypoint=("prometheus",), user="10001:10001"),
+    ),
+    DebianImage(
+        name=ALERTMANAGER,
+        files=RootFileSystem(packages=("prometheus-alertmanager", "ca-certificates")),
+        config=ImageConfig(entrypoint=("prometheus-alertmanager",), user="10001:10001"),
+    ),
+    DebianImage(
+        name=S3,
+        files=RootFileSystem(packages=(), finish=f"mv $1{CONDA_PREFIX}/bin/weed $1/usr/bin && rm -r $1{CONDA_PREFIX}"),
+        conda_package=SEAWEEDFS,
+        config=ImageConfig(entrypoint=("weed",), user="10001:10001"),
     ),
     *(
         DebianImage(
@@ -214,6 +253,12 @@ IMAGES: tuple[Image, ...] = (
     ProgramImage(name="local-path-provisioner", path="/usr/bin/local-path-provisioner"),
     ProgramImage(name="prometheus-operator", path="/bin/operator", user="65534:65534"),
     ProgramImage(name="prometheus-config-reloader", path="/bin/prometheus-config-reloader", user="65534:65534"),
+    # The operator looks below /operator for the architectures that it can run PostgreSQL on.
+    ProgramImage(name="cloudnative-pg", path="/manager", copies=("/operator/manager_amd64",)),
+    ProgramImage(name="keda-operator", path="/keda"),
+    ProgramImage(name="keda-metrics-apiserver", path="/keda-adapter"),
+    ProgramImage(name="keda-admission-webhooks", path="/keda-admission-webhooks"),
+    ProgramImage(name="metrics-server", path="/metrics-server"),
     ProgramImage(name="pause", path="/pause", user="65535:65535"),
 )
 """Every image, slowest build first. A row may build on the rows above it."""
@@ -295,7 +340,8 @@ class ImageBuilder:
                 pins = [image.conda_package.sha256] if image.conda_package else []
                 return content_hash(image.files.recipe(), image.config.document(""), *pins)
             case ProgramImage():
-                return content_hash(self._tools.keys[image.source], image.source, image.path, image.config.document(""))
+                paths = (image.path, *image.copies)
+                return content_hash(self._tools.keys[image.source], image.source, *paths, image.config.document(""))
             case DockerfileImage():
                 return content_hash(self._root / image.context, *(self._keys[base] for base in image.bases.values()))
 
@@ -334,7 +380,7 @@ class ImageBuilder:
                 added = conda.installed(self._cache, image.conda_package) if image.conda_package else None
                 image.files.build(layer, self._minimal_debian(), added)
             case ProgramImage():
-                write_layer({image.path: self._tools.programs[image.source]}, layer)
+                write_layer(dict.fromkeys((image.path, *image.copies), self._tools.programs[image.source]), layer)
         write_archive(layer, image.config, name, archive)
         layer.unlink()
 

@@ -4,6 +4,8 @@
 ``tool`` lines name the packages to build, folders of its own among them; go.mod and go.sum pin every source. What a
 program is made of and the lab has no use for has a stub in its place below ``stubs``, by its path: ``stub.go`` stands
 for a whole package, any other file for the one of its name.
+
+Programs that only some stacks need, and that need other libraries, have modules in ``lab/optional-tools``.
 """
 
 import os
@@ -48,6 +50,11 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
 }
 """The lab's own, by the programs that are needed together, in build order: Pulumi is built while the nodes start."""
 
+CLOUDNATIVE_PG = "cloudnative-pg"
+AUTOSCALERS = "autoscalers"
+OPTIONAL = (CLOUDNATIVE_PG, AUTOSCALERS)
+"""Tools that are built on request, each from the module of its name."""
+
 ENVIRONMENT = {"CGO_ENABLED": "0", "GOFLAGS": "-trimpath -buildvcs=false", "GOWORK": "off"}
 """Without cgo from the start: the same binaries must run in an empty image. GOFLAGS replaces the user's own, so that
 module files are never rewritten and equal sources give equal binaries."""
@@ -62,12 +69,20 @@ virtual machine out of containerd, for plugins that the lab does not have."""
 
 _PROGRESS_SECONDS = 30
 _KEPT_BUILDS = 2
-_RENAMED = {"server": "etcd", "operator": "prometheus-operator"}
+_RENAMED = {
+    "go.etcd.io/etcd/server/v3": "etcd",
+    "github.com/prometheus-operator/prometheus-operator/cmd/operator": "prometheus-operator",
+    "github.com/cloudnative-pg/cloudnative-pg/cmd/manager": "cloudnative-pg",
+    "github.com/kedacore/keda/v2/cmd/adapter": "keda-metrics-apiserver",
+    "github.com/kedacore/keda/v2/cmd/operator": "keda-operator",
+    "github.com/kedacore/keda/v2/cmd/webhooks": "keda-admission-webhooks",
+}
 """Packages are built into programs called like their last folder, which says little of some."""
 
 _VERSION_VARIABLES = {
     "k8s.io/kubernetes": "k8s.io/component-base/version.gitVersion",
     "github.com/pulumi/pulumi/pkg/v3": "github.com/pulumi/pulumi/sdk/v3/go/common/version.Version",
+    "github.com/kedacore/keda/v2": "github.com/kedacore/keda/v2/version.Version",
 }
 """Programs that learn their version from the linker, by module."""
 
@@ -122,9 +137,8 @@ class Tool:
             raise LabError(f"building {self.name} failed, its sources are pinned in {self.folder}: {error}") from None
         # What stays in the directory is taken for a program.
         shutil.rmtree(sources)
-        for built, wanted in _RENAMED.items():
-            if (directory / built).exists():
-                (directory / built).rename(directory / wanted)
+        for path in self.packages():
+            (directory / _last_folder(path)).rename(directory / program_of(path))
 
     def _vendor(self, sources: Path) -> None:
         """A copy of the module with all that this tool is made of, where stubs can take the place of packages."""
@@ -167,8 +181,11 @@ def _progress(name: str, sources: Path) -> Iterator[Path]:
 
 def program_of(path: str) -> str:
     """The name of the program that a package is built into."""
-    last = re.sub(r"/v\d+$", "", path).rpartition("/")[2]
-    return _RENAMED.get(last, last)
+    return _RENAMED.get(path, _last_folder(path))
+
+
+def _last_folder(path: str) -> str:
+    return re.sub(r"/v\d+$", "", path).rpartition("/")[2]
 
 
 def tool_lines(go_mod: str) -> list[str]:
@@ -195,6 +212,11 @@ def go_directive(go_mod: str) -> tuple[int, int]:
 def all_tools(folder: Path) -> list[Tool]:
     """The lab's own tools, in build order."""
     return [Tool(name, folder, programs) for name, programs in _PROGRAMS.items()]
+
+
+def optional_tools(folder: Path, names: Sequence[str] = OPTIONAL) -> list[Tool]:
+    """Tools that are built on request. ``folder`` has their modules."""
+    return [Tool(name, folder / name) for name in names]
 
 
 class Programs(Mapping[str, Path]):
@@ -241,7 +263,7 @@ class ToolBuilder:
 
     def prune(self) -> None:
         """Forget old builds."""
-        self._cache.prune("tools", self._entries.values(), _KEPT_BUILDS * len(_PROGRAMS))
+        self._cache.prune("tools", self._entries.values(), _KEPT_BUILDS * (len(_PROGRAMS) + len(OPTIONAL)))
 
     def close(self) -> None:
         """Drop what has not begun yet."""

@@ -14,7 +14,7 @@ from lab.builder.cache import Cache
 from lab.builder.manifests import Manifests
 from lab.deploy import project
 from lab.deploy.official_pulumi import official_pulumi
-from lab.deploy.stack_file import PINNED_MANIFESTS, placeholders, read
+from lab.deploy.stack_file import RECEIVERS, operator_of, optional_secrets, placeholders, read, unpinned_manifests
 from lab.deploy.workspace import Workspace, random_secret
 from lab.errors import LabError
 from lab.layout import Checkout, cache_root
@@ -22,6 +22,8 @@ from lab.preflight import check_go
 
 NO_AMBIENT_CLUSTER = {"KUBERNETES_SERVICE_HOST": "", "KUBERNETES_SERVICE_PORT": ""}
 """In a pod the official Kubernetes plugin would take the cluster around it."""
+
+_NO_RECEIVER = "https://receiver.invalid/"
 
 
 def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
@@ -31,12 +33,15 @@ def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
     """
     with scratch(checkout) as place:
         own = settings_of(place, stack)
-        programs, manifests = tools(place, unpinned=PINNED_MANIFESTS.keys() - own.keys())
+        programs, manifests = tools(place, unpinned=unpinned_manifests(own, settings))
         # It is planned with and thrown away, so it may stand for all of them.
         made_up = random_secret("")
         workspace = Workspace(place, stack, programs, secret=lambda key: made_up)
         workspace.install(["kubernetes", "aws"])
-        workspace.configure({**placeholders(own, manifests, project.image_key(place.project)), **settings})
+        more = {
+            key: _NO_RECEIVER if key in RECEIVERS else made_up for key in optional_secrets({"config": own}, settings)
+        }
+        workspace.configure({**placeholders(own, manifests, project.image_key(place.project)), **settings}, more)
         return workspace.on_terminal("preview", *policy_packs(place, stack), environment=NO_AMBIENT_CLUSTER)
 
 
@@ -70,9 +75,9 @@ def tools(place: Checkout, unpinned: set[str]) -> tuple[Mapping[str, Path], Mapp
         place.manifests.mkdir(parents=True)
         manifests = {}
         if unpinned:
-            renderer = Manifests(Cache(cache_root()), place.tools, programs["kubectl"])
+            renderer = Manifests(Cache(cache_root()), place, programs["kubectl"])
             for key in unpinned:
-                operator = PINNED_MANIFESTS[key]
+                operator = operator_of(key)
                 manifests[key] = place.manifests / f"{operator}.yml"
                 shutil.copyfile(renderer.rendered(operator), manifests[key])
         return programs, manifests

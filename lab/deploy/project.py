@@ -65,9 +65,14 @@ def image_key(folder: Path) -> str:
 
 def monitors(folder: Path) -> bool:
     """Whether the files of the project's program name the component ``Monitoring``."""
+    return names(folder, "Monitoring")
+
+
+def names(folder: Path, word: str) -> bool:
+    """Whether the files of the project's program have this word."""
     main = folder / read(folder / "Pulumi.yaml").get("main", ".")
     files = [main] if main.is_file() else main.glob("*.py")
-    return any(re.search(rb"\bMonitoring\b", file.read_bytes()) for file in files)
+    return any(re.search(rf"\b{word}\b".encode(), file.read_bytes()) for file in files)
 
 
 def _copies(root: Path, example: Path) -> dict[Path, Path]:

@@ -5,7 +5,7 @@ import os
 import shlex
 import shutil
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
@@ -43,6 +43,8 @@ class Stack:
     image: Callable[[str], str]
     """Full reference of one of the lab's images, with its digest; "" if the nodes do not have it."""
     manifests: Manifests
+    secrets: Mapping[str, str] = field(default_factory=dict)
+    """Secrets that lead to the lab's add-ons, by key."""
 
     @cached_property
     def workspace(self) -> Workspace:
@@ -69,7 +71,7 @@ class Stack:
         self._drop_dead_locks()
         self.workspace.install(["kubernetes"])
         self.write_environment({})
-        self.workspace.configure({**lab_values(self.image, self._manifest), **self.settings})
+        self.workspace.configure({**lab_values(self.image, self._manifest), **self.settings}, self.secrets)
 
     def _manifest(self, tool: str) -> Path:
         file = self.checkout.manifests / f"{tool}.yml"

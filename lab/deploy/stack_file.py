@@ -1,6 +1,7 @@
 """The stack's configuration with the lab's values laid over it, as YAML documents."""
 
 import hashlib
+import re
 from collections.abc import Callable, Iterable, Mapping
 from difflib import get_close_matches
 from pathlib import Path
@@ -9,12 +10,19 @@ from typing import Any
 import yaml
 
 from lab.errors import LabError
+from lab.kubernetes import s3
 from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODES
 
 NAMESPACE = "eco2"
 
 SECRETS = ("modelApiKey", "redisPassword", "postgresPassword")
 """Keys whose values the lab makes up at random."""
+
+BACKUP_SECRETS = ("backupAccessKeyId", "backupSecretAccessKey")
+"""Keys of the secrets that a stack has only with ``backupUrl``."""
+
+RECEIVERS = ("alertWebhookUrl", "alertSlackUrl")
+"""Keys of the secrets that say where alerts go."""
 
 _IMAGE_KEYS = {
     "appImage": "app",
@@ -30,6 +38,16 @@ _IMAGE_KEYS = {
     "redisExporterImage": "redis-exporter",
     "postgresExporterImage": "postgres-exporter",
 }
+
+_REQUESTED_IMAGE_KEYS = {
+    "postgresOperatorImage": "cloudnative-pg",
+    "postgresClusterImage": "postgres-cluster",
+    "alertmanagerImage": "alertmanager",
+}
+"""Of images that only some stacks run."""
+
+_POSTGRES_MANIFEST = {"postgresOperatorManifest": "cloudnative-pg"}
+"""Only a stack with high availability reads it."""
 
 _MANIFEST_KEYS = {
     "clusterOperatorManifest": "cluster-operator",
@@ -55,6 +73,9 @@ _PLAIN_VALUES = {
     # The lab has its own nodes and volumes, and nobody's account.
     "awsClusterName": "",
 }
+
+_ALERTMANAGER_VERSION = "0.28.1"
+"""Debian's."""
 
 
 def read(file: Path) -> dict[str, Any]:
@@ -83,7 +104,7 @@ def chosen(pairs: Iterable[tuple[str, str]], schema: Mapping[str, Any]) -> dict[
     """
     values = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in pairs}
     for key in values:
-        if key in SECRETS:
+        if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS):
             raise LabError(
                 f"--set {key}: no secret is taken from a command line, which every user of this machine can read. "
                 "lab/README.md says how the lab is given one"
@@ -97,8 +118,10 @@ def chosen(pairs: Iterable[tuple[str, str]], schema: Mapping[str, Any]) -> dict[
 def lab_values(image: Callable[[str], str], manifest: Callable[[str], Path]) -> dict[str, str]:
     """Plain values by key: images and manifests of the lab, and what else differs from a cloud."""
     values = dict(_PLAIN_VALUES)
-    values |= {key: found for key, name in _IMAGE_KEYS.items() if (found := image(name))}
-    for key, tool in _MANIFEST_KEYS.items():
+    values |= {key: found for key, name in (_IMAGE_KEYS | _REQUESTED_IMAGE_KEYS).items() if (found := image(name))}
+    if "alertmanagerImage" in values:
+        values["alertmanagerVersion"] = _ALERTMANAGER_VERSION
+    for key, tool in (_MANIFEST_KEYS | (_POSTGRES_MANIFEST if "postgresOperatorImage" in values else {})).items():
         file = manifest(tool)
         values |= {key: str(file), f"{key}Sha256": hashlib.sha256(file.read_bytes()).hexdigest()}
     return values
@@ -119,9 +142,46 @@ def has_prometheus(stack: Mapping[str, Any], settings: Mapping[str, str]) -> boo
     return bool(_setting("prometheusNamespace", stack, settings))
 
 
+def is_highly_available(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
+    """Whether the stack asks for high availability. ``settings`` are laid over those of its own file."""
+    return str(_setting("highAvailability", stack, settings)).lower() == "true"
+
+
+def scales(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
+    """Whether the stack scales its API or its workers. ``settings`` are laid over those of its own file."""
+    return any(_setting(key, stack, settings) in ("hpa", "keda") for key in ("apiScaling", "workerScaling"))
+
+
+def receivers(stack: Mapping[str, Any]) -> list[str]:
+    """Keys of the receivers of alerts that a stack file has."""
+    return [key for key in RECEIVERS if _setting(key, stack, {})]
+
+
+def backup_bucket(stack: Mapping[str, Any], settings: Mapping[str, str]) -> str:
+    """The bucket that the stack's backups go to, or "". Raises ``LabError`` where ``backupUrl`` names none."""
+    url = _setting("backupUrl", stack, settings)
+    if not url:
+        return ""
+    found = re.fullmatch(r"s3://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(/.*)?", str(url))
+    if found is None:
+        raise LabError("backupUrl names no bucket: it is a URL such as s3://backups/eco2")
+    return found.group(1)
+
+
+def backup_secrets(keys: s3.Keys) -> dict[str, str]:
+    """The secrets by key with which the stack reaches the lab's S3."""
+    return dict(zip(BACKUP_SECRETS, (keys.access_key_id, keys.secret_access_key), strict=True))
+
+
 def needed_secrets(stack: Mapping[str, Any]) -> list[str]:
     """Keys of the secrets that the stack uses: the built-in model takes no key."""
-    return [key for key in SECRETS if key != "modelApiKey" or not uses_builtin_model(stack, {})]
+    usual = [key for key in SECRETS if key != "modelApiKey" or not uses_builtin_model(stack, {})]
+    return usual + optional_secrets(stack, {})
+
+
+def optional_secrets(stack: Mapping[str, Any], settings: Mapping[str, str]) -> list[str]:
+    """Keys of the secrets for the stack's backups and alerts. ``settings`` are laid over those of its own file."""
+    return [*(BACKUP_SECRETS if _setting("backupUrl", stack, settings) else ()), *receivers(stack)]
 
 
 def _setting(key: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -> object:
@@ -136,6 +196,8 @@ def kafka_values(image: Callable[[str], str]) -> dict[str, str]:
 PINNED_MANIFESTS = {f"{NAMESPACE}:{key}Sha256": tool for key, tool in _MANIFEST_KEYS.items()}
 """Operator by the full key of its manifest's checksum. A stack file without the checksum has not chosen a manifest."""
 
+_ALL_MANIFESTS = {f"{NAMESPACE}:{key}Sha256": tool for key, tool in (_MANIFEST_KEYS | _POSTGRES_MANIFEST).items()}
+
 _PLACEHOLDERS = {
     "appImage": f"registry.example/eco2-app@sha256:{'0' * 64}",
     "modelImage": f"registry.example/eco2-model:preview@sha256:{'0' * 64}",
@@ -149,6 +211,17 @@ _NO_DIGEST = f"sha256:{'0' * 64}"
 """Of no image: a placeholder that a registry would refuse."""
 
 
+def unpinned_manifests(own: Mapping[str, Any], settings: Mapping[str, str]) -> set[str]:
+    """Full keys of the checksums of those manifests that the stack reads and has not chosen."""
+    keys = _ALL_MANIFESTS if is_highly_available({"config": own}, settings) else PINNED_MANIFESTS
+    return keys.keys() - own.keys()
+
+
+def operator_of(key: str) -> str:
+    """The operator whose manifest's checksum has this full key."""
+    return _ALL_MANIFESTS[key]
+
+
 def placeholders(own: Mapping[str, Any], manifests: Mapping[str, Path], image_key: str = "") -> dict[str, str]:
     """Values for a preview by key: what the stack's own configuration leaves to be set, and nothing that it sets.
 
@@ -157,7 +230,7 @@ def placeholders(own: Mapping[str, Any], manifests: Mapping[str, Path], image_ke
     """
     unset = dict(_PLACEHOLDERS)
     if own.get(f"{NAMESPACE}:imageDigests") == "required":
-        images = {**_IMAGE_KEYS, "kafkaConnectImage": "connect"}
+        images = {**_IMAGE_KEYS, **_REQUESTED_IMAGE_KEYS, "kafkaConnectImage": "connect"}
         unset |= {key: f"registry.example/{name}:preview@{_NO_DIGEST}" for key, name in images.items()}
     values = {key: value for key, value in unset.items() if f"{NAMESPACE}:{key}" not in own}
     if image_key and image_key not in own:
@@ -168,10 +241,10 @@ def placeholders(own: Mapping[str, Any], manifests: Mapping[str, Path], image_ke
     return values
 
 
-def missing_secrets(encrypted: Mapping[str, Any]) -> list[str]:
+def missing_secrets(encrypted: Mapping[str, Any], more: Iterable[str] = ()) -> list[str]:
     """Full keys of the secrets that a stack file with the lab's secrets lacks: it may be older than some of them."""
     config = encrypted.get("config") or {}
-    return [key for key in (f"{NAMESPACE}:{name}" for name in SECRETS) if key not in config]
+    return [key for key in (f"{NAMESPACE}:{name}" for name in (*SECRETS, *more)) if key not in config]
 
 
 def merged(stack: Mapping[str, Any], values: Mapping[str, str], encrypted: Mapping[str, Any]) -> dict[str, Any]:

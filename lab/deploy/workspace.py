@@ -17,7 +17,7 @@ import yaml
 
 from lab.commands import run
 from lab.deploy.official_pulumi import official_plugin, official_pulumi
-from lab.deploy.stack_file import merged, missing_secrets, read
+from lab.deploy.stack_file import BACKUP_SECRETS, NAMESPACE, merged, missing_secrets, read
 from lab.layout import Checkout
 
 LANGUAGE_HOST = "pulumi-language-python"
@@ -28,6 +28,11 @@ _STOP_SECONDS = 60
 def random_secret(key: str) -> str:
     """A secret that nobody needs to know."""
     return secrets.token_hex(16)
+
+
+def secrets_file(checkout: Checkout, stack: str) -> Path:
+    """The stack file that holds the lab's secrets, encrypted."""
+    return checkout.backend / "project" / f"Pulumi.{stack}.yaml"
 
 
 @dataclass(frozen=True)
@@ -83,10 +88,13 @@ class Workspace:
             self.checkout.passphrase.touch(mode=0o600)
             self.checkout.passphrase.write_text(secrets.token_hex(32))
 
-    def configure(self, values: Mapping[str, str]) -> None:
-        """Write the merged stack file: the stack's own with ``values`` and made-up secrets laid over it."""
+    def configure(self, values: Mapping[str, str], more_secrets: Mapping[str, str] | None = None) -> None:
+        """Write the merged stack file: the stack's own with ``values`` and made-up secrets laid over it.
+
+        ``more_secrets`` are the values of those that only some stacks have, by key.
+        """
         source = self.source or self.checkout.project / f"Pulumi.{self.stack}.yaml"
-        content = merged(read(source), values, self._encrypted())
+        content = merged(read(source), values, self._encrypted(more_secrets or {}))
         self.stack_file.write_text(yaml.safe_dump(content, sort_keys=False, allow_unicode=True))
 
     def pulumi(
@@ -132,29 +140,30 @@ class Workspace:
         # Go looks for garbage less often than by default: that was a tenth of a preview.
         return {**self.environment, "GOGC": "400", **(more or {})}
 
-    def _encrypted(self) -> dict[str, Any]:
+    def _encrypted(self, more: Mapping[str, str]) -> dict[str, Any]:
         """The stack's salt and secrets, each made once.
 
         `pulumi stack init` writes the salt into the stack file beside Pulumi.yaml, which is the user's own here: so it
         is made in a project of the same name in the scratch directory.
         """
-        project = self.checkout.backend / "project"
-        file = project / f"Pulumi.{self.stack}.yaml"
+        file = secrets_file(self.checkout, self.stack)
+        project = file.parent
         if not file.exists():
             project.mkdir(exist_ok=True)
             name = yaml.safe_load((self.checkout.project / "Pulumi.yaml").read_text())["name"]
             (project / "Pulumi.yaml").write_text(yaml.safe_dump({"name": name, "runtime": "python"}))
             self.pulumi("stack", "init", cwd=project)
-        missing = {key: self.secret(key) for key in missing_secrets(yaml.safe_load(file.read_text()))}
+        given = {f"{NAMESPACE}:{key}": value for key, value in more.items()}
+        missing = {key: given.get(key) or self.secret(key) for key in missing_secrets(read(file), more)}
         # Each takes a process and a derivation of the passphrase's key, half a second: equal ones once.
         first = {value: key for key, value in reversed(missing.items())}
         for value, key in first.items():
             self.pulumi("config", "set", "--secret", key, cwd=project, stdin=value)
         content: dict[str, Any] = yaml.safe_load(file.read_text())
-        return {
-            **content,
-            "config": content["config"] | {key: content["config"][first[missing[key]]] for key in missing},
-        }
+        config = content["config"] | {key: content["config"][first[missing[key]]] for key in missing}
+        # A stack whose backups are switched off would refuse their keys.
+        unused = {f"{NAMESPACE}:{key}" for key in BACKUP_SECRETS} - given.keys()
+        return {**content, "config": {key: value for key, value in config.items() if key not in unused}}
 
     def _install_engine(self) -> None:
         # The engine looks for the language host beside its own executable, whose symbolic links it resolves.

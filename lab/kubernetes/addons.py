@@ -1,26 +1,79 @@
-"""What the lab itself runs in its cluster: DNS, volumes, the stand-in for the model, and Kafka for those who use it."""
+"""What the lab itself runs in its cluster: DNS, volumes, the stand-in for the model, and what some stacks ask for."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import asdict
 from pathlib import Path
 from string import Template
+from typing import Any
 
+import yaml
+
+from lab.builder.images import S3
+from lab.kubernetes import s3
 from lab.kubernetes.node_agents import VOLUMES
-from lab.kubernetes.nodes import DNS_ADDRESS
+from lab.kubernetes.nodes import CONTROL, CONTROL_TAINT, DNS_ADDRESS
 
 KAFKA = "kafka"
 """The namespace, the file and the image."""
 MODEL = "model"
 """Likewise."""
-NAMESPACES = ("kube-system", "local-path-storage", MODEL, KAFKA)
-_IMAGES = ("coredns", "local-path-provisioner", "python", MODEL, KAFKA)
+NAMESPACES = ("kube-system", "local-path-storage", MODEL, KAFKA, s3.NAME, "keda")
+AUTOSCALERS = ("keda", "metrics-server")
+"""Their manifests are those of their own sources (builder/manifests.py)."""
+_IMAGES = ("coredns", "local-path-provisioner", "python", MODEL, KAFKA, S3)
+_HOST = "kubernetes.io/hostname"
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+Object = dict[str, Any]
 
 
 def manifests(
-    folder: Path, reference: Callable[[str], str], *, with_kafka: bool = False, with_model: bool = True
+    folder: Path,
+    reference: Callable[[str], str],
+    *,
+    with_kafka: bool = False,
+    with_model: bool = True,
+    s3_keys: s3.Keys | None = None,
 ) -> str:
-    """All add-ons' manifests as one stream. ``reference`` gives an image's full name."""
-    wanted = {KAFKA: with_kafka, MODEL: with_model}
+    """The manifests of the lab's own add-ons as one stream. ``reference`` gives an image's full name."""
+    wanted = {KAFKA: with_kafka, MODEL: with_model, **dict.fromkeys((s3.NAME, S3), s3_keys is not None)}
     values = {name.replace("-", "_"): reference(name) for name in _IMAGES if wanted.get(name, True)}
-    values |= {"dns_address": str(DNS_ADDRESS), "volumes": VOLUMES}
+    values |= {"dns_address": str(DNS_ADDRESS), "volumes": VOLUMES, **(asdict(s3_keys) if s3_keys else {})}
     files = [file for file in sorted(folder.glob("*.yaml")) if wanted.get(file.stem, True)]
     return "\n---\n".join(Template(file.read_text()).substitute(values) for file in files)
+
+
+def objects(stream: str) -> list[Object]:
+    """The objects of a manifest."""
+    return [one for one in yaml.load_all(stream, _LOADER) if one]
+
+
+def use_own_images(found: Iterable[Object], reference: Callable[[str], str]) -> None:
+    """Give each container of a released manifest the lab's image that has the container's name."""
+    for deployment in _deployments(found).values():
+        for container in deployment["template"]["spec"]["containers"]:
+            container |= {"image": reference(container["name"]), "imagePullPolicy": "Never"}
+
+
+def place_for_high_availability(found: Iterable[Object]) -> None:
+    """Keep the add-ons on the control node, so that no worker's death takes one along, and run DNS on two nodes.
+
+    The node is only preferred: an add-on whose volume lies on another one stays there.
+    """
+    deployments = _deployments(found)
+    on_control = {"matchExpressions": [{"key": _HOST, "operator": "In", "values": [CONTROL]}]}
+    for deployment in deployments.values():
+        preferred = [{"weight": 100, "preference": on_control}]
+        deployment["template"]["spec"] |= {
+            "tolerations": [{**CONTROL_TAINT, "operator": "Equal"}],
+            "affinity": {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}},
+        }
+    dns = deployments["coredns"]
+    apart = [{"topologyKey": _HOST, "labelSelector": dns["selector"], "matchLabelKeys": ["pod-template-hash"]}]
+    dns["replicas"] = 2
+    dns["template"]["spec"]["affinity"]["podAntiAffinity"] = {"requiredDuringSchedulingIgnoredDuringExecution": apart}
+
+
+def _deployments(found: Iterable[Object]) -> Mapping[str, Object]:
+    """The specs of the Deployments, by name."""
+    return {one["metadata"]["name"]: one["spec"] for one in found if one["kind"] == "Deployment"}

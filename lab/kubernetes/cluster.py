@@ -1,23 +1,25 @@
 """The nodes of one stack on this machine: from nothing to a cluster whose nodes and add-ons are Ready."""
 
+import json
 import shutil
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
 from lab.builder.cache import content_hash
-from lab.builder.images import ImageBuilder
+from lab.builder.images import AUTOSCALERS, S3, ImageBuilder
+from lab.builder.manifests import Manifests
 from lab.builder.tools import required_version
 from lab.errors import LabError
-from lab.kubernetes import addons, cgroups, network
+from lab.kubernetes import addons, cgroups, network, s3
 from lab.kubernetes.control_plane import api_ready, control_plane
 from lab.kubernetes.image_store import ImageStore, clone
 from lab.kubernetes.kubectl import Kubectl, unready
 from lab.kubernetes.node import NodeSpec, State
 from lab.kubernetes.node_agents import PRIVATE_DIRECTORIES, Agents
-from lab.kubernetes.nodes import Node, nodes_of
-from lab.kubernetes.pki import Pki
+from lab.kubernetes.nodes import CONTROL, CONTROL_TAINT, WORKERS, Node, nodes_of
+from lab.kubernetes.pki import FRONT_PROXY, Pki
 from lab.kubernetes.probes import NotReady, probe
 from lab.kubernetes.process import wait_until
 from lab.layout import Checkout
@@ -27,7 +29,7 @@ from lab.teardown import remove_data
 
 _MODULES = ("k8s.io/kubernetes", "github.com/containerd/containerd/v2", "go.etcd.io/etcd/server/v3")
 """What the nodes' programs are built from."""
-_FORM = "2:"
+_FORM = "3:"
 """Begins the hashes of what nodes are started from."""
 _PART_OF = "app.kubernetes.io/part-of"
 _API_SECONDS = 90
@@ -57,11 +59,13 @@ class Cluster:
     programs: Mapping[str, Path]
     images: ImageBuilder
     store: ImageStore
+    high_availability: bool = False
+    """Whether the stack asks for it. A running cluster that has the nodes for it keeps them in any case."""
 
-    @cached_property
+    @property
     def nodes(self) -> tuple[Node, ...]:
-        """The stack's nodes."""
-        return nodes_of(self.stack)
+        """The nodes that the cluster has, or is to have."""
+        return nodes_of(self.stack, high_availability=self._has_all_workers)
 
     @cached_property
     def kubectl(self) -> Kubectl:
@@ -70,7 +74,7 @@ class Cluster:
 
     @cached_property
     def content(self) -> str:
-        """A hash of everything that the nodes are started from, but for images.
+        """A hash of everything that the nodes are started from, but for images and nodes that can be added.
 
         Of programs the versions count: they are built anew also when another one of their module changes.
         """
@@ -78,9 +82,10 @@ class Cluster:
         versions = repr([required_version(go_mod, module) for module in _MODULES])
         sources = [Path(__file__).with_name(name) for name in ("node_init.py", "process.py", "cgroups.py")]
         sources.append(self.checkout.lab / "netpol")
-        described = [repr(asdict(self._spec(node))) + repr(self._agents(node).configuration()) for node in self.nodes]
-        commands = [repr(network.host_commands(self.nodes)), network.firewall()]
-        commands += [repr(network.node_commands(node, self.nodes)) for node in self.nodes]
+        nodes = nodes_of(self.stack)
+        described = [repr(asdict(self._spec(node))) + repr(self._agents(node).configuration()) for node in nodes]
+        commands = [repr(network.host_commands(nodes)), network.firewall()]
+        commands += [repr(network.node_commands(node, nodes)) for node in nodes]
         described = [text.replace(str(self.programs["kubelet"].parent), versions) for text in described]
         return _FORM + content_hash(*sources, *described, *commands)
 
@@ -118,9 +123,25 @@ class Cluster:
         wait_until(self._check_api, _API_SECONDS, "the API server serves")
         record.with_content(self.content).save()
 
+    def missing_nodes(self) -> list[Node]:
+        """Those that a running cluster has not started yet."""
+        return [node for node in self.nodes if not self._spec_file(node).exists()]
+
+    def add_nodes(self, record: Record, store: Path) -> None:
+        """Start the missing nodes beside the running ones. Does not wait."""
+        new, planned = self.missing_nodes(), self._record()
+        replace(record, namespaces=planned.namespaces, links=planned.links, nodes=planned.nodes).save()
+        network.connect(new, self.nodes)
+        for node in new:
+            for left_by_interruption in (run_directory(node.name), self.checkout.nodes / node.name):
+                shutil.rmtree(left_by_interruption, ignore_errors=True)
+            self._pki.add(node)
+        for_each(lambda node: self._start_node(node, store), new, at_once=len(new))
+
     def add_images(self, images: Mapping[str, Path]) -> None:
         """Give running nodes those that they lack of these images (reference → archive)."""
-        sockets = [self._containerd(node) for node in self.nodes]
+        missing = self.missing_nodes()
+        sockets = [self._containerd(node) for node in self.nodes if node not in missing]
         for_each(lambda socket: self.store.add_missing(socket, images), sockets, at_once=len(sockets))
 
     def pinned_image(self, name: str) -> str:
@@ -136,9 +157,31 @@ class Cluster:
         return self.store.digests(self._containerd(self.nodes[0]))
 
     def apply_addons(self) -> None:
-        """Bring the add-ons to what this checkout says."""
-        optional = {"with_kafka": addons.KAFKA in self.images, "with_model": addons.MODEL in self.images}
-        self.kubectl.apply(addons.manifests(self.checkout.lab / "addons", self.images.reference, **optional))
+        """Bring the add-ons to what this checkout says. Those that the stack does not ask for are left as they are."""
+        own = addons.manifests(
+            self.checkout.lab / "addons",
+            self.images.reference,
+            with_kafka=addons.KAFKA in self.images,
+            with_model=addons.MODEL in self.images,
+            s3_keys=self.s3_keys if S3 in self.images else None,
+        )
+        objects = addons.objects(own) + (self._autoscalers() if AUTOSCALERS[0] in self.images else [])
+        if self._has_all_workers:
+            # The scheduler can prefer a node only once that is there.
+            wait_until(self._check_registered, _READY_SECONDS, "the nodes are ready", every_seconds=0.4)
+            self.kubectl.taint(CONTROL, CONTROL_TAINT)
+            addons.place_for_high_availability(objects)
+        self.kubectl.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+
+    @property
+    def s3_keys(self) -> s3.Keys:
+        """The keys of the lab's S3."""
+        return s3.Keys.kept_in(self.checkout.pki)
+
+    @cached_property
+    def manifests(self) -> Manifests:
+        """Those of operators and autoscalers."""
+        return Manifests(self.store.cache, self.checkout, self.programs["kubectl"])
 
     def wait_ready(self) -> None:
         """Wait until all nodes and add-ons are usable. Raises with what was still missing."""
@@ -150,6 +193,25 @@ class Cluster:
         Pulumi does not, where a Deployment's old pods end before the new ones start.
         """
         wait_until(self._check_stack, _READY_SECONDS, "the stack's pods are ready", every_seconds=0.4)
+
+    def _autoscalers(self) -> list[addons.Object]:
+        if not self._pki.certificate(FRONT_PROXY).exists():
+            raise LabError(
+                "this lab was started by an earlier version, and its API server cannot serve metrics to autoscalers; "
+                f"take it down first ({self.checkout.command('down')}), which deletes its data"
+            )
+        found = [
+            one for name in addons.AUTOSCALERS for one in addons.objects(self.manifests.rendered(name).read_text())
+        ]
+        addons.use_own_images(found, self.images.reference)
+        return found
+
+    @property
+    def _has_all_workers(self) -> bool:
+        record = Record.load()
+        if record and record.checkout == str(self.checkout.folder) and WORKERS[-1].name in record.nodes:
+            return True
+        return self.high_availability
 
     @property
     def _pki(self) -> Pki:
@@ -183,7 +245,10 @@ class Cluster:
             if text.startswith("#!"):
                 (files / name).chmod(0o755)
         cgroups.create(node.name)
-        spec.start(files / "spec.json", self.checkout.root)
+        spec.start(self._spec_file(node), self.checkout.root)
+
+    def _spec_file(self, node: Node) -> Path:
+        return self.checkout.nodes / node.name / "spec.json"
 
     def _spec(self, node: Node) -> NodeSpec:
         processes = self._agents(node).processes(self._api_ready)
@@ -220,9 +285,14 @@ class Cluster:
         self._check_nodes()
         probe(self._api_ready, self._pki.certificate("ca"))
 
+    def _check_registered(self) -> None:
+        self._check_nodes()
+        if lines := unready(self.kubectl.objects("nodes"), [node.name for node in self.nodes]):
+            raise NotReady("; ".join(lines))
+
     def _check_ready(self) -> None:
         states = self._check_nodes()
-        objects = self.kubectl.objects("nodes", "deployments", "pods")
+        objects = self.kubectl.objects("nodes", "deployments", "pods", "apiservices")
         ours = [one for one in objects if one["metadata"].get("namespace") in (None, *addons.NAMESPACES)]
         lines = unready(ours, [node.name for node in self.nodes])
         lines += [f"node {n.name} is {s}" for n, s in zip(self.nodes, states, strict=True) if s is not State.UP]

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from lab.kubernetes.nodes import API_PORT, SERVICE_RANGE, Node
-from lab.kubernetes.pki import Pki
+from lab.kubernetes.pki import FRONT_PROXY, FRONT_PROXY_AUTHORITY, Pki
 from lab.kubernetes.process import Process
 
 _ETCD = "http://127.0.0.1:2379"
@@ -52,6 +52,7 @@ def control_plane(node: Node, programs: Mapping[str, Path], pki: Pki, data: Path
                 f"--kubelet-client-certificate={pki.certificate('admin')}",
                 f"--kubelet-client-key={pki.key('admin')}",
                 "--kubelet-preferred-address-types=InternalIP",
+                *_aggregation_flags(pki),
                 "--authorization-mode=Node,RBAC",
                 "--enable-admission-plugins=NodeRestriction",
                 "--allow-privileged=true",
@@ -79,6 +80,19 @@ def control_plane(node: Node, programs: Mapping[str, Path], pki: Pki, data: Path
             needs=(api_ready(node),),
         ),
     ]
+
+
+def _aggregation_flags(pki: Pki) -> tuple[str, ...]:
+    """How the API server tells the servers that extend its API who has asked."""
+    return (
+        f"--proxy-client-cert-file={pki.certificate(FRONT_PROXY)}",
+        f"--proxy-client-key-file={pki.key(FRONT_PROXY)}",
+        f"--requestheader-client-ca-file={pki.certificate(FRONT_PROXY_AUTHORITY)}",
+        f"--requestheader-allowed-names={FRONT_PROXY}",
+        "--requestheader-username-headers=X-Remote-User",
+        "--requestheader-group-headers=X-Remote-Group",
+        "--requestheader-extra-headers-prefix=X-Remote-Extra-",
+    )
 
 
 def _client_flags(kubeconfig: Path) -> tuple[str, ...]:

@@ -1,7 +1,7 @@
 """The little that the lab asks of its own API server, by kubectl."""
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -9,6 +9,7 @@ from typing import Any
 from lab.commands import run
 
 _REQUEST_SECONDS = 30
+_COMMAND_SECONDS = 90
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,15 @@ class Kubectl:
         """Server-side apply."""
         arguments = ["apply", "--server-side", "--force-conflicts", "--field-manager=eco2-lab", "--filename=-"]
         run([*self._command, *arguments], stdin=manifests)
+
+    def taint(self, node: str, taint: Mapping[str, str]) -> None:
+        """Give a node a taint, unless it has it."""
+        run([*self._command, "taint", "--overwrite", "node", node, "{key}={value}:{effect}".format_map(taint)])
+
+    def execute(self, namespace: str, target: str, command: Sequence[str], stdin: str) -> str:
+        """Run a command in a pod; returns what it printed."""
+        words = [*self._command, "exec", "--stdin", f"--namespace={namespace}", target, "--", *command]
+        return run(words, stdin=stdin, timeout_seconds=_COMMAND_SECONDS)
 
     def objects(self, *kinds: str) -> list[dict[str, Any]]:
         """All objects of some kinds, in all namespaces."""
@@ -37,9 +47,10 @@ class Kubectl:
 def unready(objects: Iterable[Mapping[str, Any]], nodes: Iterable[str]) -> list[str]:
     """What is still missing for a usable cluster, one line each.
 
-    ``objects`` are Nodes, Deployments and Pods; every one of ``nodes`` must be Ready, every Deployment complete.
+    ``objects`` are Nodes, Deployments, Pods and APIServices. Every one of ``nodes`` must be Ready, every Deployment
+    complete, and every APIService available.
     """
-    by_kind: dict[str, list[Mapping[str, Any]]] = {"Node": [], "Deployment": [], "Pod": []}
+    by_kind: dict[str, list[Mapping[str, Any]]] = {"Node": [], "Deployment": [], "Pod": [], "APIService": []}
     for one in objects:
         by_kind[one["kind"]].append(one)
     ready = {node["metadata"]["name"]: _condition(node, "Ready") for node in by_kind["Node"]}
@@ -52,12 +63,13 @@ def unready(objects: Iterable[Mapping[str, Any]], nodes: Iterable[str]) -> list[
             namespace, name = deployment["metadata"]["namespace"], deployment["metadata"]["name"]
             pods = [_waiting(pod) for pod in by_kind["Pod"] if _belongs(pod, namespace, name)]
             lines.append(f"{namespace}/{name} is not available: {', '.join(filter(None, pods)) or 'no pod yet'}")
-    return lines
+    apis = {one["metadata"]["name"]: _condition(one, "Available") for one in by_kind["APIService"]}
+    return lines + [f"the API {name} is not available: {reason}" for name, reason in apis.items() if reason]
 
 
 def _condition(one: Mapping[str, Any], kind: str) -> str:
     """Why a condition is not true, or "" when it is."""
-    for condition in one["status"].get("conditions", []):
+    for condition in one.get("status", {}).get("conditions", []):
         if condition["type"] == kind:
             return "" if condition["status"] == "True" else str(condition.get("message", condition["status"]))
     return "no such condition yet"

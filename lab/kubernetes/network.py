@@ -48,12 +48,16 @@ def host_commands(nodes: Sequence[Node]) -> list[str]:
         f"link set {BRIDGE} up",
     ]
     for node in nodes:
-        commands += [
-            f"link add {node.link} type veth peer name eth0 netns {node.namespace}",
-            f"link set {node.link} master {BRIDGE} up",
-            f"route add {node.pods} via {node.address} dev {BRIDGE}",
-        ]
+        commands += _cable_commands(node, "add")
     return [*commands, f"route add {SERVICE_RANGE} via {nodes[0].address} dev {BRIDGE}"]
+
+
+def _cable_commands(node: Node, verb: str) -> list[str]:
+    return [
+        f"link add {node.link} type veth peer name eth0 netns {node.namespace}",
+        f"link set {node.link} master {BRIDGE} up",
+        f"route {verb} {node.pods} via {node.address} dev {BRIDGE}",
+    ]
 
 
 def node_commands(node: Node, nodes: Sequence[Node]) -> list[str]:
@@ -80,6 +84,18 @@ def set_up(nodes: Sequence[Node]) -> None:
         _ip(["-n", node.namespace], node_commands(node, nodes))
 
 
+def connect(new: Sequence[Node], nodes: Sequence[Node]) -> None:
+    """Add those of ``nodes`` that are ``new`` to the network of the others, whatever an interrupted call has left."""
+    _remove([node.link for node in new], [node.namespace for node in new])
+    for node in new:
+        run(["ip", "netns", "add", node.namespace])
+        _ip([], _cable_commands(node, "replace"))
+        _ip(["-n", node.namespace], node_commands(node, nodes))
+    for node in nodes:
+        if node not in new:
+            _ip(["-n", node.namespace], [f"route replace {one.pods} via {one.address}" for one in new])
+
+
 def links(nodes: Sequence[Node]) -> list[str]:
     """The interfaces that ``set_up`` makes on the machine."""
     return [BRIDGE, *(node.link for node in nodes)]
@@ -87,6 +103,14 @@ def links(nodes: Sequence[Node]) -> list[str]:
 
 def tear_down(links: Sequence[str], namespaces: Sequence[str]) -> None:
     """Remove whatever is there of it, the dead ends and the rule last. No process may be left in the namespaces."""
+    _remove(links, namespaces)
+    for command in unreachable_routes("delete"):
+        succeeds(["ip", *command.split()])
+    if succeeds(["nft", "list", "table", "inet", TABLE]):
+        run(["nft", "delete", "table", "inet", TABLE])
+
+
+def _remove(links: Sequence[str], namespaces: Sequence[str]) -> None:
     for name in links:
         # Cables first: a deleted namespace takes its end of them away, but only some time later.
         if succeeds(["ip", "link", "show", name]):
@@ -94,10 +118,6 @@ def tear_down(links: Sequence[str], namespaces: Sequence[str]) -> None:
     for name in namespaces:
         if (NAMED_NAMESPACES / name).exists():
             run(["ip", "netns", "delete", name])
-    for command in unreachable_routes("delete"):
-        succeeds(["ip", *command.split()])
-    if succeeds(["nft", "list", "table", "inet", TABLE]):
-        run(["nft", "delete", "table", "inet", TABLE])
 
 
 def processes_in(namespaces: Sequence[str]) -> set[int]:

@@ -61,7 +61,7 @@ def _of_running_lab(checkout: Checkout, name: str) -> tuple[Node, Record]:
     record = Record.load()
     if record is None or record.checkout != str(checkout.folder):
         raise LabError("no lab of this checkout runs on this machine")
-    nodes = {node.name: node for node in nodes_of(record.stack)}
+    nodes = {node.name: node for node in nodes_of(record.stack, high_availability=True) if node.name in record.nodes}
     if name not in nodes:
         raise LabError(f"stack {record.stack} has no node {name!r}, only {', '.join(nodes)}")
     return nodes[name], record

@@ -14,6 +14,7 @@ BRIDGE_ADDRESS = NODE_RANGE[1]
 API_SERVICE_ADDRESS = SERVICE_RANGE[1]
 DNS_ADDRESS = SERVICE_RANGE[10]
 API_PORT = 6443
+CONTROL = "control"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,6 +51,8 @@ class Node:
 
 
 DATA_TAINT = {"key": "domain", "value": "data", "effect": "NoSchedule"}
+CONTROL_TAINT = {"key": "eco2-lab/control", "value": "true", "effect": "PreferNoSchedule"}
+"""With high availability. It is only a preference, so that volumes which lie on that node stay usable."""
 
 
 def _data(index: int, name: str, zone: str) -> Node:
@@ -57,24 +60,27 @@ def _data(index: int, name: str, zone: str) -> Node:
     return Node(name=name, index=index, labels=labels, taints=(DATA_TAINT,))
 
 
+WORKERS = tuple(Node(name=f"worker-{number}", index=4 + number) for number in range(3))
+"""With high availability a stack has all of them."""
+
 NODES: Mapping[str, tuple[Node, ...]] = {
     "dev": (
-        Node(name="control", index=0, control=True),
+        Node(name=CONTROL, index=0, control=True),
         _data(1, "data-0", "zone-a"),
     ),
     "prod": (
-        Node(name="control", index=0, control=True),
+        Node(name=CONTROL, index=0, control=True),
         _data(1, "data-0", "zone-a"),
         _data(2, "data-1", "zone-b"),
         _data(3, "data-2", "zone-c"),
-        Node(name="worker-0", index=4),
+        WORKERS[0],
     ),
 }
 """The nodes of every stack that the lab can run. The first one holds the control plane."""
 
 
-def nodes_of(stack: str) -> tuple[Node, ...]:
+def nodes_of(stack: str, *, high_availability: bool = False) -> tuple[Node, ...]:
     """The nodes of a stack. Raises ``LabError`` for an unknown one."""
     if stack not in NODES:
         raise LabError(f"there is no stack {stack!r}, only {' and '.join(NODES)}")
-    return NODES[stack]
+    return (*NODES[stack], *(one for one in WORKERS if high_availability and one not in NODES[stack]))

@@ -13,6 +13,12 @@ SCHEDULER = "system:kube-scheduler"
 PROXY = "system:kube-proxy"
 NETPOL = "lab-netpol"
 """The user of lab/addons/netpol.yaml."""
+FRONT_PROXY = "front-proxy"
+"""The API server as a client of the servers that extend its API, such as metrics-server."""
+FRONT_PROXY_AUTHORITY = "front-proxy-ca"
+"""It signs nothing else, because whoever has one of its certificates may act as any user."""
+_AUTHORITY = ("keyUsage=critical,keyCertSign,digitalSignature",)
+_USAGE = ("basicConstraints=CA:FALSE", "keyUsage=digitalSignature", "extendedKeyUsage=clientAuth,serverAuth")
 _ADMINISTRATORS = "system:masters"
 _VALID_DAYS = "3650"
 _NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
@@ -47,13 +53,22 @@ class Pki:
         """Make everything anew."""
         self.directory.mkdir(parents=True, exist_ok=True)
         self.directory.chmod(0o700)
-        self._issue("ca", "/CN=eco2-lab", ("keyUsage=critical,keyCertSign,digitalSignature",))
+        self._issue("ca", "/CN=eco2-lab", _AUTHORITY)
+        self._issue(FRONT_PROXY_AUTHORITY, "/CN=eco2-lab-front-proxy", _AUTHORITY)
+        self._sign(FRONT_PROXY, f"/CN={FRONT_PROXY}", (), authority=FRONT_PROXY_AUTHORITY)
         run(["openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", self.key("service-account")])
-        signer = ("-CA", self.certificate("ca"), "-CAkey", self.key("ca"))
-        usage = ("basicConstraints=CA:FALSE", "keyUsage=digitalSignature", "extendedKeyUsage=clientAuth,serverAuth")
-        for_each(lambda one: self._issue(one[0], one[1], usage + one[2], *signer), certificates(nodes), at_once=4)
+        for_each(lambda one: self._sign(*one), certificates(nodes), at_once=4)
         for client in ("admin", "controller-manager", "scheduler", "proxy", *(node.name for node in nodes)):
             self._write_kubeconfig(client)
+
+    def add(self, node: Node) -> None:
+        """Make what a node needs to join the cluster."""
+        self._sign(*_kubelet(node))
+        self._write_kubeconfig(node.name)
+
+    def _sign(self, name: str, subject: str, extensions: tuple[str, ...], authority: str = "ca") -> None:
+        signer = ("-CA", self.certificate(authority), "-CAkey", self.key(authority))
+        self._issue(name, subject, _USAGE + extensions, *signer)
 
     def _issue(self, name: str, subject: str, extensions: tuple[str, ...], *signer: str | Path) -> None:
         """Make a key and its certificate, which signs itself without a ``signer``."""
@@ -82,10 +97,6 @@ def certificates(nodes: tuple[Node, ...]) -> list[tuple[str, str, tuple[str, ...
     cluster_names = ("kubernetes", "kubernetes.default", "kubernetes.default.svc", "localhost")
     addresses = ("127.0.0.1", str(API_SERVICE_ADDRESS), nodes[0].address)
     api_names = ",".join([*(f"DNS:{name}" for name in cluster_names), *(f"IP:{address}" for address in addresses)])
-    kubelets = [
-        (one.name, f"/O=system:nodes/CN=system:node:{one.name}", (f"subjectAltName=DNS:{one.name},IP:{one.address}",))
-        for one in nodes
-    ]
     return [
         ("apiserver", "/CN=kube-apiserver", (f"subjectAltName={api_names}",)),
         ("admin", f"/O={_ADMINISTRATORS}/CN=admin", ()),
@@ -93,5 +104,10 @@ def certificates(nodes: tuple[Node, ...]) -> list[tuple[str, str, tuple[str, ...
         ("scheduler", f"/CN={SCHEDULER}", ()),
         ("proxy", f"/CN={PROXY}", ()),
         ("netpol", f"/CN={NETPOL}", ()),
-        *kubelets,
+        *map(_kubelet, nodes),
     ]
+
+
+def _kubelet(node: Node) -> tuple[str, str, tuple[str, ...]]:
+    names = f"subjectAltName=DNS:{node.name},IP:{node.address}"
+    return node.name, f"/O=system:nodes/CN=system:node:{node.name}", (names,)

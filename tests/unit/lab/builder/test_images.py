@@ -8,13 +8,14 @@ from lab.builder.archives import ImageConfig, write_archive, write_layer
 from lab.builder.debian import Account, RootFileSystem
 from lab.builder.dockerfiles import pip_settings
 from lab.builder.images import BASES, IMAGES, RABBITMQ_UID, DebianImage, DockerfileImage, ProgramImage
-from lab.builder.tools import all_tools
+from lab.builder.tools import all_tools, optional_tools
 from lab.errors import LabError
 from lab.layout import Checkout
 
 
 def test_a_row_builds_only_on_rows_above_it() -> None:
-    programs = {program for tool in all_tools(Checkout.here().tools) for program in tool.programs}
+    tools = all_tools(Checkout.here().tools) + optional_tools(Checkout.here().optional_tools)
+    programs = {program for tool in tools for program in tool.programs}
     seen: set[str] = set()
     for image in IMAGES:
         assert image.name not in seen

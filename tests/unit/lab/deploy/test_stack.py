@@ -20,7 +20,7 @@ def test_a_deployment_that_is_refused_changes_nothing(tmp_path: Path, monkeypatc
     lock.write_text(json.dumps({"pid": os.getpid()}))
     checkout.environment.write_text("export API_URL=http://10.96.0.1\n")
     before = {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()}
-    stack = Stack(checkout, "dev", {}, {}, str, Manifests(Cache(tmp_path / "cache"), tmp_path, tmp_path))
+    stack = Stack(checkout, "dev", {}, {}, str, Manifests(Cache(tmp_path / "cache"), checkout, tmp_path))
 
     with pytest.raises(LabError, match=f"another pulumi .process {os.getpid()}. is at work"):
         stack.deploy()

@@ -71,7 +71,7 @@ def test_manifests_come_with_their_checksum(manifest: Path) -> None:
 def test_every_image_of_the_stack_is_the_labs_own(manifest: Path) -> None:
     values = lab_values(lambda name: f"localhost/eco2/{name}:1", lambda tool: manifest)
     images = {key: value for key, value in values.items() if key.endswith("Image")}
-    assert len(images) == 12
+    assert len(images) == 15
     assert all(value.startswith("localhost/eco2/") for value in images.values()), "it would be pulled from a registry"
 
 
@@ -101,7 +101,7 @@ def test_a_preview_of_a_stack_that_asks_for_digests_has_a_placeholder_for_every_
     images = {
         key: value for key, value in placeholders({"eco2:imageDigests": "required"}, {}).items() if "Image" in key
     }
-    assert len(images) == 14
+    assert len(images) == 17
     assert all(value.endswith(f":preview@sha256:{'0' * 64}") for value in images.values()), "it could be taken for real"
     own = {"eco2:imageDigests": "required", "eco2:redisImage": "r@sha256:1"}
     assert "redisImage" not in placeholders(own, {})

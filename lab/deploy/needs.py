@@ -1,0 +1,52 @@
+"""What a stack asks of the lab beyond the usual. None of it is built or started for a stack that does not ask."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from lab.builder import images, tools
+from lab.deploy import project, stack_file
+from lab.deploy.workspace import secrets_file
+from lab.layout import Checkout
+
+
+@dataclass(frozen=True, kw_only=True)
+class Needs:
+    """Of one stack."""
+
+    high_availability: bool = False
+    """More nodes, and CloudNativePG."""
+    autoscalers: bool = False
+    """KEDA and metrics-server."""
+    alertmanager: bool = False
+    bucket: str = ""
+    """The bucket for its backups, if it has any."""
+
+    @property
+    def tools(self) -> list[str]:
+        """Names of the optional tools."""
+        wanted = {tools.CLOUDNATIVE_PG: self.high_availability, tools.AUTOSCALERS: self.autoscalers}
+        return [name for name, is_wanted in wanted.items() if is_wanted]
+
+    @property
+    def images(self) -> list[str]:
+        """Names of the images that are built on request."""
+        return [
+            *(images.CLOUDNATIVE_PG if self.high_availability else ()),
+            *(images.AUTOSCALERS if self.autoscalers else ()),
+            *([images.ALERTMANAGER] if self.alertmanager else ()),
+            *([images.S3] if self.bucket else ()),
+        ]
+
+
+def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: Mapping[str, str]) -> Needs:
+    """``own`` is the stack's file, ``settings`` are laid over it. Raises ``LabError``."""
+    secrets = secrets_file(checkout, stack)
+    has_receiver = secrets.exists() and bool(stack_file.receivers(stack_file.read(secrets)))
+    is_own_program = bool(project.image_key(checkout.project))
+    return Needs(
+        high_availability=stack_file.is_highly_available(own, settings),
+        autoscalers=stack_file.scales(own, settings) or (is_own_program and project.names(checkout.project, "Scale")),
+        alertmanager=has_receiver or settings.get("alertmanagerImage") == images.ALERTMANAGER,
+        bucket=stack_file.backup_bucket(own, settings),
+    )

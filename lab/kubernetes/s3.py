@@ -1,0 +1,48 @@
+"""The lab's S3 (addons/s3.yaml), to which backups go: its address, its keys and its buckets."""
+
+import json
+import secrets
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from lab.errors import LabError
+from lab.kubernetes.kubectl import Kubectl
+
+NAME = "s3"
+"""The namespace, the file, the Deployment and the Service."""
+ENDPOINT = f"http://{NAME}.{NAME}.svc:8333"
+
+
+@dataclass(frozen=True)
+class Keys:
+    """What clients sign their requests with."""
+
+    access_key_id: str
+    secret_access_key: str
+
+    @classmethod
+    def kept_in(cls, directory: Path) -> "Keys":
+        """The keys among a cluster's other ones; they are made at the first call."""
+        file = directory / f"{NAME}.json"
+        if not file.exists():
+            new = file.with_suffix(".new")
+            new.touch(mode=0o600)
+            new.write_text(json.dumps(asdict(cls(secrets.token_hex(10), secrets.token_hex(20)))))
+            new.replace(file)
+        return cls(**json.loads(file.read_text()))
+
+
+def ensure_bucket(kubectl: Kubectl, bucket: str) -> None:
+    """Make a bucket unless it exists. Raises ``LabError``."""
+    if bucket not in _buckets(kubectl):
+        said = _shell(kubectl, f"s3.bucket.create -name {bucket}")
+        if bucket not in _buckets(kubectl):
+            raise LabError(f"the lab's S3 did not make the bucket {bucket}: {said}")
+
+
+def _buckets(kubectl: Kubectl) -> list[str]:
+    return _shell(kubectl, "s3.bucket.list").split()
+
+
+def _shell(kubectl: Kubectl, command: str) -> str:
+    return kubectl.execute(NAME, f"deployment/{NAME}", ["weed", "shell", "-master=127.0.0.1:9333"], f"{command}\n")
