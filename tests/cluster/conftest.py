@@ -26,6 +26,8 @@ from tests.common.rewards import Rows
 LAB = [sys.executable, "-m", "lab"]
 GROWTH = "test_growth.py"
 """It finds one broker and leaves three."""
+ALERTING = "test_alerting.py"
+"""It gives the stack receivers by an update of its own, for which the nodes need Alertmanager's image."""
 FIRST = (GROWTH, "test_recovery.py")
 """They bring up what the others find."""
 LAST = (
@@ -113,6 +115,8 @@ def shell(lab_was_ours: bool, pytestconfig: pytest.Config, request: pytest.Fixtu
     ]
     if pytestconfig.getoption("--high-availability"):
         up_command.append("--set=highAvailability=true")
+    if any(item.path.name == ALERTING for item in request.session.items):
+        up_command.append("--set=alertmanagerImage=alertmanager")
     with capture.global_and_fixture_disabled():
         if any(item.path.name == GROWTH for item in request.session.items):
             # A cluster never shrinks: the test that lets it grow needs a new one.
