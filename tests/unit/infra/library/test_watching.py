@@ -18,6 +18,7 @@ from infra.library.monitoring.brokers import watch_brokers
 from infra.library.monitoring.celery import watch_app
 from infra.library.monitoring.panels import Dashboard
 from tests.unit.conftest import ROOT, Recording, record
+from tests.unit.infra.library import test_store_alerts
 from tests.unit.infra.services.test_alert_rules import Case, promtool, series, try_out
 
 WATCHED = Cluster(prometheus_namespace="metrics", prometheus_release="theirs", runbooks="https://wiki.example/runbooks")
@@ -178,7 +179,8 @@ def test_prometheus_reads_the_rules_and_every_query_of_the_dashboards(tmp_path: 
 def test_the_page_lists_each_alert_with_its_severity_and_its_wait() -> None:
     page = (ROOT / "docs" / "monitoring.md").read_text()
     listed = re.findall(r"(?m)^\| `(\w+)` \| (critical|warning) \| .+ \| (\w+) \|$", page)
-    assert set(listed) == {(one["alert"], one["labels"]["severity"], one["for"]) for one in alerts()}
+    declared = (*alerts(), *test_store_alerts.alerts())
+    assert set(listed) == {(one["alert"], one["labels"]["severity"], one["for"]) for one in declared}
 
 
 def test_a_cluster_without_prometheus_gets_nothing() -> None:

@@ -9,7 +9,7 @@ from app.deadletters.replay import QUEUES as REPLAYED
 from infra.library.monitoring.queries import of_queues
 from infra.services.monitoring import queries
 from tests.unit.conftest import ROOT, Recording, config_in, stack_config
-from tests.unit.infra.library import test_watching
+from tests.unit.infra.library import test_store_alerts, test_watching
 
 RUNBOOKS = ROOT / "docs" / "runbooks.md"
 FORMER_RUNBOOKS = ROOT / "infra" / "monitoring" / "RUNBOOKS.md"
@@ -26,7 +26,7 @@ def alerts(stack: Recording) -> dict[str, dict[str, Any]]:
 
 
 def test_each_alert_has_a_section_that_says_what_to_do_and_each_section_an_alert(built: Recording) -> None:
-    of_library = {alert["alert"] for alert in test_watching.alerts()}
+    of_library = {alert["alert"] for alert in (*test_watching.alerts(), *test_store_alerts.alerts())}
     for page, names in ((RUNBOOKS, of_library.union(alerts(built))), (FORMER_RUNBOOKS, set(alerts(built)))):
         assert sorted(re.findall(r"^## (\w+)$", page.read_text(), re.MULTILINE)) == sorted(names)
 
