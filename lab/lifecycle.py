@@ -75,9 +75,17 @@ def up(checkout: Checkout, options: Options) -> None:
             with phases.phase("programs and images"):
                 own_images = {image_key: own_image(checkout, images)} if image_key else {}
                 images.for_nodes()
-            outputs = run_stack(checkout, options, needs, tools.programs, images, own_images, phases)
+            cluster = run_cluster(checkout, options, needs, tools.programs, images, phases)
+            if own_images:
+                with phases.phase("project's image to the nodes"):
+                    cluster.add_images(dict(own_images.values()))
+            # Pulumi's are in no image.
+            dict(tools.programs)
             tools.prune()
             images.prune()
+        # The nodes have their images, so others may build while the stack is deployed.
+        references = {key: reference for key, (reference, _) in own_images.items()}
+        outputs = deploy(cluster, options, needs, references, phases) if options.deploy else {}
     say(phases.summary())
     if url := outputs.get(API_OUTPUT):
         say(f"API {url}")
@@ -91,34 +99,33 @@ def own_image(checkout: Checkout, images: ImageBuilder) -> tuple[str, Path]:
     return build_project_image(Cache(cache_root()), checkout.project, *base)
 
 
-def run_stack(
+def run_cluster(
     checkout: Checkout,
     options: Options,
     needs: Needs,
     programs: Mapping[str, Path],
     images: ImageBuilder,
-    own_images: Mapping[str, tuple[str, Path]],
     phases: Phases,
-) -> Mapping[str, object]:
-    """The cluster, and the stack in it if that is asked for; returns the stack's outputs.
-
-    ``own_images`` are the project's, reference and archive, by the key of the setting that names each.
-    """
+) -> Cluster:
+    """The cluster, with all that the stack needs of it."""
     store = ImageStore(Cache(cache_root()), programs["containerd"], programs["ctr"])
     cluster = Cluster(checkout, options.stack, programs, images, store, needs.high_availability)
     bring_up(cluster, phases)
     store.prune()
     if needs.bucket:
         s3.ensure_bucket(cluster.kubectl, needs.bucket)
-    if own_images:
-        with phases.phase("project's image to the nodes"):
-            cluster.add_images(dict(own_images.values()))
-    if not options.deploy:
-        return {}
+    return cluster
+
+
+def deploy(
+    cluster: Cluster, options: Options, needs: Needs, own_images: Mapping[str, str], phases: Phases
+) -> Mapping[str, object]:
+    """Deploy the stack and return its outputs. ``own_images`` are the project's references, by their settings' keys."""
+    checkout, programs, images = cluster.checkout, cluster.programs, cluster.images
     kafka = kafka_values(cluster.pinned_image) if addons.KAFKA in images else {}
     model = {"modelImage": cluster.pinned_image(MODEL_FOR_NODES)} if MODEL_FOR_NODES in images else {}
     by_name = {key: cluster.pinned_image(name) for key, name in _BY_NAME.items() if options.settings.get(key) == name}
-    own = {key: cluster.pinned(reference) for key, (reference, _) in own_images.items()}
+    own = {key: cluster.pinned(reference) for key, reference in own_images.items()}
     backups = {"backupEndpoint": s3.ENDPOINT} if needs.bucket else {}
     secrets = backup_secrets(cluster.s3_keys) if needs.bucket else {}
     settings = {**kafka, **model, **own, **backups, **options.settings, **by_name}

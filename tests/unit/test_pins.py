@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 LOCKS = [ROOT / "requirements.lock", *sorted((ROOT / "app").rglob("requirements.lock"))]
-MODULES = sorted([ROOT / "lab" / "tools" / "go.mod", ROOT / ".github" / "actionlint" / "go.mod"])
+MODULES = sorted([*(ROOT / "lab").rglob("go.mod"), ROOT / ".github" / "actionlint" / "go.mod"])
 REQUIREMENT = re.compile(r"[a-z0-9._-]+(\[[a-z0-9,._-]+\])?==[^\s;]+( ; [^\\]+)?( --hash=sha256:[0-9a-f]{64})+")
 VERSION = re.compile(r"v\d+\.\d+\.\d+\S*")
 

@@ -1,5 +1,8 @@
+from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -61,3 +64,20 @@ def test_a_lab_that_never_answers_is_not_kept_and_says_what_was_seen(
 
     monkeypatch.setattr(Cluster, "_check_api", silent)
     assert "connection refused" in here.why_not(recorded(here))
+
+
+def test_a_lab_keeps_the_workers_that_it_was_given(here: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    high = replace(here, high_availability=True).nodes
+    record = replace(recorded(here), nodes=tuple(node.name for node in high))
+    assert len(here.nodes) < len(high)
+    monkeypatch.setattr(Record, "load", lambda: record)
+    assert here.nodes == high
+
+
+def test_more_workers_are_no_reason_to_replace_a_lab(tmp_path: Path) -> None:
+    programs = defaultdict(lambda: tmp_path / "program")
+    images: Any = SimpleNamespace(reference=str)
+    unused: Any = None
+    plain = Cluster(Checkout(Checkout.here().root, other_scratch=tmp_path), "prod", programs, images, unused)
+    assert replace(plain, high_availability=True).content == plain.content
+    assert replace(plain, stack="dev").content != plain.content

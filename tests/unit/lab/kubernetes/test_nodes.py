@@ -50,3 +50,11 @@ def test_prod_has_a_data_node_in_each_of_three_zones() -> None:
 def test_an_unknown_stack_is_told_with_the_known_ones() -> None:
     with pytest.raises(LabError, match="no stack 'staging', only dev and prod"):
         nodes_of("staging")
+
+
+@pytest.mark.parametrize("stack", NODES)
+def test_high_availability_only_adds_nodes_until_there_are_three_workers(stack: str) -> None:
+    plain, high = nodes_of(stack), nodes_of(stack, high_availability=True)
+    assert high[: len(plain)] == plain
+    assert [node.name for node in high if not node.control and not node.taints] == ["worker-0", "worker-1", "worker-2"]
+    assert len({node.index for node in high}) == len(high)

@@ -1,0 +1,104 @@
+"""Nothing is built or started for a stack that does not ask for it."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lab.builder.images import ON_REQUEST
+from lab.builder.tools import OPTIONAL
+from lab.deploy.needs import Needs, needs_of
+from lab.deploy.project import create
+from lab.deploy.stack_file import chosen, lab_values, needed_secrets, read, unpinned_manifests
+from lab.deploy.workspace import secrets_file
+from lab.errors import LabError
+from lab.layout import Checkout
+
+ROOT = Checkout.here().root
+POSTGRES_MANIFEST = "eco2:postgresOperatorManifestSha256"
+
+
+@pytest.fixture
+def checkout(tmp_path: Path) -> Checkout:
+    return Checkout(ROOT, other_scratch=tmp_path)
+
+
+@pytest.mark.parametrize("stack", ["dev", "prod"])
+def test_the_stacks_as_they_come_ask_for_nothing(checkout: Checkout, stack: str) -> None:
+    own = read(ROOT / f"Pulumi.{stack}.yaml")
+    needs = needs_of(checkout, stack, own, {})
+    assert (needs, needs.tools, needs.images) == (Needs(), [], [])
+    assert POSTGRES_MANIFEST not in unpinned_manifests(own["config"], {})
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "needs"),
+    [
+        ("highAvailability", True, Needs(high_availability=True)),
+        ("highAvailability", False, Needs()),
+        ("workerScaling", "keda", Needs(autoscalers=True)),
+        ("apiScaling", "hpa", Needs(autoscalers=True)),
+        ("workerScaling", "none", Needs()),
+        ("backupUrl", "s3://backups/eco2", Needs(bucket="backups")),
+        ("backupUrl", "s3://my.backups", Needs(bucket="my.backups")),
+        ("alertmanagerImage", "registry.example/alertmanager:1", Needs()),
+    ],
+)
+def test_a_setting_counts_in_the_file_and_on_the_command_line(
+    checkout: Checkout, key: str, value: Any, needs: Needs
+) -> None:
+    assert needs_of(checkout, "dev", {"config": {f"eco2:{key}": value}}, {}) == needs
+    assert needs_of(checkout, "dev", {}, {key: str(value).lower()}) == needs
+
+
+def test_everything_that_is_built_on_request_can_be_requested() -> None:
+    needs = Needs(high_availability=True, autoscalers=True, alertmanager=True, bucket="backups")
+    assert (sorted(needs.images), sorted(needs.tools)) == (sorted(ON_REQUEST), sorted(OPTIONAL))
+
+
+@pytest.mark.parametrize("url", ["backups", "s3://", "s3://Backups/eco2", "s3://a b", "s3://backups\nfs.ls"])
+def test_a_url_without_a_bucket_is_refused(checkout: Checkout, url: str) -> None:
+    with pytest.raises(LabError, match="backupUrl names no bucket"):
+        needs_of(checkout, "dev", {}, {"backupUrl": url})
+
+
+def test_a_receiver_among_the_labs_secrets_asks_for_alertmanager(checkout: Checkout) -> None:
+    file = secrets_file(checkout, "dev")
+    file.parent.mkdir(parents=True)
+    file.write_text("config:\n  eco2:alertSlackUrl: {secure: abc}\n")
+    assert needs_of(checkout, "dev", {}, {}) == Needs(alertmanager=True)
+    assert needs_of(checkout, "prod", {}, {"alertmanagerImage": "alertmanager"}) == Needs(alertmanager=True)
+
+
+def test_a_project_asks_for_autoscalers_by_naming_scale(tmp_path: Path) -> None:
+    example = Checkout(ROOT, called_in=tmp_path)
+    create(example, tmp_path, "celery")
+    assert needs_of(example, "dev", {}, {}) == Needs()
+    (tmp_path / "stacks" / "scaling.py").write_text("from eco2 import Scale\n")
+    assert needs_of(example, "dev", {}, {}) == Needs(autoscalers=True)
+
+
+@pytest.mark.parametrize("key", ["alertWebhookUrl", "alertSlackUrl", "backupAccessKeyId", "backupSecretAccessKey"])
+def test_the_secrets_of_alerts_and_backups_are_not_taken_from_a_command_line(key: str) -> None:
+    with pytest.raises(LabError, match="no secret is taken from a command line"):
+        chosen([(key, "value")], {key: {}})
+
+
+def test_a_rendered_stack_asks_for_the_secrets_of_its_alerts_and_backups() -> None:
+    own = {"config": {"eco2:backupUrl": "s3://backups", "eco2:alertSlackUrl": {"secure": "abc"}}}
+    more = set(needed_secrets(own)) - set(needed_secrets({}))
+    assert more == {"backupAccessKeyId", "backupSecretAccessKey", "alertSlackUrl"}
+
+
+def test_cloudnative_pgs_manifest_is_fetched_only_for_a_stack_that_reads_it() -> None:
+    high, fetched = {"highAvailability": "true"}, []
+    assert POSTGRES_MANIFEST in unpinned_manifests({}, high)
+    assert POSTGRES_MANIFEST not in unpinned_manifests({POSTGRES_MANIFEST: "0" * 64}, high)
+
+    def manifest(operator: str) -> Path:
+        fetched.append(operator)
+        return ROOT / "Pulumi.yaml"
+
+    lab_values(lambda name: "" if name in ON_REQUEST else name, manifest)
+    assert "cloudnative-pg" not in fetched
+    assert "postgresOperatorManifestSha256" in lab_values(str, manifest)
