@@ -76,6 +76,10 @@ config:
     type: string
     default: ""
     description: Image of what reloads Prometheus' configuration, of the operator's version; empty for the one in the operator's manifest
+  alertmanagerImage:
+    type: string
+    default: quay.io/prometheus/alertmanager:v0.28.1
+    description: Image of Alertmanager, which runs only with alertWebhookUrl or alertSlackUrl
   redisExporterImage:
     type: string
     default: oliver006/redis_exporter:v1.69.0
@@ -836,6 +840,30 @@ config:
     type: string
     default: docs/runbooks.md
     description: "URL of docs/runbooks.md, as alerts name it; the alert's name follows as #anchor"
+  alertWebhookUrl:
+    type: string
+    default: ""
+    description: URL that gets every alert as Alertmanager's JSON; in a stack's file it is set with --secret; empty for none
+  alertSlackUrl:
+    type: string
+    default: ""
+    description: Incoming webhook of Slack that gets every alert; in a stack's file it is set with --secret; empty for none
+  alertReceiverPorts:
+    type: string
+    default: "443"
+    description: Ports of those receivers, separated by commas; for a Service of the cluster, the port of its pods
+  alertReceiverCidrs:
+    type: string
+    default: ""
+    description: Address ranges of those receivers; without these and alertReceiverNamespace they may have any public address
+  alertReceiverNamespace:
+    type: string
+    default: ""
+    description: Namespace of a receiver that is a Service of the cluster
+  alertmanagerVersion:
+    type: string
+    default: 0.28.1
+    description: Version of Alertmanager in its image, by which the operator chooses flags
 
   # AWS
   awsClusterName:

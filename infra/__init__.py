@@ -9,9 +9,11 @@ from .library.celery.arguments import Beat, Egress, Pod, RedisResults, ResultsFr
 from .library.cluster import Cluster, Images, Operators
 from .library.kubernetes.resources import Resources
 from .library.monitoring.installation import Monitoring
+from .library.monitoring.receivers import AlertReceivers
 from .library.rabbitmq.component import RabbitMQ
 
 __all__ = [
+    "AlertReceivers",
     "Beat",
     "CeleryApp",
     "Cluster",

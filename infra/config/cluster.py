@@ -10,6 +10,7 @@ from ..library.checks import SettingsError, check_certificates, check_image, che
 from ..library.kubernetes.flows import KUBE_DNS, Addresses, DnsServers, Pods
 from ..library.rabbitmq.cluster import BrokerSettings
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
+from ._alerting import Alerting
 from .keys import Group, Key, value
 from .monitoring import Alerts, Monitoring
 from .network import Network, cidrs, labelled_pods, port_numbers
@@ -35,6 +36,7 @@ class Images(Group, cluster.Images):
     config_reloader: Annotated[str, Key("prometheusConfigReloaderImage", check_image)]
     redis_exporter: Annotated[str, Key("redisExporterImage", check_image)]
     postgres_exporter: Annotated[str, Key("postgresExporterImage", check_image)]
+    alertmanager: Annotated[str, Key("alertmanagerImage", check_image)] = cluster.Images.alertmanager
     gateway: Annotated[str, Key("gatewayImage", check_image)] = ""
     kafka_connect: Annotated[str, Key("kafkaConnectImage", check_image)] = ""
     model: Annotated[str, Key("modelImage", check_image)] = ""
@@ -130,6 +132,7 @@ def cluster_from_config() -> cluster.Cluster:
         **_given(Monitoring, prometheus_manifest="manifest", prometheus_sha256="sha256"),
         **_given(Monitoring, prometheus_release="release", prometheus_version="version"),
         **_given(Alerts, "runbooks"),
+        **_given(Alerting, alertmanager_version="version"),
     )
 
 

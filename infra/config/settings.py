@@ -15,6 +15,7 @@ from ..library.checks import SettingsError, at_least
 from ..library.kubernetes.flows import ANYWHERE as ANYWHERE
 from ..library.kubernetes.resources import amount, quantity
 from ..library.stores.redis import RedisSettings
+from ._alerting import Alerting
 from .availability import Availability
 from .aws import Aws
 from .checks import check_digests, check_password
@@ -134,9 +135,11 @@ class Settings:
     kafka_connect: KafkaConnect = field(default_factory=lambda: read(KafkaConnect))
     events_worker: EventsWorker = field(default_factory=lambda: read(EventsWorker))
     availability: Availability = field(default_factory=lambda: read(Availability))
+    alerting: Alerting = field(default_factory=lambda: read(Alerting))
 
     def __post_init__(self) -> None:
         self._check_way_in()
+        self.alerting.check_prometheus(is_own=self.monitoring.operator)
         if self.kafka.is_used and self.aws.rds_instance_class:
             raise SettingsError(
                 "eventBus kafka cannot be used with rdsInstanceClass: Debezium reads PostgreSQL's log by a role that "
@@ -204,6 +207,8 @@ class Settings:
             elsewhere |= {"clusterOperatorImage", "topologyOperatorImage"}
         if not self.monitoring.operator:
             elsewhere |= {"prometheusImage", "prometheusOperatorImage", "prometheusConfigReloaderImage"}
+        if self.alerting.receivers is None:
+            elsewhere.add("alertmanagerImage")
         if self.own_gateway is None:
             elsewhere.add("gatewayImage")
         if not self.kafka.is_used:

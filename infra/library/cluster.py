@@ -34,6 +34,8 @@ class Images:
     """Of prometheus-operator. Empty: the one in its manifest."""
     config_reloader: str = ""
     """Of what reloads Prometheus' configuration. Empty: the one in the operator's manifest."""
+    alertmanager: str = "quay.io/prometheus/alertmanager:v0.28.1"
+    """Of Alertmanager."""
     pull_policy: str = "Always"
     """``Always``, ``IfNotPresent`` or ``Never``, for every container."""
 
@@ -105,6 +107,8 @@ class Cluster(Storage):
     """Checksum of that manifest."""
     prometheus_version: str = "3.13.4"
     """Version of Prometheus in ``images.prometheus``, by which the operator chooses its flags."""
+    alertmanager_version: str = "0.28.1"
+    """Version of Alertmanager in ``images.alertmanager``."""
     prometheus_operator: pulumi.Resource | None = None
     """What monitors and alerts have to wait for, if the same program installs prometheus-operator."""
 
@@ -116,8 +120,9 @@ class Cluster(Storage):
             raise SettingsError(f"api_cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.api_cidrs!r}).")
         if not _are(range(1, 65536).index, self.api_ports):
             raise SettingsError(f"api_ports must be a list of numbers from 1 to 65535 (got {self.api_ports!r}).")
-        if not re.fullmatch(r"\d+\.\d+\.\d+", self.prometheus_version):
-            raise SettingsError(f"prometheus_version must be like 3.5.0 (got {self.prometheus_version!r}).")
+        for argument in ("prometheus_version", "alertmanager_version"):
+            if not re.fullmatch(r"\d+\.\d+\.\d+", getattr(self, argument)):
+                raise SettingsError(f"{argument} must be like 3.5.0 (got {getattr(self, argument)!r}).")
 
 
 def _are(parse: Callable[[Any], object], values: Iterable[object]) -> bool:

@@ -21,7 +21,7 @@ from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
 from .flows import dns_servers, flows
-from .monitoring import targets
+from .monitoring import _alerting, targets
 from .monitoring.alerts import AlertRules, AlertRulesArgs
 from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
 from .namespaces import Namespaces, NamespacesArgs
@@ -83,6 +83,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         events=config.kafka if config.kafka.is_used else None,
         broker=config.rabbitmq,
     )
+    rows += tuple(_alerting.flows(config))
     args = NetworkArgs(flows=rows, dns=dns_servers(config.network), monitoring=spaces.monitoring, names=names)
     return ClosedNamespaces(policies=Network("network", args, after(spaces)), flows=rows, monitoring=spaces.monitoring)
 
@@ -140,9 +141,10 @@ def platform_of(
 def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, broker: RabbitMQ) -> None:
     """Monitors, alerts and dashboards, and a Prometheus with its operator unless the cluster has them."""
     settings, closed = config.monitoring, network.policies
+    has_receivers = config.alerting.receivers is not None
     defined: list[pulumi.Resource] = [closed]
     if settings.operator:
-        pinned = operator_args(settings, config.images, namespaces.MONITORING)
+        pinned = operator_args(settings, config.images, namespaces.MONITORING, alertmanager=has_receivers)
         defined.append(Operator(OPERATOR, pinned, after(closed)))
     rows = targets.targets(
         own_prometheus=settings.operator,
@@ -171,5 +173,8 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
             storage=config.storage,
             watched=targets.watched_namespaces(rows, broker.namespace),
             avoid_domain=config.rabbitmq.node_domain,
+            replicas=_alerting.replicas(config),
+            alertmanager=has_receivers,
         )
         Prometheus(PROMETHEUS, server, after(*defined, *aws.volumes))
+        _alerting.declare_alertmanager(config, after(*defined, *aws.volumes))

@@ -32,7 +32,7 @@ PROMETHEUS_OPERATOR = CLUSTER_OPERATOR.with_name("prometheus-operator.yaml")
 SPECIAL = "4dabf18193072939515e22adb298388d"
 SECRET = "1b47061264138c4ac30d75fd1eb44270"
 """The marks by which Pulumi's protocol says that a value is a secret."""
-ENCRYPTED = ["eco2:modelApiKey"]
+ENCRYPTED = ["eco2:modelApiKey", "eco2:alertWebhookUrl", "eco2:alertSlackUrl"]
 """The keys of which the engine would say that they were set with --secret."""
 
 
@@ -247,6 +247,7 @@ IMAGES = {
     for name in (
         *("rabbitmq", "redis", "postgres", "clusterOperator", "topologyOperator", "prometheus"),
         *("prometheusOperator", "prometheusConfigReloader", "redisExporter", "postgresExporter"),
+        "alertmanager",
     )
 } | {"appImage": f"registry.example/eco2-app:1@sha256:{'0' * 64}"}
 """What the user of a stack that asks for digests has to set as well."""
