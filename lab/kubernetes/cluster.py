@@ -167,11 +167,12 @@ class Cluster:
         )
         objects = addons.objects(own) + (self._autoscalers() if AUTOSCALERS[0] in self.images else [])
         if self._has_all_workers:
-            # The scheduler can prefer a node only once that is there.
+            # The nodes wait for their roles, and the scheduler can prefer a node only once that is ready.
+            self._apply([one for one in objects if one["kind"] != "Deployment"])
             wait_until(self._check_registered, _READY_SECONDS, "the nodes are ready", every_seconds=0.4)
             self.kubectl.taint(CONTROL, CONTROL_TAINT)
             addons.place_for_high_availability(objects)
-        self.kubectl.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+        self._apply(objects)
 
     @property
     def s3_keys(self) -> s3.Keys:
@@ -193,6 +194,9 @@ class Cluster:
         Pulumi does not, where a Deployment's old pods end before the new ones start.
         """
         wait_until(self._check_stack, _READY_SECONDS, "the stack's pods are ready", every_seconds=0.4)
+
+    def _apply(self, objects: list[addons.Object]) -> None:
+        self.kubectl.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
 
     def _autoscalers(self) -> list[addons.Object]:
         if not self._pki.certificate(FRONT_PROXY).exists():
