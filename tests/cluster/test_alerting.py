@@ -1,14 +1,18 @@
 """An alert reaches somebody: from a real fault through Prometheus and Alertmanager to a receiver."""
 
+import json
+import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from app import topology
-from tests.cluster.clients import Stack
+from tests.cluster.clients import Shell, Stack
 from tests.cluster.monitoring import ALERTING, RUNBOOKS, WEBHOOK, Prometheus, Receiver
 from tests.cluster.outages import Lab
+from tests.cluster.reader import Reader
 from tests.common.clients import wait_for
 
 pytestmark = pytest.mark.long
@@ -16,6 +20,8 @@ pytestmark = pytest.mark.long
 ALERT = "QueueWithoutConsumers"
 MESSAGE_SECONDS = 240
 """The alert lasts for a minute before it fires, and Alertmanager waits up to another for more of its kind."""
+SECOND_POD_SECONDS = 35
+"""The second Alertmanager may get an alert 15 s after the first, and then waits 15 s to hear that it was sent."""
 
 
 @pytest.fixture
@@ -36,7 +42,7 @@ def with_receivers(stack: Stack, tmp_path: Path) -> Iterator[None]:
 
 @pytest.mark.prod
 def test_stopped_workers_are_reported_with_the_runbook_and_so_is_their_return(
-    receiver: Receiver, with_receivers: None, lab: Lab, prometheus: Prometheus
+    receiver: Receiver, with_receivers: None, lab: Lab, prometheus: Prometheus, reader: Reader
 ) -> None:
     runbook, summary = f"{RUNBOOKS}#{ALERT.lower()}", f"Nobody consumes {topology.VISION.queue}"
 
@@ -57,6 +63,44 @@ def test_stopped_workers_are_reported_with_the_runbook_and_so_is_their_return(
         MESSAGE_SECONDS,
     )
     assert prometheus.values('sum(alertmanager_notifications_failed_total{job="alertmanager"})') == [0]
-    logs = lab.shell.kubectl("logs", "--namespace=monitoring", "alertmanager-alertmanager-0", "--all-containers")
+    logs = reader("kubectl -n monitoring logs alertmanager-alertmanager-0")
     assert logs
     assert WEBHOOK not in logs
+
+
+@pytest.fixture
+def probes(shell: Shell) -> Iterator[None]:
+    """An alert that always fires, and one that fires when a Prometheus is gone."""
+    asked = {"Always": "vector(1)", "HalfGone": 'count(up{job="prometheus"} == 1) < 2'}
+    rules = [{"alert": name, "expr": expr} for name, expr in asked.items()]
+    manifest = {
+        "apiVersion": "monitoring.coreos.com/v1",
+        "kind": "PrometheusRule",
+        "metadata": {"name": "probes", "namespace": "monitoring", "labels": {"release": "prometheus"}},
+        "spec": {"groups": [{"name": "probes", "rules": rules}]},
+    }
+    shell.kubectl("apply", "--filename=-", stdin=json.dumps(manifest))
+    yield
+    shell.kubectl("delete", "--filename=-", stdin=json.dumps(manifest))
+
+
+@pytest.mark.high_availability
+def test_two_pods_send_one_message_and_one_is_enough_when_a_node_dies(
+    receiver: Receiver, probes: None, with_receivers: None, lab: Lab
+) -> None:
+    servers, senders = (
+        {pod["spec"]["nodeName"] for pod in lab.shell.ready_pods("monitoring", component)}
+        for component in ("prometheus", "alertmanager")
+    )
+    assert len(servers) == len(senders) == 2
+    node = min(servers & senders)
+    wait_for("the first message", lambda: receiver.webhooks("Always", "firing"), MESSAGE_SECONDS)
+    time.sleep(SECOND_POD_SECONDS)
+    assert len(receiver.webhooks("Always", "firing")) == 1
+    assert not receiver.webhooks("HalfGone", "firing")
+    with lab.well_afterwards():
+        lab.shell(sys.executable, "-m", "lab", "node", "kill", node)
+        try:
+            wait_for("the message of the loss", lambda: receiver.webhooks("HalfGone", "firing"), MESSAGE_SECONDS)
+        finally:
+            lab.shell(sys.executable, "-m", "lab", "node", "start", node)
