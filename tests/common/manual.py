@@ -54,6 +54,10 @@ NOT_HERE = {
     r"(cd|pip install) ": "tests install the package with uv, from a wheel and by a local address",
     r"kubectl -n events |.* --consumer kafka$": "the lab has no Kafka",
     r"kubectl -n shop ": "its stack is an example of its own, which tests/cluster/test_example*.py run",
+    r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",
+    r"kubectl -n cnpg-system |kubectl -n postgres \w+ \w+\.postgresql\.cnpg\.io": (
+        "only a stack with highAvailability has these; its own tests run them"
+    ),
     r"python3 -m venv ": "`make` has made the environment that the tests run in",
     r"pulumi preview --policy-pack ": "the policies refuse the lab's images; tests/preview runs them by `make preview`",
     r"cd deploy/prod && cp ": "an editor waits for people; test_destroy.py writes the file",
