@@ -64,8 +64,9 @@ _CLOUDNATIVE_PG_UID = 26
 ALERTMANAGER = "alertmanager"
 S3 = "seaweedfs"
 CLOUDNATIVE_PG = ("cloudnative-pg", "postgres-cluster")
-AUTOSCALERS = ("keda-operator", "keda-metrics-apiserver", "keda-admission-webhooks", "metrics-server")
-ON_REQUEST = (ALERTMANAGER, S3, *CLOUDNATIVE_PG, *AUTOSCALERS)
+KEDA = ("keda-operator", "keda-metrics-apiserver", "keda-admission-webhooks")
+METRICS_SERVER = "metrics-server"
+ON_REQUEST = (ALERTMANAGER, S3, *CLOUDNATIVE_PG, *KEDA, METRICS_SERVER)
 """Each is built only for a stack that needs it (deploy/needs.py)."""
 
 MODEL_FOR_COMPOSE = "builtin-model"
@@ -258,7 +259,7 @@ IMAGES: tuple[Image, ...] = (
     ProgramImage(name="keda-operator", path="/keda"),
     ProgramImage(name="keda-metrics-apiserver", path="/keda-adapter"),
     ProgramImage(name="keda-admission-webhooks", path="/keda-admission-webhooks"),
-    ProgramImage(name="metrics-server", path="/metrics-server"),
+    ProgramImage(name=METRICS_SERVER, path="/metrics-server"),
     ProgramImage(name="pause", path="/pause", user="65535:65535"),
 )
 """Every image, slowest build first. A row may build on the rows above it."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lab.builder.cache import Cache, content_hash
-from lab.builder.tools import AUTOSCALERS, CLOUDNATIVE_PG
+from lab.builder.tools import CLOUDNATIVE_PG, KEDA, METRICS_SERVER, OPTIONAL
 from lab.commands import run
 from lab.layout import Checkout
 
@@ -13,14 +13,11 @@ SOURCES = {
     "cluster-operator": ("github.com/rabbitmq/cluster-operator/v2", "config/installation"),
     "messaging-topology-operator": ("github.com/rabbitmq/messaging-topology-operator", "config/installation"),
     "prometheus-operator": ("github.com/prometheus-operator/prometheus-operator", "bundle.yaml"),
-    "cloudnative-pg": ("github.com/cloudnative-pg/cloudnative-pg", "releases/cnpg-{version}.yaml"),
-    "keda": ("github.com/kedacore/keda/v2", "config/default"),
-    "metrics-server": ("sigs.k8s.io/metrics-server", "manifests/base"),
+    CLOUDNATIVE_PG: ("github.com/cloudnative-pg/cloudnative-pg", "releases/cnpg-{version}.yaml"),
+    KEDA: ("github.com/kedacore/keda/v2", "config/default"),
+    METRICS_SERVER: ("sigs.k8s.io/metrics-server", "manifests/base"),
 }
 """By operator a Go module, and where in it the manifest is: a file, or the folder of a kustomization."""
-
-_PINNED_BY = {"cloudnative-pg": CLOUDNATIVE_PG, "keda": AUTOSCALERS, "metrics-server": AUTOSCALERS}
-"""The optional tools whose modules pin these sources."""
 
 
 @dataclass(frozen=True)
@@ -33,8 +30,8 @@ class Manifests:
 
     def rendered(self, operator: str) -> Path:
         """The file with an operator's objects."""
-        (name, path), tool = SOURCES[operator], _PINNED_BY.get(operator)
-        folder = self.checkout.optional_tools / tool if tool else self.checkout.tools
+        name, path = SOURCES[operator]
+        folder = self.checkout.optional_tools / operator if operator in OPTIONAL else self.checkout.tools
         key = content_hash(folder / "go.mod", folder / "go.sum", Path(__file__), path)
 
         def build(directory: Path) -> None:

@@ -51,8 +51,9 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
 """The lab's own, by the programs that are needed together, in build order: Pulumi is built while the nodes start."""
 
 CLOUDNATIVE_PG = "cloudnative-pg"
-AUTOSCALERS = "autoscalers"
-OPTIONAL = (CLOUDNATIVE_PG, AUTOSCALERS)
+KEDA = "keda"
+METRICS_SERVER = "metrics-server"
+OPTIONAL = (CLOUDNATIVE_PG, KEDA, METRICS_SERVER)
 """Tools that are built on request, each from the module of its name."""
 
 ENVIRONMENT = {"CGO_ENABLED": "0", "GOFLAGS": "-trimpath -buildvcs=false", "GOWORK": "off"}

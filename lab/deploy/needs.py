@@ -16,8 +16,8 @@ class Needs:
 
     high_availability: bool = False
     """More nodes, and CloudNativePG."""
-    autoscalers: bool = False
-    """KEDA and metrics-server."""
+    keda: bool = False
+    metrics_server: bool = False
     alertmanager: bool = False
     bucket: str = ""
     """The bucket for its backups, if it has any."""
@@ -25,7 +25,11 @@ class Needs:
     @property
     def tools(self) -> list[str]:
         """Names of the optional tools."""
-        wanted = {tools.CLOUDNATIVE_PG: self.high_availability, tools.AUTOSCALERS: self.autoscalers}
+        wanted = {
+            tools.CLOUDNATIVE_PG: self.high_availability,
+            tools.KEDA: self.keda,
+            tools.METRICS_SERVER: self.metrics_server,
+        }
         return [name for name, is_wanted in wanted.items() if is_wanted]
 
     @property
@@ -33,7 +37,8 @@ class Needs:
         """Names of the images that are built on request."""
         return [
             *(images.CLOUDNATIVE_PG if self.high_availability else ()),
-            *(images.AUTOSCALERS if self.autoscalers else ()),
+            *(images.KEDA if self.keda else ()),
+            *([images.METRICS_SERVER] if self.metrics_server else ()),
             *([images.ALERTMANAGER] if self.alertmanager else ()),
             *([images.S3] if self.bucket else ()),
         ]
@@ -43,10 +48,10 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
     """``own`` is the stack's file, ``settings`` are laid over it. Raises ``LabError``."""
     secrets = secrets_file(checkout, stack)
     has_receiver = secrets.exists() and bool(stack_file.receivers(stack_file.read(secrets)))
-    is_own_program = bool(project.image_key(checkout.project))
     return Needs(
         high_availability=stack_file.is_highly_available(own, settings),
-        autoscalers=stack_file.scales(own, settings) or (is_own_program and project.names(checkout.project, "Scale")),
+        keda=stack_file.scales_by("keda", own, settings) or project.names(checkout.project, "Scale"),
+        metrics_server=stack_file.scales_by("hpa", own, settings),
         alertmanager=has_receiver or settings.get("alertmanagerImage") == images.ALERTMANAGER,
         bucket=stack_file.backup_bucket(own, settings),
     )

@@ -147,9 +147,9 @@ def is_highly_available(stack: Mapping[str, Any], settings: Mapping[str, str]) -
     return str(_setting("highAvailability", stack, settings)).lower() == "true"
 
 
-def scales(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
-    """Whether the stack scales its API or its workers. ``settings`` are laid over those of its own file."""
-    return any(_setting(key, stack, settings) in ("hpa", "keda") for key in ("apiScaling", "workerScaling"))
+def scales_by(way: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
+    """Whether the stack scales its API or its workers in this way. ``settings`` are laid over its own file's."""
+    return any(_setting(key, stack, settings) == way for key in ("apiScaling", "workerScaling"))
 
 
 def receivers(stack: Mapping[str, Any]) -> list[str]:

@@ -8,7 +8,8 @@ from typing import Any
 
 import yaml
 
-from lab.builder.images import S3
+from lab.builder import tools
+from lab.builder.images import KEDA, METRICS_SERVER, S3
 from lab.kubernetes import s3
 from lab.kubernetes.node_agents import VOLUMES
 from lab.kubernetes.nodes import CONTROL, CONTROL_TAINT, DNS_ADDRESS
@@ -18,8 +19,8 @@ KAFKA = "kafka"
 MODEL = "model"
 """Likewise."""
 NAMESPACES = ("kube-system", "local-path-storage", MODEL, KAFKA, s3.NAME, "keda")
-AUTOSCALERS = ("keda", "metrics-server")
-"""Their manifests are those of their own sources (builder/manifests.py)."""
+AUTOSCALERS = {tools.KEDA: KEDA[0], tools.METRICS_SERVER: METRICS_SERVER}
+"""An image of each. Their manifests are those of their own sources (builder/manifests.py)."""
 _IMAGES = ("coredns", "local-path-provisioner", "python", MODEL, KAFKA, S3)
 _HOST = "kubernetes.io/hostname"
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)

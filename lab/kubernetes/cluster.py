@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 
 from lab.builder.cache import content_hash
-from lab.builder.images import AUTOSCALERS, S3, ImageBuilder
+from lab.builder.images import S3, ImageBuilder
 from lab.builder.manifests import Manifests
 from lab.builder.tools import required_version
 from lab.errors import LabError
@@ -165,7 +165,7 @@ class Cluster:
             with_model=addons.MODEL in self.images,
             s3_keys=self.s3_keys if S3 in self.images else None,
         )
-        objects = addons.objects(own) + (self._autoscalers() if AUTOSCALERS[0] in self.images else [])
+        objects = addons.objects(own) + self._autoscalers()
         if self._has_all_workers:
             # The nodes wait for their roles, and the scheduler can prefer a node only once that is ready.
             self._apply([one for one in objects if one["kind"] != "Deployment"])
@@ -199,14 +199,13 @@ class Cluster:
         self.kubectl.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
 
     def _autoscalers(self) -> list[addons.Object]:
-        if not self._pki.certificate(FRONT_PROXY).exists():
+        wanted = [name for name, image in addons.AUTOSCALERS.items() if image in self.images]
+        if wanted and not self._pki.certificate(FRONT_PROXY).exists():
             raise LabError(
                 "this lab was started by an earlier version, and its API server cannot serve metrics to autoscalers; "
                 f"take it down first ({self.checkout.command('down')}), which deletes its data"
             )
-        found = [
-            one for name in addons.AUTOSCALERS for one in addons.objects(self.manifests.rendered(name).read_text())
-        ]
+        found = [one for name in wanted for one in addons.objects(self.manifests.rendered(name).read_text())]
         addons.use_own_images(found, self.images.reference)
         return found
 

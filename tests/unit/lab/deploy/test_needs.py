@@ -36,8 +36,8 @@ def test_the_stacks_as_they_come_ask_for_nothing(checkout: Checkout, stack: str)
     [
         ("highAvailability", True, Needs(high_availability=True)),
         ("highAvailability", False, Needs()),
-        ("workerScaling", "keda", Needs(autoscalers=True)),
-        ("apiScaling", "hpa", Needs(autoscalers=True)),
+        ("workerScaling", "keda", Needs(keda=True)),
+        ("apiScaling", "hpa", Needs(metrics_server=True)),
         ("workerScaling", "none", Needs()),
         ("backupUrl", "s3://backups/eco2", Needs(bucket="backups")),
         ("backupUrl", "s3://my.backups", Needs(bucket="my.backups")),
@@ -52,7 +52,7 @@ def test_a_setting_counts_in_the_file_and_on_the_command_line(
 
 
 def test_everything_that_is_built_on_request_can_be_requested() -> None:
-    needs = Needs(high_availability=True, autoscalers=True, alertmanager=True, bucket="backups")
+    needs = Needs(high_availability=True, keda=True, metrics_server=True, alertmanager=True, bucket="backups")
     assert (sorted(needs.images), sorted(needs.tools)) == (sorted(ON_REQUEST), sorted(OPTIONAL))
 
 
@@ -70,12 +70,12 @@ def test_a_receiver_among_the_labs_secrets_asks_for_alertmanager(checkout: Check
     assert needs_of(checkout, "prod", {}, {"alertmanagerImage": "alertmanager"}) == Needs(alertmanager=True)
 
 
-def test_a_project_asks_for_autoscalers_by_naming_scale(tmp_path: Path) -> None:
+def test_a_project_asks_for_keda_by_naming_scale(tmp_path: Path) -> None:
     example = Checkout(ROOT, called_in=tmp_path)
     create(example, tmp_path, "celery")
     assert needs_of(example, "dev", {}, {}) == Needs()
     (tmp_path / "stacks" / "scaling.py").write_text("from eco2 import Scale\n")
-    assert needs_of(example, "dev", {}, {}) == Needs(autoscalers=True)
+    assert needs_of(example, "dev", {}, {}) == Needs(keda=True)
 
 
 @pytest.mark.parametrize("key", ["alertWebhookUrl", "alertSlackUrl", "backupAccessKeyId", "backupSecretAccessKey"])

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.builder.images import AUTOSCALERS
+from lab.builder.images import KEDA
 from lab.kubernetes import addons, s3
 from lab.kubernetes.kubectl import unready
 from lab.layout import Checkout
@@ -47,10 +47,10 @@ def test_with_high_availability_addons_prefer_the_control_node_and_dns_runs_on_t
 
 
 def test_an_autoscaler_is_never_pulled_from_a_registry() -> None:
-    container = {"name": AUTOSCALERS[0], "image": "registry.example/keda:main", "imagePullPolicy": "Always"}
+    container = {"name": KEDA[0], "image": "registry.example/keda:main", "imagePullPolicy": "Always"}
     spec = {"template": {"spec": {"containers": [container]}}}
     addons.use_own_images([{"kind": "Deployment", "metadata": {"name": "keda"}, "spec": spec}], reference)
-    assert (container["image"], container["imagePullPolicy"]) == (reference(AUTOSCALERS[0]), "Never")
+    assert (container["image"], container["imagePullPolicy"]) == (reference(KEDA[0]), "Never")
 
 
 @pytest.mark.parametrize(
