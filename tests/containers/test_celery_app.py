@@ -228,6 +228,21 @@ def test_a_worker_that_is_told_to_end_finishes_its_tasks_and_takes_no_more(shop:
     assert shop.starts("ended") == 4
 
 
+@pytest.mark.parametrize(("pool", "tasks"), [("prefork", 4), ("threads", 80)])
+def test_tasks_that_a_worker_finishes_while_it_ends_do_not_run_again(shop: Shop, pool: Any, tasks: int) -> None:
+    """They take longer than the broker waits for a heartbeat, and end together just before the connection does."""
+    worker, name = Worker(pool=pool, concurrency=tasks), f"ending-{pool}"
+    with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=2") as old:
+        shop.publish(f"[slow.delay('{name}', 12) for _ in range({tasks})]")
+        wait_for("all tasks run", lambda: shop.starts(name) == tasks)
+        old.process.terminate()
+        assert old.process.wait(30) == 0
+    with shop.running(DEFAULT):
+        # What the broker has got back comes before this task.
+        assert shop.publish("answer = add.delay(1, 2).get(60)") == 3
+    assert shop.starts(name) == tasks, old.log.read_text()
+
+
 def test_a_worker_that_is_told_to_end_while_it_imports_its_app_handles_the_signal(shop: Shop, tmp_path: Path) -> None:
     """As a container's first process it would otherwise go on, and take tasks until it is killed."""
     (tmp_path / "told.py").write_text("import signal; signal.raise_signal(signal.SIGTERM)")

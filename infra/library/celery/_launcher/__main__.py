@@ -18,11 +18,13 @@ def main() -> None:
     celery.maybe_patch_concurrency()
 
     import eco2_dead_letters  # type: ignore[import-not-found]
+    import eco2_ending  # type: ignore[import-not-found]
     import eco2_probes  # type: ignore[import-not-found]
     import eco2_settings  # type: ignore[import-not-found]
     from celery.bin.celery import celery as commands
 
     app = eco2_settings.load(os.environ["CELERY_APP"])
+    eco2_ending.install(app)
     eco2_probes.install(app)
     commands.add_command(eco2_dead_letters.dead_letters)
     sys.exit(commands(auto_envvar_prefix="CELERY"))
