@@ -1,0 +1,86 @@
+"""What the tests of autoscaling have in common: a Deployment that KEDA scales, and the brokers' own counts."""
+
+import json
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+
+import httpx
+from prometheus_client.parser import text_string_to_metric_families
+
+from infra.library.rabbitmq.cluster import METRICS_PORT
+from tests.cluster.clients import Shell
+from tests.common.clients import ROOT, Json, wait_for
+
+SCALING_SECONDS = 180
+"""The broker counts every 5 s, KEDA and the autoscaler look every 15 s, and a pod has to start."""
+_COUNTS = {
+    "rabbitmq_detailed_queue_messages_delivered_ack_total": "delivered",
+    "rabbitmq_detailed_queue_messages_acked_total": "acknowledged",
+    "rabbitmq_detailed_queue_messages_redelivered_total": "redelivered",
+}
+
+
+def lab_up(*options: str) -> None:
+    subprocess.run([sys.executable, "-m", "lab", "up", "--stack=prod", *options], cwd=ROOT, check=True)
+
+
+@dataclass(frozen=True)
+class Autoscaled:
+    """A Deployment. Its autoscaler and the component of its pods are named like it."""
+
+    shell: Shell
+    namespace: str
+    name: str
+
+    @property
+    def replicas(self) -> int:
+        return int(self.shell.get("deployments", self.name, namespace=self.namespace)["spec"]["replicas"])
+
+    @property
+    def pods(self) -> list[Json]:
+        """With those that are ending."""
+        return self.shell.all_pods(self.namespace, self.name)
+
+    def wait_for_pods(self, count: int) -> list[Json]:
+        """Until it has exactly so many, all ready."""
+
+        def are_there() -> bool:
+            return self.replicas == count == len(self.pods) == len(self.shell.ready_pods(self.namespace, self.name))
+
+        wait_for(f"{count} pods of {self.name}", are_there, SCALING_SECONDS, every_seconds=1)
+        return self.pods
+
+    def scale_down_at_once(self) -> Json:
+        """Takes the five minutes of waiting out of its ScaledObject. Returns the pod that is then told to end."""
+        behavior = {"scaleDown": {"stabilizationWindowSeconds": 0}}
+        spec = {"cooldownPeriod": 0, "advanced": {"horizontalPodAutoscalerConfig": {"behavior": behavior}}}
+        patch = ("--type=merge", f"--patch={json.dumps({'spec': spec})}")
+        self.shell.kubectl("patch", "scaledobject", self.name, f"--namespace={self.namespace}", *patch)
+
+        def ending() -> list[Json]:
+            return [pod for pod in self.pods if "deletionTimestamp" in pod["metadata"]]
+
+        [pod] = wait_for(f"a pod of {self.name} to be told to end", ending, SCALING_SECONDS, every_seconds=0.5)
+        return pod
+
+    def wait_for_end_of(self, pod: Json) -> None:
+        def is_gone() -> bool:
+            return all(one["metadata"]["uid"] != pod["metadata"]["uid"] for one in self.pods)
+
+        wait_for(f"the end of {pod['metadata']['name']}", is_gone, SCALING_SECONDS, every_seconds=1)
+
+
+def deliveries(brokers: Iterable[Json], vhost: str, queues: Collection[str]) -> Counter[str]:
+    """How many messages of these queues the brokers have delivered, redelivered and got acknowledged so far."""
+    counts: Counter[str] = Counter()
+    for broker in brokers:
+        url = f"http://{broker['status']['podIP']}:{METRICS_PORT}/metrics/detailed"
+        page = httpx.get(url, params={"family": "queue_delivery_metrics", "vhost": vhost}, timeout=30)
+        for family in text_string_to_metric_families(page.raise_for_status().text):
+            for sample in family.samples:
+                if sample.name in _COUNTS and sample.labels["queue"] in queues:
+                    counts[_COUNTS[sample.name]] += int(sample.value)
+    return counts

@@ -1,0 +1,116 @@
+"""Eco² under real autoscalers: the API follows its CPU by metrics-server, and the workers their queues by KEDA."""
+
+import json
+import time
+from collections import Counter
+from collections.abc import Iterator
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from app import topology
+from lab.model.answers import VISION_SCHEMA
+from tests.cluster.clients import Shell, metrics
+from tests.cluster.outages import API, WORKER
+from tests.cluster.scaling import SCALING_SECONDS, Autoscaled, deliveries, lab_up
+from tests.common.clients import Json, Model, Scans, wait_for
+from tests.common.rewards import CAN, Rows, submit
+
+pytestmark = [pytest.mark.long, pytest.mark.prod, pytest.mark.usefixtures("autoscalers")]
+
+LEAST, MOST, SLOTS, CPU_PERCENT = 2, 3, 4, 30
+SETTINGS = {
+    "apiScaling": "hpa",
+    "apiReplicas": LEAST,
+    "apiMaxReplicas": MOST,
+    "apiCpuTarget": CPU_PERCENT,
+    "workerScaling": "keda",
+    "workerReplicas": LEAST,
+    "workerMaxReplicas": MOST,
+    "workerConcurrency": SLOTS,
+    "workerMessagesPerPod": SLOTS,
+}
+BACKLOG, BACKLOG_SECONDS = 80, 15
+"""The fewest workers would need two and a half minutes for it."""
+LAST_SCANS, LAST_SECONDS = 6, 50
+"""Few enough for the fewest workers, and long enough for the autoscaler to find that out."""
+
+
+@pytest.fixture(scope="module")
+def autoscalers(shell: Shell) -> Iterator[None]:
+    try:
+        lab_up(*(f"--set={key}={value}" for key, value in SETTINGS.items()))
+        yield
+    finally:
+        lab_up()
+    assert [Autoscaled(shell, "scan", name).replicas for name in (API, WORKER)] == [LEAST, LEAST]
+
+
+def cpu_percent(shell: Shell) -> int | None:
+    """What the API's autoscaler has last been told."""
+    status = json.loads(shell.kubectl("get", "hpa", API, "--namespace=scan", "--output=json"))["status"]
+    measured = [one["resource"] for one in status.get("currentMetrics") or () if "resource" in one]
+    return int(measured[0]["current"]["averageUtilization"]) if measured else None
+
+
+def test_clients_that_keep_the_api_busy_add_a_pod(shell: Shell, scans: Scans) -> None:
+    api = Autoscaled(shell, "scan", API)
+
+    def is_idle() -> bool:
+        percent = cpu_percent(shell)
+        return percent is not None and percent < CPU_PERCENT
+
+    wait_for("a figure below the target", is_idle, SCALING_SECONDS, every_seconds=5)
+    api.wait_for_pods(LEAST)
+    task = scans.submit_url(CAN)
+
+    def has_grown_under_load() -> bool:
+        end = time.monotonic() + 2
+        while time.monotonic() < end:
+            scans.status(task)
+        return api.replicas == MOST
+
+    wait_for("the autoscaler to ask for a pod", has_grown_under_load, SCALING_SECONDS, every_seconds=0)
+    wait_for("a figure above the target", lambda: (cpu_percent(shell) or 0) > CPU_PERCENT, 10, every_seconds=1)
+    api.wait_for_pods(MOST)
+
+
+def running_tasks(pod: Json) -> int:
+    families = text_string_to_metric_families(metrics(pod))
+    return int(sum(one.value for family in families if family.name == "scan_tasks_in_flight" for one in family.samples))
+
+
+def test_a_backlog_adds_a_worker_and_scaling_down_interrupts_no_scan(
+    shell: Shell, scans: Scans, model: Model, rows: Rows
+) -> None:
+    def counts() -> Counter[str]:
+        queues = [task.queue for task in topology.SCAN_TASKS]
+        looks = model.counters()["counters"]["calls"].get(VISION_SCHEMA, 0)
+        return deliveries(shell.pods("rabbitmq", "rabbitmq"), topology.VHOST, queues) + Counter(looks=looks)
+
+    def assert_completed(tasks: list[str]) -> None:
+        assert {scans.finish(task, 120)["status"] for task in tasks} == {"completed"}
+
+    workers = Autoscaled(shell, "scan", WORKER)
+    workers.wait_for_pods(LEAST)
+    before = counts()
+
+    with model.set(vision_seconds=BACKLOG_SECONDS):
+        backlog = submit(scans, rows, BACKLOG)
+        pods = workers.wait_for_pods(MOST)
+        wait_for("every worker to take a part", lambda: all(map(running_tasks, pods)), every_seconds=1)
+    assert_completed(backlog)
+
+    with model.set(vision_seconds=LAST_SECONDS):
+        last = submit(scans, rows, LAST_SCANS, first=BACKLOG)
+        wait_for("every worker to hold a scan", lambda: all(map(running_tasks, pods)), every_seconds=1)
+        ending = workers.scale_down_at_once()
+        assert running_tasks(ending), "it was told to end after its scans had"
+    workers.wait_for_end_of(ending)
+    assert_completed(last)
+
+    total = BACKLOG + LAST_SCANS
+    steps = total * len(topology.SCAN_TASKS)
+    wait_for("the last acknowledgements", lambda: (counts() - before)["acknowledged"] >= steps, every_seconds=1)
+    assert counts() - before == Counter(delivered=steps, acknowledged=steps, redelivered=0, looks=total)
+    assert workers.replicas == LEAST

@@ -1,0 +1,152 @@
+"""The Celery example with ``Scale``, as a second project in the cluster of Eco²'s stack, whose operators it uses."""
+
+import json
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from lab.builder.building import building_images, building_tools
+from lab.builder.cache import Cache
+from lab.deploy.project import create
+from lab.kubernetes.cluster import Cluster
+from lab.kubernetes.image_store import ImageStore
+from lab.layout import Checkout, cache_root
+from lab.lifecycle import own_image
+from tests.cluster.clients import Shell, Stack
+from tests.cluster.scaling import Autoscaled, deliveries, lab_up
+from tests.common.clients import ROOT, Json, wait_for
+
+pytestmark = [pytest.mark.long, pytest.mark.prod]
+
+MOST = 3
+EDITS = {
+    "from eco2 import ": "from eco2 import Scale, ",
+    'queues=["reports"], ': f'queues=["reports"], replicas=Scale(0, {MOST}, tasks_per_pod=2), ',
+    "replicas=1)": "replicas=1, install_operators=False)",
+}
+WAY_TO_THE_BROKER = """
+from pulumi_kubernetes.networking.v1 import NetworkPolicy
+
+to_mq = {"to": [{"namespace_selector": {"match_labels": {"kubernetes.io/metadata.name": "mq"}}}]}
+NetworkPolicy(
+    "to-mq",
+    metadata={"namespace": "rabbitmq-system"},
+    spec={"pod_selector": {}, "policy_types": ["Egress"], "egress": [to_mq]},
+    opts=pulumi.ResourceOptions(parent=broker),
+)
+"""
+"""Eco²'s stack lets its operators reach its own broker alone."""
+OF_THE_LAB = ("rabbitmqImage", "redisImage", "imagePullPolicy", "storageClass", "kubernetesApiCidrs")
+BACKLOG, BACKLOG_SECONDS = 24, 10
+"""One worker would need two minutes for it."""
+LAST_SECONDS = 50
+"""Long enough for the autoscaler to find out that there are too many workers."""
+
+
+@pytest.fixture(scope="module")
+def keda(shell: Shell) -> None:
+    lab_up("--no-deploy", "--set=workerScaling=keda")
+
+
+def image_on_the_nodes(folder: Path) -> str:
+    """Builds the project's Dockerfile, as ``eco2 up`` does for a lab of the project's own."""
+    checkout = Checkout.here()
+    with building_tools(checkout) as tools, building_images(checkout, tools, for_project=True) as images:
+        reference, archive = own_image(Checkout(ROOT, called_in=folder), images)
+        store = ImageStore(Cache(cache_root()), tools.programs["containerd"], tools.programs["ctr"])
+        cluster = Cluster(checkout, "prod", tools.programs, images, store)
+        cluster.add_images({reference: archive})
+        return cluster.pinned(reference)
+
+
+def edit(folder: Path, edits: dict[str, str], added: str = "") -> None:
+    program = folder / "stacks" / "__main__.py"
+    text = program.read_text()
+    for old, new in edits.items():
+        assert text.count(old) == 1, old
+        text = text.replace(old, new)
+    program.write_text(text + added)
+
+
+@pytest.fixture(scope="module")
+def shop(shell: Shell, stack: Stack, keda: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stack]:
+    folder, state = tmp_path_factory.mktemp("shop"), tmp_path_factory.mktemp("state")
+    create(Checkout.here(), folder, "celery", name="shop")
+    edit(folder, EDITS, WAY_TO_THE_BROKER)
+    own_shell = Shell(shell.environment | {"PULUMI_BACKEND_URL": f"file://{state}", "PULUMI_STACK": "dev"})
+    made = Stack(own_shell, "dev", folder / "Pulumi.dev.yaml", folder)
+    labs, settings = (yaml.safe_load(one.config_file.read_text()) for one in (stack, made))
+    settings["config"] |= {f"eco2:{key}": labs["config"][f"eco2:{key}"] for key in OF_THE_LAB}
+    settings["config"]["shop:image"] = image_on_the_nodes(folder)
+    made.config_file.write_text(yaml.safe_dump(settings))
+    own_shell("pulumi", "stack", "init", "dev", cwd=folder)
+    try:
+        made.update()
+        yield made
+    finally:
+        made.pulumi("destroy", "--yes", "--skip-preview")
+
+
+@pytest.fixture
+def workers(shop: Stack) -> Autoscaled:
+    return Autoscaled(shop.shell, "shop", "shop-worker-reports")
+
+
+def value(shell: Shell, expression: str) -> list[object]:
+    """As a worker of the other queue computes it."""
+    program = f"from app.tasks import *; print(json.dumps({expression}))"
+    return list(
+        json.loads(shell.kubectl("exec", "-n=shop", "deploy/shop-worker-default", "--", "python", "-c", program))
+    )
+
+
+def send(shell: Shell, reports: int, seconds: int) -> list[object]:
+    return value(shell, f"[report.delay({seconds}).id for _ in range({reports})]")
+
+
+def results(shell: Shell, tasks: list[object]) -> list[object]:
+    return value(shell, f"[app.AsyncResult(one).get(120) for one in {tasks}]")
+
+
+def log(shell: Shell, pod: Json, *options: str) -> str:
+    return shell.kubectl("logs", "-n=shop", pod["metadata"]["name"], *options)
+
+
+def test_a_backlog_adds_workers_and_scaling_down_interrupts_no_task(shell: Shell, workers: Autoscaled) -> None:
+    def has_taken_one(pod: Json, tasks: list[object]) -> bool:
+        said = log(shell, pod)
+        return any(f"[{task}] received" in said for task in tasks)
+
+    workers.wait_for_pods(0)
+    backlog = send(shell, BACKLOG, BACKLOG_SECONDS)
+    pods = workers.wait_for_pods(MOST)
+    assert results(shell, backlog) == [BACKLOG_SECONDS] * BACKLOG
+    assert all(has_taken_one(pod, backlog) for pod in pods)
+
+    last = send(shell, MOST, LAST_SECONDS)
+    wait_for("every worker to hold a task", lambda: all(has_taken_one(pod, last) for pod in pods), every_seconds=1)
+    last_words = log(shell, workers.scale_down_at_once(), "--follow")
+    _, _, while_it_ended = last_words.partition("Warm shutdown")
+    assert any(f"[{task}] succeeded" in while_it_ended for task in last), last_words
+    assert results(shell, last) == [LAST_SECONDS] * MOST
+
+    workers.wait_for_pods(0)
+    counts = deliveries(shell.pods("mq", "rabbitmq"), "shop", ["reports"])
+    assert counts == Counter(delivered=BACKLOG + MOST, acknowledged=BACKLOG + MOST, redelivered=0)
+
+
+def test_an_update_keeps_the_number_of_pods_that_keda_has_chosen(shop: Stack, workers: Autoscaled) -> None:
+    def deployment() -> Json:
+        return shop.shell.get("deployments", workers.name, namespace=workers.namespace)
+
+    workers.wait_for_pods(0)
+    before = deployment()
+    edit(shop.project, {'longest_task="45m"': 'longest_task="44m"'})
+    shop.update()
+    after = deployment()
+    assert after["spec"]["template"] != before["spec"]["template"]
+    assert after["spec"]["replicas"] == 0
+    assert after["metadata"]["generation"] == before["metadata"]["generation"] + 1, "it was scaled up and down again"
