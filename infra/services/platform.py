@@ -1,6 +1,6 @@
 """What the app's services share, and the environment by which each is told of what it uses."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import pulumi
@@ -41,6 +41,10 @@ class Platform:
     avoid_domain: str
     """The brokers' nodes."""
     event_bus: str = RABBITMQ
+    high_availability: bool = False
+    redis_sentinels: Sequence[str] = ()
+    """Each as ``host:port``. Empty: clients call ``redis_host``."""
+    redis_primary_name: str = ""
 
 
 def broker_env(platform: Platform, service: str) -> list[EnvVarArgs]:
@@ -64,6 +68,9 @@ def broker_config_maps(platform: Platform) -> dict[str, str]:
 def redis_env(platform: Platform) -> list[EnvVarArgs]:
     address = {"REDIS_HOST": platform.redis_host, "REDIS_PORT": str(redis.PORT)}
     tls = {"REDIS_TLS": "true"} if platform.redis_tls else {}
+    if platform.redis_sentinels:
+        address["REDIS_SENTINELS"] = ",".join(platform.redis_sentinels)
+        address["REDIS_PRIMARY_NAME"] = platform.redis_primary_name
     return [*plain_env(address | tls), secret_env("REDIS_PASSWORD", REDIS_SECRET, PASSWORD_KEY)]
 
 

@@ -1,1 +1,1 @@
-"""Stores in the cluster: one pod with a volume."""
+"""Stores in the cluster: one pod with a volume, or Redis with replicas and Sentinels."""

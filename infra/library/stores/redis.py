@@ -47,14 +47,21 @@ class Redis(pulumi.ComponentResource):
     host: pulumi.Input[str]
     tls: bool
     """Whether clients connect by TLS: outside of the cluster's network they must."""
+    sentinels: tuple[str, ...] = ()
+    """Each as ``host:port``. Clients ask them for the primary, if there are any, and do not call ``host``."""
+    primary_name: str = ""
+    """The Sentinels' name for the group."""
 
     def __init__(self, name: str, args: RedisArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:redis:Redis", name, None, opts)
         self.tls = args.external_host is not None
         if args.external_host is None:
-            serve(name, args, server(args, name), self)
+            self._serve(name, args)
         self.host = args.external_host or f"{name}.{args.namespace}.svc"
         self.register_outputs({"host": self.host})
+
+    def _serve(self, name: str, args: RedisArgs) -> None:
+        serve(name, args, server(args, name), self)
 
 
 def server(args: RedisArgs, name: str = COMPONENT) -> Server:
@@ -73,8 +80,12 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
 
 
 def redis_config(redis: RedisSettings) -> str:
-    max_memory = int(amount(redis.max_memory))
-    lines = {
+    return _as_config(_directives(redis.max_memory) | {"include": f"{SECRET_DIR}/{INCLUDE_KEY}"})
+
+
+def _directives(memory: str) -> dict[str, object]:
+    max_memory = int(amount(memory))
+    return {
         "dir": DATA_DIR,
         "appendonly": "yes",
         "appendfsync": "everysec",
@@ -87,9 +98,11 @@ def redis_config(redis: RedisSettings) -> str:
         # A full Redis refuses writes. Evicting would drop what clients believe to be stored.
         "maxmemory-policy": "noeviction",
         "tcp-keepalive": 60,
-        "include": f"{SECRET_DIR}/{INCLUDE_KEY}",
     }
-    return "".join(f"{key} {value}\n" for key, value in lines.items())
+
+
+def _as_config(directives: dict[str, object]) -> str:
+    return "".join(f"{key} {value}\n" for key, value in directives.items())
 
 
 def container(args: RedisArgs) -> core.ContainerArgs:

@@ -81,7 +81,9 @@ def service_spec(name: str, server: Server, cluster_ip: str | None = None) -> co
     return core.ServiceSpecArgs(cluster_ip=cluster_ip, selector=selector(name, server.component), ports=[port])
 
 
-def stateful_set_spec(name: str, args: StoreArgs, server: Server, headless: str) -> apps.StatefulSetSpecArgs:
+def stateful_set_spec(
+    name: str, args: StoreArgs, server: Server, headless: str, pod: core.PodSpecArgs | None = None
+) -> apps.StatefulSetSpecArgs:
     own = selector(name, server.component)
     # Files and password are read at the start only.
     read_at_start = fingerprint(*server.files.values(), server.password)
@@ -92,7 +94,7 @@ def stateful_set_spec(name: str, args: StoreArgs, server: Server, headless: str)
         selector=LabelSelectorArgs(match_labels=own),
         template=core.PodTemplateSpecArgs(
             metadata=ObjectMetaArgs(labels=labels(name, server.component), annotations={FINGERPRINT: read_at_start}),
-            spec=pod_spec(name, args, server),
+            spec=pod or pod_spec(name, args, server),
         ),
         volume_claim_templates=[
             core.PersistentVolumeClaimArgs(metadata=ObjectMetaArgs(name="data", labels=own), spec=claim)
@@ -108,7 +110,7 @@ def volume_claim(storage: Storage, size: str) -> core.PersistentVolumeClaimSpecA
     )
 
 
-def pod_spec(name: str, args: StoreArgs, server: Server) -> core.PodSpecArgs:
+def pod_spec(name: str, args: StoreArgs, server: Server, config_map: str = "") -> core.PodSpecArgs:
     credentials = core.SecretVolumeSourceArgs(secret_name=name, default_mode=0o440)
     return core.PodSpecArgs(
         service_account_name=name,
@@ -119,7 +121,7 @@ def pod_spec(name: str, args: StoreArgs, server: Server) -> core.PodSpecArgs:
         affinity=off_nodes(args.avoid_domain),
         containers=server.containers,
         volumes=[
-            core.VolumeArgs(name="config", config_map=core.ConfigMapVolumeSourceArgs(name=name)),
+            core.VolumeArgs(name="config", config_map=core.ConfigMapVolumeSourceArgs(name=config_map or name)),
             core.VolumeArgs(name="credentials", secret=credentials),
             *server.volumes,
         ],

@@ -1,0 +1,119 @@
+# What server.sh and sentinel.sh share. Both keep their state in /data, and read this environment:
+#   SERVERS, SENTINELS   the three of each as host:port, with blanks between; a host's address outlives its container
+#   POD_NAME             ends with a hyphen and the container's place in its list, from 0
+#   PRIMARY_NAME         the Sentinels' name for the group
+#   PASSWORD_FILE        holds the password of all six
+set -eu
+umask 077
+
+FILES=$(dirname "$0")
+PLACE=${POD_NAME##*-}
+QUORUM=2
+OLD_PASSWORD_SECONDS=900
+
+say() {
+    [ "$*" = "${said-}" ] || echo "$*"
+    said=$*
+}
+
+now() { date +%s; }
+
+# nth N WORD...: the word at that place, from 0.
+nth() {
+    shift $(($1 + 1))
+    echo "$1"
+}
+
+# ask ADDRESS [COMMAND...]: the answer, or nothing. A command with a password in it comes on the standard input.
+ask() {
+    local address="$1"
+    shift
+    REDISCLI_AUTH=$password timeout 2 redis-cli -h "${address%:*}" -p "${address##*:}" "$@" 2>/dev/null | tr -d '\r'
+}
+
+# The value of a field in the answer to INFO, and in an answer that has names and values on alternate lines.
+field() { sed -n "s/^$1://p"; }
+value() { sed -n "/^$1\$/{n;p;}"; }
+
+is_primary() { [ "$(ask "$1" info replication | field role)" = master ]; }
+
+# A Redis that runs by itself, as the first server does until it restarts as one of the group.
+is_single() { [ "$(ask "$1" config get min-replicas-to-write | value min-replicas-to-write)" = 0 ]; }
+
+# Replaces a file by the standard input, whole or not at all.
+store() {
+    cat >"$1.new"
+    sync "$1.new"
+    mv "$1.new" "$1"
+}
+
+# Sentinel stalls while a name does not resolve, so it is given addresses only.
+resolve() {
+    local one address
+    for one in "$@"; do
+        until address=$(getent ahosts "${one%:*}"); do
+            say "Waiting for the address of ${one%:*}." >&2
+            sleep 1
+        done
+        printf '%s ' "${address%% *}:${one##*:}"
+    done
+}
+
+begin() {
+    trap 'exit 0' TERM
+    password=$(cat "$PASSWORD_FILE")
+    servers=$(resolve $SERVERS)
+    sentinels=$(resolve $SENTINELS)
+}
+
+# Probes and hooks use the password and the addresses of the start, so they need no DNS.
+remember() {
+    printf '%s\n' "$servers" "$sentinels" | store /data/addresses
+    printf '%s' "$password" | store /data/password
+}
+
+recall() {
+    { read -r servers && read -r sentinels; } </data/addresses
+    password=$(cat /data/password)
+}
+
+# The network's policies may admit a new pod only after some seconds. All others may also be down.
+await_network() {
+    local one deadline=$(($(now) + 10))
+    while [ "$(now)" -lt $deadline ]; do
+        for one in $servers $sentinels; do
+            [ -z "$(ask "$one" ping)" ] || return 0
+        done
+        sleep 1
+    done
+}
+
+# Makes those that still run with the password of this container's last start accept the new one too, and then use it.
+# Sets old_password if any of them accepts that one.
+spread_password() {
+    local one last new="$password"
+    old_password=
+    last=$(cat /data/password 2>/dev/null) && [ "$last" != "$new" ] || return 0
+    await_network
+    password=$last
+    for one in $servers $sentinels; do
+        [ "$(echo "acl setuser default >$new" | ask "$one")" != OK ] || old_password=$last
+    done
+    password=$new
+    for one in $servers; do
+        echo "config set masterauth $new" | ask "$one" >/dev/null
+    done
+    for one in $sentinels; do
+        printf '%s\n' "sentinel set $PRIMARY_NAME auth-pass $new" "sentinel config set sentinel-pass $new" |
+            ask "$one" >/dev/null
+    done
+}
+
+default_user() { echo "user default on >$password ${old_password:+>$old_password} ~* &* +@all"; }
+
+# Clients are replaced after the servers, and need the old password until then.
+expire_old_password() {
+    [ -n "$old_password" ] || return 0
+    sleep $OLD_PASSWORD_SECONDS
+    echo "acl setuser default <$old_password" | ask "$1" >/dev/null
+}

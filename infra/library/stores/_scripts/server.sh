@@ -1,0 +1,246 @@
+#!/bin/sh
+# A server whose role the Sentinels decide: server.sh start | alive | ready | stop | take-over.
+# common.sh describes the environment.
+. "$(dirname "$0")/common.sh"
+
+# Sentinel has the server rewrite this file at each change of its role.
+CONFIG=/data/redis.conf
+AOF=/data/replicated
+SINGLE_AOF=/data/appendonlydir
+WAITING=/data/waiting
+PORT=$(nth "$PLACE" $SERVERS | sed 's/.*://')
+HERE=127.0.0.1:$PORT
+LAST_PLACE=2
+SUCCESSOR_SECONDS=60
+HANDOVER_SECONDS=20
+
+own_address() { nth "$PLACE" $servers; }
+has_data() { [ -s $AOF/appendonly.aof.manifest ]; }
+was_primary() { [ -e $CONFIG ] && ! grep -q '^replicaof ' $CONFIG; }
+is_synchronised() { [ "$(ask "$HERE" info replication | field master_link_status)" = up ]; }
+
+ask_sentinels() {
+    local one
+    for one in $sentinels; do
+        ask "$one" sentinel "$1" "$PRIMARY_NAME" &
+    done
+    wait
+}
+
+# The address that most Sentinels give, or nothing.
+named_primary() {
+    local one
+    for one in $sentinels; do
+        ask "$one" sentinel get-master-addr-by-name "$PRIMARY_NAME" | paste -s -d : &
+    done | grep -E ':[0-9]+$' | sort | uniq -d
+}
+
+group_is_new() { [ "$(ask_sentinels master | value num-slaves | sort -u)" = 0 ]; }
+
+# Whether the Sentinel at that address knows a replica that it may promote.
+has_candidate() {
+    ask "$1" sentinel replicas "$PRIMARY_NAME" |
+        awk 'last == "flags" { up = $0 == "slave" } last == "slave-priority" && up && $0 > 0 { found = 1 }
+             { last = $0 } END { exit !found }'
+}
+
+successor_is_possible() {
+    local one
+    for one in $servers; do
+        ask "$one" info replication | grep -q '^slave_priority:[1-9]' && return
+    done
+    for one in $sentinels; do
+        has_candidate "$one" && return
+    done
+    return 1
+}
+
+# Takes over the data of a single Redis. The file that is left in their place keeps a single Redis from starting here,
+# since these data may be behind those of another server.
+claim_volume() {
+    if [ -d $SINGLE_AOF ]; then
+        store $CONFIG </dev/null
+        if [ -L $SINGLE_AOF ]; then rm $SINGLE_AOF; else mv -T $SINGLE_AOF $AOF; fi
+    fi
+    echo "This volume belongs to a replicated Redis. See docs/redis.md." | store $SINGLE_AOF
+}
+
+release_volume() { ln -sfn "${AOF##*/}" $SINGLE_AOF; }
+
+may_lead() {
+    local one
+    for one in $servers; do
+        if is_primary "$one"; then
+            say "The Sentinels name this server, but $one is a primary. Waiting for them to decide."
+            return 1
+        fi
+    done
+    if ! was_primary; then
+        ! has_data && group_is_new && return
+        say "The Sentinels name this server, but its volume is not the primary's. Waiting for a replica to take over."
+        return 1
+    fi
+    # A crash may have cost the end of the file, which the replicas still have. The Sentinels pass over a replica that
+    # was cut off for too long, so the wait has an end.
+    : "${patience:=$(($(now) + SUCCESSOR_SECONDS))}"
+    if successor_is_possible && [ "$(now)" -lt "$patience" ]; then
+        say "This server was the primary. Waiting for a replica to take over."
+        return 1
+    fi
+}
+
+may_follow() {
+    if has_data && group_is_new && ! ask "$primary" info keyspace | grep -q '^db'; then
+        say "This volume has data, and the primary of the new group shows none. Waiting, so as not to erase them."
+        return 1
+    fi
+}
+
+await_role() {
+    while :; do
+        primary=$(named_primary)
+        if [ -z "$primary" ]; then
+            say "Waiting for $QUORUM Sentinels to name the same primary."
+        elif [ "$primary" = "$(own_address)" ]; then
+            may_lead && return
+        else
+            may_follow && return
+        fi
+        sleep 1
+    done
+}
+
+configuration() {
+    local own
+    own=$(own_address)
+    cat "$FILES/redis.conf"
+    echo "port $PORT"
+    default_user
+    echo "masterauth $password"
+    echo "replica-announce-ip ${own%:*}"
+    if [ "$primary" != "$own" ]; then
+        echo "replicaof ${primary%:*} ${primary##*:}"
+        # Sentinel would promote a replica that has never reached its primary, however old its data are.
+        echo "replica-priority 0"
+    fi
+}
+
+# Once the primary's data are on this volume. A single Redis keeps its role, because its clients know no Sentinels.
+become_candidate() {
+    local info followed
+    while sleep 1; do
+        info=$(ask "$HERE" info replication persistence)
+        [ "$(echo "$info" | field role)" != master ] || break
+        [ "$(echo "$info" | grep -cE '^(master_link_status:up|aof_rewrite_(in_progress|scheduled):0)$')" = 3 ] || continue
+        followed=$(echo "$info" | field master_host):$(echo "$info" | field master_port)
+        ask "$followed" config get min-replicas-to-write | grep -qx 1 && break
+    done
+    until [ "$(ask "$HERE" config set replica-priority 100)" = OK ]; do sleep 1; done
+    rm -f /data/dump.rdb
+}
+
+start() {
+    touch $WAITING
+    claim_volume
+    begin
+    spread_password
+    remember
+    if was_primary; then say "This volume was last used by a primary."; fi
+    await_role
+    configuration | store $CONFIG
+    become_candidate &
+    expire_old_password "$HERE" &
+    rm $WAITING
+    exec sh "$FILES/start.sh" $CONFIG
+}
+
+# Any answer will do: a server that loads its data or has no primary answers with an error.
+alive() {
+    [ ! -e $WAITING ] || return 0
+    recall
+    [ -n "$(ask "$HERE" ping)" ]
+}
+
+# A StatefulSet makes a pod only when those before it are ready, and the primary may be a later one. So while the
+# primary is down, only the last pod shows that, which is enough to stop updates and drains.
+ready() {
+    recall
+    if is_primary "$HERE"; then
+        [ "$(ask "$HERE" ping)" = PONG ]
+    else
+        is_synchronised || { [ "$PLACE" != $LAST_PLACE ] && ask_sentinels master | grep -q o_down; }
+    fi
+}
+
+replicas_have_all() {
+    ask "$HERE" info replication |
+        awk -F '[:,=]' '/^slave[0-9]/ { offsets[$1] = $(NF - 2) } $1 == "master_repl_offset" { own = $2 }
+                        END { for (one in offsets) if (offsets[one] != own) exit 1 }'
+}
+
+# within SECONDS COMMAND...: repeats the command until it succeeds.
+within() {
+    local deadline=$(($(now) + $1))
+    shift
+    until "$@"; do
+        [ "$(now)" -lt $deadline ] || return 1
+        sleep 0.1
+    done
+}
+
+find_sentinel() {
+    for sentinel in $sentinels; do
+        has_candidate "$sentinel" && ! ask "$sentinel" sentinel master "$PRIMARY_NAME" | grep -q failover_in_progress &&
+            return
+    done
+    return 1
+}
+
+has_successor() {
+    primary=$(named_primary)
+    [ -n "$primary" ] && [ "$primary" != "$(own_address)" ]
+}
+
+# SENTINEL FAILOVER alone would lose what the primary accepts until it learns of its successor. If a step fails, writes
+# stay paused until the server ends, and the Sentinels replace it as after a crash.
+hand_over() {
+    within $HANDOVER_SECONDS find_sentinel || return
+    ask "$HERE" client pause $((2 * HANDOVER_SECONDS * 1000)) write
+    within 3 replicas_have_all || return
+    ask "$sentinel" sentinel failover "$PRIMARY_NAME"
+    within $HANDOVER_SECONDS has_successor || return
+    ask "$HERE" replicaof "${primary%:*}" "${primary##*:}"
+    ask "$HERE" config set replica-priority 0
+    ask "$HERE" config rewrite
+    ask "$HERE" client unpause
+    # The successor accepts writes only with a replica, and the other one may not follow it yet.
+    within 5 is_synchronised && sleep 3
+}
+
+stop() {
+    [ ! -e $WAITING ] || return 0
+    recall
+    is_primary "$HERE" || return 0
+    if [ "$(ask "$HERE" info replication | field connected_slaves)" != 0 ]; then
+        hand_over
+    elif [ "$(named_primary)" = "$(own_address)" ]; then
+        # The last server of the group has all data, so a single Redis may go on with them.
+        release_volume
+    fi
+}
+
+# For a person who has decided that this server's data count, when the primary's are lost.
+take_over() {
+    recall
+    if [ -e $WAITING ]; then
+        store $CONFIG </dev/null
+    else
+        ask "$HERE" config set replica-priority 100 | grep OK
+    fi
+}
+
+case ${1-} in
+start | alive | ready | stop) "$1" ;;
+take-over) take_over ;;
+*) echo "Usage: server.sh start | alive | ready | stop | take-over" >&2 && exit 2 ;;
+esac

@@ -1,0 +1,218 @@
+"""Three Redis servers and three Sentinels, which replace a primary that is lost. docs/redis.md says how.
+
+The servers' StatefulSet has the name, the selector and the claims of a single Redis, so one becomes the other in place.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pulumi
+from pulumi_kubernetes.apps import v1 as apps
+from pulumi_kubernetes.core import v1 as core
+from pulumi_kubernetes.networking.v1 import NetworkPolicy
+
+from ..kubernetes.credentials import plain_env, secret, secret_env
+from ..kubernetes.disruption import one_at_a_time
+from ..kubernetes.flows import Flow, Peer, Pods, pods_of
+from ..kubernetes.labels import metadata_of, selector
+from ..kubernetes.network import COMPONENT as POLICY
+from ..kubernetes.network import policy_spec
+from ..kubernetes.placement import off_nodes, one_per_node, spread
+from ..kubernetes.probes import by_connection, by_script
+from ..kubernetes.resources import Resources, amount, requirements
+from . import redis
+from .redis import CONFIG_DIR, PORT, SECRET_DIR, Redis, RedisArgs
+from .store import DATA_DIR, PASSWORD_KEY, Server, exporter, pod_spec, service_spec, stateful_set_spec
+
+PODS = 3
+"""Of each kind."""
+SENTINEL = "sentinel"
+SENTINEL_PORT = 26379
+LONGEST_NAME = 43
+"""The Sentinels' StatefulSet is NAME-sentinel. Kubernetes adds 11 characters to that for a label, which may have 63."""
+_SCRIPTS = Path(__file__).with_name("_scripts")
+_AOF_FOLDER = "replicated"
+"""Not where a single Redis looks for its data: server.sh says why."""
+_BACKLOG_BYTES = 64 * 2**20
+_SENTINEL_RESOURCES = Resources(cpu_request="50m", cpu_limit="500m", memory_request="64Mi", memory_limit="128Mi")
+
+
+def servers_of(name: str, namespace: str) -> Pods:
+    return replace(pods_of(namespace, name, redis.COMPONENT), name=name)
+
+
+def sentinels_of(name: str, namespace: str) -> Pods:
+    return replace(pods_of(namespace, name, SENTINEL), name=f"{name}-{SENTINEL}")
+
+
+def client_flows(name: str, namespace: str, clients: Iterable[Peer]) -> Iterator[Flow]:
+    """What clients need. The component itself lets its pods reach each other."""
+    for client in clients:
+        yield Flow(client, servers_of(name, namespace), (PORT,))
+        yield Flow(client, sentinels_of(name, namespace), (SENTINEL_PORT,))
+
+
+def files(max_memory: str) -> dict[str, str]:
+    """The folder from which servers and Sentinels start, on Kubernetes or elsewhere."""
+    directives = redis._directives(max_memory) | {
+        "appenddirname": _AOF_FOLDER,
+        # A primary that is cut off stops accepting writes at about the time when it is replaced.
+        "min-replicas-to-write": 1,
+        "min-replicas-max-lag": 5,
+        "replica-serve-stale-data": "no",
+        # Writes wait for the first replica, so it must not wait for a second one.
+        "repl-diskless-sync-delay": 0,
+        # After a failover, replicas fetch only what they lack if this holds it.
+        "repl-backlog-size": min(int(amount(max_memory)) // 16, _BACKLOG_BYTES),
+        "repl-timeout": 30,
+    }
+    return {
+        "redis.conf": redis._as_config(directives),
+        "start.sh": redis._START.read_text().replace(f"{DATA_DIR}/appendonlydir", f"{DATA_DIR}/{_AOF_FOLDER}"),
+        **{script.name: script.read_text() for script in sorted(_SCRIPTS.glob("*.sh"))},
+    }
+
+
+class RedisWithSentinels(Redis):
+    """Ready when the servers have a primary and are synchronised. ``host`` leads to the first one, whatever its role.
+
+    Its NetworkPolicies admit only its own pods: the caller adds ``client_flows``, and the way to DNS.
+    """
+
+    def _serve(self, name: str, args: RedisArgs) -> None:
+        group = _Group(name, args, self)
+        self.sentinels, self.primary_name = group.addresses(group.sentinels, SENTINEL_PORT), name
+        group.declare()
+
+
+@dataclass(frozen=True)
+class _Group:
+    name: str
+    args: RedisArgs
+    parent: pulumi.Resource
+
+    @property
+    def servers(self) -> Pods:
+        return servers_of(self.name, self.args.namespace)
+
+    @property
+    def sentinels(self) -> Pods:
+        return sentinels_of(self.name, self.args.namespace)
+
+    @property
+    def scripts(self) -> str:
+        """Not the ConfigMap of a single Redis: pods of both forms run while one becomes the other."""
+        return f"{self.name}-scripts"
+
+    def addresses(self, pods: Pods, port: int) -> tuple[str, ...]:
+        return tuple(f"{pods.name}-{place}.{pods.namespace}.svc:{port}" for place in range(PODS))
+
+    def declare(self) -> None:
+        name, namespace = self.name, self.args.namespace
+        server, sentinel = self._server(), self._sentinel()
+        metadata = metadata_of(name, namespace, name, redis.COMPONENT)
+        of_scripts = metadata_of(self.scripts, namespace, name, redis.COMPONENT)
+        needed = [
+            core.ServiceAccount(name, metadata=metadata, automount_service_account_token=False, opts=self._after()),
+            core.ConfigMap(self.scripts, metadata=of_scripts, data=server.files, opts=self._after()),
+            secret(name, metadata, server.secrets, self._after()),
+            *self._policies(),
+            # Clients of a single Redis call this one until they are replaced, and must not reach the new replicas.
+            self._service_of_pod(name, f"{name}-0", server),
+            *self._services(self.servers, server),
+            *self._services(self.sentinels, sentinel),
+        ]
+        # Sentinels hold no pod back: two of them have to answer before any server starts.
+        sentinels = self._run(self.sentinels, sentinel, needed, pod_management_policy="Parallel")
+        self._run(self.servers, server, [*needed, sentinels])
+
+    def _policies(self) -> Iterator[NetworkPolicy]:
+        """Pulumi deletes last, so these still let the primary hand over while the group becomes a single Redis."""
+        both = (self.servers, self.sentinels)
+        flows = list(client_flows(self.name, self.args.namespace, both))
+        for pods in both:
+            called = f"{pods.name}.peers"
+            metadata = metadata_of(called, pods.namespace, self.name, POLICY)
+            yield NetworkPolicy(called, metadata=metadata, spec=policy_spec(pods, flows), opts=self._after())
+
+    def _services(self, pods: Pods, kind: Server) -> Iterator[core.Service]:
+        headless = f"{pods.name}-headless"
+        metadata = metadata_of(headless, pods.namespace, self.name, kind.component)
+        yield core.Service(headless, metadata=metadata, spec=service_spec(self.name, kind, "None"), opts=self._after())
+        for pod in (f"{pods.name}-{place}" for place in range(PODS)):
+            yield self._service_of_pod(pod, pod, kind)
+
+    def _service_of_pod(self, called: str, pod: str, kind: Server) -> core.Service:
+        """An address that outlives the pod: Sentinel would take a new one for one more server."""
+        spec = service_spec(self.name, kind)
+        spec.selector = selector(self.name, kind.component) | {"statefulset.kubernetes.io/pod-name": pod}
+        spec.publish_not_ready_addresses = True
+        metadata = metadata_of(called, self.args.namespace, self.name, kind.component, {"pulumi.com/skipAwait": "true"})
+        return core.Service(called, metadata=metadata, spec=spec, opts=self._after())
+
+    def _run(
+        self, pods: Pods, kind: Server, needed: Sequence[pulumi.Resource], pod_management_policy: str | None = None
+    ) -> apps.StatefulSet:
+        own = dict(pods.labels)
+        pod = pod_spec(self.name, self.args, kind, self.scripts)
+        affinity = off_nodes(self.args.avoid_domain) or core.AffinityArgs()
+        affinity.pod_anti_affinity = one_per_node(own)
+        pod.affinity = affinity
+        pod.topology_spread_constraints = spread(own)
+        spec = stateful_set_spec(self.name, self.args, kind, f"{pods.name}-headless", pod)
+        spec.replicas, spec.pod_management_policy = PODS, pod_management_policy
+        metadata = metadata_of(pods.name, pods.namespace, self.name, kind.component)
+        opts = pulumi.ResourceOptions(parent=self.parent, depends_on=needed, protect=self.args.storage.protect_data)
+        stateful_set = apps.StatefulSet(pods.name, metadata=metadata, spec=spec, opts=opts)
+        one_at_a_time(pods.name, metadata, own, self._after())
+        return stateful_set
+
+    def _server(self) -> Server:
+        container = self._container("server.sh")
+        container.liveness_probe = by_script(f"sh {CONFIG_DIR}/server.sh alive", every=20, failures=6)
+        return replace(
+            redis.server(self.args, self.name),
+            files=files(self.args.settings.max_memory),
+            grace_seconds=90,
+            containers=[container, redis.metrics(self.args, self.name)],
+        )
+
+    def _sentinel(self) -> Server:
+        container = self._container("sentinel.sh")
+        container.name = SENTINEL
+        container.ports = [core.ContainerPortArgs(name=SENTINEL, container_port=SENTINEL_PORT)]
+        container.resources = requirements(_SENTINEL_RESOURCES)
+        container.liveness_probe = by_connection(SENTINEL, every=20, failures=6)
+        images, address = self.args.images, {"REDIS_ADDR": f"redis://localhost:{SENTINEL_PORT}"}
+        env = [*plain_env(address), secret_env("REDIS_PASSWORD", self.name, PASSWORD_KEY)]
+        return replace(
+            self._server(),
+            component=SENTINEL,
+            port=SENTINEL_PORT,
+            storage="1Gi",
+            grace_seconds=30,
+            containers=[container, exporter(images.redis_exporter, images.pull_policy, env)],
+        )
+
+    def _container(self, script: str) -> core.ContainerArgs:
+        run = ["sh", f"{CONFIG_DIR}/{script}"]
+        own_name = core.EnvVarSourceArgs(field_ref=core.ObjectFieldSelectorArgs(field_path="metadata.name"))
+        group = {
+            "SERVERS": " ".join(self.addresses(self.servers, PORT)),
+            "SENTINELS": " ".join(self.addresses(self.sentinels, SENTINEL_PORT)),
+            "PRIMARY_NAME": self.name,
+            "PASSWORD_FILE": f"{SECRET_DIR}/{PASSWORD_KEY}",
+        }
+        container = redis.container(self.args)
+        container.command = [*run, "start"]
+        container.env = [*plain_env(group), core.EnvVarArgs(name="POD_NAME", value_from=own_name)]
+        # Readiness would not be asked before a startup probe has passed, and a pod that waits may have to be ready.
+        container.startup_probe = None
+        container.readiness_probe = by_script(" ".join([*run, "ready"]), every=5, failures=3)
+        stop = core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=[*run, "stop"]))
+        container.lifecycle = core.LifecycleArgs(pre_stop=stop)
+        return container
+
+    def _after(self) -> pulumi.ResourceOptions:
+        return pulumi.ResourceOptions(parent=self.parent)
