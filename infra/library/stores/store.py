@@ -52,6 +52,11 @@ class Server:
 
 def serve(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> None:
     """Makes the store's objects below ``parent``. Clients call the Service ``name``, whose address outlives the pod."""
+    _expose(name, args, server, parent, _run(name, args, server, parent))
+
+
+def _run(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> apps.StatefulSet:
+    """All but the clients' Service."""
     headless = f"{name}-headless"
     metadata = metadata_of(name, args.namespace, name, server.component)
     child = pulumi.ResourceOptions(parent=parent)
@@ -66,13 +71,17 @@ def serve(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -
             opts=child,
         ),
     ]
-    stateful_set = apps.StatefulSet(
+    return apps.StatefulSet(
         name,
         metadata=metadata,
         spec=stateful_set_spec(name, args, server, headless),
         opts=pulumi.ResourceOptions(parent=parent, depends_on=needed, protect=args.storage.protect_data),
     )
-    behind = pulumi.ResourceOptions(parent=parent, depends_on=[stateful_set])
+
+
+def _expose(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource, pods: pulumi.Resource) -> None:
+    metadata = metadata_of(name, args.namespace, name, server.component)
+    behind = pulumi.ResourceOptions(parent=parent, depends_on=[pods])
     core.Service(name, metadata=metadata, spec=service_spec(name, server), opts=behind)
 
 
