@@ -11,6 +11,7 @@ import redis
 from app import topology
 from tests.cluster.brokers import wanted_listeners
 from tests.cluster.clients import Shell
+from tests.cluster.sentinels import RedisGroup
 from tests.common.brokers import listeners
 from tests.common.clients import Broker, Json, Scans, wait_for
 from tests.common.processes import kill, running
@@ -34,7 +35,7 @@ class Lab:
     broker: Broker
 
     def redis_processes(self) -> list[int]:
-        return running(REDIS_PROGRAM, self._uid("redis", "redis-0"))
+        return running(REDIS_PROGRAM, self._uid("redis", RedisGroup(self.shell).primary_name()))
 
     def kill_redis(self) -> None:
         """Once its file has all that it has answered: with a slow disk, two seconds of it are in its memory alone.
@@ -205,9 +206,7 @@ class Lab:
 
     def redis(self) -> redis.Redis:
         """A client with all rights, for what only Redis itself can tell or set."""
-        password = self.shell.secret("redis", "redis")["password"]
-        address = self.shell.cluster_ip("redis", "redis")
-        return redis.Redis(host=address, password=password, socket_timeout=10, decode_responses=True)
+        return RedisGroup(self.shell).primary()
 
     def _uid(self, namespace: str, pod: str) -> str:
         return str(self.shell.get("pods", pod, namespace=namespace)["metadata"]["uid"])

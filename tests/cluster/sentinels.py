@@ -1,0 +1,124 @@
+"""Finds the primary of a Redis in the lab, with or without Sentinels, and checks that its data have been kept."""
+
+import uuid
+from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from tests.cluster.clients import Shell
+from tests.common.clients import Json, wait_for
+
+PODS = 3
+SERVER_PORT, SENTINEL_PORT = 6379, 26379
+
+
+@dataclass(frozen=True)
+class RedisGroup:
+    shell: Shell
+    name: str = "redis"
+    """Also that of its namespace."""
+
+    def _services(self) -> dict[str, str]:
+        items = self.shell.get("services", namespace=self.name)["items"]
+        return {item["metadata"]["name"]: item["spec"]["clusterIP"] for item in items}
+
+    def _client(self, address: str, port: int) -> redis.Redis:
+        return redis.Redis(
+            address,
+            port,
+            password=self.shell.secret(self.name, self.name)["password"],
+            socket_timeout=10,
+            socket_connect_timeout=2,
+            retry=Retry(NoBackoff(), 1),
+            decode_responses=True,
+        )
+
+    def servers(self) -> dict[str, redis.Redis]:
+        """A client with all rights for each, by the name of its pod."""
+        services, pods = self._services(), [f"{self.name}-{place}" for place in range(PODS)]
+        addresses = {pod: services[pod] for pod in pods if pod in services} or {pods[0]: services[self.name]}
+        return {pod: self._client(address, SERVER_PORT) for pod, address in addresses.items()}
+
+    def sentinels(self) -> list[redis.Redis]:
+        services, pods = self._services(), [f"{self.name}-sentinel-{place}" for place in range(PODS)]
+        return [self._client(services[pod], SENTINEL_PORT) for pod in pods if pod in services]
+
+    def primary_name(self) -> str:
+        """Of the pod that most Sentinels name."""
+        sentinels = self.sentinels()
+        if not sentinels:
+            return f"{self.name}-0"
+        named: Counter[str] = Counter()
+        for sentinel in sentinels:
+            with sentinel, suppress(redis.RedisError):
+                named[sentinel.sentinel_master(self.name)["ip"]] += 1
+        assert named, "no Sentinel answers"
+        return next(name for name, address in self._services().items() if address == named.most_common(1)[0][0])
+
+    def primary(self) -> redis.Redis:
+        return self.servers()[self.primary_name()]
+
+    def roles(self) -> dict[str, str]:
+        """Of the servers that answer."""
+        found = {}
+        for pod, server in self.servers().items():
+            with server, suppress(redis.RedisError):
+                found[pod] = server.info("replication")["role"]
+        return found
+
+    def is_well(self) -> bool:
+        """One primary, and every Sentinel would promote either of two synchronised replicas."""
+        roles = sorted(self.roles().values())
+        try:
+            sentinels = self.sentinels()
+            return roles == ["master"] + ["slave"] * 2 * bool(sentinels) and all(map(self._could_promote, sentinels))
+        except redis.RedisError:
+            return False
+
+    def _could_promote(self, sentinel: redis.Redis) -> bool:
+        with sentinel:
+            primary, replicas = sentinel.sentinel_master(self.name), sentinel.sentinel_slaves(self.name)
+        states = [(one["flags"], one["master-link-status"], one["slave-priority"]) for one in replicas]
+        return primary["flags"] == "master" and states == [("slave", "ok", 100)] * 2
+
+    def first_volume(self) -> str:
+        claim = f"pvc/data-{self.name}-0"
+        return self.shell.kubectl("get", claim, f"--namespace={self.name}", "--output=jsonpath={.spec.volumeName}")
+
+
+def primary_pod(shell: Shell) -> Json:
+    """Of Eco²'s Redis."""
+    return shell.get("pods", RedisGroup(shell).primary_name(), namespace="redis")
+
+
+@dataclass(frozen=True)
+class Written:
+    group: RedisGroup
+    volume: str
+    values: dict[str, str]
+
+
+def write_before_move(shell: Shell, name: str = "redis") -> Written:
+    """Keys that last for an hour."""
+    group = RedisGroup(shell, name)
+    values = {f"test:move:{uuid.uuid4().hex}": uuid.uuid4().hex for _ in range(100)}
+    with group.primary() as primary, primary.pipeline(transaction=False) as pipeline:
+        for key, value in values.items():
+            pipeline.set(key, value, ex=3600)
+        pipeline.execute()
+    return Written(group, group.first_volume(), values)
+
+
+def assert_moved(written: Written, *, servers: int = PODS) -> None:
+    """The first volume is the same, and every server has the keys."""
+    group = written.group
+    wait_for("Redis to have one primary and all replicas", group.is_well, 120)
+    assert group.first_volume() == written.volume
+    assert len(group.servers()) == servers
+    for pod, server in group.servers().items():
+        with server:
+            assert server.mget(written.values) == list(written.values.values()), pod
