@@ -1,8 +1,9 @@
 """The environment of the app's containers, read once per process. No secret has a default."""
 
+import re
 import string
 from enum import StrEnum
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
 from pydantic import (
     AfterValidator,
@@ -13,6 +14,7 @@ from pydantic import (
     PositiveFloat,
     PositiveInt,
     SecretStr,
+    model_validator,
 )
 from pydantic_settings import BaseSettings, SettingsConfigDict
 
@@ -33,6 +35,17 @@ def _fit_for_a_header(key: SecretStr) -> SecretStr:
     if not (text.isascii() and text.isprintable()):
         raise ValueError("the key must be one line of printable ASCII characters")
     return key
+
+
+def _addresses(text: str) -> list[tuple[str, int]]:
+    """Of ``host:port,host:port``. An IPv6 address stands in brackets."""
+    addresses = []
+    for entry in text.split(",") if text.strip() else ():
+        found = re.fullmatch(r"(?:([\w.-]+)|\[([\da-fA-F:.]+)\]):(\d{1,5})", entry.strip(), re.ASCII)
+        if not found or not 1 <= int(found[3]) <= 65535:
+            raise ValueError("REDIS_SENTINELS must be host:port of each Sentinel, with commas between them")
+        addresses.append((found[1] or found[2], int(found[3])))
+    return list(dict.fromkeys(addresses))
 
 
 ModelName = Annotated[str, BeforeValidator(_trimmed)]
@@ -76,14 +89,35 @@ class BrokerSettings(ProcessSettings):
 class RedisSettings(Environment):
     """Where the scans are."""
 
-    redis_host: str
+    redis_host: str = ""
     redis_port: Port = 6379
     redis_password: SecretStr
     redis_tls: bool = False
     """Whether Redis takes TLS alone. Its certificate must then be of an authority that the image trusts."""
 
+    redis_sentinels: str = ""
+    """Host and port of each Sentinel, with commas between them. They name the primary, in place of ``redis_host``, and
+    take the same password. Each change then waits for a replica."""
+    redis_primary_name: str = ""
+    """The Sentinels' name for the primary and its replicas."""
+
     state_ttl_seconds: PositiveInt = 3600
     """A scan's record and what belongs to it live so long after the last write to it; a photo so long in all."""
+
+    @property
+    def sentinel_addresses(self) -> list[tuple[str, int]]:
+        return _addresses(self.redis_sentinels)
+
+    @model_validator(mode="after")
+    def _leads_to_redis(self) -> Self:
+        if not self.sentinel_addresses:
+            if not self.redis_host:
+                raise ValueError("REDIS_HOST or REDIS_SENTINELS must be set")
+        elif not self.redis_primary_name:
+            raise ValueError("REDIS_SENTINELS needs REDIS_PRIMARY_NAME")
+        elif self.redis_tls:
+            raise ValueError("REDIS_SENTINELS cannot be used with REDIS_TLS")
+        return self
 
 
 class Settings(BrokerSettings, RedisSettings):

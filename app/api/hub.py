@@ -3,16 +3,22 @@
 import asyncio
 import logging
 from collections import defaultdict
+from contextlib import suppress
 from dataclasses import dataclass
 
 from redis.asyncio import Redis
+from redis.asyncio.client import PubSub
 from redis.exceptions import RedisError
 
 from app.state.record import CHANGES_CHANNEL, FINAL, Status
 
 logger = logging.getLogger(__name__)
 
-_LONGEST_WAIT_SECONDS = 5.0
+_AGAIN_SECONDS = 1
+_PING_SECONDS = 2
+"""So often the subscriber sends a command. With Sentinels that moves its connection to a new primary."""
+_UNANSWERED_PINGS = 5
+"""After so many a connection is given up: a node that has died does not close it."""
 
 
 class TooManyStreams(Exception):
@@ -106,23 +112,33 @@ class Hub:
 
     async def run(self) -> None:
         """Listens for ever. Ends streams that may have missed a change: they come back and see the present state."""
-        wait = 0.1
         while True:
             try:
                 async with self._redis.pubsub() as pubsub:
                     await pubsub.subscribe(CHANGES_CHANNEL)
-                    async for message in pubsub.listen():
-                        wait = 0.1
-                        if message["type"] == "message":
-                            self._pass_on(message["data"])
-                        elif message["type"] == "subscribe":
-                            # Of those that came before nobody knows what they have missed.
-                            self._close_all()
+                    unanswered = 0
+                    while unanswered < _UNANSWERED_PINGS:
+                        unanswered = 0 if await self._listen(pubsub) else unanswered + 1
+                        await pubsub.ping()
+                logger.warning("the subscription to changes has ended: Redis is silent")
             except (RedisError, OSError) as error:
                 logger.warning("the subscription to changes has ended: %r", error)
             self._close_all()
-            await asyncio.sleep(wait)
-            wait = min(2 * wait, _LONGEST_WAIT_SECONDS)
+            await asyncio.sleep(_AGAIN_SECONDS)
+
+    async def _listen(self, pubsub: PubSub) -> bool:
+        """Until the next ping; whether Redis has said anything."""
+        has_heard = False
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_PING_SECONDS):
+                async for message in pubsub.listen():
+                    has_heard = True
+                    if message["type"] == "message":
+                        self._pass_on(message["data"])
+                    elif message["type"] == "subscribe":
+                        # Of those that came before nobody knows what they have missed.
+                        self._close_all()
+        return has_heard
 
     async def break_silence(self) -> None:
         """Has every stream say something every now and then, for ever."""

@@ -131,7 +131,7 @@ def _change(settings: AuthzSettings, args: argparse.Namespace) -> None:
     try:
         change = store.block(args.jti, args.until) if args.command == "block" else store.unblock(args.jti)
     except RedisError as error:
-        sys.exit(f"nothing is changed, Redis does not take it: {error}")
+        sys.exit(f"Redis has not confirmed the change, so call again: {error}")
     try:
         with opened(broker_connection(settings)) as connection:
             publish_json(connection, topology.AUTHZ_FANOUT.name, change.model_dump())

@@ -7,6 +7,8 @@ from typing import Annotated, Any, Literal
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 from redis import Redis
 
+from app.state.connection import script
+
 JTI_CHARACTERS = 256
 Jti = Annotated[str, Field(min_length=1, max_length=JTI_CHARACTERS)]
 """A token's id: its ``jti``, or what stands in for it (app/authz/tokens.py)."""
@@ -43,21 +45,16 @@ class BlockStore:
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
+        self._change = redis.register_script(script("block"))
 
     def block(self, jti: str, until: float) -> Change:
         """Keeps a token until then; what has expired is thrown away on the way."""
-        pipeline = self._redis.pipeline(transaction=True)
-        pipeline.incr(_VERSION)
-        pipeline.zremrangebyscore(_BLOCKED, "-inf", time.time())
-        pipeline.zadd(_BLOCKED, {jti: until})
-        return Change(type="block", jti=jti, until=until, version=int(pipeline.execute()[0]))
+        version = self._change(keys=[_VERSION, _BLOCKED], args=[jti, until, time.time()])
+        return Change(type="block", jti=jti, until=until, version=version)
 
     def unblock(self, jti: str) -> Change:
         """Forgets a token. It is no error if it was not blocked."""
-        pipeline = self._redis.pipeline(transaction=True)
-        pipeline.incr(_VERSION)
-        pipeline.zrem(_BLOCKED, jti)
-        return Change(type="unblock", jti=jti, version=int(pipeline.execute()[0]))
+        return Change(type="unblock", jti=jti, version=self._change(keys=[_VERSION, _BLOCKED], args=[jti]))
 
     def load(self) -> tuple[dict[str, float], int]:
         """All that are blocked now, and the version of which they are at least.

@@ -1,6 +1,7 @@
 """Connections to Redis, and the scripts that run there.
 
-The connections' pools make a caller wait for a free one: redis-py's plain pool refuses at 100.
+The connections' pools make a caller wait for a free one: redis-py's plain pool refuses at 100. With Sentinels the
+connections follow the primary (sentinels.py), and scripts wait for its replicas (replicas.py).
 """
 
 from importlib.resources import files
@@ -12,9 +13,13 @@ import redis
 import redis.asyncio
 from redis.asyncio.retry import Retry as AsyncRetry
 from redis.backoff import NoBackoff
+from redis.exceptions import MasterDownError
+from redis.maint_notifications import MaintNotificationsConfig
 from redis.retry import Retry
 
 from app.settings import RedisSettings
+from app.state.replicas import AsyncReplicatedRedis, ReplicatedRedis
+from app.state.sentinels import AsyncPrimaryConnection, AsyncSentinels, PrimaryConnection, Sentinels
 
 _CONNECT_SECONDS = 2
 
@@ -28,13 +33,10 @@ that says nothing of Redis, and to put a step off would be still more work."""
 _ANSWER_SECONDS = 3
 """A command that takes longer has failed: an API has to say that Redis is away while its client still listens."""
 
-_LOST = (redis.ConnectionError, redis.ReadOnlyError)
+LOST = (redis.ConnectionError, redis.ReadOnlyError, MasterDownError)
 """After these a connection is closed, and the command tried once more over a new one. A pooled connection may have died
 in its sleep, or its server is the primary no longer: after a failover that one keeps its connections and takes no
 changes. After no answer in time nothing is tried again: two such waits are longer than clients listen."""
-
-_SILENCE_SECONDS = 15
-"""After so much silence a connection that waits for messages asks whether Redis is still there."""
 
 
 def script(*names: str) -> str:
@@ -59,33 +61,55 @@ class _Pool(redis.BlockingConnectionPool):
         self.pool.put_nowait(connection)
 
 
+class _PrimaryPool(_Pool):
+    """Has each connection look whether its server is still the primary."""
+
+    def get_connection(self, *_: Any, **__: Any) -> Any:
+        connection = super().get_connection()
+        try:
+            connection.connect()
+        except BaseException:
+            self.release(connection)
+            raise
+        return connection
+
+
 def connect(settings: RedisSettings, connections: int, *, repeats: bool = True) -> redis.Redis:
     """A client for many threads. One that ``repeats`` sends a command once more if its connection was lost."""
-    return redis.Redis.from_pool(
-        _Pool.from_url(
-            _url(settings),
-            max_connections=connections,
-            timeout=_THREAD_SECONDS,
-            socket_connect_timeout=_CONNECT_SECONDS,
-            socket_timeout=_ANSWER_SECONDS,
-            retry=Retry(NoBackoff(), 1 if repeats else 0, supported_errors=_LOST),
-        )
-    )
+    options = _options(connections, _THREAD_SECONDS, Retry(NoBackoff(), 1 if repeats else 0, supported_errors=LOST))
+    if not settings.sentinel_addresses:
+        return redis.Redis.from_pool(_Pool.from_url(_url(settings), **options))
+    options |= _of_primary(settings, PrimaryConnection, Sentinels(settings))
+    return ReplicatedRedis.from_pool(_PrimaryPool(**options))
 
 
 def connect_async(settings: RedisSettings, connections: int, *, listens: bool = False) -> redis.asyncio.Redis:
-    """A client for an event loop. For one that ``listens`` for messages silence is no fault."""
-    return redis.asyncio.Redis.from_pool(
-        redis.asyncio.BlockingConnectionPool.from_url(
-            _url(settings),
-            max_connections=connections,
-            timeout=_CLIENT_SECONDS,
-            socket_connect_timeout=_CONNECT_SECONDS,
-            socket_timeout=None if listens else _ANSWER_SECONDS,
-            health_check_interval=_SILENCE_SECONDS if listens else 0,
-            retry=AsyncRetry(NoBackoff(), 0 if listens else 1, supported_errors=_LOST),
-        )
-    )
+    """A client for an event loop. One that ``listens`` for messages reports each lost connection."""
+    options = _options(connections, _CLIENT_SECONDS, AsyncRetry(NoBackoff(), 0 if listens else 1, LOST))
+    if not settings.sentinel_addresses:
+        return redis.asyncio.Redis.from_pool(redis.asyncio.BlockingConnectionPool.from_url(_url(settings), **options))
+    options |= _of_primary(settings, AsyncPrimaryConnection, AsyncSentinels(settings))
+    return AsyncReplicatedRedis.from_pool(redis.asyncio.BlockingConnectionPool(**options))
+
+
+def _options(connections: int, free_seconds: float, retry: Retry | AsyncRetry) -> dict[str, Any]:
+    return {
+        "max_connections": connections,
+        "timeout": free_seconds,
+        "socket_connect_timeout": _CONNECT_SECONDS,
+        "socket_timeout": _ANSWER_SECONDS,
+        "retry": retry,
+    }
+
+
+def _of_primary(settings: RedisSettings, connection: type, sentinels: Sentinels | AsyncSentinels) -> dict[str, Any]:
+    return {
+        "connection_class": connection,
+        "sentinels": sentinels,
+        "password": settings.redis_password.get_secret_value(),
+        # Nobody but the Sentinels moves a connection.
+        "maint_notifications_config": MaintNotificationsConfig(enabled=False),
+    }
 
 
 def _url(settings: RedisSettings) -> str:

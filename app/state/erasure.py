@@ -36,6 +36,7 @@ class ErasureStore:
         self._mark_seconds = 2 * ttl_seconds
         self._find = redis.register_script(script("find_of_users"))
         self._erase_scan = redis.register_script(script("erase_scan"))
+        self._run_id = redis.register_script(script("run_id"))
         self._walking = asyncio.Lock()
         self._waiting: dict[object, str] = {}
 
@@ -53,9 +54,16 @@ class ErasureStore:
             self._waiting.pop(call, None)
 
     async def _erase_all(self, users: Collection[str]) -> None:
-        await self._erase_keys(users)
-        # Afterwards, because a scan that ends adds its webhook.
-        await self._erase_webhooks(users)
+        """Begins anew if another server answers at the end: a walk's cursor means nothing to that one.
+
+        The last question is a script, so it also waits until the replicas have all that was deleted.
+        """
+        before, after = None, await self._run_id()
+        while before != after:
+            await self._erase_keys(users)
+            # Afterwards, because a scan that ends adds its webhook.
+            await self._erase_webhooks(users)
+            before, after = after, await self._run_id()
 
     async def _erase_keys(self, users: Collection[str]) -> None:
         wanted = [part for user in users for part in (user, idempotency_key(user, ""))]

@@ -2,8 +2,10 @@
 
 import json
 import math
-from collections.abc import Mapping
+import time
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple, cast
 
 from redis.asyncio import Redis
@@ -26,8 +28,12 @@ from app.state.record import (
     step_key,
     task_key,
 )
+from app.state.replicas import AsyncReplicatedRedis, outlasting_handover
 
 _WAITAOF_MS = 2000
+
+_FAILOVER_SECONDS = 30
+"""The Sentinels have replaced a primary well before so much time has passed."""
 
 
 class OutboxFull(Exception):
@@ -93,6 +99,8 @@ class ScanStore:
         self._ttl_seconds = ttl_seconds
         self._outbox_max_entries = outbox_max_entries
         self._waits_for_disk = waits_for_disk
+        self._has_replicas = isinstance(redis, AsyncReplicatedRedis)
+        self._answered_at = -math.inf
         self._accept = redis.register_script(script("limits", "accept"))
         self._check_limits = redis.register_script(script("limits", "check_limits"))
         self._fail_scan = redis.register_script(script("fail_scan"))
@@ -100,7 +108,7 @@ class ScanStore:
     async def check_limits(self, user: str, key: str | None) -> None:
         """Raises ``TooManyOpenScans`` or ``TooManyScansPerDay`` if ``accept`` would at this moment. Counts nothing."""
         if any(self.limits):
-            _unless_refused(await self._check_limits(keys=_keys_of_user(user, key), args=self.limits))
+            _unless_refused(await self._patiently(partial(self._check_limits, _keys_of_user(user, key), self.limits)))
 
     async def accept(
         self, task_id: str, scan: NewScan, key: str | None = None, *, traceparent: str | None = None
@@ -109,6 +117,7 @@ class ScanStore:
 
         Its id, or that of the scan which the user's idempotency key has already made. Raises ``OutboxFull``,
         ``KeyReused``, ``TooManyOpenScans``, ``TooManyScansPerDay``, or ``NotOnDisk`` if that was asked for and failed.
+        Where Redis has replicas, one of them has the scan when this returns.
         """
         fields = {
             "id": task_id,
@@ -127,11 +136,20 @@ class ScanStore:
         args: list[Any] = [*self.limits, task_id, self._ttl_seconds, self._outbox_max_entries]
         args += [scan.photo or b"", scan.digest]
         args += [part for field in fields.items() if field[1] is not None for part in field]
-        if self._waits_for_disk:
-            return await self._accept_on_disk(keys, args)
-        return _unless_refused(await self._accept(keys=keys, args=args))
+        return _unless_refused(await self._patiently(partial(self._accept_once, keys, args)))
 
-    async def _accept_on_disk(self, keys: list[str], args: list[Any]) -> str:
+    def _patiently(self, call: Callable[[], Awaitable[bytes]]) -> Awaitable[bytes]:
+        return outlasting_handover(call) if self._has_replicas else call()
+
+    async def _accept_once(self, keys: list[str], args: list[Any]) -> bytes:
+        if self._waits_for_disk:
+            answer = await self._accept_on_disk(keys, args)
+            # A pipeline waits for no replica. The script does, and finds the scan that it has just made.
+            if not self._has_replicas:
+                return answer
+        return cast(bytes, await self._accept(keys=keys, args=args))
+
+    async def _accept_on_disk(self, keys: list[str], args: list[Any]) -> bytes:
         """WAITAOF waits for what its own connection wrote. If that is lost, a pipeline is repeated as a whole.
 
         The script goes as text, because a Redis that has just started again does not know it.
@@ -140,10 +158,10 @@ class ScanStore:
         pipeline.eval(cast(str, self._accept.script), len(keys), *keys, *args)
         pipeline.waitaof(1, 0, _WAITAOF_MS)
         answer, (is_on_disk, _) = await pipeline.execute()
-        task_id = _unless_refused(answer)
+        _unless_refused(answer)
         if not is_on_disk:
             raise NotOnDisk
-        return task_id
+        return cast(bytes, answer)
 
     async def fail_scan(self, task_id: str, step: Step, reason: Reason) -> Ending:
         """Fails a scan whose message for ``step`` has died, unless another message carries the scan on."""
@@ -174,11 +192,17 @@ class ScanStore:
     async def memory_share(self) -> float:
         """The share of Redis' memory bound that is taken; 0 where there is no bound."""
         memory = await self._redis.info("memory")
+        self._answered_at = time.monotonic()
         bound = int(memory["maxmemory"])
         return int(memory["used_memory"]) / bound if bound else 0.0
 
     async def ping(self) -> None:
-        await self._redis.ping()
+        """Raises if Redis is away, but not for the time of a failover after ``memory_share`` was last answered.
+
+        All pods would leave their Service then, and be back only some probes after the new primary is there.
+        """
+        if not self._has_replicas or time.monotonic() - self._answered_at > _FAILOVER_SECONDS:
+            await self._redis.ping()
 
 
 def _keys_of_user(user: str, key: str | None) -> list[str]:

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, cast
 
-from redis import ConnectionError, Redis, TimeoutError
+from redis import Redis, TimeoutError
 from redis.commands.core import Script
 
-from app.state.connection import script
+from app.state.connection import LOST, script
 from app.state.record import (
     QUARANTINE,
     WORKED_STEPS,
@@ -24,6 +24,7 @@ from app.state.record import (
     task_key,
     worker_key,
 )
+from app.state.replicas import NotReplicated
 
 LEASE_SECONDS = 120
 """Above the longest step (a model call of 60 s): for a thread that hangs while its process shows signs of life."""
@@ -170,7 +171,7 @@ class StepStore:
                 return self._end(
                     self._finish, lease, _json(output), self._ttl_seconds, _json(changes), "1" if drops_photo else ""
                 )
-            except (ConnectionError, TimeoutError):
+            except (*LOST, TimeoutError, NotReplicated):
                 if time.monotonic() > give_up:
                     raise
                 time.sleep(_PAUSE_SECONDS)

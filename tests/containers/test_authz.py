@@ -111,7 +111,7 @@ def test_a_token_that_is_blocked_is_refused_by_every_container_at_once(
 def test_without_redis_it_goes_on(application: Application, both: list[Authz], jti: str) -> None:
     with application.unreachable(REDIS_PORT, *BOTH):
         code, said = change(application, "block", jti, "--until", in_an_hour(), check=False)
-        assert (code, "nothing is changed" in said) == (1, True)
+        assert (code, "has not confirmed" in said) == (1, True)
         assert all(one.is_serving() and one.refuses(OLD) and not one.refuses(jti) for one in both)
 
 

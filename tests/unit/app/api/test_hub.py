@@ -70,6 +70,8 @@ class Subscription:
     async def subscribe(self, _: str) -> None:
         self.subscribed += 1
 
+    async def ping(self) -> None: ...
+
     async def listen(self) -> AsyncIterator[dict[str, Any]]:
         while True:
             yield await self.steps.get()
@@ -110,6 +112,24 @@ def test_all_streams_share_one_subscription() -> None:
     subscribed, heard = asyncio.run(act())
     assert subscribed == 1, "each client would cost Redis a connection"
     assert heard == [[2]] * 50
+
+
+def test_a_subscription_whose_pings_go_unanswered_is_made_anew(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("app.api.hub._PING_SECONDS", 0.001)
+    monkeypatch.setattr("app.api.hub._AGAIN_SECONDS", 0)
+
+    async def act() -> tuple[list[int | None], int]:
+        redis: Any = Subscription()
+        one = Hub(redis, streams_max=1)
+        running = asyncio.create_task(one.run())
+        ended = await all_of(one.watch("a"))
+        await asyncio.sleep(0.001)
+        running.cancel()
+        return ended, redis.subscribed
+
+    ended, subscribed = asyncio.run(act())
+    assert ended == [None], "a node that has died closes no connection: the stream would wait for ever"
+    assert subscribed > 1
 
 
 def test_a_hub_that_closes_ends_its_streams_and_later_ones() -> None:

@@ -75,7 +75,7 @@ def test_a_redis_that_has_lost_its_data_is_believed(blocked: BlockList) -> None:
 def test_what_has_expired_is_gone_with_the_next_load() -> None:
     now = time.time()
     pages = [(b"a", now - 1), (b"b", now + 60)]
-    redis: Any = SimpleNamespace(get=lambda _: b"7", zscan_iter=lambda *_, **__: pages)
+    redis: Any = SimpleNamespace(get=lambda _: b"7", zscan_iter=lambda *_, **__: pages, register_script=str)
     assert BlockStore(redis).load() == ({"b": now + 60}, 7)
 
 

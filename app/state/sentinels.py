@@ -1,0 +1,253 @@
+"""What the Sentinels say of Redis' primary, and connections that follow it.
+
+redis-py believes the first Sentinel that answers, and asks only when a connection is made. That one may be behind, and
+an open connection to a node that has died is silent. So all Sentinels are asked here, again and again.
+"""
+
+import asyncio
+import logging
+import math
+import socket
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import redis
+import redis.asyncio
+from redis.asyncio.retry import Retry as AsyncRetry
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+from redis.sentinel import MasterNotFoundError
+
+from app.settings import RedisSettings
+
+logger = logging.getLogger(__name__)
+
+Address = tuple[str, int]
+
+_ANSWER_SECONDS = 0.5
+_AVOIDED_SECONDS = 5
+"""A Sentinel that has not answered is left out for so long. Then one caller tries it again."""
+
+_OPEN_SECONDS = 1.0
+"""How old the Sentinels' answers may be when an open connection is used."""
+_CLOSED_SECONDS = 0.1
+"""The same when a connection is made: the last one may have been closed by a failover."""
+
+
+class Report(NamedTuple):
+    """What one Sentinel says. Each failover counts ``epoch`` up."""
+
+    primary: Address
+    epoch: int
+    is_down: bool = False
+    is_being_replaced: bool = False
+
+    @classmethod
+    def of(cls, state: Mapping[str, Any]) -> "Report":
+        """From an entry of SENTINEL MASTERS."""
+        return cls(
+            primary=(state["ip"], state["port"]),
+            epoch=state["config-epoch"],
+            is_down=state["is_sdown"],
+            is_being_replaced="failover_in_progress" in state["flags"],
+        )
+
+
+def primary_of(reports: Sequence[Report]) -> Address | None:
+    """The primary of the latest epoch, unless all who know it take it for down.
+
+    The Sentinel that leads a failover does not count: until that ends, it names the former primary with the new epoch.
+    """
+    settled = [report for report in reports if not report.is_being_replaced]
+    latest = max((report.epoch for report in settled), default=0)
+    return next((report.primary for report in settled if report.epoch == latest and not report.is_down), None)
+
+
+class Survey:
+    """Which of ``count`` Sentinels to ask, and what follows from their answers. They are known by their positions."""
+
+    def __init__(self, count: int) -> None:
+        self._count = count
+        self._majority = count // 2 + 1
+        self._avoided_until: dict[int, float] = {}
+        self._primary: Address | None = None
+        self._made_at = -math.inf
+
+    def is_due(self, *, is_open: bool) -> bool:
+        return time.monotonic() - self._made_at > (_OPEN_SECONDS if is_open else _CLOSED_SECONDS)
+
+    def to_ask(self) -> list[int]:
+        now = time.monotonic()
+        chosen = [one for one in range(self._count) if self._avoided_until.get(one, now) <= now]
+        self._avoided_until |= {one: now + _AVOIDED_SECONDS for one in chosen if one in self._avoided_until}
+        return chosen if len(chosen) >= self._majority else list(range(self._count))
+
+    def note(self, answers: Mapping[int, Report | None]) -> list[Report]:
+        """The reports among the answers. While no Sentinel answers, the primary stays what it was."""
+        self._made_at = time.monotonic()
+        for one, answer in answers.items():
+            if answer:
+                self._avoided_until.pop(one, None)
+            else:
+                self._avoided_until[one] = self._made_at + _AVOIDED_SECONDS
+        reports = [answer for answer in answers.values() if answer]
+        if reports:
+            self._primary = primary_of(reports)
+        return reports
+
+    def primary(self) -> Address:
+        if (primary := self._primary) is None:
+            raise MasterNotFoundError("No Sentinel names a primary that answers.")
+        return primary
+
+    def confirms(self, reports: Sequence[Report], server: Address) -> bool:
+        """Whether a majority has answered, ``server`` is the primary, and nobody is about to replace it."""
+        is_being_replaced = any(report.is_being_replaced and report.primary == server for report in reports)
+        return len(reports) >= self._majority and primary_of(reports) == server and not is_being_replaced
+
+
+class _Place:
+    """Where a Sentinel is. Its name is looked up in the background: a DNS server may have died with the primary."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self.address = self._named = (host, port)
+        self._looking = threading.Lock()
+        self._look_up()
+
+    def has_failed(self, error: redis.RedisError) -> None:
+        logger.warning("the Sentinel %s:%d does not answer: %r", *self._named, error)
+        self._look_up()
+
+    def _look_up(self) -> None:
+        if self._looking.acquire(blocking=False):
+            threading.Thread(target=self._resolve, name="sentinel-address", daemon=True).start()
+
+    def _resolve(self) -> None:
+        with suppress(OSError, UnicodeError):
+            first, *others = socket.getaddrinfo(*self._named, type=socket.SOCK_STREAM)
+            self.address = self._named if others else (str(first[4][0]), self._named[1])
+        self._looking.release()
+
+
+def _options(settings: RedisSettings) -> dict[str, Any]:
+    return {
+        "password": settings.redis_password.get_secret_value(),
+        "socket_connect_timeout": _ANSWER_SECONDS,
+        "socket_timeout": _ANSWER_SECONDS,
+        "protocol": 2,
+    }
+
+
+class Sentinels:
+    """For many threads."""
+
+    def __init__(self, settings: RedisSettings) -> None:
+        self._options = _options(settings) | {"retry": Retry(NoBackoff(), 1, (redis.ConnectionError,))}
+        self._places = [_Place(*address) for address in settings.sentinel_addresses]
+        self._clients: dict[Address, redis.Redis] = {}
+        self._name = settings.redis_primary_name
+        self._survey = Survey(len(self._places))
+        self._asking = threading.Lock()
+
+    def primary(self, *, is_open: bool) -> Address:
+        """Raises ``MasterNotFoundError``. A caller whose connection ``is_open`` waits for no other caller."""
+        if self._survey.is_due(is_open=is_open) and not (is_open and self._asking.locked()):
+            with self._asking:
+                if self._survey.is_due(is_open=is_open):
+                    self._ask_all()
+        return self._survey.primary()
+
+    def confirm(self, server: Address) -> bool:
+        return self._survey.confirms(self._ask_all(), server)
+
+    def close(self) -> None:
+        for client in self._clients.values():
+            client.close()
+
+    def _ask_all(self) -> list[Report]:
+        return self._survey.note({one: self._ask(one) for one in self._survey.to_ask()})
+
+    def _ask(self, one: int) -> Report | None:
+        host, port = address = self._places[one].address
+        if address not in self._clients:
+            self._clients[address] = redis.Redis(host=host, port=port, **self._options)
+        try:
+            state = self._clients[address].sentinel_masters().get(self._name)
+        except redis.RedisError as error:
+            self._places[one].has_failed(error)
+            return None
+        return Report.of(state) if state else None
+
+
+class AsyncSentinels:
+    """The same for an event loop."""
+
+    def __init__(self, settings: RedisSettings) -> None:
+        self._options = _options(settings) | {"retry": AsyncRetry(NoBackoff(), 1, (redis.ConnectionError,))}
+        self._places = [_Place(*address) for address in settings.sentinel_addresses]
+        self._clients: dict[Address, redis.asyncio.Redis] = {}
+        self._name = settings.redis_primary_name
+        self._survey = Survey(len(self._places))
+        self._asking = asyncio.Lock()
+
+    async def primary(self, *, is_open: bool) -> Address:
+        if self._survey.is_due(is_open=is_open) and not (is_open and self._asking.locked()):
+            async with self._asking:
+                if self._survey.is_due(is_open=is_open):
+                    await self._ask_all()
+        return self._survey.primary()
+
+    async def confirm(self, server: Address) -> bool:
+        return self._survey.confirms(await self._ask_all(), server)
+
+    async def close(self) -> None:
+        for client in self._clients.values():
+            await client.aclose()
+
+    async def _ask_all(self) -> list[Report]:
+        asked = self._survey.to_ask()
+        return self._survey.note(dict(zip(asked, await asyncio.gather(*map(self._ask, asked)), strict=True)))
+
+    async def _ask(self, one: int) -> Report | None:
+        host, port = address = self._places[one].address
+        if address not in self._clients:
+            self._clients[address] = redis.asyncio.Redis(host=host, port=port, **self._options)
+        try:
+            state = (await self._clients[address].sentinel_masters()).get(self._name)
+        except redis.RedisError as error:
+            self._places[one].has_failed(error)
+            return None
+        return Report.of(state) if state else None
+
+
+class PrimaryConnection(redis.Connection):
+    """Each time that it leaves its pool, it is moved to the primary if that is another server."""
+
+    def __init__(self, *, sentinels: Sentinels, **options: Any) -> None:
+        super().__init__(**options)
+        self.sentinels = sentinels
+
+    def connect_check_health(self, check_health: bool = True, retry_socket_connect: bool = True) -> None:
+        primary = self.sentinels.primary(is_open=self.is_connected)
+        if primary != (self.host, self.port):
+            self.disconnect()
+            self.host, self.port = primary
+        super().connect_check_health(check_health, retry_socket_connect)
+
+
+class AsyncPrimaryConnection(redis.asyncio.Connection):
+    """The same for an event loop. A subscriber's connection is moved when it sends a command."""
+
+    def __init__(self, *, sentinels: AsyncSentinels, **options: Any) -> None:
+        super().__init__(**options)
+        self.sentinels = sentinels
+
+    async def connect_check_health(self, check_health: bool = True, retry_socket_connect: bool = True) -> None:
+        primary = await self.sentinels.primary(is_open=self.is_connected)
+        if primary != (self.host, self.port):
+            await self.disconnect(nowait=True)
+            self.host, self.port = primary
+        await super().connect_check_health(check_health, retry_socket_connect)

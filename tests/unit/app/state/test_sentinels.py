@@ -1,0 +1,161 @@
+"""Whom the Sentinels' answers make the primary, when one replica is enough, and how long a request waits for either."""
+
+import asyncio
+import random
+import socket
+import threading
+import time
+from collections.abc import Mapping
+
+import pytest
+import redis
+from pydantic import SecretStr, ValidationError
+from redis.sentinel import MasterNotFoundError
+
+from app.settings import RedisSettings
+from app.state import replicas
+from app.state.replicas import NotReplicated, outlasting_handover
+from app.state.sentinels import Report, Survey, _Place, primary_of
+from tests.common.clients import wait_for
+
+OLD, NEW = ("10.0.0.1", 6379), ("10.0.0.2", 6379)
+BEFORE, AFTER = Report(OLD, epoch=1), Report(NEW, epoch=2)
+DOWN = Report(OLD, epoch=1, is_down=True)
+LEADER = Report(OLD, epoch=2, is_being_replaced=True)
+
+
+@pytest.mark.parametrize(
+    ("reports", "primary"),
+    [
+        ([BEFORE, BEFORE, AFTER], NEW),
+        ([LEADER, BEFORE, AFTER], NEW),
+        ([LEADER, BEFORE], OLD),
+        ([DOWN, BEFORE], OLD),
+        ([DOWN, DOWN, LEADER], None),
+        ([BEFORE, AFTER._replace(is_down=True)], None),
+        ([], None),
+    ],
+)
+def test_the_primary_is_that_of_the_latest_failover(reports: list[Report], primary: tuple[str, int] | None) -> None:
+    assert primary_of(reports) == primary_of(reports[::-1]) == primary
+
+
+@pytest.mark.parametrize(
+    ("reports", "server", "is_confirmed"),
+    [
+        ([BEFORE, BEFORE], OLD, True),
+        ([LEADER, BEFORE, AFTER], NEW, True),
+        ([BEFORE], OLD, False),
+        ([BEFORE, BEFORE, LEADER], OLD, False),
+        ([BEFORE, BEFORE, AFTER], OLD, False),
+        ([DOWN, DOWN], OLD, False),
+    ],
+)
+def test_one_replica_is_enough_if_a_majority_answers_and_nobody_replaces_its_primary(
+    reports: list[Report], server: tuple[str, int], is_confirmed: bool
+) -> None:
+    assert Survey(3).confirms(reports, server) is is_confirmed
+
+
+def test_a_dead_sentinel_costs_one_caller_a_wait_now_and_then(monkeypatch: pytest.MonkeyPatch) -> None:
+    survey = Survey(3)
+    survey.note({0: None, 1: BEFORE, 2: BEFORE})
+    assert survey.to_ask() == [1, 2]
+    later = time.monotonic() + 6
+    monkeypatch.setattr(time, "monotonic", lambda: later)
+    assert [survey.to_ask(), survey.to_ask()] == [[0, 1, 2], [1, 2]]
+    survey.note({1: None, 2: BEFORE})
+    assert survey.to_ask() == [0, 1, 2], "one Sentinel can confirm nothing"
+
+
+def test_the_primary_is_kept_while_no_sentinel_answers_but_not_when_it_is_down() -> None:
+    survey = Survey(1)
+    survey.note({0: BEFORE})
+    survey.note({0: None})
+    assert survey.primary() == OLD
+    survey.note({0: DOWN})
+    with pytest.raises(MasterNotFoundError):
+        survey.primary()
+
+
+def test_a_sentinel_keeps_its_address_while_dns_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+    addresses, answers = ["10.0.0.7", "10.0.0.8"], threading.Semaphore(1)
+
+    def getaddrinfo(_: str, port: int, **__: int) -> list[tuple[object, ...]]:
+        answers.acquire(timeout=5)
+        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (addresses.pop(0), port))]
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    place = _Place("sentinel-0", 26379)
+    wait_for("the first look-up", lambda: not place._looking.locked(), every_seconds=0.001)
+    place.has_failed(redis.TimeoutError())
+    assert place.address == ("10.0.0.7", 26379)
+    answers.release()
+    wait_for("its new address", lambda: place.address == ("10.0.0.8", 26379), 5, 0.001)
+
+
+def test_nobody_waits_for_a_replica_that_was_just_missed() -> None:
+    waits = replicas._Waits()
+    assert waits.have_all([0, 1, 2])
+    assert [command[:2] for command in waits.commands()[1:]] == [("WAIT", 1), ("WAIT", 2)]
+    assert not waits.have_all([0, 1, 1])
+    assert [command[:2] for command in waits.commands()[1:]] == [("WAIT", 1)]
+    with pytest.raises(NotReplicated):
+        waits.have_all([0, 0])
+
+
+def outlasted(*errors: Exception) -> str:
+    """Of a call that raises these, one each time, and then succeeds."""
+    left = list(errors)
+
+    async def call() -> str:
+        if left:
+            raise left.pop(0)
+        return "done"
+
+    return asyncio.run(outlasting_handover(call))
+
+
+def test_a_request_outlasts_a_pause_but_not_refusals_that_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(replicas, "_REPEAT_SECONDS", 0.01)
+    assert outlasted(redis.TimeoutError(), redis.ReadOnlyError(), MasterNotFoundError(), NotReplicated()) == "done"
+    with pytest.raises(redis.OutOfMemoryError):
+        outlasted(redis.OutOfMemoryError())
+    monkeypatch.setattr(replicas, "_REFUSED_SECONDS", 0.03)
+    assert outlasted(*[redis.TimeoutError()] * 6) == "done"
+    with pytest.raises(NotReplicated):
+        outlasted(*[NotReplicated()] * 6)
+
+
+def test_a_request_without_any_answer_ends_as_an_error_of_redis(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(replicas, "_PAUSED_SECONDS", 0.01)
+    with pytest.raises(redis.TimeoutError):
+        asyncio.run(outlasting_handover(asyncio.Event().wait))
+
+
+def settings_of(sentinels: str, **others: object) -> RedisSettings:
+    given = {"redis_host": "", "redis_password": SecretStr("made-up"), "redis_primary_name": "redis"} | others
+    return RedisSettings.model_validate(given | {"redis_sentinels": sentinels})
+
+
+def test_any_list_of_sentinels_is_read_as_it_was_written() -> None:
+    chance = random.Random(1)
+    hosts = ["sentinel-0.redis.svc.cluster.local.", "10.0.0.7", "fd00::7", "a_b"]
+    for _ in range(30):
+        addresses = [(host, chance.randint(1, 65535)) for host in chance.sample(hosts, chance.randint(1, 4))]
+        entries = [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host, port in addresses]
+        assert settings_of(chance.choice([",", ", "]).join(entries * 2)).sentinel_addresses == addresses
+
+
+@pytest.mark.parametrize(
+    ("sentinels", "others", "named"),
+    [
+        *[(text, {}, "host:port") for text in ("a", "a:1,", "a:0", "a:65536", "a:1 b:1", "redis://a:1", "::1:1")],
+        ("", {}, "REDIS_HOST"),
+        ("a:1", {"redis_primary_name": ""}, "REDIS_PRIMARY_NAME"),
+        ("a:1", {"redis_tls": True}, "REDIS_TLS"),
+    ],
+)
+def test_settings_that_lead_to_no_redis_are_refused(sentinels: str, others: Mapping[str, object], named: str) -> None:
+    with pytest.raises(ValidationError, match=named):
+        settings_of(sentinels, **others)
