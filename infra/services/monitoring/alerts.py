@@ -186,9 +186,10 @@ def events(settings: Alerts) -> Iterator[Alert]:
     )
     yield critical(
         name="EventsMissing",
-        expr="max(increase(outbox_slots_lost_total[1h])) > 0",
+        expr="min(outbox_replay_pending) == 1",
+        lasting="10m",
         summary="Events have not reached Kafka",
-        description="PostgreSQL had deleted log that Debezium had not read. Send them again from the event store.",
+        description="Debezium's replication slot is gone, and its events have not been sent again from the event store.",
     )
 
 

@@ -22,7 +22,7 @@ DEAD_LETTER_QUEUES = tuple(queue.name for queue in topology.DEAD_LETTER_QUEUES)
 ARCHIVES = tuple(queue.name for queue in topology.ARCHIVES)
 RETRY_QUEUES = tuple(queue.name for queue in topology.RETRY_QUEUES)
 WAITING_REWARDS = (
-    *(rung.name for rung in topology.REWARD_TASK.ladder),
+    *(rung.name for rung in topology.REWARD_LADDER),
     topology.dead_letter_queue(topology.REWARD_TASK.queue),
 )
 """Where rewards are that have failed at least once."""

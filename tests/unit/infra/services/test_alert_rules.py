@@ -87,8 +87,11 @@ CASES = {
     "log that nobody reads": Case(
         alert="OutboxLogFull", given=[series("outbox_lag_bytes", "0+100000000x10")], silent=[3], fires=[8]
     ),
-    "a place in PostgreSQL's log that is gone": Case(
-        alert="EventsMissing", given=[series("outbox_slots_lost_total", "0x9 1x90")], silent=[5, 80], fires=[12]
+    "events of a lost slot that are not sent again": Case(
+        alert="EventsMissing", given=[series("outbox_replay_pending", "0x4 1x20")], silent=[4, 14], fires=[16]
+    ),
+    "events of a lost slot that are sent again": Case(
+        alert="EventsMissing", given=[series("outbox_replay_pending", "0x4 1x2 0x17")], silent=[6, 16]
     ),
     "a tenth of all requests fails": Case(
         alert="GatewayErrors", given=[answers("2", "0+90x20"), answers("5", "0+10x20")], silent=[1], fires=[8]
