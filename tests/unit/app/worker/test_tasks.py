@@ -140,11 +140,11 @@ def test_a_reward_is_tried_again_for_minutes(celery: ConfirmingCelery, broker: F
 
     tasks.register(celery, topology.REWARD_TASK, reward)
     celery.publish(TaskMessage(task=topology.REWARD_TASK, id=SCAN, root_id=SCAN, argument={"task_id": SCAN}))
-    for rung in topology.REWARD_LADDER:
+    for rung in topology.REWARD_TASK.ladder:
         assert work(celery, broker.sent[-1].delivered()) == "acknowledged"
         assert broker.sent[-1].place == (rung.name, topology.REWARD_TASK.queue)
         assert waited(broker.sent[-1]) == rung.delay
-    assert tries_left == [3, 2, 1], "the retry after the last rung is none"
+    assert tries_left == list(range(len(topology.REWARD_TASK.ladder), 0, -1)), "the retry after the last rung is none"
 
 
 @pytest.mark.parametrize("seconds", [5, 120])
