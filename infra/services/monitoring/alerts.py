@@ -189,7 +189,7 @@ def events(settings: Alerts) -> Iterator[Alert]:
         expr="min(outbox_replay_pending) == 1",
         lasting="10m",
         summary="Events have not reached Kafka",
-        description="Debezium's replication slot is gone, and its events have not been sent again from the event store.",
+        description="Debezium's replication slot is gone, and its events were not sent again from the event store.",
     )
 
 
