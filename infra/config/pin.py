@@ -10,6 +10,7 @@ import argparse
 import codecs
 import re
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 
 import yaml
@@ -18,6 +19,7 @@ from ..library.kubernetes.manifests import PROJECT_ROOT, ManifestError, _project
 from .keys import defaults
 
 PINNED_KEYS = ("clusterOperatorManifest", "topologyOperatorManifest", "prometheusOperatorManifest")
+_POSTGRES_KEY = "postgresOperatorManifest"
 
 
 def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
@@ -27,7 +29,7 @@ def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
     text, encoding = typed(stack_file)
     values = (yaml.safe_load(text) or {}).get("config") or {}
     checksums = {}
-    for key in PINNED_KEYS:
+    for key in (*PINNED_KEYS, *([_POSTGRES_KEY] if _needs_cloudnative_pg(values) else [])):
         location = values.get(f"eco2:{key}", schema[key]["default"] if key in schema else defaults()[key])
         checksums[f"{key}Sha256"] = digest(read(location, root))
     line_end = "\r\n" if "\r\n" in text else "\n"
@@ -36,6 +38,15 @@ def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
         text = with_value(text, f"eco2:{key}", checksum)
     stack_file.write_text(text, encoding, newline=line_end)
     return checksums
+
+
+def _needs_cloudnative_pg(values: Mapping[str, object]) -> bool:
+    """A program of the library has no highAvailability, and asks by naming the manifest or an empty checksum."""
+    if {f"eco2:{_POSTGRES_KEY}", f"eco2:{_POSTGRES_KEY}Sha256"} & set(values):
+        return True
+    is_elsewhere = values.get("eco2:postgresHost") or values.get("eco2:rdsInstanceClass")
+    is_high = str(values.get("eco2:highAvailability")).lower() == "true"
+    return is_high and not is_elsewhere and values.get("eco2:postgresOperator") != "existing"
 
 
 def typed(stack_file: Path) -> tuple[str, str]:

@@ -1,19 +1,59 @@
-"""PostgreSQL as its administrator sees it, also while it is read-only for everybody else."""
+"""PostgreSQL as its administrator sees it, be it one server or three, and also while it is read-only for others."""
 
 from typing import Any
 
 import psycopg
 
 from tests.cluster.clients import Shell
+from tests.common.clients import Json
+
+CLUSTER = "postgres-ha"
+INSTANCES = 3
+_STREAMING = f"SELECT FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE '{CLUSTER}-%'"
+
+
+def instances(shell: Shell) -> list[Json]:
+    """The pods of CloudNativePG. A stack without highAvailability has none."""
+    selector = f"cnpg.io/cluster={CLUSTER},cnpg.io/podRole=instance"
+    found: list[Json] = shell.get("pods", namespace="postgres", selector=selector)["items"]
+    return found
+
+
+def primary_pod(shell: Shell) -> Json:
+    """The pod that the clients' Service selects. Raises ``LookupError`` while there is none."""
+    labels = shell.get("services", "postgres", namespace="postgres")["spec"]["selector"]
+    selector = ",".join(f"{key}={value}" for key, value in labels.items())
+    pods: list[Json] = shell.get("pods", namespace="postgres", selector=selector)["items"]
+    return sorted(pods, key=_is_ready)[-1]
+
+
+def _is_ready(pod: Json) -> bool:
+    conditions = {one["type"]: one["status"] for one in pod["status"].get("conditions", [])}
+    return conditions.get("Ready") == "True" and "deletionTimestamp" not in pod["metadata"]
+
+
+def is_well(shell: Shell) -> bool:
+    """Every instance is ready, and the standbys follow the primary. A single server only has to answer."""
+    pods = instances(shell)
+    try:
+        if not pods:
+            return query(shell, "SELECT 1") == [(1,)]
+        return sum(map(_is_ready, pods)) == INSTANCES and len(query(shell, _STREAMING)) == INSTANCES - 1
+    except (LookupError, psycopg.OperationalError):
+        return False
 
 
 def connect(shell: Shell) -> "psycopg.Connection[tuple[Any, ...]]":
     """To the pod itself: its Service may be a moment late to know that it is ready."""
+    return connect_to(shell, primary_pod(shell))
+
+
+def connect_to(shell: Shell, pod: Json) -> "psycopg.Connection[tuple[Any, ...]]":
     return psycopg.connect(
-        host=shell.get("pods", "postgres-0", namespace="postgres")["status"]["podIP"],
+        host=pod["status"]["podIP"],
         dbname="character",
         user="postgres",
-        password=shell.secret("postgres", "postgres")["password"],
+        password=shell.secret("character", "postgres")["password"],
         options="-c default_transaction_read_only=off",
         connect_timeout=10,
         autocommit=True,

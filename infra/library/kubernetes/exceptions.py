@@ -33,6 +33,9 @@ EXEMPT = (
     Exempt("NetworkPolicy", "prometheus", "networkpolicy-targets-pod", _OPERATORS_PODS, "monitoring"),
     Exempt("Service", "prometheus", "service-targets-pod", _OPERATORS_PODS, "monitoring"),
     Exempt("Service", "prometheus-metrics", "service-targets-pod", _OPERATORS_PODS, "monitoring"),
+    Exempt("NetworkPolicy", "alertmanager", "networkpolicy-targets-pod", _OPERATORS_PODS, "monitoring"),
+    Exempt("Service", "alertmanager", "service-targets-pod", _OPERATORS_PODS, "monitoring"),
+    Exempt("Deployment", "cnpg-controller-manager", "CKV_K8S_38", _ASKS_THE_API, "cnpg-system"),
 )
 
 

@@ -55,9 +55,11 @@ class OperatorArgs:
     env: dict[str, str] = field(default_factory=dict)
     """Set in, or added to, each container."""
     metrics_port: int
-    """Where it shows its metrics, and that it is alive: the manifests have no probes."""
+    """Where it shows its metrics, and that it is alive, if its manifest has no probes."""
     webhooks: bool = True
     """False leaves out what serves admission webhooks; ``env`` must tell the operator as well."""
+    has_probes: bool = False
+    """The manifest has probes of its own, which stay."""
 
 
 def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
@@ -162,9 +164,10 @@ def adapt_pod(pod: dict[str, Any], args: OperatorArgs) -> None:
         container["env"] = [*others, *({"name": name, "value": value} for name, value in args.env.items())]
         for kind, amounts in (("requests", {"cpu": CPU_REQUEST, DISK: DISK_REQUEST}), ("limits", {DISK: DISK_LIMIT})):
             container["resources"][kind] |= amounts
-        container["readinessProbe"] = by_http("/metrics", args.metrics_port, every=5, failures=3)
-        # Two minutes without an open port are no start that a busy API server delays.
-        container["livenessProbe"] = by_connection(args.metrics_port, every=20, failures=6)
+        if not args.has_probes:
+            container["readinessProbe"] = by_http("/metrics", args.metrics_port, every=5, failures=3)
+            # Two minutes without an open port are no start that a busy API server delays.
+            container["livenessProbe"] = by_connection(args.metrics_port, every=20, failures=6)
     if not args.webhooks:
         _drop_webhook_server(pod)
 

@@ -22,6 +22,15 @@ def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_
         "port": PORT,
         "unix_socket_directories": socket_dir,
         "hba_file": clients_file,
+        **_tuning(settings),
+        **(LOGICAL_LOG if is_followed else {}),
+    }
+    return "".join(f"{key} = '{value}'\n" for key, value in lines.items())
+
+
+def _tuning(settings: Postgres) -> dict[str, str | int]:
+    """What is the same for the single server and for the instances of highAvailability."""
+    return {
         "password_encryption": "scram-sha-256",
         "max_connections": settings.max_connections,
         "shared_buffers": f"{int(amount(settings.memory_limit) * SHARED_MEMORY / MIB)}MB",
@@ -30,9 +39,7 @@ def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_
         "tcp_keepalives_idle": "30s",
         "tcp_keepalives_interval": "10s",
         "tcp_keepalives_count": 3,
-        **(LOGICAL_LOG if is_followed else {}),
     }
-    return "".join(f"{key} = '{value}'\n" for key, value in lines.items())
 
 
 def clients_file() -> str:

@@ -43,9 +43,12 @@ class Postgres(pulumi.ComponentResource):
         super().__init__("eco2:postgres:Postgres", name, None, opts)
         external = args.external_host or args.settings.host
         if not external:
-            serve(name, args, server(args), self)
+            self._serve(name, args)
         self.host = external or f"{name}.{args.namespace}.svc"
         self.register_outputs({"host": self.host})
+
+    def _serve(self, name: str, args: PostgresArgs) -> None:
+        serve(name, args, server(args), self)
 
 
 def server(args: PostgresArgs) -> Server:

@@ -1,0 +1,82 @@
+"""Settings of PostgreSQL's backups, and of a start from them. See infra/config/settings.py, which reads them."""
+
+from dataclasses import dataclass, field
+from typing import Annotated
+
+from pulumi.runtime.config import is_config_secret
+
+from ..library.checks import Check, SettingsError, at_least
+from ..library.kubernetes.flows import ANYWHERE
+from ..library.postgres import backups
+from .checks import check_api_key
+from .keys import Group, Key
+from .network import cidrs
+
+
+def _if_set(check: Check) -> Check:
+    return lambda name, value: value and check(name, value)
+
+
+def _check_secret_key(name: str, value: str) -> None:
+    """The engine does not see to a secret that has a default."""
+    check_api_key(name, value)
+    if value and not is_config_secret(f"eco2:{name}"):
+        raise SettingsError(
+            f"{name} stands in the stack's file for all to read. Use: pulumi config set --secret eco2:{name}"
+        )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Backups(Group):
+    """A restore uses the same S3 service and keys as the backups."""
+
+    url: Annotated[str, Key("backupUrl", _if_set(backups._check_url))] = ""
+    endpoint: Annotated[str, Key("backupEndpoint", backups._check_endpoint)] = ""
+    access_key_id: Annotated[str, Key("backupAccessKeyId", check_api_key)] = field(default="", repr=False)
+    secret_access_key: Annotated[str, Key("backupSecretAccessKey", _check_secret_key)] = field(default="", repr=False)
+    role_arn: Annotated[str, Key("backupRoleArn", backups._check_role)] = ""
+    address_ranges: Annotated[str, Key("backupCidrs", cidrs)] = ANYWHERE
+    schedule: Annotated[str, Key("backupSchedule", backups._check_schedule)] = backups.Backups.schedule
+    retention_days: Annotated[int, Key("backupRetentionDays", at_least(1))] = backups.Backups.retention_days
+    max_age_hours: Annotated[int, Key("backupMaxAgeHours", at_least(1))] = backups.Backups.max_age_hours
+    restore_url: Annotated[str, Key("restoreUrl", _if_set(backups._check_url))] = ""
+    restore_time: Annotated[str, Key("restoreTime", _if_set(backups._in_utc))] = ""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if (self.access_key_id == "") != (self.secret_access_key == ""):
+            raise SettingsError("Set both backupAccessKeyId and backupSecretAccessKey, or neither of them.")
+        if self.access_key_id != "" and self.role_arn:
+            raise SettingsError("Set either backupRoleArn, or backupAccessKeyId and backupSecretAccessKey.")
+        if self.restore_time and not self.restore_url:
+            raise SettingsError("restoreTime needs restoreUrl, the backupUrl of the stack that has made the backups.")
+        if self.url and self.url.rstrip("/") == self.restore_url.rstrip("/"):
+            raise SettingsError(
+                f"backupUrl and restoreUrl are both {self.url}, and two databases cannot share one archive. Give "
+                "backupUrl a new path."
+            )
+
+    def _scheduled(self) -> backups.Backups | None:
+        if not self.url:
+            return None
+        return backups.Backups(
+            bucket=self._bucket(self.url),
+            schedule=self.schedule,
+            retention_days=self.retention_days,
+            max_age_hours=self.max_age_hours,
+        )
+
+    def _restore(self) -> backups.Restore | None:
+        if not self.restore_url:
+            return None
+        return backups.Restore(bucket=self._bucket(self.restore_url), time=self.restore_time)
+
+    def _bucket(self, url: str) -> backups.Bucket:
+        return backups.Bucket(
+            url=url,
+            endpoint=self.endpoint,
+            access_key_id=self.access_key_id,
+            secret_access_key=self.secret_access_key,
+            role_arn=self.role_arn,
+            cidrs=cidrs("backupCidrs", self.address_ranges),
+        )

@@ -1,0 +1,73 @@
+"""Settings of PostgreSQL's operator, and of the move to replicated stores. See infra/config/settings.py."""
+
+from dataclasses import dataclass
+from typing import Annotated
+
+from ..library.checks import SettingsError, check_name, one_of
+from ..library.postgres._flows import OPERATOR_NAMESPACE
+from .backups import Backups
+from .keys import Group, Key
+
+_OWN, _EXISTING = "own", "existing"
+_FORWARD, _BACK = "forward", "back"
+
+
+@dataclass(frozen=True, kw_only=True)
+class PostgresOperator(Group):
+    """CloudNativePG's, which a stack needs with highAvailability."""
+
+    whose: Annotated[str, Key("postgresOperator", one_of(_OWN, _EXISTING))] = _OWN
+    namespace: Annotated[str, Key("postgresOperatorNamespace", check_name)] = OPERATOR_NAMESPACE
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.is_own and self.namespace != OPERATOR_NAMESPACE:
+            raise SettingsError(
+                "postgresOperatorNamespace needs postgresOperator existing: the manifest installs the operator in "
+                f"{OPERATOR_NAMESPACE}."
+            )
+
+    @property
+    def is_own(self) -> bool:
+        return self.whose == _OWN
+
+
+def _check_direction(name: str, direction: str) -> None:
+    if direction:
+        one_of(_FORWARD, _BACK)(name, direction)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Move(Group):
+    """Set for the one update in which a running stack gets highAvailability, or gives it up."""
+
+    direction: Annotated[str, Key("moveStores", _check_direction)] = ""
+
+    @property
+    def is_forward(self) -> bool:
+        return self.direction == _FORWARD
+
+    @property
+    def is_back(self) -> bool:
+        return self.direction == _BACK
+
+
+def _check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgres: bool) -> None:
+    """Raises ``SettingsError`` for a move or for backups that this stack cannot make."""
+    if move.direction and move.is_forward != is_high:
+        raise SettingsError(
+            f"moveStores {move.direction} needs highAvailability {str(move.is_forward).lower()}. docs/postgres.md has "
+            "the steps of the move, and of the way back."
+        )
+    for key, url in (("backupUrl", backups.url), ("restoreUrl", backups.restore_url)):
+        if url and not has_own_postgres:
+            raise SettingsError(f"Unset {key}: RDS, or the server of postgresHost, has backups of its own.")
+        if url and not is_high:
+            raise SettingsError(
+                f"{key} needs highAvailability, because CloudNativePG makes and restores the backups. Set that as "
+                f"docs/postgres.md says, or unset {key} and use pg_dump (docs/recovery.md)."
+            )
+    if move.direction and backups.restore_url:
+        raise SettingsError(
+            "restoreUrl starts a new stack from a backup, and moveStores takes the data of a running one. Unset one."
+        )

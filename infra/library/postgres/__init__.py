@@ -1,0 +1,1 @@
+"""PostgreSQL with standbys and backups, run by CloudNativePG."""

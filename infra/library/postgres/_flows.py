@@ -1,0 +1,51 @@
+"""The connections that PostgreSQL's instances and their operator need, whoever uses them."""
+
+import re
+from collections.abc import Iterable, Iterator
+from urllib.parse import urlsplit
+
+from ..cluster import Cluster
+from ..kubernetes.flows import EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
+from ..kubernetes.operators import WEBHOOK_PORT
+from .backups import Bucket
+
+PORT = 5432
+STATUS_PORT = 8000
+"""Where an instance tells the operator, and the other instances, how it is."""
+METRICS_PORT = 9187
+OPERATOR_METRICS_PORT = 8080
+
+OPERATOR_NAMESPACE = "cnpg-system"
+"""The operator's manifest puts its objects there."""
+OPERATOR = Pods(OPERATOR_NAMESPACE, "cloudnative-pg", (("app.kubernetes.io/name", "cloudnative-pg"),))
+
+_SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
+
+
+def instances(name: str, namespace: str) -> Pods:
+    """With the pods of the Jobs that prepare an instance's volume."""
+    return Pods(namespace, name, (("cnpg.io/cluster", name),))
+
+
+def of_instances(cluster: Cluster, pods: Pods, operator: Peer, buckets: Iterable[Bucket]) -> Iterator[Flow]:
+    yield Flow(pods, pods, (PORT, STATUS_PORT))
+    yield Flow(operator, pods, (STATUS_PORT,))
+    yield Flow(pods, Addresses(cluster.api_cidrs), cluster.api_ports)
+    yield from dict.fromkeys(_to_bucket(pods, bucket) for bucket in buckets)
+
+
+def of_operator(cluster: Cluster) -> Iterator[Flow]:
+    """It serves the databases of every namespace. The policies of each still decide whether it gets in."""
+    api = Addresses(cluster.api_cidrs)
+    yield Flow(OPERATOR, api, cluster.api_ports)
+    yield Flow(OPERATOR, EVERY_NAMESPACE, (STATUS_PORT,))
+    yield Flow(api, OPERATOR, (WEBHOOK_PORT,))
+    if cluster.webhook_namespace:
+        yield Flow(Namespace(cluster.webhook_namespace), OPERATOR, (WEBHOOK_PORT,))
+
+
+def _to_bucket(pods: Pods, bucket: Bucket) -> Flow:
+    url = urlsplit(bucket.endpoint)
+    service = _SERVICE_HOST.fullmatch(url.hostname or "")
+    server = Namespace(service["namespace"]) if service else Addresses(tuple(bucket.cidrs))
+    return Flow(pods, server, (url.port or (80 if url.scheme == "http" else 443),))

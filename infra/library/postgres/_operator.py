@@ -1,0 +1,73 @@
+"""CloudNativePG's operator from its pinned manifest, with a second pod: no standby is promoted while it is away."""
+
+import copy
+from collections.abc import Sequence
+
+import pulumi
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
+
+from ..cluster import Cluster
+from ..kubernetes.disruption import one_at_a_time
+from ..kubernetes.manifests import KubernetesObject, Manifest
+from ..kubernetes.operators import PROVIDER_VERSION, Operator, OperatorArgs, type_token
+from ..kubernetes.placement import off_nodes, spread
+from ._flows import OPERATOR, OPERATOR_METRICS_PORT
+
+NAME = "postgres-operator"
+_CPU_LIMIT = "1"
+"""The manifest's tenth of a core would slow down its start, and a failover."""
+_START_SECONDS = 300
+_DEFINITION = "clusters.postgresql.cnpg.io"
+
+
+def manifest(cluster: Cluster) -> Manifest:
+    return Manifest("postgresOperatorManifest", cluster.operators.postgres_manifest, cluster.operators.postgres_sha256)
+
+
+def install(cluster: Cluster, parent: pulumi.Resource, needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
+    """Returns what a database has to wait for: the webhooks' Service counts as made when a pod answers behind it."""
+    objects = manifest(cluster).objects()
+    [deployment] = (one for one in objects if one["kind"] == "Deployment")
+    [service] = (one for one in objects if one["kind"] == "Service")
+    [container] = deployment["spec"]["template"]["spec"]["containers"]
+    image = cluster.images.postgres_operator or container["image"]
+    args = OperatorArgs(
+        objects=[*(one for one in objects if one not in (deployment, service)), _doubled(deployment, cluster)],
+        image=image,
+        pull_policy=cluster.images.pull_policy,
+        # Each instance copies the program that manages it out of this image.
+        env={"OPERATOR_IMAGE_NAME": image},
+        metrics_port=OPERATOR_METRICS_PORT,
+        has_probes=True,
+    )
+    protection = [_protect_definition] if cluster.protect_data else []
+    opts = pulumi.ResourceOptions(parent=parent, depends_on=list(needed), transformations=protection)
+    operator = Operator(NAME, args, opts)
+    after = pulumi.ResourceOptions(parent=parent, depends_on=[operator], version=PROVIDER_VERSION)
+    pods = dict(OPERATOR.labels)
+    one_at_a_time(NAME, ObjectMetaArgs(name=OPERATOR.name, namespace=OPERATOR.namespace, labels=pods), pods, after)
+    return [operator, pulumi.CustomResource(type_token(service), f"{NAME}-webhooks", service, after)]
+
+
+def _doubled(released: KubernetesObject, cluster: Cluster) -> KubernetesObject:
+    """Two pods on different nodes, which elect a leader, with probes that bear a busy node."""
+    deployment = copy.deepcopy(released)
+    deployment["spec"]["replicas"] = 2
+    pod = deployment["spec"]["template"]["spec"]
+    pod["topologySpreadConstraints"] = spread(dict(OPERATOR.labels))
+    if affinity := off_nodes(cluster.node_domain):
+        pod["affinity"] = affinity
+    [container] = pod["containers"]
+    container["resources"]["limits"]["cpu"] = _CPU_LIMIT
+    for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
+        container[probe]["timeoutSeconds"] = 3
+    container["startupProbe"] |= {"periodSeconds": 2, "failureThreshold": _START_SECONDS // 2}
+    return deployment
+
+
+def _protect_definition(made: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
+    """Kubernetes deletes every database with the definition of their kind."""
+    if not made.name.endswith(f"customresourcedefinition-{_DEFINITION}"):
+        return None
+    protected = pulumi.ResourceOptions.merge(made.opts, pulumi.ResourceOptions(protect=True))
+    return pulumi.ResourceTransformationResult(made.props, protected)

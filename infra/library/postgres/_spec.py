@@ -1,0 +1,242 @@
+"""What CloudNativePG is told of a database: the specs of its Cluster, ImageCatalog and ScheduledBackup."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ..checks import SettingsError, at_least
+from ..cluster import Cluster
+from ..kubernetes.placement import HOSTNAME, ZONE, off_nodes
+from ..kubernetes.resources import Resources, amount, quantity, requirements
+from ._flows import instances
+from .backups import Backups, Bucket, Restore, _in_utc
+
+API_GROUP = "postgresql.cnpg.io"
+SUPERUSER = "postgres"
+SOURCE = "source"
+"""The Cluster's name for where its first data come from."""
+KEY_ID, SECRET_KEY = "access-key-id", "secret-access-key"
+
+Spec = dict[str, Any]
+
+_MIB = 2**20
+_OLDEST_MAJOR = 17
+"""The first with a sort order that does not depend on the image's C library."""
+_MAJOR = re.compile(r"[^:@]+:([0-9]{2})(?:[._@-].*)?")
+_IDENTIFIER = re.compile(r"[a-z_][a-z0-9_]{0,62}")
+_LOCALE = "C.UTF-8"
+
+
+@dataclass(frozen=True)
+class Import:
+    """A server from which a new database copies its data and roles. Its superuser has the owner's password."""
+
+    host: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Database:
+    """The checked arguments of a ``PostgreSQL``."""
+
+    name: str
+    namespace: str
+    cluster: Cluster
+    database: str
+    owner: str
+    instances: int
+    storage: str
+    resources: Resources
+    parameters: Mapping[str, str | int]
+    backups: Backups | None
+    source: Restore | Import | None
+
+    def __post_init__(self) -> None:
+        at_least(3)("instances", self.instances)
+        quantity("storage", self.storage)
+        for argument, value in vars(self.resources).items():
+            quantity(f"resources.{argument}", value)
+        for argument in ("database", "owner"):
+            if not _IDENTIFIER.fullmatch(value := getattr(self, argument)):
+                raise SettingsError(f"{argument} must be at most 63 small letters, digits and _ (got {value!r}).")
+        if major(image := self.cluster.images.postgres_cluster) < _OLDEST_MAJOR:
+            raise SettingsError(f"The image of PostgreSQL must be version {_OLDEST_MAJOR} or later (got {image!r}).")
+        if len({bucket.role_arn for bucket in self.buckets.values()} - {""}) > 1:
+            raise SettingsError("backups and restore need the same role_arn: the pods have one ServiceAccount.")
+        if self.backups and isinstance(self.source, Restore):
+            written, read = self.backups.bucket, self.source.bucket
+            if _place(written, self.name) == _place(read, self.source.name or self.name):
+                raise SettingsError(
+                    f"backups would be written to {written.url}, from which restore reads. Give the new database a "
+                    "path of its own."
+                )
+
+    @property
+    def buckets(self) -> dict[str, Bucket]:
+        """By the name of the Secret that holds their keys, if they have any."""
+        uses = {"backups": self.backups, "restore": self.source if isinstance(self.source, Restore) else None}
+        return {f"{self.name}-{purpose}": use.bucket for purpose, use in uses.items() if use}
+
+    @property
+    def secret_name(self) -> str:
+        return f"{self.name}-owner"
+
+
+def _place(bucket: Bucket, name: str) -> tuple[str, ...]:
+    return bucket.endpoint.rstrip("/"), bucket.url.rstrip("/"), name
+
+
+def major(image: str) -> int:
+    """The version that the image's tag begins with. An image whose tag names none is taken for the oldest."""
+    found = _MAJOR.fullmatch(image.rpartition("/")[2])
+    return int(found[1]) if found else _OLDEST_MAJOR
+
+
+def catalog_spec(database: Database) -> Spec:
+    """By a catalog the operator takes any tag, and a digest alone."""
+    image = database.cluster.images.postgres_cluster
+    return {"images": [{"major": major(image), "image": image}]}
+
+
+def schedule_spec(name: str, backups: Backups) -> Spec:
+    """The operator's schedules begin with seconds."""
+    return {
+        "cluster": {"name": name},
+        "schedule": " ".join(("0", *backups.schedule.split())),
+        "immediate": True,
+        "backupOwnerReference": "cluster",
+    }
+
+
+def cluster_spec(database: Database) -> Spec:
+    cluster = database.cluster
+    catalog = {"apiGroup": API_GROUP, "kind": "ImageCatalog", "name": database.name}
+    superuser = {"enableSuperuserAccess": True, "superuserSecret": {"name": database.secret_name}}
+    storage_class = {"storageClass": cluster.storage_class} if cluster.storage_class else {}
+    return {
+        "instances": database.instances,
+        "imageCatalogRef": {**catalog, "major": major(cluster.images.postgres_cluster)},
+        "imagePullPolicy": cluster.images.pull_policy,
+        "storage": {"size": database.storage, **storage_class},
+        "resources": requirements(database.resources),
+        "postgresql": {
+            "parameters": _parameters(database),
+            # A commit waits for one standby, and a standby is promoted only if it is sure to have every commit.
+            "synchronous": {"method": "any", "number": 1, "dataDurability": "required", "failoverQuorum": True},
+        },
+        # An update hands over to a standby that has it already, which is quicker than a restart of the primary.
+        "primaryUpdateMethod": "switchover",
+        # Pools never close their connections, so waiting for clients to leave would only prolong an outage.
+        "smartShutdownTimeout": 0,
+        # So long a primary that hands over may try to archive its log. The standbys have the log in any case.
+        "switchoverDelay": 60,
+        **(superuser if database.owner == SUPERUSER else {}),
+        **_placement(database),
+        **_start(database),
+        **_backups(database),
+        **_access_to_buckets(database),
+    }
+
+
+def _parameters(database: Database) -> dict[str, str]:
+    resources = database.resources
+    cache = min(amount(resources.memory_limit) / 4, amount(resources.memory_request))
+    own = {
+        # The operator refuses more than the memory request.
+        "shared_buffers": f"{int(cache / _MIB)}MB",
+        # Without a limit, the log that is kept for an absent standby would fill the primary's volume.
+        "max_slot_wal_keep_size": f"{int(amount(database.storage) / 4 / _MIB)}MB",
+    }
+    return {key: str(value) for key, value in {**own, **database.parameters}.items()}
+
+
+def _placement(database: Database) -> Spec:
+    avoided = off_nodes(database.cluster.node_domain)
+    pods = {**dict(instances(database.name, database.namespace).labels), "cnpg.io/podRole": "instance"}
+    return {
+        "affinity": {
+            "podAntiAffinityType": "required",
+            "topologyKey": HOSTNAME,
+            **({"nodeAffinity": avoided.node_affinity} if avoided else {}),
+        },
+        "topologySpreadConstraints": [
+            {
+                "maxSkew": 1,
+                "topologyKey": ZONE,
+                "whenUnsatisfiable": "ScheduleAnyway",
+                "labelSelector": {"matchLabels": pods},
+            }
+        ],
+    }
+
+
+def _start(database: Database) -> Spec:
+    """The operator reads this once, when it makes the first instance."""
+    owned = {"database": database.database, "owner": database.owner, "secret": {"name": database.secret_name}}
+    locale = {"localeProvider": "builtin", "builtinLocale": _LOCALE, "localeCollate": _LOCALE, "localeCType": _LOCALE}
+    initdb = {**owned, **locale, "encoding": "UTF8", "dataChecksums": True}
+    match database.source:
+        case Restore(bucket=bucket, name=name, time=time):
+            target = {"recoveryTarget": {"targetTime": _in_utc("time", time)}} if time else {}
+            store = {**_store(bucket, f"{database.name}-restore"), "serverName": name or database.name}
+            return {
+                "bootstrap": {"recovery": {**owned, "source": SOURCE, **target}},
+                "externalClusters": [{"name": SOURCE, "barmanObjectStore": store}],
+            }
+        case Import(host):
+            # A monolith keeps owners and grants. The other type would take the owner's superuser rights away.
+            what = {"type": "monolith", "databases": [database.database], "roles": ["*"]}
+            server = {
+                "connectionParameters": {"host": host, "user": SUPERUSER, "dbname": "postgres"},
+                "password": {"name": database.secret_name, "key": "password"},
+            }
+            return {
+                "bootstrap": {"initdb": {**initdb, "import": {**what, "source": {"externalCluster": SOURCE}}}},
+                "externalClusters": [{"name": SOURCE, **server}],
+            }
+        case _:
+            return {"bootstrap": {"initdb": initdb}}
+
+
+def _backups(database: Database) -> Spec:
+    if database.backups is None:
+        return {}
+    compressed = {"wal": {"compression": "gzip"}, "data": {"compression": "gzip", "immediateCheckpoint": True}}
+    return {
+        "backup": {
+            "barmanObjectStore": {**_store(database.backups.bucket, f"{database.name}-backups"), **compressed},
+            "retentionPolicy": f"{database.backups.retention_days}d",
+            # A standby's backup counts as done before the archive has the log that a restore needs.
+            "target": "primary",
+        }
+    }
+
+
+def _store(bucket: Bucket, secret: str) -> Spec:
+    keys = {"accessKeyId": {"name": secret, "key": KEY_ID}, "secretAccessKey": {"name": secret, "key": SECRET_KEY}}
+    return {
+        "destinationPath": bucket.url,
+        **({"endpointURL": bucket.endpoint} if bucket.endpoint else {}),
+        "s3Credentials": keys if bucket._has_keys else {"inheritFromIAMRole": True},
+    }
+
+
+def _access_to_buckets(database: Database) -> Spec:
+    spec: Spec = {}
+    for bucket in database.buckets.values():
+        if bucket.role_arn:
+            annotations = {"eks.amazonaws.com/role-arn": bucket.role_arn}
+            spec["serviceAccountTemplate"] = {"metadata": {"annotations": annotations}}
+        if bucket.endpoint:
+            # Not every S3 service knows the checksums that the client of AWS adds by itself.
+            names = ("AWS_REQUEST_CHECKSUM_CALCULATION", "AWS_RESPONSE_CHECKSUM_VALIDATION")
+            spec["env"] = [{"name": name, "value": "when_required"} for name in names]
+    return spec
+
+
+def restored_from(spec: Mapping[str, Any]) -> tuple[object, ...] | None:
+    """What tells one restore from another in a Cluster's spec. None if it starts in another way."""
+    if "recovery" not in spec["bootstrap"]:
+        return None
+    store = spec["externalClusters"][0]["barmanObjectStore"]
+    return store["destinationPath"], store["serverName"], spec["bootstrap"]["recovery"].get("recoveryTarget")

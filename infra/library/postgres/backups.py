@@ -1,0 +1,137 @@
+"""Where PostgreSQL's backups are kept, when they are made, and which one a new database starts from."""
+
+import re
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from ipaddress import ip_network
+from urllib.parse import urlsplit
+
+import pulumi
+
+from ..checks import SettingsError, at_least, check_name
+from ..cluster import _are
+from ..kubernetes.flows import ANYWHERE
+
+_URL = re.compile(r"s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._=-]+)*/?")
+_ROLE = re.compile(r"arn:[a-z-]+:iam::[0-9]{12}:role/[\w+=,.@/-]+")
+_CRON_FIELDS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 6))
+_CRON_PART = re.compile(r"(?:\*|([0-9]{1,2})(?:-([0-9]{1,2}))?)(?:/[1-9][0-9]?)?")
+
+
+def _check_url(name: str, url: str) -> None:
+    if not _URL.fullmatch(url):
+        raise SettingsError(f"{name} must be a bucket and a path such as s3://my-backups/prod (got {url!r}).")
+
+
+def _check_endpoint(name: str, endpoint: str) -> None:
+    """The message leaves the value out, because it may hold a password."""
+    try:
+        parts = urlsplit(endpoint)
+        is_good = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and "@" not in parts.netloc
+    except ValueError:
+        is_good = False
+    if endpoint and not is_good:
+        raise SettingsError(f"{name} must be an address such as https://s3.example.com, without user or password.")
+
+
+def _check_role(name: str, arn: str) -> None:
+    if arn and not _ROLE.fullmatch(arn):
+        raise SettingsError(f"{name} must be like arn:aws:iam::123456789012:role/backups (got {arn!r}).")
+
+
+def _check_schedule(name: str, schedule: str) -> None:
+    fields = schedule.split()
+    if len(fields) != len(_CRON_FIELDS) or not all(map(_is_cron_field, fields, _CRON_FIELDS)):
+        raise SettingsError(
+            f"{name} must be five numeric fields of cron, such as '0 3 * * *' for 03:00 UTC every day, with 0 for "
+            f"Sunday (got {schedule!r})."
+        )
+
+
+def _is_cron_field(text: str, limits: tuple[int, int]) -> bool:
+    least, most = limits
+    return all(
+        part and least <= int(part[1] or least) <= int(part[2] or part[1] or most) <= most
+        for part in map(_CRON_PART.fullmatch, text.split(","))
+    )
+
+
+def _in_utc(name: str, time: str) -> str:
+    """A point in time as CloudNativePG reads it. Without its zone, a time would be hours off for most users."""
+    try:
+        moment = datetime.fromisoformat(time)
+        if moment.tzinfo is not None:
+            return moment.astimezone(UTC).isoformat(" ", "microseconds")
+    except (ValueError, OverflowError):
+        pass
+    raise SettingsError(f"{name} must be a time with its zone, such as 2026-03-01T14:30:00Z (got {time!r}).")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Bucket:
+    """A path in an S3 bucket, which exists, and the way to it. Without keys, the pods' IAM role is used."""
+
+    url: str
+    """Such as ``s3://my-backups/prod``. Each database needs a path of its own, which is empty at first."""
+    endpoint: str = ""
+    """Address of an S3 service other than that of AWS."""
+    access_key_id: pulumi.Input[str] = field(default="", repr=False)
+    """The first of the two keys. Both are kept in a Secret."""
+    secret_access_key: pulumi.Input[str] = field(default="", repr=False)
+    """The second key."""
+    role_arn: str = ""
+    """IAM role for the ServiceAccount of the database's pods on EKS, in place of keys."""
+    cidrs: tuple[str, ...] = (ANYWHERE,)
+    """Address ranges of the S3 service, unless ``endpoint`` names a Service of the cluster."""
+
+    def __post_init__(self) -> None:
+        _check_url("url", self.url)
+        _check_endpoint("endpoint", self.endpoint)
+        _check_role("role_arn", self.role_arn)
+        if (self.access_key_id == "") != (self.secret_access_key == ""):
+            raise SettingsError("A bucket needs both access_key_id and secret_access_key, or neither of them.")
+        if self._has_keys and self.role_arn:
+            raise SettingsError("A bucket takes either keys or role_arn, and it has both.")
+        if not _are(ip_network, self.cidrs):
+            raise SettingsError(f"cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
+
+    @property
+    def _has_keys(self) -> bool:
+        return self.access_key_id != ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Backups:
+    """Base backups on a schedule, the first one at once, and the archive of the write-ahead log between them."""
+
+    bucket: Bucket
+    """Where they are kept."""
+    schedule: str = "0 3 * * *"
+    """When a base backup is made: five fields of cron, in UTC."""
+    retention_days: int = 30
+    """Any moment of so many days can be restored. Older backups are deleted."""
+    max_age_hours: int = 26
+    """An alert fires when the last good base backup is older."""
+
+    def __post_init__(self) -> None:
+        _check_schedule("schedule", self.schedule)
+        at_least(1)("retention_days", self.retention_days)
+        at_least(1)("max_age_hours", self.max_age_hours)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Restore:
+    """The backups from which a new database starts. They are only read."""
+
+    bucket: Bucket
+    """Where they are."""
+    name: str = ""
+    """Name of the ``PostgreSQL`` that has made them. Empty: the same as the new one's."""
+    time: str = ""
+    """The moment to return to, such as ``2026-03-01T14:30:00Z``. Empty: the end of the archive."""
+
+    def __post_init__(self) -> None:
+        if self.name:
+            check_name("name", self.name)
+        if self.time:
+            _in_utc("time", self.time)

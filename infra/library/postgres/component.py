@@ -1,0 +1,234 @@
+"""``PostgreSQL``: a primary and its standbys with all that they need, run by CloudNativePG."""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+
+import pulumi
+from pulumi_kubernetes.apiextensions import CustomResource
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
+
+from ..checks import SettingsError, check_name
+from ..cluster import Cluster
+from ..kubernetes._hooks import Inputs, before_update
+from ..kubernetes.credentials import secret
+from ..kubernetes.flows import Flow, Namespace, Pods
+from ..kubernetes.labels import labels, metadata_of
+from ..kubernetes.namespaces import Namespaces, NamespacesArgs
+from ..kubernetes.network import Network, NetworkArgs
+from ..kubernetes.resources import Resources
+from ..monitoring._stores import watch_postgres
+from . import _flows, _operator, _spec
+from .backups import Backups, Restore
+
+_COMPONENT = "postgres"
+_ANY_CLUSTER = Cluster()
+_RESOURCES = Resources(cpu_request="200m", cpu_limit="1", memory_request="1Gi", memory_limit="1Gi")
+_LONGEST_NAME = 50
+"""The operator's own limit."""
+_TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
+_COPY_TIMEOUTS = pulumi.CustomTimeouts(create="2h", update="2h", delete="10m")
+"""For a database that starts with data."""
+
+
+class PostgreSQL(pulumi.ComponentResource):
+    """A Cluster of CloudNativePG in a closed namespace of its own, with its operator, backups and monitoring.
+
+    Ready when every instance is, and the log reaches the bucket if there is one. Clients have to depend on it.
+    """
+
+    name: str
+    """The Cluster's name."""
+    namespace: str
+    """The Cluster's namespace."""
+    host: str
+    """DNS name within the cluster that leads to the primary."""
+    port: int = _flows.PORT
+    """PostgreSQL's port."""
+    pods: Pods
+    """The instances, as the server of a ``Flow``."""
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        password: pulumi.Input[str],
+        cluster: Cluster = _ANY_CLUSTER,
+        namespace: str = "",
+        database: str = "app",
+        owner: str = "app",
+        clients: Sequence[str] = (),
+        instances: int = 3,
+        storage: str = "10Gi",
+        resources: Resources = _RESOURCES,
+        parameters: Mapping[str, str | int] | None = None,
+        backups: Backups | None = None,
+        restore: Restore | None = None,
+        install_operator: bool = True,
+        operator_namespace: str = _flows.OPERATOR_NAMESPACE,
+        create_namespaces: bool = True,
+        opts: pulumi.ResourceOptions | None = None,
+    ) -> None:
+        """
+        Args:
+            name: Name of the Cluster. Its pods are ``NAME-1``, ``NAME-2`` and so on.
+            password: Password of ``owner``. A new one takes effect without a restart.
+            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus, and the images to use.
+            namespace: Where the instances run. Empty: the namespace that is called like the Cluster.
+            database: The database that is made at the first start.
+            owner: The role that owns it. Only with ``postgres`` can the superuser log in over the network.
+            clients: Namespaces whose pods may connect.
+            instances: The primary and its standbys, 3 or more, each on a node of its own.
+            storage: Volume of each instance.
+            resources: CPU and memory of each instance.
+            parameters: PostgreSQL's settings, such as ``{"max_connections": 200}``.
+            backups: Scheduled backups to an S3 bucket. None: there are none.
+            restore: The backups from which a new database starts. It is refused for one that exists.
+            install_operator: Installs CloudNativePG's operator, which a cluster can have only once. Removing it
+                deletes every database of CloudNativePG in the cluster.
+            operator_namespace: Where the operator runs, if it is not installed here.
+            create_namespaces: Creates the namespaces of the instances and of the operator, with their
+                NetworkPolicies. False: they exist, and their owner opens what is needed.
+            opts: Pulumi's options.
+        """
+        self.name, self.namespace = name, namespace or name
+        check_name("The database's name", name, _LONGEST_NAME)
+        check_name("namespace", self.namespace)
+        _check_clients(clients)
+        _check_operator(name, cluster, install_operator, operator_namespace)
+        self.host = f"{name}-rw.{self.namespace}.svc"
+        self.pods = _flows.instances(name, self.namespace)
+        self._database = _spec.Database(
+            name=name,
+            namespace=self.namespace,
+            cluster=cluster,
+            database=database,
+            owner=owner,
+            instances=instances,
+            storage=storage,
+            resources=resources,
+            parameters=parameters or {},
+            backups=backups,
+            source=restore or self._imported(),
+        )
+        super().__init__("eco2:postgres:PostgreSQL", name, None, opts)
+        closed = [self._closed(clients, install_operator, operator_namespace)] if create_namespaces else []
+        installed = _operator.install(cluster, self, closed) if install_operator else []
+        self._declare([*closed, *installed], self._secrets(password, closed))
+        watch_postgres(
+            name,
+            namespace=self.namespace,
+            instances=instances,
+            backup_max_age_hours=backups.max_age_hours if backups else 0,
+            cluster=cluster,
+            opts=self._after(closed),
+        )
+        self.register_outputs({"host": self.host})
+
+    def _imported(self) -> _spec.Import | None:
+        """The server whose data a subclass starts with."""
+        return None
+
+    def _before_start(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
+        """What a subclass declares between the operator and the first instance."""
+        return ()
+
+    def _closed(self, clients: Sequence[str], own_operator: bool, operator_namespace: str) -> pulumi.Resource:
+        cluster = self._database.cluster
+        names = tuple(dict.fromkeys((self.namespace, *([operator_namespace] if own_operator else []))))
+        spaces = Namespaces(self.name, NamespacesArgs(protect=cluster.protect_data, names=names), self._after([]))
+        rows = tuple(self._flows(clients, own_operator, operator_namespace))
+        return Network(self.name, NetworkArgs(flows=rows, dns=cluster.dns, names=names), self._after([spaces]))
+
+    def _flows(self, clients: Sequence[str], own_operator: bool, operator_namespace: str) -> Iterator[Flow]:
+        cluster = self._database.cluster
+        operator = _flows.OPERATOR if own_operator else Namespace(operator_namespace)
+        yield from _flows.of_instances(cluster, self.pods, operator, self._database.buckets.values())
+        yield from (Flow(Namespace(client), self.pods, (self.port,)) for client in clients)
+        if own_operator:
+            yield from _flows.of_operator(cluster)
+        if cluster.prometheus_namespace:
+            yield Flow(Namespace(cluster.prometheus_namespace), self.pods, (_flows.METRICS_PORT,))
+
+    def _secrets(self, password: pulumi.Input[str], needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
+        database = self._database
+        contents: dict[str, Mapping[str, pulumi.Input[str]]] = {
+            name: {_spec.KEY_ID: bucket.access_key_id, _spec.SECRET_KEY: bucket.secret_access_key}
+            for name, bucket in database.buckets.items()
+            if bucket._has_keys
+        }
+        contents[database.secret_name] = {"username": database.owner, "password": password}
+        # By this label the operator notices a change.
+        watched = {**labels(self.name, _COMPONENT), "cnpg.io/reload": "true"}
+        return [
+            secret(
+                name, ObjectMetaArgs(name=name, namespace=self.namespace, labels=watched), values, self._after(needed)
+            )
+            for name, values in contents.items()
+        ]
+
+    def _declare(self, operator: Sequence[pulumi.Resource], secrets: Sequence[pulumi.Resource]) -> None:
+        database = self._database
+        catalog = self._object("ImageCatalog", _spec.catalog_spec(database), self._after(operator))
+        opts = pulumi.ResourceOptions(
+            parent=self,
+            depends_on=[catalog, *secrets, *self._before_start(operator)],
+            protect=database.cluster.protect_data,
+            custom_timeouts=_COPY_TIMEOUTS if database.source else _TIMEOUTS,
+            hooks=before_update(f"postgres-restore-{self.namespace}-{self.name}", _check_restore),
+        )
+        made = self._object("Cluster", _spec.cluster_spec(database), opts, {"pulumi.com/waitFor": _ready(database)})
+        if database.backups:
+            self._object("ScheduledBackup", _spec.schedule_spec(self.name, database.backups), self._after([made]))
+
+    def _object(
+        self, kind: str, spec: _spec.Spec, opts: pulumi.ResourceOptions, annotations: Mapping[str, str] | None = None
+    ) -> CustomResource:
+        metadata = metadata_of(self.name, self.namespace, self.name, _COMPONENT, annotations)
+        return CustomResource(self.name, f"{_spec.API_GROUP}/v1", kind, spec=spec, metadata=metadata, opts=opts)
+
+    def _after(self, needed: Sequence[pulumi.Resource]) -> pulumi.ResourceOptions:
+        return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
+
+
+def _ready(database: _spec.Database) -> str:
+    """The operator refuses to archive into a path that has another database's backups, so the update fails there.
+
+    An import does not wait for the bucket, because its clients wait meanwhile.
+    """
+    if database.backups and not isinstance(database.source, _spec.Import):
+        return json.dumps(["condition=Ready", "condition=ContinuousArchiving"])
+    return "condition=Ready"
+
+
+def _check_clients(clients: Sequence[str]) -> None:
+    if isinstance(clients, str):
+        raise SettingsError(f"clients must be a list, such as [{clients!r}].")
+    for client in clients:
+        check_name("Each of clients", client)
+
+
+def _check_operator(name: str, cluster: Cluster, is_installed_here: bool, namespace: str) -> None:
+    check_name("operator_namespace", namespace)
+    if not is_installed_here:
+        return
+    if namespace != _flows.OPERATOR_NAMESPACE:
+        raise SettingsError(
+            "operator_namespace needs install_operator=False: the manifest installs the operator in "
+            f"{_flows.OPERATOR_NAMESPACE}."
+        )
+    if cluster is _ANY_CLUSTER:
+        raise SettingsError(
+            f"The database {name} needs the checksum of the operator's manifest, which comes with "
+            "cluster=cluster_from_config(), or install_operator=False if the cluster has CloudNativePG."
+        )
+    _operator.manifest(cluster).verified()
+
+
+def _check_restore(old: Inputs, new: Inputs) -> None:
+    """The operator would accept the change and restore nothing."""
+    wanted = _spec.restored_from(new["spec"])
+    if wanted and wanted != _spec.restored_from(old["spec"]):
+        raise SettingsError(
+            f"The database {new['metadata']['name']} exists, so nothing would be restored from {wanted[0]}. Restore "
+            "into a new stack, and take the setting out of this one. See docs/postgres.md."
+        )

@@ -1,0 +1,152 @@
+"""PostgreSQL with highAvailability: the library's component behind the Service that the single server had."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+import pulumi
+from pulumi_kubernetes.core import v1 as core
+
+from ...config.network import cidrs, port_numbers
+from ...config.settings import Settings
+from ...library.cluster import Cluster
+from ...library.kubernetes._hooks import before_update
+from ...library.kubernetes.flows import Flow, Namespace, pods_of
+from ...library.kubernetes.labels import metadata_of
+from ...library.postgres import _flows, _operator
+from ...library.postgres._spec import Import
+from ...library.postgres.component import PostgreSQL
+from ...library.stores.store import _expose, _run
+from ..namespaces import POSTGRES as NAMESPACE
+from . import _guards, _move
+from .postgres_config import DATABASE, LOGICAL_LOG, PORT, USER, _tuning
+from .server import COMPONENT, Postgres, PostgresArgs, server
+
+INSTANCES = _flows.instances(_move.CLUSTER, NAMESPACE)
+_SINGLE = pods_of(NAMESPACE, COMPONENT, COMPONENT)
+
+
+def operator_namespaces(config: Settings) -> list[str]:
+    return [_flows.OPERATOR_NAMESPACE] if config._installs_postgres_operator else []
+
+
+def verify_manifest(config: Settings) -> None:
+    if config._installs_postgres_operator:
+        _operator.manifest(_cluster(config)).verified()
+
+
+def with_flows(rows: Iterable[Flow], config: Settings) -> tuple[Flow, ...]:
+    """The stack's rows, which name the single server, for the servers that the settings ask for."""
+    moves = config.move.direction and config._has_own_postgres
+    of_move = [Flow(_move.PODS, _SINGLE, (PORT,))] if moves else []
+    if not config._has_replicated_postgres:
+        return (*rows, *of_move)
+    if moves:
+        of_move += [Flow(_move.PODS, INSTANCES, (PORT,)), Flow(INSTANCES, _SINGLE, (PORT,))]
+    return (*(new for row in rows for new in _to_instances(row, config)), *_own_flows(config), *of_move)
+
+
+def _to_instances(row: Flow, config: Settings) -> Iterator[Flow]:
+    if row.server != _SINGLE or config.move.is_forward:
+        yield row
+    if row.server == _SINGLE and row.ports == (PORT,):
+        yield replace(row, server=INSTANCES)
+    elif row.server == _SINGLE:
+        yield Flow(row.client, INSTANCES, (_flows.METRICS_PORT,))
+
+
+def _own_flows(config: Settings) -> Iterator[Flow]:
+    cluster, settings = _cluster(config), config.postgres_operator
+    buckets = [use.bucket for use in (config.backups._scheduled(), config.backups._restore()) if use]
+    operator = _flows.OPERATOR if settings.is_own else Namespace(settings.namespace)
+    yield from _flows.of_instances(cluster, INSTANCES, operator, buckets)
+    if settings.is_own:
+        yield from _flows.of_operator(cluster)
+
+
+def _cluster(config: Settings) -> Cluster:
+    """Without a Prometheus: the monitors and alerts are rows of the stack's own tables."""
+    return Cluster(
+        images=config.images,
+        operators=config.operators,
+        storage_class=config.storage.storage_class,
+        protect_data=config.storage.protect_data,
+        node_domain=config.rabbitmq.node_domain,
+        api_cidrs=cidrs("kubernetesApiCidrs", config.network.kubernetes_api_cidrs),
+        api_ports=port_numbers("kubernetesApiPorts", config.network.kubernetes_api_ports),
+        webhook_namespace=config.network.webhook_namespace,
+    )
+
+
+class Store(Postgres):
+    """The database in the form that the settings ask for. Its host is the same in every form."""
+
+    def __init__(self, name: str, args: PostgresArgs, config: Settings, opts: pulumi.ResourceOptions) -> None:
+        self._config = config
+        super().__init__(name, args, opts)
+
+    def _serve(self, name: str, args: PostgresArgs) -> None:
+        config = self._config
+        if config.move.is_forward:
+            # Unprotected, for the next update to delete. Its volume stays.
+            single = _run(name, replace(args, storage=replace(args.storage, protect_data=False)), server(args), self)
+            closed = _move.step("close", config, self, [_instances(config, self, [], single)])
+            _service(name, pulumi.ResourceOptions(parent=self, depends_on=[closed]))
+        elif config.availability.high:
+            guarded = pulumi.ResourceOptions(parent=self, hooks=before_update("store-service", _guards.check_service))
+            _instances(config, self, [_service(name, guarded)])
+        elif config.move.is_back:
+            single = _run(name, args, server(args), self)
+            _expose(name, args, server(args), self, _move.step("reopen", config, self, [single]))
+        else:
+            super()._serve(name, args)
+
+
+class _Moved(PostgreSQL):
+    """Starts with the data of the single server, which takes changes until the operator is there."""
+
+    def __init__(self, name: str, config: Settings, single: pulumi.Resource, **arguments: Any) -> None:
+        self._config, self._single = config, single
+        super().__init__(name, **arguments)
+
+    def _imported(self) -> Import:
+        return Import(_move.SINGLE_HOST)
+
+    def _before_start(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
+        return [_move.step("freeze", self._config, self, [self._single, *operator])]
+
+
+def _instances(
+    config: Settings, parent: pulumi.Resource, needed: Sequence[pulumi.Resource], single: pulumi.Resource | None = None
+) -> PostgreSQL:
+    settings = config.postgres
+    make = partial(_Moved, config=config, single=single) if single else PostgreSQL
+    return make(
+        _move.CLUSTER,
+        password=settings.password,
+        cluster=_cluster(config),
+        namespace=NAMESPACE,
+        database=DATABASE,
+        owner=USER,
+        storage=settings.storage,
+        resources=settings.resources,
+        # The library fits the cache to the memory request. The limit of the log also bounds a former primary's slot.
+        parameters={
+            key: value for key, value in {**_tuning(settings), **LOGICAL_LOG}.items() if key != "shared_buffers"
+        },
+        backups=config.backups._scheduled(),
+        restore=config.backups._restore(),
+        install_operator=config.postgres_operator.is_own,
+        operator_namespace=config.postgres_operator.namespace,
+        create_namespaces=False,
+        opts=pulumi.ResourceOptions(parent=parent, depends_on=list(needed)),
+    )
+
+
+def _service(name: str, opts: pulumi.ResourceOptions) -> core.Service:
+    """The operator moves the label to each new primary. The Service may be there before the first one."""
+    primary = {**dict(INSTANCES.labels), "cnpg.io/instanceRole": "primary"}
+    port = core.ServicePortArgs(name=COMPONENT, port=PORT, target_port=PORT)
+    metadata = metadata_of(name, NAMESPACE, name, COMPONENT, {"pulumi.com/skipAwait": "true"})
+    return core.Service(name, metadata=metadata, spec=core.ServiceSpecArgs(selector=primary, ports=[port]), opts=opts)
