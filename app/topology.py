@@ -98,7 +98,10 @@ class Policy:
 
 @dataclass(frozen=True, kw_only=True)
 class Task:
-    """A Celery task and the queue that it runs on. Its retries go through ``ladder``, in this order."""
+    """A Celery task and the queue that it runs on. Its retries go through ``ladder``, in this order.
+
+    A rung may be there several times.
+    """
 
     name: str
     exchange: str
@@ -142,13 +145,15 @@ SCAN_WAITS = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (15, 30, 65, 
 """Longer delays, for scans that the model has told to wait. Their limits count by the minute. None is as long as a rung
 of the rewards' ladder, whose queues tell how many rewards wait."""
 REWARD_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (10, 60, 300))
+_REWARD_RETRIES = tuple(rung for rung, times in zip(REWARD_LADDER, (12, 3, 1), strict=True) for _ in range(times))
+"""Every 10 s for two minutes, which is the time that a failover of PostgreSQL may take, and then more rarely."""
 WEBHOOK_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (5, 120, 900, 3600, 10800, 21600, 50400))
 """Together a day: so long may a receiver be away."""
 
 VISION = Task(name="scan.vision", exchange=SCAN.name, queue="scan.vision", ladder=SCAN_LADDER)
 RULE = Task(name="scan.rule", exchange=SCAN.name, queue="scan.rule", ladder=SCAN_LADDER)
 ANSWER = Task(name="scan.answer", exchange=SCAN.name, queue="scan.answer", ladder=SCAN_LADDER)
-REWARD_TASK = Task(name="scan.reward", exchange=REWARD.name, queue="scan.reward", ladder=REWARD_LADDER)
+REWARD_TASK = Task(name="scan.reward", exchange=REWARD.name, queue="scan.reward", ladder=_REWARD_RETRIES)
 WEBHOOK_TASK = Task(name="scan.webhook", exchange=WEBHOOK.name, queue="scan.webhook", ladder=WEBHOOK_LADDER)
 
 SCAN_TASKS = (VISION, RULE, ANSWER)

@@ -2,6 +2,7 @@
 
 import re
 from datetime import timedelta
+from itertools import accumulate
 
 import pytest
 
@@ -117,10 +118,17 @@ def test_alternate_exchanges_exist_and_lead_to_a_queue() -> None:
 
 
 @pytest.mark.parametrize("task", topology.TASKS, ids=[task.name for task in topology.TASKS])
-def test_each_task_waits_longer_with_each_retry(task: topology.Task) -> None:
+def test_each_task_waits_longer_as_its_retries_go_on(task: topology.Task) -> None:
     delays = [rung.delay for rung in task.ladder]
-    assert delays == sorted(set(delays))
-    assert len(delays) >= 3
+    assert delays == sorted(delays)
+    assert len(set(delays)) >= 3
+
+
+@pytest.mark.parametrize(("outage_seconds", "late_seconds"), [(120, 10), (300, 60)])
+def test_a_reward_is_tried_again_soon_after_an_outage(outage_seconds: int, late_seconds: int) -> None:
+    tries = list(accumulate(rung.delay.total_seconds() for rung in topology.REWARD_TASK.ladder))
+    for end in range(1, outage_seconds + 1):
+        assert min(moment for moment in tries if moment >= end) - end < late_seconds
 
 
 def test_a_webhooks_receiver_may_be_away_for_a_day() -> None:
