@@ -19,6 +19,8 @@ _STATEMENT_SECONDS = 2
 _LOCK_SECONDS = 1
 _SILENCE_SECONDS = 3
 """So long sent data may stay without the peer's acknowledgement before a connection counts as cut."""
+_CLIENT_SILENCE_SECONDS = 10
+"""After so long the server ends the session of a client whose node has died. It would keep its locks for two hours."""
 _POOL_SECONDS = 0.5
 _RECYCLE_SECONDS = 300
 
@@ -32,6 +34,13 @@ def create_database(
     that meets a broken connection, the pool replaces all of them.
     """
     statement = _STATEMENT_SECONDS if statement_seconds is None else statement_seconds
+    of_session = {
+        "statement_timeout": f"{statement}s",
+        "lock_timeout": f"{_LOCK_SECONDS}s",
+        "tcp_keepalives_idle": f"{_SILENCE_SECONDS}s",
+        "tcp_keepalives_interval": "1s",
+        "tcp_user_timeout": f"{_CLIENT_SILENCE_SECONDS}s",
+    }
     database = create_engine(
         _url(settings),
         pool_size=connections,
@@ -41,7 +50,7 @@ def create_database(
         pool_recycle=_RECYCLE_SECONDS,
         connect_args={
             "connect_timeout": _CONNECT_SECONDS,
-            "options": f"-c statement_timeout={statement}s -c lock_timeout={_LOCK_SECONDS}s",
+            "options": " ".join(f"-c {name}={value}" for name, value in of_session.items()),
             "keepalives_idle": _SILENCE_SECONDS,
             "keepalives_interval": 1,
             "keepalives_count": _SILENCE_SECONDS,
