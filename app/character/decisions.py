@@ -20,14 +20,15 @@ _COLUMNS = ", ".join(column.name for column in reward_decisions.columns)
 
 _MAKE = text(f"""
     INSERT INTO reward_decisions ({_COLUMNS})
-    SELECT :task_id, :user_id,
+    SELECT CAST(:task_id AS uuid), :user_id,
         CASE
             WHEN CAST(:code AS text) IS NULL THEN 'none'
             WHEN EXISTS (
                 SELECT FROM reward_decisions WHERE user_id = :user_id AND character_code = :code AND status = 'granted'
             ) OR EXISTS (
-                -- Perhaps from before there were decisions.
-                SELECT FROM character_ownerships WHERE user_id = :user_id AND character_code = :code
+                -- Perhaps from before there were decisions. This task's own is of a decision that a failover has lost.
+                SELECT FROM character_ownerships
+                WHERE user_id = :user_id AND character_code = :code AND task_id IS DISTINCT FROM CAST(:task_id AS uuid)
             ) THEN 'owned'
             ELSE 'granted'
         END,

@@ -127,6 +127,19 @@ def test_who_owned_it_before_there_were_decisions_is_granted_nothing(
     assert decided(client, user_id=user).status is RewardStatus.OWNED
 
 
+def test_a_grant_that_was_saved_and_then_lost_with_its_primary_is_granted_again(
+    client: CharacterClient, application: Application
+) -> None:
+    """Debezium reads a commit before a standby has it."""
+    task, user = new_id(), f"user-{new_id()}"
+    application.query(
+        "INSERT INTO character_ownerships (id, user_id, character_code, source, task_id, granted_at) "
+        f"VALUES (gen_random_uuid(), '{user}', 'char-paper', 'scan', '{task}', now())",
+    )
+    assert decided(client, user_id=user).status is RewardStatus.OWNED
+    assert decided(client, task, user).status is RewardStatus.GRANTED
+
+
 def test_a_repeated_task_gets_its_first_answer_whatever_the_catalogue_says_now(
     client: CharacterClient, application: Application, paper: str
 ) -> None:
