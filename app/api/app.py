@@ -51,6 +51,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
         # A redirect would repeat the Host header, whatever is in it.
         redirect_slashes=False,
     )
+    app.state.polls = progress.places_of_polls()
     for module in (classify, progress, me, metrics, page, openapi):
         app.include_router(module.router)
     app.mount("/web", page.PageFiles(), name="web")

@@ -83,7 +83,7 @@ async def classify(
 async def _scan_of(request: Request, services: Services, user: str, key: str | None) -> tuple[str, str]:
     """The scan's id, and whether the request was accepted or is a repetition of one that was."""
     if services.memory.is_full:
-        raise overloaded("The store of scans is nearly full. Try again in a moment.")
+        raise overloaded("The store of scans is nearly full. Try again in a moment.", "redis-full")
     new_id = str(uuid.uuid4())
     with _refusals_as_problems(services.scans.limits):
         # Spares the decoding of a photo. Only ``accept`` decides, since other requests come between.
@@ -105,9 +105,9 @@ def _refusals_as_problems(limits: UserLimits) -> Iterator[None]:
     try:
         yield
     except NotOnDisk as error:
-        raise redis_unavailable("did not bring the scan to its disk in time") from error
+        raise redis_unavailable("did not bring the scan to its disk in time", "not-on-disk") from error
     except OutboxFull as error:
-        raise overloaded("Too many scans wait to be worked on. Try again in a moment.") from error
+        raise overloaded("Too many scans wait to be worked on. Try again in a moment.", "outbox-full") from error
     except KeyReused as error:
         raise Problem(
             HTTPStatus.UNPROCESSABLE_ENTITY,

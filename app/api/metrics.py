@@ -74,7 +74,10 @@ async def livez() -> Fine:
 
 @router.get("/readyz", responses=documented(HTTPStatus.SERVICE_UNAVAILABLE))
 async def readyz(services: ServicesOfApp) -> Fine:
-    """The process can serve requests: Redis answers. Without the broker, scans are still accepted, and wait."""
+    """The process can serve requests: Redis answers. Without the broker, scans are still accepted, and wait.
+
+    With Sentinels it stays ready for 30 s after Redis' last answer, which outlasts a failover.
+    """
     await services.scans.ping()
     return Fine()
 

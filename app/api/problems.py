@@ -11,7 +11,10 @@ from fastapi.exceptions import RequestValidationError
 from fastapi.responses import JSONResponse
 from pydantic import BaseModel, Field
 from redis.exceptions import OutOfMemoryError, RedisError
+from redis.sentinel import MasterNotFoundError
 from starlette.exceptions import HTTPException
+
+from app.state.replicas import NotReplicated
 
 logger = logging.getLogger(__name__)
 
@@ -19,6 +22,10 @@ MEDIA_TYPE = "application/problem+json"
 RETRY_SECONDS = 2
 """When a client may try again: Redis and the broker take seconds to come back, and a queue seconds to drain."""
 
+_TROUBLES: Mapping[type, str] = {
+    NotReplicated: "has no replica that confirms the scan",
+    MasterNotFoundError: "has no primary at the moment",
+}
 _QUOTED_CHARACTERS = 200
 """What is said back of a request."""
 
@@ -37,7 +44,7 @@ class ProblemDocument(BaseModel):
     title: str = Field(description="The name of the HTTP status.")
     status: int = Field(description="The HTTP status.")
     detail: str = Field(description="A sentence that says what is wrong.")
-    cause: str | None = Field(None, description="Why a photo is unusable: `empty`, `damaged` or `too-many-pixels`.")
+    cause: str | None = Field(None, description="Which of the causes of this error code it was.")
     errors: list[FieldError] | None = Field(None, description="The parts of the request that are invalid.")
 
 
@@ -68,16 +75,17 @@ def problem_response(problem: Problem, headers: Mapping[str, str] | None = None)
     return JSONResponse(document.model_dump(exclude_none=True), problem.status, all_headers, media_type=MEDIA_TYPE)
 
 
-def overloaded(detail: str) -> Problem:
+def overloaded(detail: str, cause: str | None = None) -> Problem:
     """Too many scans wait or Redis is full: nothing is lost, new ones must wait."""
-    return Problem(HTTPStatus.TOO_MANY_REQUESTS, "overloaded", detail, retry_after_seconds=RETRY_SECONDS)
+    return Problem(HTTPStatus.TOO_MANY_REQUESTS, "overloaded", detail, cause, retry_after_seconds=RETRY_SECONDS)
 
 
-def redis_unavailable(trouble: str) -> Problem:
+def redis_unavailable(trouble: str, cause: str | None = None) -> Problem:
     return Problem(
         HTTPStatus.SERVICE_UNAVAILABLE,
         "redis-unavailable",
         f"The store of scans (redis) {trouble}. Try again in a moment.",
+        cause,
         retry_after_seconds=RETRY_SECONDS,
     )
 
@@ -110,9 +118,10 @@ def _allowed(request: Request) -> str:
 
 async def _on_redis_error(_: Request, error: RedisError) -> JSONResponse:
     if isinstance(error, OutOfMemoryError):
-        return problem_response(overloaded("The store of scans is full. Try again in a moment."))
+        return problem_response(overloaded("The store of scans is full. Try again in a moment.", "redis-full"))
     logger.warning("Redis: %r", error)
-    return problem_response(redis_unavailable("does not answer"))
+    trouble = _TROUBLES.get(type(error), "does not answer")
+    return problem_response(redis_unavailable(trouble, type(error).__name__))
 
 
 async def _on_fault(request: Request, error: Exception) -> JSONResponse:

@@ -13,9 +13,14 @@ from app.api.event_stream import DOCUMENTED_EVENT, EventStream
 from app.api.hub import Change, TooManyStreams
 from app.api.problems import RETRY_SECONDS, Problem, documented
 from app.api.services import Services, ServicesOfApp
+from app.api.shedding import Places
 from app.state.record import Record, Status, Step
 
 router = APIRouter()
+
+_POLLS_MAX = 8
+"""Requests for a status that are worked on at a time. While scans are late, their clients ask hundreds of times a
+second: all at once they would take Redis' connections and the event loop from those who bring new scans."""
 
 TaskId = Annotated[str, Path(description="The `task_id` of an accepted scan.", json_schema_extra={"format": "uuid"})]
 LastEventId = Annotated[
@@ -40,10 +45,21 @@ class TaskStatus(BaseModel):
     waiting: dict[str, Any] | None = Field(description="Why the scan waits for the model: a `code` and a `message`.")
 
 
+def places_of_polls() -> Places:
+    """For ``app.state.polls``."""
+    return Places(_POLLS_MAX, _too_many_polls)
+
+
+def _too_many_polls() -> Problem:
+    detail = "Too many clients ask for a status at this moment. Try again in a moment."
+    return Problem(HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", detail, "polls-waiting", RETRY_SECONDS)
+
+
 @router.get("/task/{task_id}/status", responses=documented(HTTPStatus.NOT_FOUND, HTTPStatus.SERVICE_UNAVAILABLE))
-async def status(task_id: TaskId, services: ServicesOfApp) -> TaskStatus:
+async def status(request: Request, task_id: TaskId, services: ServicesOfApp) -> TaskStatus:
     """The state of a scan. It is kept for an hour after its last change."""
-    return TaskStatus.model_validate(await _known(services, task_id))
+    async with request.app.state.polls.taken():
+        return TaskStatus.model_validate(await _known(services, task_id))
 
 
 @router.get(

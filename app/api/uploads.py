@@ -4,11 +4,10 @@ What a part of a form is for, its name says. Whether it also has a file name, a 
 programs.
 """
 
-import asyncio
 import hashlib
 import json
+import time
 from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
 from email.message import Message as Header
 from http import HTTPStatus
 from tempfile import SpooledTemporaryFile
@@ -22,8 +21,9 @@ from python_multipart.multipart import MultipartParser
 from starlette.datastructures import UploadFile
 
 from app.addresses import AddressRefused, check_url
-from app.api.photos.pictures import PHOTO_FORMATS, Decoders, prepare
+from app.api.photos.pictures import DECODERS, PHOTO_FORMATS, Decoders, prepare
 from app.api.problems import Problem, overloaded
+from app.api.shedding import WAIT_SECONDS, Places
 from app.gateway.public import BODY_BYTES
 from app.gateway.replies import PHOTO_TOO_LARGE
 from app.state.scans import NewScan
@@ -49,10 +49,8 @@ _JSON_TOO_LARGE = "The JSON document is too large: 16 KB is the most that is tak
 
 _PHOTOS_MAX = 64
 """Photos that are read or decoded at the same time. Each takes up to 1 MiB of memory, or 10 MiB of /tmp."""
-_PLACE_SECONDS = 10
-_WAITING_MAX = 1000
-"""About as many as a process can read meanwhile, so that more would wait in vain. Each holds some 130 kB, since a
-part of its body comes in unasked."""
+_BEHIND_SECONDS = WAIT_SECONDS / 2
+"""While photos wait for longer than this, new ones are refused at once: more arrive than can be prepared."""
 
 
 class ScanByAddress(BaseModel):
@@ -95,8 +93,11 @@ class Uploads:
 
     def __init__(self) -> None:
         self._decoders = Decoders()
-        self._places = asyncio.Semaphore(_PHOTOS_MAX)
-        self._waiting = 0
+        self._places = Places(_PHOTOS_MAX, _too_many)
+        self._in_hand = 0
+        """Photos that a decoder has, or that wait for one."""
+        self._last_wait_seconds = 0.0
+        """Of the photo whose turn came last."""
 
     def close(self) -> None:
         self._decoders.close()
@@ -107,34 +108,18 @@ class Uploads:
             case "application/json":
                 return await _read_json(request, user)
             case "multipart/form-data":
-                async with self._place():
-                    return await self._read_form(request, user)
+                if self._in_hand > DECODERS and self._last_wait_seconds > _BEHIND_SECONDS:
+                    raise _too_many()
+                # Who waits for a place has read nothing of its body yet.
+                async with self._places.taken() as waited_seconds:
+                    return await self._read_form(request, user, waited_seconds)
         raise Problem(
             HTTPStatus.UNSUPPORTED_MEDIA_TYPE,
             "unsupported-media-type",
             "Send a form (multipart/form-data) with a photo, or a JSON document (application/json).",
         )
 
-    @asynccontextmanager
-    async def _place(self) -> AsyncIterator[None]:
-        """Who waits for a place has read nothing of its body yet."""
-        too_many = overloaded("Too many photos are being uploaded at this moment.")
-        if self._waiting >= _WAITING_MAX:
-            raise too_many
-        self._waiting += 1
-        try:
-            async with asyncio.timeout(_PLACE_SECONDS):
-                await self._places.acquire()
-        except TimeoutError as error:
-            raise too_many from error
-        finally:
-            self._waiting -= 1
-        try:
-            yield
-        finally:
-            self._places.release()
-
-    async def _read_form(self, request: Request, user: str) -> NewScan:
+    async def _read_form(self, request: Request, user: str, waited_seconds: float) -> NewScan:
         # Once it is larger than 1 MiB, the photo lies on disk and not in memory.
         with SpooledTemporaryFile(max_size=_MIB) as photo:
             body = _bounded(request, BODY_BYTES, PHOTO_TOO_LARGE)
@@ -144,7 +129,7 @@ class Uploads:
                     raise invalid_form(f"The field `{name}` is longer than {longest} characters.")
             if photo.tell() > _PHOTO_BYTES:
                 raise _too_large(PHOTO_TOO_LARGE)
-            digest, jpeg = await self._decoders.run(_digest_and_prepare, photo)
+            digest, jpeg = await self._decoded(photo, time.monotonic() - waited_seconds)
         user_input, callback_url = _stripped(texts.get(TEXT)), _stripped(texts.get(CALLBACK))
         digest.update((user_input or "").encode())
         if callback_url:
@@ -152,6 +137,23 @@ class Uploads:
         return NewScan(
             user=user, digest=digest.hexdigest(), user_input=user_input, photo=jpeg, callback_url=callback_url
         )
+
+    async def _decoded(self, photo: SpooledTemporaryFile[bytes], waits_since: float) -> tuple[Any, bytes]:
+        def in_its_turn() -> tuple[Any, bytes]:
+            self._last_wait_seconds = waited_seconds = time.monotonic() - waits_since
+            if waited_seconds > WAIT_SECONDS:
+                raise _too_many()
+            return _digest_and_prepare(photo)
+
+        self._in_hand += 1
+        try:
+            return await self._decoders.run(in_its_turn)
+        finally:
+            self._in_hand -= 1
+
+
+def _too_many() -> Problem:
+    return overloaded("Too many photos are being uploaded at this moment.", "photos-waiting")
 
 
 def _digest_and_prepare(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, bytes]:

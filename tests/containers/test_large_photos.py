@@ -14,6 +14,8 @@ MIB = 1024 * 1024
 DECODING_BYTES = 650 * MIB
 """What the API's memory limit of 1 GiB leaves for photos."""
 PROBE_SECONDS = 5
+TRIES = 10
+"""They are decoded one after the other, and who would wait too long is told to come back."""
 
 
 def photo(mode: str, width: int, height: int, format: str, **options: object) -> bytes:
@@ -33,7 +35,11 @@ def test_the_largest_photos_at_once_stay_within_the_memory_of_a_pod(scans: Scans
 
     def post(content: bytes) -> int:
         files = {"image": ("photo", content)}
-        answer = scans.http.post("/classify/async", files=files, headers={"X-User-ID": "tester"}, timeout=120)
+        for _ in range(TRIES):
+            answer = scans.http.post("/classify/async", files=files, headers={"X-User-ID": "tester"}, timeout=120)
+            if "retry-after" not in answer.headers:
+                break
+            time.sleep(int(answer.headers["retry-after"]))
         return answer.status_code
 
     with application.memory_within(DECODING_BYTES, API), ThreadPoolExecutor(8) as pool:

@@ -34,7 +34,7 @@ _FORMATS = ("JPEG", "PNG", "WEBP", "AVIF", "HEIF", "GIF", "TIFF", "BMP")
 # Pillow's own reader takes minutes for millions of tiles, which fit into a small file.
 TiffImagePlugin.READ_LIBTIFF = True
 _JPEG_QUALITY = 85
-_DECODERS = 2
+DECODERS = 2
 """Decoding is work for a core each."""
 _DECODERS_NICENESS = 10
 """Linux counts it by thread. With more photos than can be prepared, probes are answered late instead of never."""
@@ -64,7 +64,7 @@ class Decoders:
 
     def __init__(self) -> None:
         self._threads = ThreadPoolExecutor(
-            _DECODERS, thread_name_prefix="decoder", initializer=os.nice, initargs=(_DECODERS_NICENESS,)
+            DECODERS, thread_name_prefix="decoder", initializer=os.nice, initargs=(_DECODERS_NICENESS,)
         )
         _load()
 

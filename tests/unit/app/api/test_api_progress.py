@@ -1,12 +1,15 @@
 """Following a scan, and what else the API serves."""
 
+import asyncio
 import json
 from dataclasses import replace
 from typing import Any
 
+import httpx
 import pytest
 from redis.exceptions import ConnectionError
 
+from app.api import shedding
 from app.api.hub import TooManyStreams
 from app.state.record import REWARD_PENDING, Record, Status, Step
 from tests.unit.app.conftest import Api
@@ -202,3 +205,29 @@ def test_the_description_for_people_names_every_call_and_loads_nothing(api: Api)
 
 def test_an_address_that_is_said_back_is_cut(api: Api) -> None:
     assert len(api.client.get("/" + "x" * 30_000).text) < 1000
+
+
+def test_a_crowd_of_polls_takes_few_connections_of_redis_and_holds_no_post_up(
+    api: Api, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    app: Any = api.client.app
+    monkeypatch.setattr(shedding, "WAIT_SECONDS", 0.05)
+
+    async def act() -> None:
+        may_answer = asyncio.Event()
+
+        async def read(_: str) -> None:
+            await may_answer.wait()
+
+        monkeypatch.setattr(api.scans, "read", read)
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://api") as http:
+            polls = [asyncio.create_task(http.get(f"/task/{TASK}/status")) for _ in range(20)]
+            refused = await polls[-1]
+            assert (refused.status_code, refused.json()["cause"]) == (503, "polls-waiting")
+            assert refused.headers["retry-after"] == "2"
+            scan = {"image_url": "https://example.com/can.jpg"}
+            assert (await http.post("/classify/async", json=scan, headers={"X-User-ID": "u1"})).status_code == 202
+            may_answer.set()
+            assert [answer.status_code for answer in await asyncio.gather(*polls)].count(404) == 8
+
+    asyncio.run(asyncio.wait_for(act(), 10))

@@ -1,24 +1,27 @@
 """More photos at a time than the API has room for."""
 
 import asyncio
+import threading
 from collections.abc import AsyncIterator
 from typing import Any
 
 import httpx
 import pytest
 
-from app.api import uploads
+from app.api import shedding, uploads
+from app.api.photos.pictures import DECODERS
 from tests.unit.app.conftest import Api
 
 HEADERS = {"X-User-ID": "u1", "Content-Type": "multipart/form-data; boundary=b"}
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def room_for_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(uploads, "_PHOTOS_MAX", 1)
 
 
-@pytest.mark.parametrize("limit", ["_WAITING_MAX", "_PLACE_SECONDS"])
+@pytest.mark.usefixtures("room_for_one")
+@pytest.mark.parametrize("limit", ["_WAITING_MAX", "WAIT_SECONDS"])
 def test_who_would_wait_in_vain_is_told_to_come_back(api: Api, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
     app: Any = api.client.app
 
@@ -33,10 +36,73 @@ def test_who_would_wait_in_vain_is_told_to_come_back(api: Api, monkeypatch: pyte
         async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://api") as http:
             first = asyncio.create_task(http.post("/classify/async", headers=HEADERS, content=body()))
             await is_read.wait()
-            monkeypatch.setattr(uploads, limit, 0)
+            monkeypatch.setattr(shedding, limit, 0)
             second = await http.post("/classify/async", headers=HEADERS, content=b"--b--")
             assert (second.status_code, second.headers["retry-after"]) == (429, "2")
             may_end.set()
             assert (await first).status_code == 422
+
+    asyncio.run(asyncio.wait_for(act(), 10))
+
+
+class SlowDecoders:
+    """Each photo takes until the test lets it end."""
+
+    def __init__(self, http: httpx.AsyncClient) -> None:
+        self._http = http
+        self.begun = 0
+        self.may_end = threading.Semaphore(0)
+
+    def prepare(self, _: object) -> bytes:
+        self.begun += 1
+        assert self.may_end.acquire(timeout=10)
+        return b"jpeg"
+
+    def post(self) -> "asyncio.Task[httpx.Response]":
+        files, user = {"image": ("photo.jpg", b"photo")}, {"X-User-ID": "u1"}
+        return asyncio.create_task(self._http.post("/classify/async", files=files, headers=user))
+
+    async def until_begun(self, count: int) -> None:
+        while self.begun < count:
+            await asyncio.sleep(0.01)
+
+
+@pytest.fixture
+def decoders(api: Api, monkeypatch: pytest.MonkeyPatch) -> SlowDecoders:
+    app: Any = api.client.app
+    slow = SlowDecoders(httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://api"))
+    monkeypatch.setattr(uploads, "prepare", slow.prepare)
+    return slow
+
+
+def test_a_photo_that_has_waited_too_long_for_a_decoder_is_not_decoded(
+    decoders: SlowDecoders, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def act() -> None:
+        first = [decoders.post() for _ in range(DECODERS)]
+        await decoders.until_begun(DECODERS)
+        monkeypatch.setattr(uploads, "WAIT_SECONDS", 0)
+        late = decoders.post()
+        decoders.may_end.release(DECODERS)
+        assert {answer.status_code for answer in await asyncio.gather(*first)} == {202}
+        assert ((await late).status_code, (await late).json()["cause"]) == (429, "photos-waiting")
+        assert decoders.begun == DECODERS
+
+    asyncio.run(asyncio.wait_for(act(), 10))
+
+
+def test_while_the_decoders_are_behind_new_photos_are_refused_at_once_and_no_longer(
+    decoders: SlowDecoders, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def act() -> None:
+        posts = [decoders.post() for _ in range(DECODERS + 1)]
+        await decoders.until_begun(DECODERS)
+        await asyncio.sleep(0.1)
+        monkeypatch.setattr(uploads, "_BEHIND_SECONDS", 0)
+        refused = await decoders.post()
+        assert (refused.status_code, refused.headers["retry-after"]) == (429, "2")
+        decoders.may_end.release(len(posts) + 1)
+        assert {answer.status_code for answer in await asyncio.gather(*posts)} == {202}
+        assert (await decoders.post()).status_code == 202
 
     asyncio.run(asyncio.wait_for(act(), 10))
