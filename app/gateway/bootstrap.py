@@ -35,9 +35,14 @@ _OUTLIERS = {
 """An address that does not answer is left out for a while. Errors that it answers with do not count: their cause is
 one that all pods share."""
 
-_ALL_ADDRESSES = typed(
+_API_SILENCE_SECONDS = 6
+"""Longer than the API lets an upload wait before it reads it."""
+_AUTHZ_SILENCE_SECONDS = 2
+_IPPROTO_TCP, _TCP_USER_TIMEOUT = 6, 18
+"""Linux's numbers, wherever the configuration is written."""
+
+_LOOKUP = typed(
     "extensions.clusters.dns.v3.DnsCluster",
-    all_addresses_in_single_endpoint=False,
     dns_lookup_family="V4_PREFERRED",
     dns_refresh_rate="2s",
     # Envoy's usual one forgets all addresses when a second name server, which does not know the name, answers first.
@@ -73,16 +78,18 @@ def _listeners(gateway: Gateway) -> list[Json]:
 
 
 def _clusters(gateway: Gateway) -> list[Json]:
+    of_api = _closing_after(_API_SILENCE_SECONDS)
     clusters = [
-        _cluster("api", gateway.api, idle_seconds=60),
+        _cluster("api", gateway.api, idle_seconds=60) | of_api,
         # The API as well. A cluster of their own tells event streams from the requests that a drain waits for.
-        _cluster("streams", gateway.api, idle_seconds=60),
+        _cluster("streams", gateway.api, idle_seconds=60) | of_api,
         _own_cluster("admin", _ADMIN),
         _own_cluster("health", {"socket_address": {"address": "127.0.0.1", "port_value": HEALTH_PORT}}),
     ]
     if gateway.tokens is not None:
         # A check has the time to give up on one address and to ask at another.
-        clusters.append(_cluster("authz", gateway.authz, speaks_http2=True) | {"connect_timeout": "0.25s"})
+        authz = _cluster("authz", gateway.authz, speaks_http2=True) | {"connect_timeout": "0.25s"}
+        clusters.append(authz | _closing_after(_AUTHZ_SILENCE_SECONDS))
         if gateway.tokens.jwks_uri:
             clusters += [_own_cluster("keys", _KEYS), _cluster_of_url("jwks", gateway.tokens.jwks_uri)]
     if gateway.otlp_endpoint:
@@ -98,12 +105,14 @@ def _cluster(name: str, address: Address, *, idle_seconds: int = 0, speaks_http2
         # Less than the server keeps an idle connection, so that it closes none which is about to be used.
         options["common_http_protocol_options"] = {"idle_timeout": f"{idle_seconds}s"}
     limits = {f"max_{what}": _CONNECTIONS for what in ("connections", "pending_requests", "requests", "retries")}
+    lookup = _LOOKUP | {"all_addresses_in_single_endpoint": address.is_fixed}
+    place = {"address": address.short_name or address.host, "port_value": address.port}
     return {
         "name": name,
-        "cluster_type": {"name": "envoy.cluster.dns", "typed_config": _ALL_ADDRESSES},
+        "cluster_type": {"name": "envoy.cluster.dns", "typed_config": lookup},
         "connect_timeout": "1s",
         "lb_policy": "LEAST_REQUEST",
-        "load_assignment": _endpoints(name, {"socket_address": {"address": address.host, "port_value": address.port}}),
+        "load_assignment": _endpoints(name, {"socket_address": place}),
         "circuit_breakers": {"thresholds": [limits]},
         "outlier_detection": _OUTLIERS,
         "typed_extension_protocol_options": {
@@ -111,6 +120,16 @@ def _cluster(name: str, address: Address, *, idle_seconds: int = 0, speaks_http2
                 "extensions.upstreams.http.v3.HttpProtocolOptions", **options
             )
         },
+    }
+
+
+def _closing_after(seconds: int) -> Json:
+    """A pod whose node has died closes no connection. So one is closed, in use or idle, when the other side's kernel
+    has acknowledged nothing for so long. The kernel of a pod that is merely busy does."""
+    user_timeout = {"level": _IPPROTO_TCP, "name": _TCP_USER_TIMEOUT, "int_value": 1000 * seconds}
+    return {
+        "upstream_bind_config": {"socket_options": [user_timeout]},
+        "upstream_connection_options": {"tcp_keepalive": {"keepalive_time": seconds - 1, "keepalive_interval": 1}},
     }
 
 

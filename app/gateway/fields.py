@@ -14,6 +14,10 @@ _HANDSHAKE_SECONDS = 10
 class Address:
     host: str
     port: int
+    short_name: str = ""
+    """What the name servers are asked for in place of ``host``."""
+    is_fixed: bool = False
+    """The name has one address, such as a Service's, which is kept whatever the name servers say of it later."""
 
     @property
     def authority(self) -> str:

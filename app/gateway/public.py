@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from app.gateway import cors, tls
 from app.gateway.cors import checked_origins as checked_origins
 from app.gateway.fields import Address, Json, listener, typed
-from app.gateway.replies import JWT_FAILURE, local_replies
+from app.gateway.replies import ASKS_FOR_SCAN, JWT_FAILURE, local_replies
 from app.gateway.telemetry import ACCESS_LOG, NOT_TRACED, tracing
 
 HTTP_PORT = 8080
@@ -18,6 +18,8 @@ HEAD_KILOBYTES = 32
 HEAD_SECONDS = 10
 BODY_SECONDS = 60
 ANSWER_SECONDS = 60
+ACCEPT_SECONDS = 9
+"""For the answer to a request for a scan, from its last byte on. Many clients give up after ten."""
 SILENCE_SECONDS = 60
 """An event stream says something every 15 s. Who leaves that unread for so long is cut off."""
 IDLE_SECONDS = 75
@@ -154,6 +156,7 @@ def _routes(gateway: Gateway) -> list[Json]:
         }
 
     return [
+        to_api({"prefix": "/", "headers": [ASKS_FOR_SCAN]}, needs_token=True, seconds=ACCEPT_SECONDS),
         to_api({"prefix": "/", "headers": [_CHANGES_SOMETHING]}, needs_token=True),
         to_api({"path_separated_prefix": "/me"}, needs_token=True),
         to_api({"safe_regex": {"regex": "/task/[^/]+/events"}}, needs_token=False, cluster="streams", seconds=0),

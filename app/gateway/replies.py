@@ -9,6 +9,8 @@ _RETRY_SECONDS = 2
 PHOTO_TOO_LARGE = "The photo is too large: 10 MB is the most that is taken."
 JWT_FAILURE = "failure"
 """Where the JWT filter notes why it has refused a token."""
+ASKS_FOR_SCAN: Json = {"name": ":method", "string_match": {"exact": "POST"}}
+"""Matches a header. The API has no other route with this method."""
 
 _NO_HEAD: Json = {"header_filter": {"header": {"name": ":method", "present_match": False}}}
 _HEAD_TOO_LARGE = (
@@ -36,13 +38,13 @@ def problem(status: HTTPStatus, name: str, detail: str) -> Json:
 
 def _mapper(status: HTTPStatus, name: str, detail: str, case: Json | None = None) -> Json:
     """``case`` tells one cause of the status from the others."""
+    is_ours = status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    document = problem(status, name, detail) | ({"cause": "%RESPONSE_FLAGS_LONG%"} if is_ours else {})
     mapper: Json = {
         "filter": {"and_filter": {"filters": [answered(status), case]}} if case else answered(status),
-        "body_format_override": {"json_format": problem(status, name, detail), "content_type": MEDIA_TYPE},
+        "body_format_override": {"json_format": document, "content_type": MEDIA_TYPE},
     }
-    if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-        return _with_headers(mapper, {"retry-after": str(_RETRY_SECONDS)})
-    return mapper
+    return _with_headers(mapper, {"retry-after": str(_RETRY_SECONDS)}) if is_ours else mapper
 
 
 def _with_headers(mapper: Json, headers: dict[str, str]) -> Json:
@@ -65,8 +67,17 @@ def _without_keys() -> Json:
     noted = {"metadata_filter": {"matcher": failure, "match_if_key_not_found": False}}
     refused = {"and_filter": {"filters": [answered(HTTPStatus.UNAUTHORIZED), noted]}}
     mapper = _mapper(status, "keys-unavailable", detail) | {"filter": refused, "status_code": status.value}
+    del mapper["body_format_override"]["json_format"]["cause"]  # Envoy has no flag for it.
     # In place of one that calls the token invalid.
     return _with_headers(mapper, {"www-authenticate": "Bearer"})
+
+
+def _not_accepted_in_time() -> Json:
+    """To its client this is a refusal like the others."""
+    late = {
+        "and_filter": {"filters": [answered(HTTPStatus.GATEWAY_TIMEOUT), {"header_filter": {"header": ASKS_FOR_SCAN}}]}
+    }
+    return _mapper(*_UNAVAILABLE) | {"filter": late, "status_code": HTTPStatus.SERVICE_UNAVAILABLE.value}
 
 
 _OF_AUTHZ: Json = {
@@ -91,6 +102,7 @@ def local_replies(*, checks_tokens: bool, cross_origin: bool) -> Json:
         "mappers": [
             *(_with_headers(mapper, _FOR_ANY_ORIGIN) for mapper in _BEFORE_FILTERS if cross_origin),
             *([_OF_AUTHZ, _without_keys()] if checks_tokens else []),
+            _not_accepted_in_time(),
             *(_mapper(*problem) for problem in _PROBLEMS),
         ]
     }

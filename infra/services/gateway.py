@@ -2,7 +2,7 @@
 
 import json
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pulumi
 from pulumi_kubernetes.apps import v1 as apps
@@ -43,6 +43,10 @@ HEAP_SHARE = 0.75
 """Of the memory limit. Envoy refuses requests above it, before the kernel ends them all."""
 END_SECONDS = 15
 """From SIGTERM to SIGKILL. The drain comes before it: DRAIN_SECONDS, and longer while requests are open."""
+
+_SEARCH_ONLY = "no-tld-query"
+"""After a lost answer of a name server, glibc asks for the name without any search domain, and reports that there is no
+such name. Envoy would then forget all pods of the API. For a name without dots this option leaves that question out."""
 
 _TLS = "tls"
 _HEALTH_TLS = Port(name="health-tls", number=_HEALTH_TLS_PORT)
@@ -92,8 +96,8 @@ def configured(args: GatewayArgs) -> Configuration:
         audience_claim=settings.audience_claim,
     )
     return Configuration(
-        api=args.api,
-        authz=Address(host=f"{authz.SERVICE}.{namespaces.AUTH}.svc", port=authz.GRPC.number),
+        api=replace(args.api, short_name=args.api.host.removesuffix(f".{args.namespace}.svc")),
+        authz=Address(host=f"{authz.SERVICE}.{namespaces.AUTH}.svc", port=authz.GRPC.number, is_fixed=True),
         heap_bytes=int(HEAP_SHARE * amount(settings.memory_limit)),
         tokens=tokens if settings.issuer else None,
         otlp_endpoint=args.platform.otlp_endpoint,
@@ -106,6 +110,7 @@ def deployment_spec(name: str, args: GatewayArgs, configuration: str) -> apps.De
     replicas = args.settings.replicas
     spec = own_pod_spec(name, container(name, args), volumes=[volume(name)], avoid_domain=args.platform.avoid_domain)
     spec.termination_grace_period_seconds = _LONGEST_DRAIN_SECONDS + END_SECONDS
+    spec.dns_config = core.PodDNSConfigArgs(options=[core.PodDNSConfigOptionArgs(name=_SEARCH_ONLY)])
     if secret := args.settings.tls_secret:
         # Only the pod's group may read the key.
         source = core.SecretVolumeSourceArgs(secret_name=secret, default_mode=0o440)

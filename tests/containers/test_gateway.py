@@ -21,18 +21,20 @@ from app.state.record import task_key
 from tests.common.clients import ROOT, Model, Scans, wait_for
 from tests.common.collector import Collector
 from tests.common.issuer import AUDIENCE, Issuer, Key
+from tests.common.processes import frozen
 from tests.common.rewards import CAN
 from tests.common.wire import wire
 from tests.containers.application import API, AUTHZ, GATEWAY, WORKER, Application
 
 CHECKING = "gateway-2"
 """Beside the usual one, which believes X-User-ID."""
-HTTP_PORT, AUTHZ_PORT, HEALTH_PORT = 8080, 50052, 9001
+HTTP_PORT, API_PORT, AUTHZ_PORT, HEALTH_PORT = 8080, 8000, 50052, 9001
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 CALLERS_SPAN = "00f067aa0ba902b7"
 TRIES = 15
 REFUSED_SECONDS = 0.1
 HELD_UP_SECONDS = 5.0
+CLIENTS_SECONDS = 10
 BODY = json.dumps({"image_url": CAN}).encode()
 
 BAD_TOKENS: dict[str, Callable[[Issuer], str]] = {
@@ -201,8 +203,41 @@ def test_nobody_is_let_in_while_authz_is_away(
     with application.unreachable(AUTHZ_PORT, CHECKING, silently=silently):
         answer = post(gateway, issuer.token())
         assert_refused(answer, 503, "unavailable")
+        assert answer.json()["cause"] == "UnauthorizedExternalService"
         assert int(answer.headers["retry-after"]) > 0
     wait_for("it to be asked again", lambda: post(gateway, None).status_code == 401)
+
+
+def test_connections_to_pods_whose_node_has_died_are_closed_in_use_or_idle(
+    gateway: httpx.Client, issuer: Issuer, application: Application
+) -> None:
+    def connections() -> float:
+        return sum(
+            application.metric(CHECKING, "envoy_cluster_upstream_cx_active", one) for one in ('"api"', '"authz"')
+        )
+
+    wait_for("connections to both", lambda: post(gateway, issuer.token()).status_code == 202)
+    with (
+        application.unreachable(AUTHZ_PORT, CHECKING, silently=True),
+        application.unreachable(API_PORT, CHECKING, silently=True),
+    ):
+        answer = gateway.get("/livez")
+        assert_refused(answer, 503, "unavailable")
+        assert "UpstreamConnection" in answer.json()["cause"]
+        assert answer.elapsed.total_seconds() < CLIENTS_SECONDS
+        wait_for("the idle ones to be closed", lambda: not connections(), CLIENTS_SECONDS)
+    wait_for("new connections", lambda: post(gateway, issuer.token()).status_code == 202)
+
+
+@pytest.mark.long
+def test_a_post_that_the_api_does_not_get_to_is_refused_before_its_client_gives_up(
+    gateway: httpx.Client, issuer: Issuer, application: Application
+) -> None:
+    with frozen(application.processes(API)):
+        answer = gateway.post("/classify/async", json={}, headers={"Authorization": f"Bearer {issuer.token()}"})
+    assert_refused(answer, 503, "unavailable")
+    assert (answer.json()["cause"], answer.headers["retry-after"]) == ("UpstreamRequestTimeout", "2")
+    assert answer.elapsed.total_seconds() < CLIENTS_SECONDS
 
 
 def test_no_good_token_is_refused_when_the_issuer_changes_its_keys(gateway: httpx.Client, issuer: Issuer) -> None:

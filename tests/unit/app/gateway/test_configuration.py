@@ -57,8 +57,8 @@ def test_half_of_the_settings_for_tokens_is_an_error(written: Any, half: dict[st
 def test_only_what_reads_needs_no_token(written: Any, keys: dict[str, str]) -> None:
     [host] = public(written(**ISSUER, **keys))["route_config"]["virtual_hosts"]
     free = [route["typed_per_filter_config"][CHECK].get("disabled", False) for route in host["routes"]]
-    assert free == [False, False, True, True], "an earlier route would let others in"
-    changes, about_users = (route["match"] for route in host["routes"][:2])
+    assert free == [False, False, False, True, True], "an earlier route would let others in"
+    changes, about_users = (route["match"] for route in host["routes"][1:3])
     [method] = changes["headers"]
     assert (method["string_match"]["safe_regex"]["regex"], method["invert_match"]) == ("GET|HEAD|OPTIONS", True)
     assert about_users == {"path_separated_prefix": "/me"}

@@ -92,9 +92,16 @@ def test_the_gateway_calls_services_that_there_are(with_issuer: Recording) -> No
     assert addresses.pop("health") == ("127.0.0.1", 9001)
     assert set(addresses) == {"api", "streams", "authz"}
     for host, port in addresses.values():
-        name, namespace, _ = host.split(".")
+        name, namespace, *_ = *host.split("."), "scan"
         service = with_issuer.one("Service", name, namespace)
         assert [entry["port"] for entry in service.spec["ports"]] == [port]
+
+
+def test_a_lost_answer_of_a_name_server_takes_no_address_from_the_gateway(with_issuer: Recording) -> None:
+    assert "." not in called(with_issuer)["api"][0]
+    assert pod(with_issuer)["spec"]["dnsConfig"] == {"options": [{"name": "no-tld-query"}]}
+    [authz] = [one for one in configuration(with_issuer)["static_resources"]["clusters"] if one["name"] == "authz"]
+    assert authz["cluster_type"]["typed_config"]["all_addresses_in_single_endpoint"]
 
 
 def test_the_gateway_gets_the_addresses_of_all_pods_of_the_api(built: Recording) -> None:
