@@ -23,12 +23,16 @@ BALANCER_IDLE_SECONDS = IDLE_SECONDS + 15
 """Longer than the gateway's, so that the gateway closes idle connections. A Network Load Balancer waits 350 s."""
 
 
-def exposure(api: Api, target: Port, *, on_aws: bool, pods_end_tls: bool = False) -> Exposure:
+def exposure(
+    api: Api, target: Port, *, on_aws: bool, pods_end_tls: bool = False, high_availability: bool = False
+) -> Exposure:
     """With TLS, port 443 is the only one: a client that tried port 80 would have sent its token before any redirect."""
     port = HTTPS_PORT if pods_end_tls or api.certificate_arn else HTTP_PORT
     if api.service_type != _LOAD_BALANCER:
         return Exposure(port=port, target=target, type=api.service_type, annotations=api.annotations)
     of_aws = (_connections() if on_aws else {}) | _scheme(api) | _tls(api, pods_end_tls=pods_end_tls)
+    if on_aws and high_availability:
+        of_aws |= _health_checks()
     return Exposure(
         port=port,
         target=target,
@@ -36,7 +40,15 @@ def exposure(api: Api, target: Port, *, on_aws: bool, pods_end_tls: bool = False
         annotations={f"{_AWS_ANNOTATION}{name}": value for name, value in of_aws.items()} | api.annotations,
         source_ranges=_source_ranges(api, on_aws=on_aws),
         load_balancer_class=api.load_balancer_class,
+        # Otherwise the living nodes pass connections on to a dead node's pod, until Kubernetes has given it up.
+        external_traffic_policy="Local" if high_availability else "",
     )
+
+
+def _health_checks() -> dict[str, str]:
+    """The quickest that AWS has: a node is left out before the gateway's pod on it has ended its drain."""
+    checks = {"interval": "5", "timeout": "2", "unhealthy-threshold": "2", "healthy-threshold": "2"}
+    return {f"healthcheck-{name}": value for name, value in checks.items()}
 
 
 def _connections() -> dict[str, str]:

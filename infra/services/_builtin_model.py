@@ -19,8 +19,16 @@ PROBES = Probes(startup="/readyz", startup_seconds=180, readiness="/readyz")
 """A pod is ready when it has loaded the weights, which takes about 3 s of CPU."""
 
 
-def base_url(namespace: str) -> str:
-    return f"http://{SERVICE}.{namespace}.svc:{HTTP.number}/v1"
+def _exposure(*, high_availability: bool) -> Exposure:
+    """A worker that knows all pods tries one after the other. A Service's address may lead to a dead one each time."""
+    if high_availability:
+        return Exposure(port=HTTP.number, target=HTTP, headless=True, name=f"{SERVICE}-pods")
+    return Exposure(port=HTTP.number, target=HTTP)
+
+
+def base_url(namespace: str, *, high_availability: bool = False) -> str:
+    name = _exposure(high_availability=high_availability).name or SERVICE
+    return f"http://{name}.{namespace}.svc:{HTTP.number}/v1"
 
 
 def server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
@@ -38,7 +46,7 @@ def server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
         avoid_domain=platform.avoid_domain,
         env=[*plain_env({"MODEL_THREADS": str(model.threads)}), *log_env(platform)],
         pod_annotations={},
-        exposure=Exposure(port=HTTP.number, target=HTTP),
+        exposure=_exposure(high_availability=platform.high_availability),
         # It does nothing on the broker, so app/topology.py does not know it.
         service=topology.Service(name=SERVICE, namespace=args.namespace),
     )

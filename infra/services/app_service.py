@@ -12,6 +12,7 @@ from ..config.cluster import Images
 from ..config.services import Beat, Replicated
 from ..library.checks import SettingsError
 from ..library.kubernetes.credentials import FINGERPRINT, fingerprint
+from ..library.kubernetes.placement import _leaving_dead_nodes
 from ..library.kubernetes.probes import METRICS, Port
 from ..library.kubernetes.workload import (
     CONSUMER,
@@ -107,6 +108,7 @@ def service_args(
         probes=probes,
         resources=settings.resources,
         avoid_domain=platform.avoid_domain,
+        tolerations=_leaving_dead_nodes() if platform.high_availability and settings.replicas == 1 else (),
         env=[*broker_env(platform, name), *env, *log_env(platform), *(tracing_env(platform) if traced else [])],
         config_maps=broker_config_maps(platform),
         pod_annotations={FINGERPRINT: fingerprint(*secrets, platform.users[name].identity)},

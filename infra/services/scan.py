@@ -97,7 +97,13 @@ class Scan(pulumi.ComponentResource):
 
 
 def public(args: ScanArgs, target: Port) -> Exposure:
-    return _api_service.exposure(args.api, target, on_aws=args.on_aws, pods_end_tls=target == gateway.HTTPS)
+    return _api_service.exposure(
+        args.api,
+        target,
+        on_aws=args.on_aws,
+        pods_end_tls=target == gateway.HTTPS,
+        high_availability=args.platform.high_availability,
+    )
 
 
 def api_args(args: ScanArgs) -> AppServiceArgs:
@@ -147,15 +153,22 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
         WORKER,
         args.worker,
         command=["app.worker", "scan"],
-        env=[*redis_env(args.platform), *model_env(args.model, args.namespace), *concurrency, *state_env(args.api)],
+        env=[
+            *redis_env(args.platform),
+            *model_env(args.model, args.namespace, high_availability=args.platform.high_availability),
+            *concurrency,
+            *state_env(args.api),
+        ],
         secrets=[args.platform.redis.password, *([] if args.model.is_builtin else [args.model.api_key])],
     )
 
 
-def model_env(model: Model, namespace: str = namespaces.SCAN) -> list[EnvVarArgs]:
+def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availability: bool = False) -> list[EnvVarArgs]:
     address = {"MODEL_BASE_URL": model.base_url, "MODEL_VISION": model.vision, "MODEL_ANSWER": model.answer}
     if model.is_builtin:
-        return plain_env(address | {"MODEL_BASE_URL": _builtin_model.base_url(namespace)})
+        return plain_env(
+            address | {"MODEL_BASE_URL": _builtin_model.base_url(namespace, high_availability=high_availability)}
+        )
     return [*plain_env(address), secret_env("MODEL_API_KEY", MODEL_SECRET, MODEL_KEY)]
 
 

@@ -29,6 +29,16 @@ def tolerations(domain: str) -> list[core.TolerationArgs]:
     return [core.TolerationArgs(key=DOMAIN, operator="Equal", value=domain, effect="NoSchedule")]
 
 
+def _leaving_dead_nodes() -> list[core.TolerationArgs]:
+    """For a pod that has no second one: it is replaced seconds after its node was given up, not after five minutes."""
+    return [
+        core.TolerationArgs(
+            key=f"node.kubernetes.io/{state}", operator="Exists", effect="NoExecute", toleration_seconds=10
+        )
+        for state in ("not-ready", "unreachable")
+    ]
+
+
 def one_per_node(labels: Mapping[str, str]) -> core.PodAntiAffinityArgs:
     term = core.PodAffinityTermArgs(label_selector=LabelSelectorArgs(match_labels=labels), topology_key=HOSTNAME)
     return core.PodAntiAffinityArgs(required_during_scheduling_ignored_during_execution=[term])

@@ -41,6 +41,8 @@ class Exposure:
     source_ranges: tuple[str, ...] = ()
     """The addresses that a load balancer lets in. Empty: any."""
     load_balancer_class: str = ""
+    external_traffic_policy: str = ""
+    """``Local``: a node passes what a load balancer sends it to its own pods alone. Empty: to those of any node."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -300,6 +302,7 @@ def service_spec(exposure: Exposure, pods: Mapping[str, str]) -> core.ServiceSpe
     return core.ServiceSpecArgs(
         type=exposure.type,
         cluster_ip="None" if exposure.headless else None,
+        external_traffic_policy=exposure.external_traffic_policy or None,
         load_balancer_class=exposure.load_balancer_class or None,
         load_balancer_source_ranges=list(exposure.source_ranges) or None,
         selector=pods,
