@@ -1,8 +1,8 @@
 """Breaks the prod stack in every way that we know, under load: `make chaos [ONLY=network-cut,redis-kill]`.
 
-Brings prod up by itself. Prints a table and writes .lab/chaos.json, after each fault anew: a list of {fault, attempted,
-accepted, completed, lost, duplicated, post_gap_s, completion_gap_s, recovered_s}. Ends with 1 if a scan was lost or
-doubled, or if the stack was not well again.
+Brings prod up by itself, with highAvailability. Prints a table and writes .lab/chaos.json, after each fault anew: a
+list with the fields of ``tests.chaos.result.Result``. Ends with 1 if a scan or a reward was lost or doubled, or if the
+stack was not well again.
 """
 
 import argparse
@@ -15,8 +15,8 @@ from dataclasses import asdict
 import httpx
 
 from lab.layout import Checkout
-from tests.chaos.faults import FAULTS, LONG, SHORT
-from tests.chaos.measuring import run
+from tests.chaos.faults import FAULTS, LONG, SHORT, say
+from tests.chaos.measuring import Trial, final_results, strike
 from tests.chaos.result import Result, refusals, table
 from tests.cluster.brokers import broker_of
 from tests.cluster.clients import Shell
@@ -47,26 +47,35 @@ def main() -> int:
     names = wanted(arguments.only)
     if not 0 < arguments.rate <= 50:
         sys.exit("--rate must be above 0 and at most 50 scans a second: the load shares the machine with the stack")
-    subprocess.run([sys.executable, "-m", "lab", "up", "--stack=prod"], cwd=ROOT, check=True)
+    subprocess.run(
+        [sys.executable, "-m", "lab", "up", "--stack=prod", "--set=highAvailability=true"], cwd=ROOT, check=True
+    )
+    trials: list[Trial] = []
     results: list[Result] = []
-    failures: list[str] = []
     with ExitStack() as closing:
         lab, model = clients(closing)
+        lab.wait_until_well()
         for name in names:
             sys.stdout.write(f"{name} ...\n")
             sys.stdout.flush()
             try:
-                result, scans = run(name, lab, model, SHORT if arguments.short else LONG, arguments.rate)
+                trials.append(strike(name, lab, model, SHORT if arguments.short else LONG, arguments.rate))
             except AssertionError as error:
-                failures.append(f"{name}: {error}")
-                sys.stdout.write(f"{failures[-1]}\n")
+                say(f"failed: {error}")
                 continue
-            if refused := refusals(scans):
-                sys.stdout.write(f"  POST was not accepted: {refused}\n")
-            results.append(result)
-            RESULTS.write_text(json.dumps([asdict(one) for one in results], indent=1) + "\n")
+            results.append(trials[-1].result())
+            if refused := refusals(results[-1]):
+                say(f"POST was not accepted: {refused}")
+            write(results)
+        # Late rewards have come during the later faults, and none of those may have taken an earlier reward away.
+        results = final_results(*trials)
+    write(results)
     sys.stdout.write(f"\n{table(results)}\n")
-    return 1 if failures or any(one.lost or one.duplicated for one in results) else 0
+    return 1 if len(results) < len(names) or any(one.has_harmed for one in results) else 0
+
+
+def write(results: list[Result]) -> None:
+    RESULTS.write_text(json.dumps([asdict(one) for one in results], indent=1) + "\n")
 
 
 def clients(closing: ExitStack) -> tuple[Lab, Model]:

@@ -3,8 +3,10 @@
     python -m tests.chaos.clients URL --rate 5 --users chaos-1 --output FILE
 
 posts a photo for each of the users chaos-1-0, chaos-1-1, … until its standard input ends, follows each accepted scan to
-its end, and writes one JSON line a scan: {posted, status, fault, accepted, task_id, ended, state}. Times are seconds of
-the machine's monotonic clock; nothing is tried again.
+its end, and writes one JSON line a scan: {posted, status, fault, accepted, task_id, ended, state, refused}. Times are
+seconds of the machine's monotonic clock; no POST is tried again.
+
+They use aiohttp: with hundreds of scans to follow, httpx takes more CPU than the gateway and the API together.
 """
 
 import argparse
@@ -12,11 +14,18 @@ import asyncio
 import json
 import sys
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import asdict, dataclass
+from http import HTTPStatus
 from pathlib import Path
 
-import httpx
+import aiohttp
+
+from app.gateway.replies import MEDIA_TYPE
+from tests.chaos.balancer import Balancer
+from tests.cluster.clients import Shell
+from tests.cluster.environment import read_environment
+from tests.common.clients import Json
 
 PHOTO = Path(__file__).parents[1] / "data" / "can.jpg"
 """Earns its user a character."""
@@ -28,6 +37,9 @@ ENDS = ("completed", "failed")
 REFUSED = 0
 """The status of a POST that had no answer."""
 
+Url = Callable[[], str]
+"""Where the next request goes."""
+
 
 @dataclass
 class Scan:
@@ -36,45 +48,57 @@ class Scan:
     posted: float
     status: int = REFUSED
     fault: str = ""
-    """Why there was no answer."""
+    """Why it was not accepted: the status with the problem's code and cause, or the client's error."""
     accepted: float = 0.0
     task_id: str = ""
     ended: float = 0.0
     state: str = ""
+    refused: float = 0.0
 
 
-async def post(http: httpx.AsyncClient, user: str, photo: bytes) -> Scan:
-    scan = Scan(posted=time.monotonic())
-    files = {"image": ("photo.jpg", photo)}
+def reason(status: int, problem: Json) -> str:
+    code = str(problem.get("type", "without a problem document")).rpartition(":")[2]
+    return f"{status} {code}" + (f" ({problem['cause']})" if "cause" in problem else "")
+
+
+async def post(http: aiohttp.ClientSession, url: Url, user: str, photo: bytes) -> Scan:
+    scan, form = Scan(posted=time.monotonic()), aiohttp.FormData()
+    form.add_field("image", photo, filename="photo.jpg")
     try:
-        answer = await http.post("/classify/async", files=files, headers={"X-User-ID": user})
-    except httpx.HTTPError as error:
-        scan.fault = type(error).__name__
-        return scan
-    scan.status = answer.status_code
-    if scan.status == httpx.codes.ACCEPTED:
-        scan.accepted, scan.task_id = time.monotonic(), str(answer.json()["task_id"])
+        async with http.post(f"{url()}/classify/async", data=form, headers={"X-User-ID": user}) as answer:
+            if answer.status == HTTPStatus.ACCEPTED:
+                scan.task_id = str((await answer.json())["task_id"])
+            else:
+                scan.fault = reason(answer.status, await answer.json() if answer.content_type == MEDIA_TYPE else {})
+            scan.status = answer.status
+    except (aiohttp.ClientError, TimeoutError) as error:
+        scan.fault = f"no answer ({type(error).__name__})"
+    if scan.task_id:
+        scan.accepted = time.monotonic()
+    else:
+        scan.refused = time.monotonic()
     return scan
 
 
-async def follow(http: httpx.AsyncClient, scan: Scan) -> None:
+async def follow(http: aiohttp.ClientSession, url: Url, scan: Scan) -> None:
     """To its end. What cannot be asked for a while is asked again."""
     while time.monotonic() < scan.accepted + PATIENCE_SECONDS:
         await asyncio.sleep(POLL_SECONDS)
         try:
-            answer = await http.get(f"/task/{scan.task_id}/status")
-        except httpx.HTTPError:
+            async with http.get(f"{url()}/task/{scan.task_id}/status") as answer:
+                body = await answer.read()
+        except (aiohttp.ClientError, TimeoutError):
             continue
-        scan.state = str(answer.json().get("status", "")) if answer.status_code == httpx.codes.OK else scan.state
+        scan.state = str(json.loads(body)["status"]) if answer.status == HTTPStatus.OK else scan.state
         if scan.state in ENDS:
             scan.ended = time.monotonic()
             return
 
 
-async def one(http: httpx.AsyncClient, user: str, photo: bytes) -> Scan:
-    scan = await post(http, user, photo)
+async def one(http: aiohttp.ClientSession, url: Url, user: str, photo: bytes) -> Scan:
+    scan = await post(http, url, user, photo)
     if scan.task_id:
-        await follow(http, scan)
+        await follow(http, url, scan)
     return scan
 
 
@@ -87,25 +111,38 @@ async def turns(per_second: float, until: asyncio.Event) -> AsyncIterator[int]:
         await asyncio.sleep(max(0.0, begun + position / per_second - time.monotonic()))
 
 
-async def run(url: str, per_second: float, users: str) -> list[Scan]:
+async def run(url: Url, per_second: float, users: str) -> list[Scan]:
     photo, over = PHOTO.read_bytes(), asyncio.Event()
-    limits = httpx.Limits(max_connections=None)
-    async with httpx.AsyncClient(base_url=url, limits=limits, timeout=POST_TIMEOUT_SECONDS) as http:
-        await http.get("/livez")  # the first request of a process takes longer than all others
+    timeout = aiohttp.ClientTimeout(POST_TIMEOUT_SECONDS, ceil_threshold=POST_TIMEOUT_SECONDS + 1)
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), timeout=timeout) as http:
+        (await http.get(f"{url()}/livez")).release()  # the first request of a process takes longer than all others
+        sys.stdout.write("begun\n")
+        sys.stdout.flush()
         asyncio.get_running_loop().run_in_executor(None, sys.stdin.read).add_done_callback(lambda _: over.set())
         async with asyncio.TaskGroup() as group:
-            scans = [group.create_task(one(http, f"{users}-{n}", photo)) async for n in turns(per_second, over)]
+            scans = [group.create_task(one(http, url, f"{users}-{n}", photo)) async for n in turns(per_second, over)]
     return [scan.result() for scan in scans]
+
+
+async def run_balanced(per_second: float, users: str) -> list[Scan]:
+    shell = Shell(read_environment())
+    balancer = Balancer(lambda: [pod["status"]["podIP"] for pod in shell.ready_pods("scan", "gateway")])
+    async with asyncio.TaskGroup() as group:
+        checks = group.create_task(balancer.run())
+        scans = await run(balancer.url, per_second, users)
+        checks.cancel()
+    return scans
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Clients at a steady rate, until standard input ends.")
-    parser.add_argument("url")
+    parser.add_argument("url", nargs="?", help="default: the pods of the lab's gateway, as a load balancer calls them")
     parser.add_argument("--rate", type=float, default=5.0, help="scans a second (default: 5)")
     parser.add_argument("--users", required=True, help="what the users' names begin with")
     parser.add_argument("--output", type=Path, required=True, help="file for one JSON line a scan")
     arguments = parser.parse_args()
-    scans = asyncio.run(run(arguments.url, arguments.rate, arguments.users))
+    url, load = arguments.url, (arguments.rate, arguments.users)
+    scans = asyncio.run(run(lambda: url.rstrip("/"), *load) if url else run_balanced(*load))
     arguments.output.write_text("".join(json.dumps(asdict(scan)) + "\n" for scan in scans))
 
 

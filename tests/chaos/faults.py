@@ -6,14 +6,22 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
+
+import psycopg
 
 from app import topology
+from tests.cluster import database, sentinels
+from tests.cluster.clients import Shell
 from tests.cluster.outages import API, BROKER_PODS, BROKER_PROGRAM, WORKER, Lab
 from tests.common.clients import ROOT, Json, wait_for
 from tests.common.processes import kill_in
 
 APPS = tuple((service.namespace, service.name) for service in topology.SERVICES)
 ROLLOUT_SECONDS = 600
+TAKEOVER_SECONDS = 240
+OF_THE_CLUSTER = "app notin (model, s3)"
+"""The model's stand-in and the lab's S3 stand for services outside of the cluster: no drain moves them."""
 
 
 @dataclass(frozen=True)
@@ -23,10 +31,12 @@ class Times:
     node_death: float
     network_cut: float
     disk_alarm: float
+    primary_death: float
+    """At least: the node stays dead until scans are rewarded without it."""
 
 
-LONG = Times(node_death=60, network_cut=90, disk_alarm=60)
-SHORT = Times(node_death=15, network_cut=40, disk_alarm=10)
+LONG = Times(node_death=60, network_cut=90, disk_alarm=60, primary_death=100)
+SHORT = Times(node_death=15, network_cut=40, disk_alarm=10, primary_death=15)
 
 
 Fault = Callable[[Lab, Times], None]
@@ -82,7 +92,7 @@ def kill_all_brokers(lab: Lab, times: Times) -> None:
 
 
 def kill_redis(lab: Lab, times: Times) -> None:
-    till_seen(lab, lab.shell.pods("redis", "redis"), lab.kill_redis)
+    till_seen(lab, [sentinels.primary_pod(lab.shell)], lab.kill_redis)
 
 
 def node_death(lab: Lab, times: Times) -> None:
@@ -101,6 +111,53 @@ def network_cut(lab: Lab, times: Times) -> None:
         time.sleep(times.network_cut)
     finally:
         lab_node("heal", node)
+
+
+def primary_node_death(primary_pod: Callable[[Shell], Json], lab: Lab, times: Times) -> None:
+    """Its cable is pulled first: after a power cut no kernel is left to close the connections."""
+    node = primary_pod(lab.shell)["spec"]["nodeName"]
+    say(f"{node} dies with {', '.join(pods_on(lab, node))}")
+    lab_node("cut", node)
+    try:
+        lab_node("kill", node)
+        time.sleep(times.primary_death)
+        wait_for(f"rewards without {node}", lambda: is_rewarding(lab), TAKEOVER_SECONDS, every_seconds=2)
+    finally:
+        lab_node("heal", node)
+        lab_node("start", node)
+
+
+def is_rewarding(lab: Lab) -> bool:
+    try:
+        return bool(
+            database.query(lab.shell, "SELECT 1 FROM reward_decisions WHERE decided_at > now() - '3 s'::interval")
+        )
+    except psycopg.OperationalError:
+        return False
+
+
+def pods_on(lab: Lab, node: str) -> list[str]:
+    pods = [pod for pod in lab.shell.get("pods")["items"] if pod["status"]["phase"] == "Running"]
+    return sorted(pod["metadata"]["name"] for pod in pods if pod["spec"]["nodeName"] == node)
+
+
+def drain_nodes(lab: Lab, times: Times) -> None:
+    """As an update of the nodes does it. A pod with a volume on the node waits until the node is back."""
+    for node in (one["metadata"]["name"] for one in lab.shell.get("nodes")["items"]):
+        begun = time.monotonic()
+        drain = ("kubectl", "drain", node, "--ignore-daemonsets", "--delete-emptydir-data")
+        options = (f"--pod-selector={OF_THE_CLUSTER}", f"--timeout={ROLLOUT_SECONDS}s")
+        try:
+            lab.shell(*drain, *options, timeout_seconds=ROLLOUT_SECONDS + 30)
+        finally:
+            lab.shell.kubectl("uncordon", node)
+        lab.wait_until_well()
+        say(f"{node} was drained and is back after {time.monotonic() - begun:.0f} s")
+
+
+def say(line: str) -> None:
+    sys.stdout.write(f"  {line}\n")
+    sys.stdout.flush()
 
 
 def disk_alarm(lab: Lab, times: Times) -> None:
@@ -126,6 +183,13 @@ def update_apps(lab: Lab, times: Times) -> None:
         restart(lab, namespace, *(f"deployment/{name}" for space, name in APPS if space == namespace))
 
 
+WITH_REPLICAS: dict[str, Fault] = {
+    "redis-node-death": partial(primary_node_death, sentinels.primary_pod),
+    "postgres-node-death": partial(primary_node_death, database.primary_pod),
+    "drain-nodes": drain_nodes,
+}
+"""Those that only a stack with highAvailability outlasts."""
+
 FAULTS: dict[str, Fault] = {
     "worker-pod-kill": lambda lab, _: kill_one(lab, WORKER),
     "api-pod-kill": lambda lab, _: kill_one(lab, API),
@@ -137,4 +201,5 @@ FAULTS: dict[str, Fault] = {
     "rolling-update-apps": update_apps,
     "disk-alarm": disk_alarm,
     "brokers-all-killed": kill_all_brokers,
+    **WITH_REPLICAS,
 }

@@ -8,7 +8,7 @@ import time
 import uuid
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -16,7 +16,7 @@ from pathlib import Path
 from app import topology
 from tests.chaos.clients import PATIENCE_SECONDS, Scan
 from tests.chaos.faults import FAULTS, Times
-from tests.chaos.result import Result, summarised
+from tests.chaos.result import Result, Rewards, summarised
 from tests.cluster.database import query
 from tests.cluster.outages import Lab
 from tests.common.clients import ROOT, Model, wait_for
@@ -24,8 +24,8 @@ from tests.common.rewards import FLUSH_SECONDS, Rows
 
 BEFORE_SECONDS = 3
 AFTER_SECONDS = 5
-REWARD_SECONDS = sum(rung.delay.total_seconds() for rung in topology.REWARD_LADDER) + 60
-"""A reward that fails three times waits in every retry queue of its ladder. A minute is for the work on it."""
+REWARD_SECONDS = sum(rung.delay.total_seconds() for rung in topology.REWARD_TASK.ladder) + 60
+"""A reward that keeps failing waits on every rung of its ladder. A minute is for the work on it."""
 MODEL_SECONDS = 0.5
 """Each of the two calls: a scan takes a second of the model's time."""
 
@@ -35,6 +35,7 @@ class Clients:
     """The clients' process, and after the block what they saw."""
 
     url: str
+    """Empty: the gateway's pods, as a load balancer calls them."""
     per_second: float
     users: str
 
@@ -43,33 +44,59 @@ class Clients:
         scans: list[Scan] = []
         with tempfile.TemporaryDirectory() as folder:
             output = Path(folder) / "scans"
-            command = [sys.executable, "-m", "tests.chaos.clients", self.url]
+            command = [sys.executable, "-m", "tests.chaos.clients", *([self.url] if self.url else [])]
             command += [f"--rate={self.per_second}", f"--users={self.users}", f"--output={output}"]
-            with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE) as process:
-                yield scans
+            with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
                 assert process.stdin is not None
+                assert process.stdout is not None
+                assert process.stdout.readline(), "the clients have not begun"
+                yield scans
                 process.stdin.close()
                 assert process.wait(PATIENCE_SECONDS + 60) == 0, "the clients' process has failed"
             scans += [Scan(**json.loads(line)) for line in output.read_text().splitlines()]
 
 
-def run(name: str, lab: Lab, model: Model, times: Times, per_second: float) -> tuple[Result, list[Scan]]:
+@dataclass(frozen=True)
+class Trial:
+    """A fault that is over. Its rewards may still be on their way."""
+
+    fault: str
+    scans: list[Scan]
+    rows: Rows
+    recovered_s: float
+
+    def result(self) -> Result:
+        """By what PostgreSQL has at this moment."""
+        rows, offset = self.rows, time.time() - time.monotonic()
+        kept = {user for user, _ in set(rows.granted) & set(rows.ownerships) & set(rows.copies)}
+        times = {user: at.timestamp() - offset for user, at in rows.decided.items() if user in kept}
+        decided = {n: times[rows.user(n)] for n in range(len(self.scans)) if rows.user(n) in times}
+        return summarised(self.fault, self.scans, Rewards(decided, _doubled(rows)), self.recovered_s)
+
+
+def strike(name: str, lab: Lab, model: Model, times: Times, per_second: float, url: str = "") -> Trial:
     """Strikes when the load has run for a moment, and lets it run on until everything is well again.
 
     Raises AssertionError when that does not come to be.
     """
     rows = Rows(partial(query, lab.shell), f"chaos-{uuid.uuid4().hex[:12]}")
-    clients = Clients(lab.shell.environment["API_URL"], per_second, rows.prefix)
     seconds = {"vision_seconds": MODEL_SECONDS, "answer_seconds": MODEL_SECONDS}
-    with model.set(**seconds, fault=None), clients.running() as scans:
+    with model.set(**seconds, fault=None), Clients(url, per_second, rows.prefix).running() as scans:
         time.sleep(BEFORE_SECONDS)
         begun = time.monotonic()
         FAULTS[name](lab, times)
         lab.wait_until_well()
         recovered_s = time.monotonic() - begun
         time.sleep(AFTER_SECONDS)
-    completed = sum(scan.state == "completed" for scan in scans)
-    return summarised(name, scans, duplicates(rows, completed), recovered_s), scans
+    return Trial(name, scans, rows, recovered_s)
+
+
+def final_results(*trials: Trial) -> list[Result]:
+    """When every completed scan has its reward, or has had the time for it."""
+    with suppress(AssertionError):
+        wait_for("rewards", lambda: not any(one.result().unrewarded for one in trials), REWARD_SECONDS, every_seconds=2)
+    time.sleep(FLUSH_SECONDS + 1)
+    return [one.result() for one in trials]
 
 
 def duplicates(rows: Rows, completed: int) -> int:
@@ -84,5 +111,9 @@ def duplicates(rows: Rows, completed: int) -> int:
         every_seconds=1,
     )
     time.sleep(FLUSH_SECONDS + 1)
+    return _doubled(rows)
+
+
+def _doubled(rows: Rows) -> int:
     counted = [Counter(user for user, _ in table) for table in (rows.granted, rows.ownerships, rows.copies)]
     return sum(count - 1 for table in counted for count in table.values())

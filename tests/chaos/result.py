@@ -3,8 +3,8 @@
 import itertools
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, fields
 
 from tests.chaos.clients import Scan
 
@@ -23,9 +23,33 @@ class Result:
     post_gap_s: float
     completion_gap_s: float
     recovered_s: float
+    unrewarded: int
+    """Completed scans whose reward is not in all tables of PostgreSQL."""
+    reward_gap_s: float
+    """The longest time without a reward, while the load ran."""
+    slowest_reward_s: float
+    """From a scan's POST to the decision on its reward."""
+    refusing_s: float
+    """From the first refused POST to the last one."""
+    slowest_refusal_s: float
+    refusals: dict[str, int]
+    """How many POSTs were not accepted, by the reason."""
+
+    @property
+    def has_harmed(self) -> bool:
+        return bool(self.lost or self.duplicated or self.unrewarded)
 
 
-COLUMNS = ("attempted", "accepted", "completed", "lost", "duplicated", "post_gap_s", "completion_gap_s", "recovered_s")
+@dataclass(frozen=True)
+class Rewards:
+    """What PostgreSQL has of the scans, each of which is known by its position."""
+
+    decided: Mapping[int, float]
+    """When, on the clients' clock. Only those that all tables have."""
+    duplicated: int
+
+
+COLUMNS = tuple(field.name for field in fields(Result) if field.name not in ("fault", "refusals"))
 
 
 def longest_gap(times: Iterable[float]) -> float:
@@ -34,26 +58,32 @@ def longest_gap(times: Iterable[float]) -> float:
     return max((after - before for before, after in itertools.pairwise(ordered)), default=math.inf)
 
 
-def summarised(fault: str, scans: Sequence[Scan], duplicated: int, recovered_s: float) -> Result:
+def summarised(fault: str, scans: Sequence[Scan], rewards: Rewards, recovered_s: float) -> Result:
     accepted = [scan for scan in scans if scan.task_id]
     completed = [scan for scan in accepted if scan.state == "completed"]
+    refused = [scan for scan in scans if not scan.task_id]
+    end = max(scan.posted for scan in scans)
     return Result(
         fault=fault,
         attempted=len(scans),
         accepted=len(accepted),
         completed=len(completed),
         lost=len(accepted) - len(completed),
-        duplicated=duplicated,
+        duplicated=rewards.duplicated,
         post_gap_s=round(longest_gap(scan.accepted for scan in accepted), 2),
         completion_gap_s=round(longest_gap(scan.ended for scan in completed), 2),
         recovered_s=round(recovered_s, 1),
+        unrewarded=sum(scan.state == "completed" and n not in rewards.decided for n, scan in enumerate(scans)),
+        reward_gap_s=round(longest_gap([*(at for at in rewards.decided.values() if at < end), end]), 2),
+        slowest_reward_s=round(max((at - scans[n].posted for n, at in rewards.decided.items()), default=math.inf), 1),
+        refusing_s=round(refused[-1].posted - refused[0].posted, 1) if refused else 0,
+        slowest_refusal_s=round(max((scan.refused - scan.posted for scan in refused), default=0), 1),
+        refusals=dict(Counter(scan.fault for scan in refused).most_common()),
     )
 
 
-def refusals(scans: Iterable[Scan]) -> str:
-    """How often POST was answered by what else than 202, and how often by nothing."""
-    refused = Counter(scan.fault or str(scan.status) for scan in scans if not scan.task_id)
-    return ", ".join(f"{count} x {what}" for what, count in refused.most_common())
+def refusals(result: Result) -> str:
+    return ", ".join(f"{count} x {why}" for why, count in result.refusals.items())
 
 
 def table(results: Iterable[Result]) -> str:

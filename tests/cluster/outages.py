@@ -9,6 +9,7 @@ import httpx
 import redis
 
 from app import topology
+from tests.cluster import database
 from tests.cluster.brokers import wanted_listeners
 from tests.cluster.clients import Shell
 from tests.cluster.sentinels import RedisGroup
@@ -63,7 +64,9 @@ class Lab:
         """Until Redis and every broker answer, all pods are ready, and whoever consumes or listens does so."""
         wait_for("the API to reach Redis", lambda: self.scans.http.get("/readyz").status_code == 200, 120)
         wait_for("the broker to answer", self.broker_answers, 120)
-        wait_for("all pods to be ready", lambda: not self.unready(), WELL_SECONDS)
+        wait_for("all pods to be ready", lambda: not self.unready(), WELL_SECONDS, every_seconds=1)
+        wait_for("Redis to have its replicas", RedisGroup(self.shell).is_well, WELL_SECONDS, every_seconds=1)
+        wait_for("PostgreSQL to have its standbys", lambda: database.is_well(self.shell), WELL_SECONDS, every_seconds=1)
         wait_for("a member of every queue on every broker", self._is_replicated, WELL_SECONDS)
         wait_for("consumers on every queue", self._is_consumed, 120)
         wait_for("a queue for each listener", self._is_listened_to, 120)

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.chaos.faults import FAULTS, SHORT
-from tests.chaos.measuring import run
+from tests.chaos.faults import FAULTS, SHORT, WITH_REPLICAS
+from tests.chaos.measuring import final_results, strike
 from tests.chaos.result import refusals
 from tests.cluster.outages import Lab
 from tests.common.clients import Model
@@ -26,14 +26,15 @@ UNTIL_MISSED_SECONDS = 20
 """RabbitMQ's net_ticktime: till then nobody knows that a leader is cut off."""
 
 
-@pytest.mark.parametrize("name", [name for name in FAULTS if name not in ELSEWHERE])
+@pytest.mark.parametrize("name", [name for name in FAULTS if name not in {*ELSEWHERE, *WITH_REPLICAS}])
 def test_a_fault_loses_and_doubles_nothing_and_is_over_by_itself(name: str, lab: Lab, model_client: Model) -> None:
-    result, scans = run(name, lab, model_client, SHORT, PER_SECOND)
-    bad = [scan for scan in scans if scan.task_id and scan.state != "completed"]
-    assert (result.lost, result.duplicated) == (0, 0), f"{result}: {bad[:5]}"
+    trial = strike(name, lab, model_client, SHORT, PER_SECOND, lab.shell.environment["API_URL"])
+    [result] = final_results(trial)
+    bad = [scan for scan in trial.scans if scan.task_id and scan.state != "completed"]
+    assert not result.has_harmed, f"{result}: {bad[:5]}"
     if name == "rolling-update-apps":  # the API itself goes away
         assert result.post_gap_s <= WITHOUT_ANSWERS_SECONDS, f"{result}"
     else:
-        assert result.accepted == result.attempted, refusals(scans)
+        assert result.accepted == result.attempted, refusals(result)
     unnoticed = UNTIL_MISSED_SECONDS if name == "network-cut" else 0
     assert result.completion_gap_s <= unnoticed + WITHOUT_ANSWERS_SECONDS, f"{result}"
