@@ -113,7 +113,7 @@ previews: $(VENV)/installed
 	@$(RUN)/pytest $(MARK) tests/preview
 
 manifests: $(VENV)/installed checkov
-	@$(RUN)/pytest tests/render
+	@$(RUN)/pytest $(MARK) tests/render
 
 sbom: $(VENV)/installed ## What the app's image is made of, as CycloneDX: make sbom [OUT=.lab/sbom/app.cdx.json]
 	@$(RUN)/python -m lab sbom --out '$(OUT)'
