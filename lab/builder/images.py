@@ -30,9 +30,10 @@ RABBITMQ_BEFORE = conda.Package(
 """The series before, from which tests update brokers."""
 
 SEAWEEDFS = conda.Package(
-    file="linux-64/seaweedfs-4.18-hfc2019e_0.conda",
-    sha256="9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288",
+    file="linux-64/seaweedfs-4.09-hfc2019e_0.conda",
+    sha256="c8093da2ac314b4eaa489a92a5b55fed38721d7b523fd2e91286a256a48159fd",
 )
+"""From 4.12 to 4.20 an idle server can take whole cores (seaweedfs/seaweedfs#9045)."""
 
 _ERLANG = ("base", "eldap", "inets", "mnesia", "os-mon", "runtime-tools", "ssl", "syntax-tools", "tools", "xmerl")
 """The parts of Erlang that RabbitMQ uses. Debian's are a fraction of conda-forge's, which also brings Perl."""

@@ -48,10 +48,12 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
     """``own`` is the stack's file, ``settings`` are laid over it. Raises ``LabError``."""
     secrets = secrets_file(checkout, stack)
     has_receiver = secrets.exists() and bool(stack_file.receivers(stack_file.read(secrets)))
+    deployed = checkout.stack_file(stack)
+    had_image = deployed.exists() and stack_file.has_labs_alertmanager(stack_file.read(deployed))
     return Needs(
         high_availability=stack_file.is_highly_available(own, settings),
         keda=stack_file.scales_by("keda", own, settings) or project.names(checkout.project, "Scale"),
         metrics_server=stack_file.scales_by("hpa", own, settings),
-        alertmanager=has_receiver or settings.get("alertmanagerImage") == images.ALERTMANAGER,
+        alertmanager=has_receiver or had_image or settings.get("alertmanagerImage") == images.ALERTMANAGER,
         bucket=stack_file.backup_bucket(own, settings),
     )

@@ -157,6 +157,11 @@ def receivers(stack: Mapping[str, Any]) -> list[str]:
     return [key for key in RECEIVERS if _setting(key, stack, {})]
 
 
+def has_labs_alertmanager(stack: Mapping[str, Any]) -> bool:
+    """Whether a stack file names the lab's own image of Alertmanager."""
+    return str(_setting("alertmanagerImage", stack, {})).startswith("localhost/")
+
+
 def backup_bucket(stack: Mapping[str, Any], settings: Mapping[str, str]) -> str:
     """The bucket that the stack's backups go to, or "". Raises ``LabError`` where ``backupUrl`` names none."""
     url = _setting("backupUrl", stack, settings)

@@ -3,16 +3,19 @@
 import subprocess
 import sys
 import uuid
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import partial
 from pathlib import Path
 
 import httpx
 import pytest
 
+from lab.kubernetes.nodes import CONTROL
+from lab.layout import Checkout
+from lab.records import Record
 from tests.cluster.brokers import broker_of
 from tests.cluster.clients import Shell, Stack
-from tests.cluster.database import query
+from tests.cluster.database import instances, query
 from tests.cluster.environment import lab_stack, read_environment
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
@@ -28,7 +31,10 @@ GROWTH = "test_growth.py"
 """It finds one broker and leaves three."""
 ALERTING = "test_alerting.py"
 """It gives the stack receivers by an update of its own, for which the nodes need Alertmanager's image."""
-FIRST = (GROWTH, "test_recovery.py")
+MOVE = "test_move.py"
+"""It finds single stores and leaves a stack with ``HIGH_AVAILABILITY``."""
+HIGH_AVAILABILITY = {"highAvailability": "true", "backupUrl": "s3://backups/eco2"}
+FIRST = (GROWTH, MOVE, "test_recovery.py")
 """They bring up what the others find."""
 LAST = (
     "test_builtin_model.py",
@@ -93,6 +99,23 @@ def lab_is_ours() -> bool:
     return status.stdout.startswith(f"lab of {ROOT},")
 
 
+def has_replicated_stores() -> bool:
+    record = Record.load()
+    answers = record is not None and CONTROL in record.node_processes() and Checkout.here().environment.exists()
+    return answers and bool(instances(Shell(read_environment())))
+
+
+def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str, str]:
+    """What the stack is brought up with for the tests of these files."""
+    return {
+        # Prod has none, so that both ways are seen to work.
+        **(TRACING if stack == "dev" else {}),
+        **({"rabbitmqReplicas": "1"} if GROWTH in files else {}),
+        **({"alertmanagerImage": "alertmanager"} if ALERTING in files else {}),
+        **(HIGH_AVAILABILITY if is_high and MOVE not in files else {}),
+    }
+
+
 @pytest.fixture(scope="session")
 def lab_was_ours() -> bool:
     """Before any test."""
@@ -103,25 +126,13 @@ def lab_was_ours() -> bool:
 def shell(lab_was_ours: bool, pytestconfig: pytest.Config, request: pytest.FixtureRequest) -> Iterator[Shell]:
     """The lab's tools. Progress goes to the terminal: a cold start builds a Kubernetes."""
     capture = pytestconfig.pluginmanager.getplugin("capturemanager")
-    stack = pytestconfig.getoption("--stack")
-    # Prod has none, so that both ways are seen to work.
-    tracing = TRACING if stack == "dev" else {}
-    up_command = [
-        *LAB,
-        "up",
-        f"--stack={stack}",
-        "--take-over",
-        *(f"--set={key}={value}" for key, value in tracing.items()),
-    ]
-    if pytestconfig.getoption("--high-availability"):
-        up_command.append("--set=highAvailability=true")
-    if any(item.path.name == ALERTING for item in request.session.items):
-        up_command.append("--set=alertmanagerImage=alertmanager")
+    stack, files = pytestconfig.getoption("--stack"), {item.path.name for item in request.session.items}
+    settings = settings_for(stack, files, pytestconfig.getoption("--high-availability"))
+    up_command = [*LAB, "up", f"--stack={stack}", "--take-over", *(f"--set={k}={v}" for k, v in settings.items())]
     with capture.global_and_fixture_disabled():
-        if any(item.path.name == GROWTH for item in request.session.items):
-            # A cluster never shrinks: the test that lets it grow needs a new one.
+        # A cluster never shrinks, and stores are moved once: the tests of these steps need a new one.
+        if GROWTH in files or (MOVE in files and lab_was_ours and has_replicated_stores()):
             subprocess.run([*LAB, "down"], cwd=ROOT, check=True)
-            up_command.append("--set=rabbitmqReplicas=1")
         up = subprocess.run(up_command, cwd=ROOT, check=False)
     if up.returncode != 0:
         pytest.exit(f"the lab did not come up (exit {up.returncode}), see above and .lab/log", returncode=1)

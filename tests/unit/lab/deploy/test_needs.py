@@ -70,6 +70,11 @@ def test_a_receiver_among_the_labs_secrets_asks_for_alertmanager(checkout: Check
     assert needs_of(checkout, "prod", {}, {"alertmanagerImage": "alertmanager"}) == Needs(alertmanager=True)
 
 
+def test_a_later_up_leaves_the_stack_its_image_of_alertmanager(checkout: Checkout) -> None:
+    checkout.stack_file("dev").write_text("config:\n  eco2:alertmanagerImage: localhost/eco2/alertmanager:1\n")
+    assert needs_of(checkout, "dev", {}, {}) == Needs(alertmanager=True)
+
+
 def test_a_project_asks_for_keda_by_naming_scale(tmp_path: Path) -> None:
     example = Checkout(ROOT, called_in=tmp_path)
     create(example, tmp_path, "celery")
