@@ -20,6 +20,7 @@ from tests.chaos.measuring import Trial, final_results, strike
 from tests.chaos.result import Result, refusals, table
 from tests.cluster.brokers import broker_of
 from tests.cluster.clients import Shell
+from tests.cluster.conftest import HIGH_AVAILABILITY
 from tests.cluster.environment import read_environment
 from tests.cluster.outages import Lab
 from tests.common.clients import ROOT, Model, Scans
@@ -42,14 +43,19 @@ def wanted(only: str) -> list[str]:
     return names
 
 
+def bring_up() -> None:
+    settings = (f"--set={key}={value}" for key, value in HIGH_AVAILABILITY.items())
+    up = subprocess.run([sys.executable, "-m", "lab", "up", "--stack=prod", *settings], cwd=ROOT, check=False)
+    if up.returncode:
+        sys.exit("prod has not come up with highAvailability. If it runs with single stores, run `make down` first.")
+
+
 def main() -> int:
     arguments = parser().parse_args()
     names = wanted(arguments.only)
     if not 0 < arguments.rate <= 50:
         sys.exit("--rate must be above 0 and at most 50 scans a second: the load shares the machine with the stack")
-    subprocess.run(
-        [sys.executable, "-m", "lab", "up", "--stack=prod", "--set=highAvailability=true"], cwd=ROOT, check=True
-    )
+    bring_up()
     trials: list[Trial] = []
     results: list[Result] = []
     with ExitStack() as closing:

@@ -132,7 +132,7 @@ def is_rewarding(lab: Lab) -> bool:
         return bool(
             database.query(lab.shell, "SELECT 1 FROM reward_decisions WHERE decided_at > now() - '3 s'::interval")
         )
-    except psycopg.OperationalError:
+    except (LookupError, psycopg.OperationalError):
         return False
 
 
