@@ -183,6 +183,10 @@ class Settings:
         return not self.aws.elasticache_node_type
 
     @property
+    def _has_sentinels(self) -> bool:
+        return self.availability.high and self._has_own_redis
+
+    @property
     def _has_own_postgres(self) -> bool:
         return not (self.aws.rds_instance_class or self.postgres.host)
 

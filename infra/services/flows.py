@@ -26,7 +26,7 @@ from ..library.rabbitmq.flows import (
     of_operators,
     pods_of_brokers,
 )
-from ..library.stores import redis
+from ..library.stores import redis, replicated
 from . import _builtin_model, authz, character, gateway, namespaces, rewards, scan, webhooks
 from .broker import CLUSTER
 from .kafka import clients as kafka_clients
@@ -53,6 +53,7 @@ CHARACTER, MIGRATION, WARM_UP = (
 SAVERS = tuple(pods_of(namespaces.CHARACTER, character.APPLICATION, saver) for saver in character.SAVERS)
 AUTHZ = pods_of(namespaces.AUTH, authz.APPLICATION, authz.SERVICE)
 REDIS = pods_of(namespaces.REDIS, redis.COMPONENT, redis.COMPONENT)
+_SENTINELS = replicated.sentinels_of(redis.COMPONENT, namespaces.REDIS)
 POSTGRES = pods_of(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
 BROKERS = pods_of_brokers(CLUSTER, namespaces.RABBITMQ)
 PROMETHEUS = pods_of(namespaces.MONITORING, targets.PROMETHEUS, targets.PROMETHEUS)
@@ -85,7 +86,7 @@ MEASURED = (
         for pods in (SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, *SAVERS, AUTHZ)
     ),
     *((pods, (METRICS.number,)) for pods in (OUTBOX, EVENTS_WORKER, _BUILTIN_MODEL)),
-    *((pods, (METRICS.number,)) for pods in (REDIS, POSTGRES)),
+    *((pods, (METRICS.number,)) for pods in (REDIS, _SENTINELS, POSTGRES)),
     (BROKERS, (rabbitmq.METRICS_PORT,)),
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
     (TOPOLOGY_OPERATOR, (operators.TOPOLOGY_OPERATOR_PORT,)),
@@ -109,11 +110,13 @@ def flows(
     webhook_private_cidrs: str = "",
     events: Kafka | None = None,
     broker: Rabbitmq | None = None,
+    sentinels: bool = False,
 ) -> tuple[Flow, ...]:
     """All rows. DNS is not among them: every pod may ask it. ``postgres_host`` is an external server's name, and
     ``events`` is the Kafka by which they go, if they do. ``broker`` says what the cluster has already."""
     own = (
         (REDIS, own_redis),
+        (_SENTINELS, sentinels),
         (POSTGRES, own_postgres),
         (GATEWAY, own_gateway),
         (_BUILTIN_MODEL, model.is_builtin),
@@ -174,6 +177,7 @@ def _stores(network: Network, postgres_host: str, *, own_redis: bool, own_postgr
     outside = Addresses(cidrs("storeCidrs", network.store_cidrs))
     for client in (*USE_REDIS, EVENTS_WORKER):
         yield Flow(client, REDIS if own_redis else outside, (redis.PORT,))
+        yield Flow(client, _SENTINELS, (replicated.SENTINEL_PORT,))
     for client in (*USE_POSTGRES, *EVENTS):
         yield Flow(client, POSTGRES if own_postgres else _behind(postgres_host, outside), (postgres_config.PORT,))
 

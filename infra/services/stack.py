@@ -17,6 +17,7 @@ from ..library.monitoring.targets import OPERATOR, PROMETHEUS
 from ..library.rabbitmq.cluster import amqp_port
 from ..library.rabbitmq.component import RabbitMQ
 from ..library.stores.redis import Redis, RedisArgs
+from ..library.stores.replicated import RedisWithSentinels
 from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
@@ -82,6 +83,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         webhook_private_cidrs=config.webhooks.private_cidrs,
         events=config.kafka if config.kafka.is_used else None,
         broker=config.rabbitmq,
+        sentinels=config._has_sentinels,
     )
     rows += tuple(_alerting.flows(config))
     args = NetworkArgs(flows=rows, dns=dns_servers(config.network), monitoring=spaces.monitoring, names=names)
@@ -101,7 +103,8 @@ def declare_redis(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Re
         avoid_domain=config.rabbitmq.node_domain,
         external_host=aws.redis_host,
     )
-    return Redis("redis", args, after(network.policies, *aws.volumes))
+    form = RedisWithSentinels if config._has_sentinels else Redis
+    return form("redis", args, after(network.policies, *aws.volumes))
 
 
 def declare_postgres(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Postgres:
@@ -130,6 +133,9 @@ def platform_of(
         rabbitmq_host=broker.host,
         redis_host=redis.host,
         redis_tls=redis.tls,
+        redis_sentinels=redis.sentinels,
+        redis_primary_name=redis.primary_name,
+        high_availability=config.availability.high,
         postgres_host=postgres.host,
         postgres_database=aws.postgres_database,
         users=messaging.users,
