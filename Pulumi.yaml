@@ -40,6 +40,14 @@ config:
     type: string
     default: postgres:17.12
     description: Image of PostgreSQL, 17 or later, whose sort order does not change with the image's C library
+  postgresClusterImage:
+    type: string
+    default: ghcr.io/cloudnative-pg/postgresql:17.12-system-trixie
+    description: Image of PostgreSQL with highAvailability, made for CloudNativePG and with Barman Cloud; a tag that begins with no version means 17
+  postgresOperatorImage:
+    type: string
+    default: ""
+    description: Image of CloudNativePG's operator, empty for the one in its manifest
   kafkaConnectImage:
     type: string
     default: quay.io/debezium/connect:3.7.1.Final
@@ -110,6 +118,22 @@ config:
     type: boolean
     default: false
     description: Keep the topology operator's admission webhooks, whose checks it repeats later anyway; needs cert-manager in the cluster
+  postgresOperator:
+    type: string
+    default: own
+    description: With highAvailability, own installs CloudNativePG's operator and existing uses the cluster's; removing an own operator deletes every database of CloudNativePG
+  postgresOperatorNamespace:
+    type: string
+    default: cnpg-system
+    description: Where the operator runs, for postgresOperator existing
+  postgresOperatorManifest:
+    type: string
+    default: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.2/cnpg-1.30.2.yaml
+    description: URL or file of the manifest of CloudNativePG's operator; a relative file starts at the project's root
+  postgresOperatorManifestSha256:
+    type: string
+    default: ""
+    description: Checksum of that manifest; `python -m infra.manifests pin --stack <stack>` writes it once highAvailability is set
   prometheusOperatorManifest:
     type: string
     default: https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.85.0/bundle.yaml
@@ -216,6 +240,56 @@ config:
     type: boolean
     default: false
     description: Redis and PostgreSQL with replicas that take over, and at least two pods of each service; needs three nodes beside those of the brokers; docs/availability.md has the steps for a running stack
+  moveStores:
+    type: string
+    default: ""
+    description: For one update of a running stack, forward takes its data along into highAvailability and back returns to the single stores; docs/postgres.md has the steps
+
+  # backups
+  backupUrl:
+    type: string
+    default: ""
+    description: Bucket and path for PostgreSQL's backups, such as s3://my-backups/prod, empty at first and this stack's alone; needs highAvailability. Empty for no backups
+  backupEndpoint:
+    type: string
+    default: ""
+    description: Address of the S3 service, empty for that of AWS
+  backupAccessKeyId:
+    type: string
+    default: ""
+    description: Access key for the bucket, set with --secret; without keys the pods' IAM role is used
+  backupSecretAccessKey:
+    type: string
+    default: ""
+    description: Secret key for the bucket, set with --secret
+  backupRoleArn:
+    type: string
+    default: ""
+    description: IAM role for the ServiceAccount postgres/postgres-ha on EKS, in place of keys
+  backupCidrs:
+    type: string
+    default: 0.0.0.0/0
+    description: Address ranges of the S3 service, unless backupEndpoint names a Service of the cluster
+  backupSchedule:
+    type: string
+    default: 0 3 * * *
+    description: When a base backup is made, as five fields of cron in UTC; the first one is made at once
+  backupRetentionDays:
+    type: integer
+    default: 30
+    description: Any moment of so many days can be restored
+  backupMaxAgeHours:
+    type: integer
+    default: 26
+    description: An alert fires when the last good base backup is older
+  restoreUrl:
+    type: string
+    default: ""
+    description: The backupUrl of another stack, from whose backups a new stack's database starts; it is read with backupEndpoint and the backups' keys
+  restoreTime:
+    type: string
+    default: ""
+    description: The moment that restoreUrl returns to, such as 2026-03-01T14:30:00Z; empty for the end of the archive
 
   # brokers
   rabbitmqNodeDomain:

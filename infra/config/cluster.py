@@ -37,6 +37,8 @@ class Images(Group, cluster.Images):
     redis_exporter: Annotated[str, Key("redisExporterImage", check_image)]
     postgres_exporter: Annotated[str, Key("postgresExporterImage", check_image)]
     alertmanager: Annotated[str, Key("alertmanagerImage", check_image)] = cluster.Images.alertmanager
+    postgres_cluster: Annotated[str, Key("postgresClusterImage", check_image)] = cluster.Images.postgres_cluster
+    postgres_operator: Annotated[str, Key("postgresOperatorImage", check_image)] = ""
     gateway: Annotated[str, Key("gatewayImage", check_image)] = ""
     kafka_connect: Annotated[str, Key("kafkaConnectImage", check_image)] = ""
     model: Annotated[str, Key("modelImage", check_image)] = ""
@@ -53,6 +55,8 @@ class Operators(Group, cluster.Operators):
     topology_manifest: Annotated[str, Key("topologyOperatorManifest")]
     topology_sha256: Annotated[str, Key("topologyOperatorManifestSha256")]
     topology_webhooks: Annotated[bool, Key("topologyWebhooks")]
+    postgres_manifest: Annotated[str, Key("postgresOperatorManifest")] = cluster.Operators.postgres_manifest
+    postgres_sha256: Annotated[str, Key("postgresOperatorManifestSha256")] = ""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -18,6 +18,7 @@ from ..library.stores.redis import RedisSettings
 from ._alerting import Alerting
 from .availability import Availability
 from .aws import Aws
+from .backups import Backups
 from .checks import check_digests, check_password
 from .cluster import CONFIG_NAMESPACE, REQUIRED, Images, Operators, Rabbitmq, Storage
 from .gateway import Gateway
@@ -25,6 +26,7 @@ from .kafka import EventsWorker, Kafka, KafkaConnect
 from .keys import Group, Key
 from .monitoring import Alerts, Monitoring
 from .network import _LOAD_BALANCER, Network, _admit_anybody, _is_private, cidrs
+from .postgres import Move, PostgresOperator, _check_stores
 from .resources import Component
 from .services import (
     _AWS_ANNOTATION,
@@ -136,9 +138,13 @@ class Settings:
     events_worker: EventsWorker = field(default_factory=lambda: read(EventsWorker))
     availability: Availability = field(default_factory=lambda: read(Availability))
     alerting: Alerting = field(default_factory=lambda: read(Alerting))
+    postgres_operator: PostgresOperator = field(default_factory=lambda: read(PostgresOperator))
+    backups: Backups = field(default_factory=lambda: read(Backups))
+    move: Move = field(default_factory=lambda: read(Move))
 
     def __post_init__(self) -> None:
         self._check_way_in()
+        _check_stores(self.move, self.backups, is_high=self.availability.high, has_own_postgres=self._has_own_postgres)
         self.alerting.check_prometheus(is_own=self.monitoring.operator)
         if self.kafka.is_used and self.aws.rds_instance_class:
             raise SettingsError(
@@ -191,6 +197,14 @@ class Settings:
         return not (self.aws.rds_instance_class or self.postgres.host)
 
     @property
+    def _has_replicated_postgres(self) -> bool:
+        return self.availability.high and self._has_own_postgres
+
+    @property
+    def _installs_postgres_operator(self) -> bool:
+        return self._has_replicated_postgres and self.postgres_operator.is_own
+
+    @property
     def is_open_to_anybody(self) -> bool:
         """The user's id in each request is believed, whoever sends it."""
         if self.api.service_type != _LOAD_BALANCER or self.gateway.issuer:
@@ -203,8 +217,12 @@ class Settings:
         elsewhere: set[str] = set()
         if not self._has_own_redis:
             elsewhere |= {"redisImage", "redisExporterImage"}
-        if not self._has_own_postgres:
+        if not self._has_own_postgres or (self.availability.high and not self.move.is_forward):
             elsewhere |= {"postgresImage", "postgresExporterImage"}
+        if not self._has_replicated_postgres:
+            elsewhere.add("postgresClusterImage")
+        if not self._installs_postgres_operator:
+            elsewhere.add("postgresOperatorImage")
         if self.rabbitmq.existing:
             elsewhere.add("rabbitmqImage")
         if not self.rabbitmq.own_operators:

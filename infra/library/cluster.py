@@ -36,6 +36,10 @@ class Images:
     """Of what reloads Prometheus' configuration. Empty: the one in the operator's manifest."""
     alertmanager: str = "quay.io/prometheus/alertmanager:v0.28.1"
     """Of Alertmanager."""
+    postgres_cluster: str = "ghcr.io/cloudnative-pg/postgresql:17.12-system-trixie"
+    """Of PostgreSQL for CloudNativePG, with Barman Cloud for backups. A tag that begins with no version means 17."""
+    postgres_operator: str = ""
+    """Of CloudNativePG's operator. Empty: the one in its manifest."""
     pull_policy: str = "Always"
     """``Always``, ``IfNotPresent`` or ``Never``, for every container."""
 
@@ -47,7 +51,7 @@ class Images:
 
 @dataclass(frozen=True, kw_only=True)
 class Operators:
-    """The manifests of RabbitMQ's two operators. Each is used only if it has its checksum."""
+    """The manifests of RabbitMQ's two operators, and of CloudNativePG's. Each is used only if it has its checksum."""
 
     cluster_manifest: str = _RELEASES.format("cluster-operator", "v2.16.0/cluster-operator.yml")
     """URL or file of the cluster operator's manifest. A relative file starts at the project's root."""
@@ -59,6 +63,12 @@ class Operators:
     """Checksum of that manifest."""
     topology_webhooks: bool = False
     """Keeps the topology operator's admission webhooks. They need cert-manager, and the manifest for it."""
+    postgres_manifest: str = (
+        "https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.2/cnpg-1.30.2.yaml"
+    )
+    """URL or file of the manifest of CloudNativePG's operator."""
+    postgres_sha256: str = ""
+    """Checksum of that manifest."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -28,6 +28,7 @@ from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
 from .namespaces import Namespaces, NamespacesArgs
 from .network import NetworkArgs
 from .platform import Platform
+from .postgres import _guards, _replicated
 from .postgres.server import Postgres, PostgresArgs
 
 
@@ -39,6 +40,7 @@ def verify_manifests(config: Settings) -> None:
         Manifest("topologyOperatorManifest", operators.topology_manifest, operators.topology_sha256).verified()
     if monitoring.operator:
         Manifest("prometheusOperatorManifest", monitoring.manifest, monitoring.sha256).verified()
+    _replicated.verify_manifest(config)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,6 +60,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         namespaces.EVENTS: config.kafka.is_used,
     }
     names = [name for name in (*namespaces.ALL, namespaces.EVENTS) if needed.get(name, True)]
+    names += _replicated.operator_namespaces(config)
     own_prometheus = config.monitoring.operator
     spaces = Namespaces(
         "namespace",
@@ -67,6 +70,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
             own_prometheus=own_prometheus,
             names=names,
         ),
+        pulumi.ResourceOptions(transformations=[_guards.of_namespaces(config)]),
     )
     rows = flows(
         config.network,
@@ -86,6 +90,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         sentinels=config._has_sentinels,
     )
     rows += tuple(_alerting.flows(config))
+    rows = _replicated.with_flows(rows, config)
     args = NetworkArgs(flows=rows, dns=dns_servers(config.network), monitoring=spaces.monitoring, names=names)
     return ClosedNamespaces(policies=Network("network", args, after(spaces)), flows=rows, monitoring=spaces.monitoring)
 
@@ -117,7 +122,7 @@ def declare_postgres(config: Settings, aws: Cloud, network: ClosedNamespaces) ->
         external_host=aws.postgres_host,
         is_followed=config.kafka.is_used,
     )
-    return Postgres("postgres", args, after(network.policies, *aws.volumes))
+    return _replicated.Store("postgres", args, config, after(network.policies, *aws.volumes))
 
 
 def platform_of(

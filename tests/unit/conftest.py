@@ -28,11 +28,13 @@ ROOT = Path(__file__).parents[2]
 CLUSTER_OPERATOR = Path(__file__).parent / "infra" / "data" / "cluster-operator.yaml"
 TOPOLOGY_OPERATOR = CLUSTER_OPERATOR.with_name("topology-operator.yaml")
 PROMETHEUS_OPERATOR = CLUSTER_OPERATOR.with_name("prometheus-operator.yaml")
+POSTGRES_OPERATOR = CLUSTER_OPERATOR.with_name("postgres-operator.yaml")
 
 SPECIAL = "4dabf18193072939515e22adb298388d"
 SECRET = "1b47061264138c4ac30d75fd1eb44270"
 """The marks by which Pulumi's protocol says that a value is a secret."""
 ENCRYPTED = ["eco2:modelApiKey", "eco2:alertWebhookUrl", "eco2:alertSlackUrl"]
+ENCRYPTED += ["eco2:backupAccessKeyId", "eco2:backupSecretAccessKey"]
 """The keys of which the engine would say that they were set with --secret."""
 
 
@@ -224,6 +226,8 @@ UNSET = {
     "topologyOperatorManifestSha256": hashlib.sha256(TOPOLOGY_OPERATOR.read_bytes()).hexdigest(),
     "prometheusOperatorManifest": str(PROMETHEUS_OPERATOR),
     "prometheusOperatorManifestSha256": hashlib.sha256(PROMETHEUS_OPERATOR.read_bytes()).hexdigest(),
+    "postgresOperatorManifest": str(POSTGRES_OPERATOR),
+    "postgresOperatorManifestSha256": hashlib.sha256(POSTGRES_OPERATOR.read_bytes()).hexdigest(),
 }
 """What every user has to set; the manifests are short ones of the same shape as the operators' own."""
 PINNED = Cluster(
@@ -232,6 +236,8 @@ PINNED = Cluster(
         cluster_sha256=UNSET["clusterOperatorManifestSha256"],
         topology_manifest=UNSET["topologyOperatorManifest"],
         topology_sha256=UNSET["topologyOperatorManifestSha256"],
+        postgres_manifest=UNSET["postgresOperatorManifest"],
+        postgres_sha256=UNSET["postgresOperatorManifestSha256"],
     )
 )
 """The same for the library."""
@@ -247,7 +253,7 @@ IMAGES = {
     for name in (
         *("rabbitmq", "redis", "postgres", "clusterOperator", "topologyOperator", "prometheus"),
         *("prometheusOperator", "prometheusConfigReloader", "redisExporter", "postgresExporter"),
-        "alertmanager",
+        *("alertmanager", "postgresCluster", "postgresOperator"),
     )
 } | {"appImage": f"registry.example/eco2-app:1@sha256:{'0' * 64}"}
 """What the user of a stack that asks for digests has to set as well."""

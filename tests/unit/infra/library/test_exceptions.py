@@ -1,10 +1,15 @@
 """The checkers' exceptions: few, with a reason, on objects that exist, and none on what is our own."""
 
 from infra.library.kubernetes.exceptions import EXEMPT, annotated, annotations
-from tests.unit.conftest import Recording
+from tests.unit.conftest import run_stack
 
 MOST = 15
-OPERATORS = {"rabbitmq-cluster-operator", "messaging-topology-operator", "prometheus-operator"}
+OPERATORS = {
+    "rabbitmq-cluster-operator",
+    "messaging-topology-operator",
+    "prometheus-operator",
+    "cnpg-controller-manager",
+}
 
 
 def test_they_are_few_and_each_has_its_reason() -> None:
@@ -18,7 +23,8 @@ def test_no_workload_of_ours_has_one() -> None:
     assert with_pods <= OPERATORS
 
 
-def test_every_one_stands_on_its_object_and_on_no_other(built: Recording) -> None:
+def test_every_one_stands_on_its_object_and_on_no_other() -> None:
+    built = run_stack("prod", alertSlackUrl="https://x.example/", highAvailability=True)
     told = {
         (made.type.rpartition(":")[2], made.metadata.get("namespace", ""), made.metadata["name"])
         for made in built.made
