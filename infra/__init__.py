@@ -10,11 +10,15 @@ from .library.cluster import Cluster, Images, Operators
 from .library.kubernetes.resources import Resources
 from .library.monitoring.installation import Monitoring
 from .library.monitoring.receivers import AlertReceivers
+from .library.postgres.backups import Backups, Bucket, Restore
+from .library.postgres.component import PostgreSQL
 from .library.rabbitmq.component import RabbitMQ
 
 __all__ = [
     "AlertReceivers",
+    "Backups",
     "Beat",
+    "Bucket",
     "CeleryApp",
     "Cluster",
     "Egress",
@@ -22,10 +26,12 @@ __all__ = [
     "Monitoring",
     "Operators",
     "Pod",
+    "PostgreSQL",
     "Publisher",
     "RabbitMQ",
     "RedisResults",
     "Resources",
+    "Restore",
     "ResultsFromSecret",
     "Scale",
     "Worker",
