@@ -13,6 +13,7 @@ from .library.monitoring.receivers import AlertReceivers
 from .library.postgres.backups import Backups, Bucket, Restore
 from .library.postgres.component import PostgreSQL
 from .library.rabbitmq.component import RabbitMQ
+from .library.stores.component import Redis
 
 __all__ = [
     "AlertReceivers",
@@ -29,6 +30,7 @@ __all__ = [
     "PostgreSQL",
     "Publisher",
     "RabbitMQ",
+    "Redis",
     "RedisResults",
     "Resources",
     "Restore",

@@ -110,13 +110,13 @@ def flows(
     webhook_private_cidrs: str = "",
     events: Kafka | None = None,
     broker: Rabbitmq | None = None,
-    sentinels: bool = False,
+    high_availability: bool = False,
 ) -> tuple[Flow, ...]:
     """All rows. DNS is not among them: every pod may ask it. ``postgres_host`` is an external server's name, and
     ``events`` is the Kafka by which they go, if they do. ``broker`` says what the cluster has already."""
     own = (
         (REDIS, own_redis),
-        (_SENTINELS, sentinels),
+        (_SENTINELS, own_redis and high_availability),
         (POSTGRES, own_postgres),
         (GATEWAY, own_gateway),
         (_BUILTIN_MODEL, model.is_builtin),
@@ -127,7 +127,7 @@ def flows(
         *broker_flows(network, USE_BROKER, amqp_port=amqp_port, topology_webhooks=topology_webhooks),
         *_stores(network, postgres_host, own_redis=own_redis, own_postgres=own_postgres),
         *(Flow(client, CHARACTER, (character.GRPC.number,)) for client in (API, REWARD_WORKER, EVENTS_WORKER)),
-        *(_events(network, events) if events else ()),
+        *(_events(network, events, pods_pass_requests_on=high_availability) if events else ()),
         *_model(network, model),
         *_receivers(webhook_private_cidrs),
         *_traces(network, tracing),
@@ -198,8 +198,10 @@ def _receivers(private: str) -> Iterator[Flow]:
         yield Flow(WEBHOOK_WORKER, Addresses(cidrs("webhookPrivateCidrs", private)), (443,))
 
 
-def _events(network: Network, settings: Kafka) -> Iterator[Flow]:
+def _events(network: Network, settings: Kafka, *, pods_pass_requests_on: bool) -> Iterator[Flow]:
     yield Flow(OUTBOX, CONNECT, (kafka_connect.REST.number,))
+    if pods_pass_requests_on:
+        yield Flow(CONNECT, CONNECT, (kafka_connect.REST.number,))
     outside = Addresses(cidrs("storeCidrs", network.store_cidrs))
     for client in EVENTS:
         for host, port in addresses("kafkaBootstrap", settings.bootstrap):

@@ -87,7 +87,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         webhook_private_cidrs=config.webhooks.private_cidrs,
         events=config.kafka if config.kafka.is_used else None,
         broker=config.rabbitmq,
-        sentinels=config._has_sentinels,
+        high_availability=config.availability.high,
     )
     rows += tuple(_alerting.flows(config))
     rows = _replicated.with_flows(rows, config)
