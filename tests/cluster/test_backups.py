@@ -1,0 +1,76 @@
+"""The stack's backups reach the bucket by themselves, and a new stack starts from them at a chosen moment."""
+
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.cluster import database
+from tests.cluster.clients import Shell, Stack
+from tests.cluster.monitoring import Prometheus
+from tests.common.clients import ROOT, Scans, wait_for
+from tests.common.rewards import Rows, assert_all_granted_once, submit
+
+pytestmark = [pytest.mark.high_availability, pytest.mark.long]
+
+NAMESPACE = "restored"
+
+
+@pytest.fixture
+def new_stack(shell: Shell, stack: Stack, tmp_path: Path) -> Iterator[Stack]:
+    """With the settings of the lab's stack and a state of its own."""
+    shutil.copy(ROOT / "tests" / "data" / "restored" / "__main__.py", tmp_path)
+    (tmp_path / "Pulumi.yaml").write_text(yaml.safe_dump({"name": NAMESPACE, "runtime": "python"}))
+    (tmp_path / "infra").symlink_to(ROOT / "infra")
+    own = Shell({**shell.environment, "PULUMI_BACKEND_URL": f"file://{tmp_path}", "PULUMI_STACK": NAMESPACE})
+    own("pulumi", "stack", "init", NAMESPACE, cwd=tmp_path)
+    made = Stack(own, NAMESPACE, stack.config_file, tmp_path)
+    made = made.with_settings(tmp_path / "settings.yaml", protectData="false", backupUrl="", prometheusNamespace="")
+    yield made
+    made.pulumi("destroy", "--yes", "--skip-preview")
+
+
+def test_a_new_stack_has_the_rows_of_the_moment_that_it_is_restored_to(
+    shell: Shell, stack: Stack, new_stack: Stack, scans: Scans, rows: Rows, prometheus: Prometheus
+) -> None:
+    last_backup = "max(cnpg_collector_last_available_backup_timestamp) > 0"
+    wait_for("a base backup that Prometheus knows of", lambda: prometheus.values(last_backup), 300, every_seconds=2)
+    tasks = submit(scans, rows, 5, per_second=2)
+    assert_all_granted_once(scans, rows, tasks, 120)
+    expected, moment = settled(shell)
+    tasks += submit(scans, rows, 2, per_second=2, first=len(tasks))
+    assert_all_granted_once(scans, rows, tasks, 120)
+    archive(shell)
+
+    url = yaml.safe_load(stack.config_file.read_text())["config"]["eco2:backupUrl"]
+    new_stack.with_settings(new_stack.config_file, restoreUrl=url, restoreTime=moment).update()
+
+    [primary] = shell.get("pods", namespace=NAMESPACE, selector="cnpg.io/instanceRole=primary")["items"]
+    assert database.all_rows(database.connect_to(shell, primary)) == expected
+    assert expected != database.all_rows(database.connect(shell))
+
+    later = new_stack.with_settings(new_stack.config_file, restoreTime="").pulumi("preview", check=False)
+    assert later.returncode != 0
+    assert "exists, so nothing would be restored" in later.stdout + later.stderr
+
+
+def settled(shell: Shell) -> tuple[dict[str, set[str]], str]:
+    """All rows, and a moment at which they were so."""
+
+    def look() -> tuple[dict[str, set[str]], str] | None:
+        before = database.all_rows(database.connect(shell))
+        [(moment,)] = database.query(shell, "SELECT clock_timestamp()")
+        return (before, moment.isoformat()) if before == database.all_rows(database.connect(shell)) else None
+
+    found = wait_for("the rows to stay as they are", look)
+    assert found
+    return found
+
+
+def archive(shell: Shell) -> None:
+    """Ends the current file of the log, as PostgreSQL does by itself within five minutes."""
+    [(file,)] = database.query(shell, "SELECT pg_walfile_name(pg_switch_wal())")
+    archived = f"SELECT FROM pg_stat_archiver WHERE last_archived_wal >= '{file}'"
+    wait_for("the log to be in the bucket", lambda: database.query(shell, archived), 120, every_seconds=1)

@@ -1,0 +1,96 @@
+"""A running stack with single stores gets highAvailability and keeps its data; wrong steps are refused."""
+
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+
+import httpx
+import psycopg
+import pytest
+
+from tests.cluster import database
+from tests.cluster.clients import Shell, Stack
+from tests.cluster.reader import Reader
+from tests.cluster.sentinels import assert_moved, write_before_move
+from tests.common.clients import ROOT, Scans, wait_for
+from tests.common.rewards import CAN, Rows, assert_all_granted_once, submit
+
+pytestmark = [pytest.mark.high_availability, pytest.mark.long]
+
+HIGH = ("--set=highAvailability=true", "--set=backupUrl=s3://backups/eco2")
+PAUSE_SECONDS = 3
+REWARD_SECONDS = 420
+"""The longest wait between two tries of a reward, and time to work."""
+
+
+def test_a_running_stack_is_moved_with_all_its_data(
+    shell: Shell, stack: Stack, reader: Reader, scans: Scans, rows: Rows, tmp_path: Path
+) -> None:
+    assert not database.instances(shell), "the stack has highAvailability already"
+    tasks = submit(scans, rows, 5, per_second=2)
+    assert_all_granted_once(scans, rows, tasks, 120)
+    records = [scans.http.get(f"/task/{task}/status").json() for task in tasks]
+    in_redis, single = write_before_move(shell), database.primary_pod(shell)
+    locale = database.query(shell, database.LOCALE)
+
+    # The lab also gives the nodes the images, and the stack's file the settings, that highAvailability needs.
+    lab_up = [sys.executable, "-m", "lab", "up", f"--stack={stack.name}", *HIGH]
+    refused = subprocess.run(lab_up, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert refused.returncode != 0
+    assert "pulumi config set eco2:moveStores forward" in refused.stdout + refused.stderr
+    assert not database.instances(shell)
+    assert database.primary_pod(shell)["metadata"]["uid"] == single["metadata"]["uid"]
+
+    theirs = replace(stack, config_file=reader.folder / stack.config_file.name)
+    theirs.config_file.write_text(stack.config_file.read_text())
+    reader("pulumi config set eco2:highAvailability true")
+    reader("pulumi config set eco2:moveStores forward")
+    before = database.all_rows(database.connect(shell))
+    tasks += list(scans_during_update(theirs, scans, rows, first=len(tasks)))
+
+    assert database.primary_pod(shell)["metadata"]["name"].startswith(database.CLUSTER)
+    assert len({pod["spec"]["nodeName"] for pod in database.instances(shell)}) == database.INSTANCES
+    assert database.query(shell, database.LOCALE) == locale
+    after = database.all_rows(database.connect(shell))
+    assert {table: known - after[table] for table, known in before.items() if known - after[table]} == {}
+    with pytest.raises(psycopg.OperationalError, match="not currently accepting connections"):
+        database.connect_to(shell, single)
+    assert_moved(in_redis)
+    assert [scans.http.get(f"/task/{task}/status").json() for task in tasks[: len(records)]] == records
+
+    reader("pulumi config rm eco2:moveStores")
+    theirs.update()
+    assert not shell.pods("postgres", "postgres")
+    assert shell.get("persistentvolumeclaims", "data-postgres-0", namespace="postgres")["status"]["phase"] == "Bound"
+    assert_all_granted_once(scans, rows, tasks, REWARD_SECONDS)
+
+    switched_off = stack.with_settings(tmp_path / "off.yaml", highAvailability="false", backupUrl="")
+    said = switched_off.pulumi("preview", check=False)
+    assert said.returncode != 0
+    assert "a single store would be empty or stale" in said.stdout + said.stderr
+    wait_for("three instances", lambda: database.is_well(shell))
+
+
+def scans_during_update(stack: Stack, scans: Scans, rows: Rows, first: int) -> Iterator[str]:
+    """Each is sent until it is accepted, because Redis restarts once."""
+    with ThreadPoolExecutor(1) as pool:
+        update, position = pool.submit(stack.update), first
+        while not update.done():
+            yield accepted(scans, rows.user(position))
+            position += 1
+            time.sleep(PAUSE_SECONDS)
+        update.result()
+
+
+def accepted(scans: Scans, user: str) -> str:
+    headers = {"X-User-ID": user, "Idempotency-Key": user}
+
+    def task_id() -> str:
+        answer = scans.http.post("/classify/async", json={"image_url": CAN}, headers=headers)
+        return str(answer.json()["task_id"]) if answer.status_code == httpx.codes.ACCEPTED else ""
+
+    return wait_for("the scan to be accepted", task_id, 180, every_seconds=1)

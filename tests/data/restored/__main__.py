@@ -1,0 +1,17 @@
+"""A stack of nothing but a database, which starts from the backups that Eco²'s settings name."""
+
+from infra import PostgreSQL, Resources, cluster_from_config
+from infra.config import settings
+
+config = settings.load()
+PostgreSQL(
+    "postgres-ha",
+    namespace="restored",
+    cluster=cluster_from_config(),
+    password=config.postgres.password,
+    database="character",
+    owner="postgres",
+    resources=Resources(cpu_request="50m", cpu_limit="1", memory_request="256Mi", memory_limit="1Gi"),
+    restore=config.backups._restore(),
+    install_operator=False,
+)
