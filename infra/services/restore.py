@@ -21,6 +21,7 @@ from typing import Any
 
 from .broker import CLUSTER
 from .namespaces import POSTGRES, RABBITMQ, REDIS
+from .postgres._move import CLUSTER as POSTGRES_CLUSTER
 
 SECRETS = (f"{CLUSTER}-erlang-cookie", f"{CLUSTER}-default-user")
 """The cluster operator makes them, and keeps those that it finds."""
@@ -51,6 +52,8 @@ def left_behind(volumes: Iterable[Object], claims: Iterable[Object]) -> list[Obj
         volume
         for volume, claim in had
         if claim.get("namespace") in KEEP_DATA and (claim["namespace"], claim["name"]) not in there
+        # CloudNativePG would take a claim without its marks for a new one, and start an empty database on it.
+        if not claim["name"].startswith(f"{POSTGRES_CLUSTER}-")
     ]
 
 

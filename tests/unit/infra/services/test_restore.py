@@ -47,3 +47,8 @@ def test_a_saved_secret_has_no_owner_and_no_number_of_its_cluster() -> None:
     saved = portable({"metadata": metadata, "type": "Opaque", "data": {"x": "eA=="}})
     assert saved["metadata"] == {"name": "n", "namespace": "rabbitmq", "labels": {"a": "b"}}
     assert saved["data"] == {"x": "eA=="}
+
+
+def test_a_volume_of_cloudnative_pg_is_left_alone() -> None:
+    single, instance = (volume("pv", name, "2026", "postgres") for name in ("data-postgres-0", "postgres-ha-1"))
+    assert left_behind([single, instance], []) == [single]

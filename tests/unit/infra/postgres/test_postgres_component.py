@@ -1,0 +1,158 @@
+"""The component ``PostgreSQL`` by itself: what it declares, in which order, and what it refuses."""
+
+import json
+import random
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from infra.library.checks import SettingsError
+from infra.library.cluster import Cluster, Images
+from infra.library.kubernetes.resources import Resources
+from infra.library.postgres._spec import major
+from infra.library.postgres.backups import Backups, Bucket, Restore
+from infra.library.postgres.component import PostgreSQL, _check_restore
+from tests.unit.conftest import PINNED, Recording, record
+
+BUCKET = Bucket(url="s3://backups/shop")
+WITH_KEYS = Bucket(url="s3://backups/old", endpoint="http://s3.s3.svc:8333", access_key_id="a", secret_access_key="b")
+
+
+def database(**arguments: Any) -> Recording:
+    return record(lambda: PostgreSQL("db", **{"password": "not-a-real-password", "cluster": PINNED, **arguments}))
+
+
+def test_three_instances_on_three_nodes_lose_no_commit() -> None:
+    spec = database().one("Cluster", "db").spec
+    assert (spec["instances"], spec["affinity"]["podAntiAffinityType"]) == (3, "required")
+    synchronous = {"method": "any", "number": 1, "dataDurability": "required", "failoverQuorum": True}
+    assert spec["postgresql"]["synchronous"] == synchronous
+    assert (spec["primaryUpdateMethod"], spec["smartShutdownTimeout"]) == ("switchover", 0)
+    assert "enableSuperuserAccess" not in spec
+
+
+def test_the_operator_outlives_a_node_and_answers_before_the_database_is_made() -> None:
+    made = database(cluster=replace(PINNED, images=Images(postgres_operator="registry.example/operator:1")))
+    operator, webhooks = made.one("Deployment", "cnpg-controller-manager"), made.one("Service", "cnpg-webhook-service")
+    pod = operator.spec["template"]["spec"]
+    assert (operator.spec["replicas"], made.one("PodDisruptionBudget", "cloudnative-pg").spec["maxUnavailable"]) == (
+        2,
+        1,
+    )
+    assert pod["topologySpreadConstraints"][0]["whenUnsatisfiable"] == "DoNotSchedule"
+    assert pod["containers"][0]["env"] == [{"name": "OPERATOR_IMAGE_NAME", "value": "registry.example/operator:1"}]
+    assert operator in made.needed_by(webhooks)
+    assert webhooks in made.needed_by(made.one("Cluster", "db"))
+
+
+def test_an_operator_that_is_there_is_let_in_and_not_installed() -> None:
+    made = database(cluster=Cluster(), install_operator=False, operator_namespace="operators", clients=["shop"])
+    assert not made.of_kind("Deployment")
+    admitted = {
+        (*rule["from"][0]["namespaceSelector"]["matchLabels"].values(), *(port["port"] for port in rule["ports"]))
+        for rule in made.one("NetworkPolicy", "db").spec["ingress"]
+    }
+    assert admitted == {("db", 5432, 8000), ("operators", 8000), ("shop", 5432)}
+
+
+def test_protection_covers_all_that_would_take_the_data_along() -> None:
+    protected = {
+        one.metadata["name"] for one in database(cluster=replace(PINNED, protect_data=True)).made if one.protected
+    }
+    assert protected == {"db", "cnpg-system", "clusters.postgresql.cnpg.io"}
+
+
+def test_the_cache_fits_into_the_memory_request() -> None:
+    small = Resources(cpu_request="1", cpu_limit="1", memory_request="100Mi", memory_limit="4Gi")
+    assert database(resources=small).one("Cluster", "db").spec["postgresql"]["parameters"]["shared_buffers"] == "100MB"
+
+
+def test_backups_begin_at_once_and_the_update_waits_for_the_archive() -> None:
+    made = database(backups=Backups(bucket=WITH_KEYS, schedule="30 2 * * 0", retention_days=7))
+    cluster, schedule = made.one("Cluster", "db"), made.one("ScheduledBackup", "db").spec
+    assert (schedule["schedule"], schedule["immediate"]) == ("0 30 2 * * 0", True)
+    assert cluster.spec["backup"]["retentionPolicy"] == "7d"
+    assert "condition=ContinuousArchiving" in json.loads(cluster.metadata["annotations"]["pulumi.com/waitFor"])
+    for key in cluster.spec["backup"]["barmanObjectStore"]["s3Credentials"].values():
+        keys = made.one("Secret", key["name"])
+        assert key["key"] in keys.inputs["data"]
+        assert "data" in {path.partition(".")[0] for path in keys.secrets}
+    to_bucket = made.one("NetworkPolicy", "db").spec["egress"][-1]
+    assert (*to_bucket["to"][0]["namespaceSelector"]["matchLabels"].values(), to_bucket["ports"][0]["port"]) == (
+        "s3",
+        8333,
+    )
+
+
+def test_without_keys_the_pods_role_is_used() -> None:
+    role = "arn:aws:iam::123456789012:role/backups"
+    spec = database(backups=Backups(bucket=replace(BUCKET, role_arn=role))).one("Cluster", "db").spec
+    assert spec["backup"]["barmanObjectStore"]["s3Credentials"] == {"inheritFromIAMRole": True}
+    assert spec["serviceAccountTemplate"]["metadata"]["annotations"] == {"eks.amazonaws.com/role-arn": role}
+
+
+def test_a_restore_is_refused_for_a_database_that_exists_and_may_be_removed() -> None:
+    plain, restored, earlier = (
+        database(restore=restore).one("Cluster", "db").inputs
+        for restore in (None, Restore(bucket=BUCKET), Restore(bucket=BUCKET, time="2026-03-01T14:30:00Z"))
+    )
+    _check_restore(restored, restored)
+    _check_restore(restored, plain)
+    for old, new in ((plain, restored), (restored, earlier)):
+        with pytest.raises(SettingsError, match="nothing would be restored"):
+            _check_restore(old, new)
+
+
+@pytest.mark.parametrize(
+    ("image", "version"),
+    [
+        ("ghcr.io/cloudnative-pg/postgresql:18.7-system-trixie", 18),
+        (f"registry.example:5000/postgresql:18@sha256:{'0' * 64}", 18),
+        (f"registry.example:19/postgresql@sha256:{'1' * 64}", 17),
+        ("localhost/postgres:44ebe0d6827c", 17),
+    ],
+)
+def test_the_major_version_is_what_the_tag_begins_with(image: str, version: int) -> None:
+    assert major(image) == version
+
+
+@pytest.mark.parametrize(
+    ("make", "words"),
+    [
+        (lambda: database(instances=2), "instances must be 3 or more"),
+        (lambda: database(storage="much"), "no Kubernetes quantity"),
+        (lambda: database(owner="a b"), "owner must be"),
+        (lambda: database(clients="shop"), "must be a list"),
+        (lambda: database(cluster=Cluster()), "postgresOperatorManifestSha256 is empty"),
+        (lambda: database(operator_namespace="other"), "needs install_operator=False"),
+        (lambda: database(cluster=replace(PINNED, images=Images(postgres_cluster="pg:16.4"))), "17 or later"),
+        (lambda: database(backups=Backups(bucket=BUCKET), restore=Restore(bucket=BUCKET)), "a path of its own"),
+        (lambda: Bucket(url="https://backups"), "such as s3://"),
+        (lambda: replace(BUCKET, endpoint="https://user:word@s3.example"), "without user or password"),
+        (lambda: replace(BUCKET, endpoint="http://s3.example:port"), "must be an address"),
+        (lambda: replace(BUCKET, access_key_id="a"), "or neither"),
+        (lambda: replace(WITH_KEYS, role_arn="arn:aws:iam::123456789012:role/a"), "either keys or role_arn"),
+        (lambda: replace(BUCKET, cidrs=()), "list of ranges"),
+        (lambda: Backups(bucket=BUCKET, schedule="0 0 3 * * *"), "five numeric fields"),
+        (lambda: Restore(bucket=BUCKET, time="2026-03-01 14:30"), "with its zone"),
+    ],
+)
+def test_a_wrong_argument_gets_a_sentence(make: Callable[[], object], words: str) -> None:
+    with pytest.raises(Exception, match=words) as refusal:
+        make()
+    assert type(refusal.value).__name__ in ("SettingsError", "ManifestError")
+
+
+def test_a_schedule_is_taken_exactly_if_its_numbers_are_in_their_ranges() -> None:
+    chance, limits = random.Random(1), ((0, 59), (0, 23), (1, 31), (1, 12), (0, 6))
+    for _ in range(500):
+        place, first, last = chance.randrange(5), chance.randrange(40), chance.randrange(70)
+        fields = ["*"] * 5
+        fields[place] = chance.choice(["{}-{}", "{}-{}/2", "*/5,{0},{0}-{1}"]).format(first, last)
+        try:
+            is_taken = bool(Backups(bucket=BUCKET, schedule=" ".join(fields)))
+        except SettingsError:
+            is_taken = False
+        assert is_taken == (limits[place][0] <= first <= last <= limits[place][1]), fields
