@@ -22,7 +22,7 @@ EXEMPT = (
     Exempt(
         "forbid-service-account-tokens",
         "Deployment",
-        ("rabbitmq-cluster-operator", "messaging-topology-operator", "prometheus-operator"),
+        ("rabbitmq-cluster-operator", "messaging-topology-operator", "prometheus-operator", "cnpg-controller-manager"),
         "An operator works by asking the Kubernetes API.",
     ),
     Exempt(

@@ -131,8 +131,13 @@ class Resource(Part):
 
     @cached_property
     def kind(self) -> str:
-        """``Deployment`` for a Kubernetes object, ``aws:ec2:LaunchTemplate`` for a resource of AWS."""
+        """``Deployment`` for a Kubernetes object, ``aws:ec2:LaunchTemplate`` for a resource of AWS.
+
+        Many operators define a ``Cluster``, so this kind has its group behind it.
+        """
         package, module, kind = (*self.type.split(":"), "", "")[:3]
+        if (package, kind) == ("kubernetes", "Cluster"):
+            return f"{kind}.{module.partition('/')[0]}"
         return kind if package == "kubernetes" else ":".join((package, module.partition("/")[0], kind))
 
     @property

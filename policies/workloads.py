@@ -9,8 +9,10 @@ from pulumi_policy import EnforcementLevel
 from policies.resources import UNKNOWN, Part, Resource, Stack, at, mapping, sequence
 from policies.rule import Rule, Setting, Violations, rule
 
-CLUSTER, PROMETHEUS = "RabbitmqCluster", "Prometheus"
-OPERATED = (CLUSTER, PROMETHEUS)
+CLUSTER, PROMETHEUS, ALERTMANAGER = "RabbitmqCluster", "Prometheus", "Alertmanager"
+POSTGRES = "Cluster.postgresql.cnpg.io"
+MONITORING = (PROMETHEUS, ALERTMANAGER)
+OPERATED = (CLUSTER, POSTGRES, *MONITORING)
 """An operator makes the pods of these, and what it adds by itself cannot be seen here."""
 ENDING = ("Job", "CronJob")
 """Their pods end, and serve nobody."""
@@ -23,13 +25,17 @@ PODS = {
     "CronJob": ("spec.jobTemplate.spec.template.spec", "spec.jobTemplate.spec.template.metadata.labels"),
     "Pod": ("spec", "metadata.labels"),
     CLUSTER: ("spec.override.statefulSet.spec.template.spec", ""),
-    PROMETHEUS: ("spec", "spec.podMetadata.labels"),
+    POSTGRES: ("spec", ""),
+    **dict.fromkeys(MONITORING, ("spec", "spec.podMetadata.labels")),
 }
 """Where a resource holds the ``spec`` of its pods, and their labels."""
 WORKLOADS = tuple(PODS)
 
 BROKER_METRICS = {"name": "prometheus", "containerPort": 15692}
 """As the cluster operator names it. https://www.rabbitmq.com/docs/networking#ports"""
+PORTS = {ALERTMANAGER: {"web": 9093}, POSTGRES: {"postgresql": 5432, "metrics": 9187}}
+"""As the other operators name them."""
+POD_NAME = "statefulset.kubernetes.io/pod-name"
 
 REFERENCES = (
     ("Secret", "env", "valueFrom.secretKeyRef", "name"),
@@ -53,8 +59,28 @@ class Pods(Part):
             self.labels = {"app.kubernetes.io/name": workload.object_name, "app.kubernetes.io/component": "rabbitmq"}
             self.init_containers = [self._operated(one) for one in self.init_containers]
             self.running = [self._operated(one, ports=[BROKER_METRICS]) for one in self.running]
-        elif workload.kind == PROMETHEUS:
-            self.init_containers, self.running = [], [self._operated(Part(workload, "spec", {}), name="prometheus")]
+        elif workload.kind == POSTGRES:
+            self.labels = {"cnpg.io/cluster": workload.object_name, "cnpg.io/podRole": "instance"}
+            self._runs_alone(name="postgres", securityContext=self._context_of_postgres())
+        elif workload.kind in MONITORING:
+            self._runs_alone(name=workload.kind.lower())
+
+    def _runs_alone(self, **known: Any) -> None:
+        """The resource lists no containers: its ``spec`` describes the main one."""
+        ports = [{"name": name, "containerPort": port} for name, port in PORTS.get(self.resource.kind, {}).items()]
+        self.init_containers, self.running = [], [self._operated(Part(self.resource, "spec", {}), ports=ports, **known)]
+
+    def _context_of_postgres(self) -> dict[str, Any]:
+        """CloudNativePG fills in each field that the Cluster leaves out."""
+        filled_in = {
+            "runAsNonRoot": True,
+            "runAsUser": self.get("postgresUID"),
+            "seccompProfile": self.get("seccompProfile", {"type": "RuntimeDefault"}),
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        }
+        return {**filled_in, **mapping(self.get("securityContext"))}
 
     def _operated(self, container: Part, **known: Any) -> Part:
         """With the image and the resources that the operator takes from its object."""
@@ -72,7 +98,19 @@ class Pods(Part):
     @property
     def replicas(self) -> Any:
         """None when an autoscaler decides."""
-        return self.resource.get("spec.replicas")
+        return self.resource.get("spec.instances" if self.resource.kind == POSTGRES else "spec.replicas")
+
+    @property
+    def operated_service(self) -> str:
+        """The full name of the Service that an operator makes for clients. Empty if there is no operator."""
+        suffix = "-rw" if self.resource.kind == POSTGRES else ""
+        return f"{self.resource.full_name}{suffix}" if self.is_operated else ""
+
+    def has_pod(self, name: str) -> bool:
+        """Only the pods of a StatefulSet have names that are known beforehand."""
+        count = self.replicas if isinstance(self.replicas, int) else 1
+        own = (f"{self.resource.object_name}-{number}" for number in range(count))
+        return self.resource.kind == "StatefulSet" and name in own
 
     def selected_by(self, selector: Any) -> bool:
         return selects(selector, self.labels)
@@ -105,13 +143,15 @@ def all_pods(stack: Stack) -> list[Pods]:
 
 def behind(stack: Stack, service: Resource) -> list[Pods]:
     """The pods that a Service sends its clients to."""
-    selector = {"matchLabels": service.get("spec.selector")}
+    wanted = dict(mapping(service.get("spec.selector")))
+    one_pod = wanted.pop(POD_NAME, None)
     return [
         pods
         for pods in all_pods(stack)
         if pods.resource.kind not in ENDING
         and pods.resource.namespace == service.namespace
-        and pods.selected_by(selector)
+        and pods.selected_by({"matchLabels": wanted})
+        and (one_pod is None or pods.has_pod(one_pod))
     ]
 
 

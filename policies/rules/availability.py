@@ -4,10 +4,13 @@ from policies.celery_apps import COMPONENT, LONGEST_TASK, celery_process
 from policies.resources import Part, Resource, Stack
 from policies.rule import Setting, Violations, is_named, rule
 from policies.rules.clients import CONSUMES, named
-from policies.workloads import Pods, all_pods, pod_rule
+from policies.workloads import MONITORING, POSTGRES, Pods, all_pods, pod_rule
 
 SERVERS = ("Deployment", "StatefulSet", "DaemonSet")
 HOSTNAME = "kubernetes.io/hostname"
+ANTI_AFFINITY = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"
+APART = {"podAntiAffinityType": ("required",), "topologyKey": (HOSTNAME, None), "enablePodAntiAffinity": (True, None)}
+"""By which CloudNativePG gives each instance a node of its own."""
 
 
 def spreads(term: Part, pods: Pods) -> bool:
@@ -30,11 +33,22 @@ def require_probes(pods: Pods) -> Violations:
 @pod_rule(remedy="Use spread of infra/library/kubernetes/placement.py")
 def spread_replicas(pods: Pods) -> Violations:
     """The replicas of a workload run on different nodes."""
-    constraints = pods.each("topologySpreadConstraints")
-    if pods.resource.kind not in SERVERS or not isinstance(pods.replicas, int) or pods.replicas < 2:
+    kind, constraints = pods.resource.kind, pods.each("topologySpreadConstraints")
+    if not isinstance(pods.replicas, int) or pods.replicas < 2:
         return
-    if not any(one.get("whenUnsatisfiable") == "DoNotSchedule" and spreads(one, pods) for one in constraints):
+    if kind == POSTGRES:
+        yield from pods.part("affinity").must_have(APART)
+    elif kind in MONITORING:
+        if not any(spreads(one, pods) for one in pods.each(ANTI_AFFINITY)):
+            yield pods.violation(ANTI_AFFINITY, f"a term by {HOSTNAME} for the {pods.replicas} pods' own labels")
+    elif kind in SERVERS and not any(
+        one.get("whenUnsatisfiable") == "DoNotSchedule" and spreads(one, pods) for one in constraints
+    ):
         yield pods.violation("topologySpreadConstraints", f"one by {HOSTNAME} for the {pods.replicas} pods' own labels")
+
+
+def has_sentinels(workload: Resource) -> bool:
+    return any(one.get("name") == "SENTINELS" for one in workload.each("spec.template.spec.containers[].env"))
 
 
 @rule(
@@ -47,7 +61,12 @@ def spread_replicas(pods: Pods) -> Violations:
     ),
 )
 def keep_single_pods(workload: Resource, workloads: list[str]) -> Violations:
-    """Workloads that must not run twice have one pod: two timers send every task twice, two stores share no data."""
+    """Workloads that must not run twice have one pod: two timers send every task twice, two stores share no data.
+
+    Servers of Redis that have Sentinels do share their data.
+    """
+    if has_sentinels(workload):
+        return
     is_redis = (workload.labels.get(COMPONENT), workload.labels.get("app.kubernetes.io/part-of")) == ("redis", "eco2")
     if is_redis or celery_process(workload.labels) == "beat" or is_named(workload.full_name, workloads):
         yield from workload.must_be("spec.replicas", 1, None, wanted="1: a second pod repeats the work or splits data")
@@ -91,7 +110,9 @@ def require_disruption_budgets(stack: Stack) -> Violations:
             yield budget.violation("spec.selector", "no budget: its node could not be drained", "of a single pod")
     for pods in everything:
         has_several = isinstance(pods.replicas, int) and pods.replicas > 1
-        if has_several and not any(pods in own for own in selected.values()):
+        if has_several and pods.resource.kind == POSTGRES:
+            yield from pods.must_be("enablePDB", True, None, wanted="true: the operator then makes the budgets")
+        elif has_several and not any(pods in own for own in selected.values()):
             yield pods.resource.violation(
                 "spec.replicas", "a PodDisruptionBudget as well", f"{pods.replicas} without a PodDisruptionBudget"
             )

@@ -2,13 +2,15 @@
 
 from policies.resources import Resource, Stack
 from policies.rule import Setting, Violations, rule
+from policies.workloads import MONITORING, POSTGRES
 
 EBS = "ebs.csi.aws.com"
 STORAGE_CLASSES = {
     "RabbitmqCluster": "spec.persistence.storageClassName",
     "KafkaNodePool": "spec.storage.class",
     "StatefulSet": "spec.volumeClaimTemplates[].spec.storageClassName",
-    "Prometheus": "spec.storage.volumeClaimTemplate.spec.storageClassName",
+    POSTGRES: "spec.storage.storageClass",
+    **dict.fromkeys(MONITORING, "spec.storage.volumeClaimTemplate.spec.storageClassName"),
     "PersistentVolumeClaim": "spec.storageClassName",
 }
 """Where a resource names the class of its volumes."""
@@ -18,6 +20,7 @@ DATA = (
     "Vhost",
     "Queue",
     "StatefulSet",
+    POSTGRES,
     "Kafka",
     "KafkaNodePool",
     "KafkaTopic",
@@ -52,3 +55,13 @@ def protect_data(resource: Resource, kinds: list[str]) -> Violations:
     """Pulumi refuses to delete a resource if that would delete data."""
     if resource.kind in kinds and not resource.protected:
         yield resource.violation("protect", "true", False)
+
+
+@rule(POSTGRES, remedy="Declare it by the component PostgreSQL")
+def require_synchronous_standby(database: Resource) -> Violations:
+    """A commit of PostgreSQL with standbys waits for one of them, and goes on when one is lost."""
+    instances, awaited = database.get("spec.instances", 1), database.get("spec.postgresql.synchronous.number", 0)
+    if instances > 1 and awaited < 1:
+        yield database.violation("spec.postgresql.synchronous.number", "1 or more, or a failover loses commits")
+    elif isinstance(awaited, int) and awaited and instances < awaited + 2:
+        yield database.violation("spec.instances", f"{awaited + 2} or more, or the loss of a standby stops all writes")

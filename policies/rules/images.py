@@ -4,17 +4,24 @@ import re
 
 from pulumi_policy import EnforcementLevel
 
-from policies.resources import Part, Stack
+from policies.resources import Part, Resource, Stack
 from policies.rule import Setting, Violations, is_named, rule
-from policies.workloads import CLUSTER, Pods, all_pods, pod_rule
+from policies.workloads import CLUSTER, POSTGRES, WORKLOADS, Pods
 
 DIGEST = "Look up its digest (docker buildx imagetools inspect IMAGE) and set it in the stack's file"
 WANTED = "a digest, @sha256:…"
+CATALOGS = ("ImageCatalog", "ClusterImageCatalog")
+WITH_IMAGES = (*WORKLOADS, *CATALOGS)
 
 
-def with_images(pods: Pods) -> list[Part]:
-    """What has the field ``image``: the containers, or the cluster whose brokers and their init containers share it."""
-    return [pods.resource.part("spec")] if pods.resource.kind == CLUSTER else pods.containers
+def images_of(resource: Resource) -> list[Part]:
+    """Brokers share one image with their init containers, and PostgreSQL takes its own from a catalog if it has one."""
+    if resource.kind in CATALOGS:
+        return [entry.part("image") for entry in resource.each("spec.images")]
+    if resource.kind == POSTGRES:
+        return [resource.part("spec.imageName")] if resource.get("spec.imageCatalogRef") is None else []
+    holders = [resource.part("spec")] if resource.kind == CLUSTER else Pods(resource).containers
+    return [holder.part("image") for holder in holders]
 
 
 def repository(image: str) -> str:
@@ -26,35 +33,35 @@ def repository(image: str) -> str:
     return name if re.search(r"[.:]|^localhost$", first) else f"docker.io/{name}"
 
 
-@pod_rule(remedy="Name a version in the stack's file")
-def forbid_latest_images(pods: Pods) -> Violations:
+@rule(*WITH_IMAGES, remedy="Name a version in the stack's file")
+def forbid_latest_images(resource: Resource) -> Violations:
     """Every image has a version."""
-    for holder in with_images(pods):
-        if not re.search(r":(?!latest$)[^/:@]+$|@sha256:", str(holder.get("image", ""))):
-            yield holder.violation("image", "an image with a tag other than latest, or with a digest")
+    for image in images_of(resource):
+        if not re.search(r":(?!latest$)[^/:@]+$|@sha256:", str(image.value)):
+            yield image.violation("", "an image with a tag other than latest, or with a digest")
 
 
-@pod_rule(remedy=DIGEST, required=Setting(True, "whether a digest is needed"))
-def require_image_digests(pods: Pods, required: bool) -> Violations:
+@rule(*WITH_IMAGES, remedy=DIGEST, required=Setting(True, "whether a digest is needed"))
+def require_image_digests(resource: Resource, required: bool) -> Violations:
     """Every image is named by its digest, so that nobody can replace it under the same name."""
-    for holder in with_images(pods):
-        if required and not re.search(r"@sha256:[0-9a-f]{64}$", str(holder.get("image"))):
-            yield holder.violation("image", WANTED)
+    for image in images_of(resource):
+        if required and not re.search(r"@sha256:[0-9a-f]{64}$", str(image.value)):
+            yield image.violation("", WANTED)
 
 
 @rule(remedy=DIGEST, level=EnforcementLevel.ADVISORY)
 def limit_images_by_tag(stack: Stack) -> Violations:
     """Images should be named by their digests, even where a stack does not require it."""
     seen = set()
-    for pods in all_pods(stack):
-        for holder in with_images(pods):
-            image = holder.get("image")
-            if "@sha256:" not in str(image) and image not in seen:
-                seen.add(image)
-                yield holder.violation("image", WANTED)
+    for resource in stack.of(*WITH_IMAGES):
+        for image in images_of(resource):
+            if "@sha256:" not in str(image.value) and image.value not in seen:
+                seen.add(image.value)
+                yield image.violation("", WANTED)
 
 
-@pod_rule(
+@rule(
+    *WITH_IMAGES,
     remedy="Take another image, or add its repository to own in policies/<stack>.json",
     repositories=Setting(
         [
@@ -65,6 +72,8 @@ def limit_images_by_tag(stack: Stack) -> Violations:
             "docker.io/oliver006/redis_exporter",
             "docker.io/rabbitmqoperator/*",
             "quay.io/prometheus/prometheus",
+            "quay.io/prometheus/alertmanager",
+            "ghcr.io/cloudnative-pg/*",
             "quay.io/prometheus-operator/*",
             "quay.io/prometheuscommunity/postgres-exporter",
             "quay.io/debezium/connect",
@@ -75,9 +84,9 @@ def limit_images_by_tag(stack: Stack) -> Violations:
     ),
     own=Setting([], "further ones, such as those of your own apps"),
 )
-def limit_image_registries(pods: Pods, repositories: list[str], own: list[str]) -> Violations:
+def limit_image_registries(resource: Resource, repositories: list[str], own: list[str]) -> Violations:
     """Images come only from repositories that somebody has chosen."""
     repositories = [*repositories, *own]
-    for holder in with_images(pods):
-        if not is_named(repository(str(holder.get("image"))), repositories):
-            yield holder.violation("image", f"one of {', '.join(repositories)}")
+    for image in images_of(resource):
+        if not is_named(repository(str(image.value)), repositories):
+            yield image.violation("", f"one of {', '.join(repositories)}")

@@ -86,6 +86,10 @@ def is_egress_of_app(policy: Resource, entry: Part) -> bool:
     return is_public and bool(celery_process(mapping(policy.get("spec.podSelector.matchLabels"))))
 
 
+def is_for_postgres(policy: Resource) -> bool:
+    return "cnpg.io/cluster" in mapping(policy.get("spec.podSelector.matchLabels"))
+
+
 @rule(
     "NetworkPolicy",
     remedy=f"{FLOWS}, or name the policy in policies/<stack>.json",
@@ -93,6 +97,8 @@ def is_egress_of_app(policy: Resource, entry: Part) -> bool:
         [
             "*/prometheus",
             "*/prometheus-operator",
+            "*/alertmanager",
+            "*/cloudnative-pg",
             "*/rabbitmq",
             "*/messaging-topology-operator",
             "*/rabbitmq-cluster-operator",
@@ -104,11 +110,11 @@ def is_egress_of_app(policy: Resource, entry: Part) -> bool:
             "scan/gateway",
         ],
         "policies of pods that may call every address: only the cluster knows that of its API, the model or an issuer, "
-        "and users name the receivers of webhooks and the addresses of photos; a `CeleryApp` needs no entry for "
-        "`Egress.internet`",
+        "and users name the receivers of webhooks and alerts, and the addresses of photos; a `CeleryApp` needs no "
+        "entry for `Egress.internet`, nor do the instances of a `PostgreSQL`, which call the API and their bucket",
     ),
     ingress=Setting(
-        ["*/messaging-topology-operator", "scan/gateway", "scan/scan-api"],
+        ["*/messaging-topology-operator", "*/cloudnative-pg", "scan/gateway", "scan/scan-api"],
         "policies of pods that everybody may call, or the Kubernetes API for its webhooks",
     ),
 )
@@ -117,6 +123,7 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
     for direction, peers in PEERS.items():
         for one in rules(policy, direction):
             may_be_open = is_named(policy.full_name, named[direction]) or is_egress_of_app(policy, one)
+            may_be_open |= direction == "egress" and is_for_postgres(policy)
             if is_open(one, peers) and not may_be_open:
                 yield one.violation(peers, "peers that are named", one.get(peers) or "everybody")
             elif not one.get("ports"):
@@ -282,8 +289,7 @@ def require_ways_to_services(stack: Stack) -> Violations:
 
 def _missing(stack: Stack, client: Pods, service_name: str, port: int) -> Iterator[str]:
     """What there must be for the client to reach the Service."""
-    # An operator makes the Service of these, with the same name.
-    ends = [(pods, port) for pods in all_pods(stack) if pods.is_operated and pods.resource.full_name == service_name]
+    ends = [(pods, port) for pods in all_pods(stack) if pods.operated_service == service_name]
     for service in stack.of("Service"):
         for entry in service.each("spec.ports"):
             if service.full_name == service_name and entry.get("port") == port:

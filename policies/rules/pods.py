@@ -6,7 +6,7 @@ https://kubernetes.io/docs/concepts/security/pod-security-standards/
 from policies.quantities import amount
 from policies.resources import Part, mapping, sequence
 from policies.rule import Violations
-from policies.workloads import CLUSTER, PROMETHEUS, Pods, pod_rule
+from policies.workloads import ALERTMANAGER, CLUSTER, MONITORING, POSTGRES, Pods, pod_rule
 
 VOLUMES = (
     "configMap",
@@ -48,8 +48,8 @@ SECURITY = "Use pod_context and container_context of infra/library/kubernetes/se
 
 
 def hardened(pods: Pods) -> list[Part]:
-    """The containers that the resource itself describes. The operator hardens those of Prometheus."""
-    return [] if pods.resource.kind == PROMETHEUS else pods.containers
+    """The containers that the resource itself describes. The operator hardens those of Prometheus and Alertmanager."""
+    return [] if pods.resource.kind in MONITORING else pods.containers
 
 
 def decided_by(pods: Pods, container: Part, path: str) -> Part:
@@ -138,12 +138,12 @@ def require_read_only_root(pods: Pods) -> Violations:
 @pod_rule(remedy="Set automountServiceAccountToken to false")
 def forbid_service_account_tokens(pods: Pods) -> Violations:
     """No pod has a token for the Kubernetes API unless it needs one."""
-    if not pods.is_operated:
+    if not pods.is_operated or pods.resource.kind == ALERTMANAGER:
         yield from pods.must_be("automountServiceAccountToken", False)
 
 
 @pod_rule(remedy="Make a ServiceAccount for it, as Workload does")
 def require_service_accounts(pods: Pods) -> Violations:
     """No pod runs under the default service account of its namespace."""
-    if pods.resource.kind != CLUSTER and pods.get("serviceAccountName") in (None, "", "default"):
+    if pods.resource.kind not in (CLUSTER, POSTGRES) and pods.get("serviceAccountName") in (None, "", "default"):
         yield pods.violation("serviceAccountName", "an account of its own")

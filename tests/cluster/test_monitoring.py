@@ -13,6 +13,7 @@ from app import topology
 from tests.cluster.clients import Shell
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
+from tests.cluster.reader import Reader
 from tests.cluster.workloads import COPIES, POSTGRES_OUTAGE_SECONDS, USERS_OF_POSTGRES, restarts, without_postgres
 from tests.common.clients import Broker, Json, Model, Scans, wait_for
 from tests.common.rewards import Rows, assert_all_granted_once, submit
@@ -137,3 +138,30 @@ def test_an_alert_leads_to_its_runbook(prometheus: Prometheus) -> None:
     assert len(alerts) >= 15
     for alert in alerts:
         assert alert["annotations"]["runbook_url"].endswith(f"#{alert['name'].lower()}")
+
+
+PODS_OF_JOBS = {"redis": 3, "sentinel": 3, "postgres-ha": 3, "prometheus": 2}
+SERIES_OF_STORES = re.compile(r"\b(?:redis|cnpg)_\w+\{[^}]*\}")
+
+
+@pytest.mark.long
+@pytest.mark.high_availability
+def test_stores_with_replicas_have_every_series_that_is_asked_for_and_no_alert(
+    shell: Shell, prometheus: Prometheus, reader: Reader
+) -> None:
+    def answering() -> dict[str, int]:
+        return {job: len(prometheus.values(f'up{{job="{job}"}} == 1')) for job in PODS_OF_JOBS}
+
+    wait_for("each pod to be measured", lambda: answering() == PODS_OF_JOBS and not down(prometheus), SCRAPES_SECONDS)
+    rules = [rule for rule in prometheus.rules() if SERIES_OF_STORES.search(rule["query"])]
+    assert {"RedisWithoutPrimary", "SentinelDown", "PostgresWithoutStandby"} <= {rule["name"] for rule in rules}
+    pipeline = json.loads(
+        shell.get("configmaps", "dashboards-pipeline", namespace="monitoring")["data"]["pipeline.json"]
+    )
+    shown = [target["expr"] for panel in pipeline["panels"] for target in panel["targets"]]
+    asked = {series for rule in rules for series in SERIES_OF_STORES.findall(rule["query"])}
+    asked |= {query for query in shown if re.search("redis_|pg_", query)}
+    assert not [query for query in asked if not prometheus.values(query)]
+    wait_for("no alert", lambda: not any(prometheus.values(rule["query"]) for rule in rules), SCRAPES_SECONDS)
+    assert "postgres-ha" in reader("kubectl -n postgres describe clusters.postgresql.cnpg.io")
+    assert "Running" in reader("kubectl -n cnpg-system get pods")

@@ -1,7 +1,7 @@
 """The alerts: one row each. docs/runbooks.md says of each what to do."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 import pulumi
@@ -36,6 +36,8 @@ class AlertRulesArgs:
     settings: Alerts
     brokers: int
     release: str = RELEASE
+    further: Mapping[str, Sequence[Rule]] = field(default_factory=dict)
+    """Groups of rules for what only some stacks have, by their names."""
 
 
 class AlertRules(pulumi.ComponentResource):
@@ -44,6 +46,7 @@ class AlertRules(pulumi.ComponentResource):
     def __init__(self, name: str, args: AlertRulesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:AlertRules", name, None, opts)
         spec = rules_spec(args.settings, args.brokers)
+        spec["groups"] += _groups(args.further, args.settings.runbooks)["groups"]
         _declare_rules(name, args.namespace, spec, args.release, pulumi.ResourceOptions(parent=self))
         self.register_outputs({})
 

@@ -8,7 +8,7 @@ from ....library.monitoring.dashboards import _declare_dashboard
 from . import _model
 from .broker import BROKERS
 from .dead_letters import DEAD_LETTERS
-from .pipeline import PIPELINE
+from .pipeline import _WITH_REPLICATED_STORES, PIPELINE
 
 ALL = (PIPELINE, BROKERS, DEAD_LETTERS)
 
@@ -18,6 +18,7 @@ class DashboardsArgs:
     namespace: pulumi.Input[str]
     builtin_model: bool = False
     """Whether the stack runs the built-in model, which has a dashboard of its own."""
+    replicated_stores: bool = False
 
 
 class Dashboards(pulumi.ComponentResource):
@@ -26,6 +27,7 @@ class Dashboards(pulumi.ComponentResource):
     def __init__(self, name: str, args: DashboardsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Dashboards", name, None, opts)
         child = pulumi.ResourceOptions(parent=self)
-        for dashboard in (*ALL, *([_model.DASHBOARD] if args.builtin_model else [])):
+        shown = (_WITH_REPLICATED_STORES, *ALL[1:]) if args.replicated_stores else ALL
+        for dashboard in (*shown, *([_model.DASHBOARD] if args.builtin_model else [])):
             _declare_dashboard(f"{name}-{dashboard.name}", args.namespace, dashboard, child, called=dashboard.name)
         self.register_outputs({})

@@ -1,5 +1,7 @@
 """From the photo to the reward."""
 
+from dataclasses import replace
+
 from ....library.monitoring.panels import Dashboard, Panel, Unit, by_queue, quantiles
 from ..burn_rate import ratio
 from ..queries import MESSAGES, POST, PUBLIC, WORK_QUEUES
@@ -94,4 +96,16 @@ PIPELINE = Dashboard(
         ),
         Panel("Memory of processes", Unit.BYTES, {"{{job}}": "sum by (job) (process_resident_memory_bytes)"}),
     ),
+)
+
+_OF_REPLICATED_STORES = {
+    "Memory of Redis": {"used, {{pod}}": "redis_memory_used_bytes", "bound": "max(redis_memory_max_bytes)"},
+    "Connections of PostgreSQL": {
+        "{{datname}}, {{pod}}": 'sum by (datname, pod) (cnpg_backends_total{datname!=""})',
+        "bound": 'max(cnpg_pg_settings_setting{name="max_connections"})',
+    },
+}
+_WITH_REPLICATED_STORES = replace(
+    PIPELINE,
+    panels=[replace(one, queries=_OF_REPLICATED_STORES.get(one.title, one.queries)) for one in PIPELINE.panels],
 )
