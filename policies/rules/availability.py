@@ -1,7 +1,7 @@
 """What keeps a service up while nodes are drained, pods are replaced and programs hang."""
 
 from policies.celery_apps import COMPONENT, LONGEST_TASK, celery_process
-from policies.resources import Part, Resource, Stack
+from policies.resources import UNKNOWN, Part, Resource, Stack
 from policies.rule import Setting, Violations, is_named, rule
 from policies.rules.clients import CONSUMES, named
 from policies.workloads import MONITORING, POSTGRES, Pods, all_pods, pod_rule
@@ -48,7 +48,11 @@ def spread_replicas(pods: Pods) -> Violations:
 
 
 def has_sentinels(workload: Resource) -> bool:
-    return any(one.get("name") == "SENTINELS" for one in workload.each("spec.template.spec.containers[].env"))
+    """Whether its servers are told of Sentinels. What is not known yet may tell them."""
+    containers = "spec.template.spec.containers"
+    lists = [workload.get(containers), *(one.get("env") for one in workload.each(containers))]
+    names = [one.get("name") for one in workload.each(f"{containers}[].env")]
+    return "SENTINELS" in names or UNKNOWN in (*lists, *names)
 
 
 @rule(
@@ -65,9 +69,9 @@ def keep_single_pods(workload: Resource, workloads: list[str]) -> Violations:
 
     Servers of Redis that have Sentinels do share their data.
     """
-    if has_sentinels(workload):
-        return
     is_redis = (workload.labels.get(COMPONENT), workload.labels.get("app.kubernetes.io/part-of")) == ("redis", "eco2")
+    if is_redis and has_sentinels(workload):
+        return
     if is_redis or celery_process(workload.labels) == "beat" or is_named(workload.full_name, workloads):
         yield from workload.must_be("spec.replicas", 1, None, wanted="1: a second pod repeats the work or splits data")
         if workload.kind == "Deployment":

@@ -156,7 +156,7 @@ def test_stores_with_replicas_have_every_series_that_is_asked_for_and_no_alert(
     rules = [rule for rule in prometheus.rules() if SERIES_OF_STORES.search(rule["query"])]
     assert {"RedisWithoutPrimary", "SentinelDown", "PostgresWithoutStandby"} <= {rule["name"] for rule in rules}
     pipeline = json.loads(
-        shell.get("configmaps", "dashboards-pipeline", namespace="monitoring")["data"]["pipeline.json"]
+        shell.get("configmaps", "dashboard-pipeline", namespace="monitoring")["data"]["pipeline.json"]
     )
     shown = [target["expr"] for panel in pipeline["panels"] for target in panel["targets"]]
     asked = {series for rule in rules for series in SERIES_OF_STORES.findall(rule["query"])}

@@ -4,7 +4,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from policies.workloads import POSTGRES
 from tests.unit.conftest import STORES
+from tests.unit.policies.conftest import HIGH
 
 DROPPED, UNPROTECTED, IN_PLAIN = "dropped", "unprotected", "in plain"
 """Changes to a whole resource: it is no longer declared, or protected, or its secrets are no longer encrypted."""
@@ -44,6 +46,18 @@ class Change:
 
 def queue(name: str, path: str, value: Any, rule: str, title: str, says: str = "") -> Change:
     return Change(name=title, kind="Queue", object=name, path=path, value=value, rule=rule, says=says)
+
+
+def high(kind: str, name: str, path: str, value: Any, rule: str, title: str, says: str = "") -> Change:
+    return Change(name=title, kind=kind, object=name, path=path, value=value, rule=rule, says=says, overlay=HIGH)
+
+
+def postgres(path: str, value: Any, rule: str, title: str, says: str = "") -> Change:
+    return high(POSTGRES, "postgres-ha", path, value, rule, title, says)
+
+
+def alertmanager(path: str, value: Any, rule: str, title: str, says: str = "") -> Change:
+    return high("Alertmanager", "alertmanager", path, value, rule, title, says)
 
 
 def policy(name: str, key: str, value: Any, rule: str, title: str) -> Change:
@@ -514,6 +528,33 @@ STOPPED = (
         "require-image-scans",
         "images that nobody looks into",
     ),
+    # High availability.
+    postgres("spec.postgresql.synchronous.number", ..., "require-synchronous-standby", "commits that wait for nobody"),
+    postgres("spec.instances", 2, "require-synchronous-standby", "a standby that cannot be spared"),
+    postgres("spec.affinity.podAntiAffinityType", "preferred", "spread-replicas", "instances that may share a node"),
+    postgres("spec.enablePDB", False, "require-disruption-budgets", "instances that are drained together"),
+    postgres("spec.storage.storageClass", "gp2", "require-encrypted-volumes", "a database on a plain volume"),
+    postgres("spec.resources.limits.memory", ..., "require-resources", "a database without a limit"),
+    postgres("spec.securityContext.privileged", True, "forbid-privileges", "a privileged database"),
+    postgres("spec.securityContext.runAsNonRoot", False, "require-non-root", "a database that may be root"),
+    postgres(UNPROTECTED, ..., "protect-data", "a database that can be deleted", "protect"),
+    high(
+        "ImageCatalog", "postgres-ha", "spec.images.0.image", "postgres:17", "require-image-digests", "a catalog's tag"
+    ),
+    high("StatefulSet", "redis", f"{FIRST}.env", [], "keep-single-pods", "servers without Sentinels", "spec.replicas"),
+    high(
+        "Service",
+        "redis-2",
+        r"spec.selector.statefulset\.kubernetes\.io/pod-name",
+        "redis-3",
+        "require-pods-of-services",
+        "the address of a pod that does not exist",
+        "spec.selector",
+    ),
+    alertmanager("spec.image", "registry.example/alertmanager:latest", "forbid-latest-images", "a moving Alertmanager"),
+    alertmanager("spec.automountServiceAccountToken", ..., "forbid-service-account-tokens", "a needless token"),
+    alertmanager("spec.securityContext.runAsUser", 0, "require-non-root", "an Alertmanager that is root"),
+    alertmanager("spec.affinity.podAntiAffinity", ..., "spread-replicas", "Alertmanagers that may share a node"),
     # What it costs, and what it deletes.
     pod(
         "spec.replicas",

@@ -21,12 +21,19 @@ TOKENS = {
     "PodDisruptionBudget": "policy/v1",
     "StorageClass": "storage.k8s.io/v1",
     "ServiceMonitor": "monitoring.coreos.com/v1",
+    "Cluster": "postgresql.cnpg.io/v1",
     **dict.fromkeys(
         ("Queue", "Policy", "Binding", "Exchange", "User", "Permission", "RabbitmqCluster", "Vhost"),
         "rabbitmq.com/v1beta1",
     ),
 }
 """Group and version by kind, of what is not in the core group."""
+HIGH = {
+    "highAvailability": "true",
+    "backupUrl": "s3://eco2-backups/prod",
+    "alertSlackUrl": "https://hooks.slack.example/services/1",
+}
+"""Settings by which a stack has replicated stores, backups and an Alertmanager."""
 
 
 def aws(kind: str, properties: Mapping[str, Any]) -> Resource:

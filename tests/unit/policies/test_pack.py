@@ -19,7 +19,7 @@ from policies.registry import RULES
 from policies.resources import UNKNOWN, Resource, Stack, Violation
 from policies.rule import Setting, Violations, rule
 from tests.unit.conftest import SECRET, SPECIAL
-from tests.unit.policies.conftest import kubernetes, recorded
+from tests.unit.policies.conftest import HIGH, kubernetes, recorded
 from tests.unit.policies.conftest import rule as named
 
 QUEUE = kubernetes("Queue", "scan-vision", {"type": "classic", "password": "hidden"}, secrets=["spec.password"])
@@ -136,10 +136,11 @@ def test_every_rule_has_a_case_that_it_stops_and_one_that_it_lets_pass() -> None
 
 
 def test_nobody_is_let_off_a_rule_without_need() -> None:
-    unlike = [one for one in EXEMPT if not any(one.covers(one.rule, made) for made in recorded("prod").resources)]
+    resources = recorded("prod", **HIGH).resources
+    unlike = [one for one in EXEMPT if not any(one.covers(one.rule, made) for made in resources)]
     assert not unlike, "there is no such object"
     for one in EXEMPT:
-        exempt = [made for made in recorded("prod").resources if one.covers(one.rule, made)]
+        exempt = [made for made in resources if one.covers(one.rule, made)]
         assert all(found for made in exempt for found in [rule_violations(one.rule, made)]), f"{one} is not needed"
 
 

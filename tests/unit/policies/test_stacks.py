@@ -10,7 +10,7 @@ from policies.registry import RULES
 from policies.resources import UNKNOWN, Resource, Stack
 from policies.stack_settings import LEVEL, chosen, stacks
 from tests.unit.conftest import STORES
-from tests.unit.policies.conftest import made, recorded, reports, stopped_by
+from tests.unit.policies.conftest import HIGH, made, recorded, reports, stopped_by
 
 
 @pytest.mark.parametrize(
@@ -25,6 +25,7 @@ from tests.unit.policies.conftest import made, recorded, reports, stopped_by
         ("dev", {"rabbitmqExisting": "mq", "rabbitmqExistingNamespace": "messages"}),
         ("prod", {}),
         ("prod", STORES),
+        ("prod", HIGH),
         ("prod", {"monitoringOperator": "false", "postgresHost": "main-rw.databases.svc"}),
         ("prod", {"workerScaling": "keda", "workerMaxReplicas": "8", "apiScaling": "hpa", "apiMaxReplicas": "3"}),
     ],
@@ -75,7 +76,7 @@ def replaced(one: Resource, properties: Any) -> Resource:
 def test_no_single_unknown_value_stops_a_change_or_fails_a_rule() -> None:
     seen = set()
     choices = chosen("prod")
-    resources = (*recorded("prod").resources, *recorded("prod", **STORES).resources)
+    resources = [one for overlay in ({}, STORES, HIGH) for one in recorded("prod", **overlay).resources]
     for one in (each for each in resources if each.kind != "CustomResourceDefinition"):
         for path in paths(dict(one.properties)):
             shape = (one.kind, *(key if isinstance(key, str) else 0 for key in path))

@@ -1,0 +1,36 @@
+"""Clusters of CloudNativePG that our own component would not declare."""
+
+from typing import Any
+
+import pytest
+
+from policies.resources import Resource
+from tests.unit.policies.conftest import Case, kubernetes, made, messages
+
+
+def database(instances: int, awaited: int = 0, **spec: Any) -> Resource:
+    synchronous = {"postgresql": {"synchronous": {"number": awaited}}} if awaited else {}
+    return kubernetes("Cluster", "db", {"instances": instances, **synchronous, **spec})
+
+
+CASES = [
+    Case("require-synchronous-standby", (database(1), database(3, 1)), (database(3),), "a failover loses commits"),
+    Case("require-synchronous-standby", (database(4, 2),), (database(3, 2),), "spec.instances is 3, wanted 4"),
+    Case(
+        "forbid-latest-images",
+        (database(1, imageName="postgres:17"),),
+        (database(1, imageName="postgres"),),
+        "spec.imageName",
+    ),
+]
+
+
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_a_rule_stops_what_it_should_and_nothing_else(case: Case) -> None:
+    case.check()
+
+
+def test_the_cluster_of_another_operator_is_not_taken_for_a_database() -> None:
+    other = made("kubernetes:cluster.x-k8s.io/v1beta1:Cluster", "edge", {"spec": {"instances": 3}})
+    assert not messages("require-synchronous-standby", other)
+    assert not messages("protect-data", other)
