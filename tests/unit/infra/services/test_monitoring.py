@@ -6,7 +6,7 @@ import pytest
 
 from infra.library.monitoring.operator import DEFINITIONS
 from infra.library.monitoring.targets import TIMEOUT_SECONDS
-from tests.unit.conftest import Made, Recording, run_stack
+from tests.unit.conftest import STORES, Made, Recording, run_stack
 from tests.unit.infra.services.test_pods import SERVICES
 
 
@@ -28,6 +28,32 @@ def operator_container(stack: Recording) -> dict[str, Any]:
 def test_everything_that_runs_is_watched(built: Recording) -> None:
     operators = {"rabbitmq-cluster-operator", "messaging-topology-operator", "prometheus-operator"}
     assert monitored(built) == {*SERVICES, *operators, "rabbitmq", "prometheus"}
+
+
+def test_stores_with_replicas_are_watched_and_have_their_alerts(prod: Recording) -> None:
+    high = run_stack("prod", highAvailability=True)
+    assert monitored(high) == monitored(prod) - {"postgres"} | {"sentinel", "postgres-ha"}
+    rules = {
+        rule.get("alert"): rule
+        for group in high.one("PrometheusRule", "alerts").spec["groups"]
+        for rule in group["rules"]
+    }
+    for alert, kind, name, field in (
+        ("RedisReplicaDown", "StatefulSet", "redis", "replicas"),
+        ("PostgresStandbyDown", "Cluster", "postgres-ha", "instances"),
+    ):
+        assert rules[alert]["expr"].endswith(f"< {high.one(kind, name).spec[field] - 1}")
+    assert "BackupTooOld" not in rules
+
+
+def test_a_backup_may_be_as_old_as_the_stack_says_and_stores_of_others_have_no_alerts() -> None:
+    cache = {key: STORES[key] for key in ("elasticacheNodeType", "awsVpcId")}
+    stack = run_stack("prod", highAvailability=True, backupUrl="s3://backups/prod", backupMaxAgeHours=7, **cache)
+    groups = {group["name"]: group["rules"] for group in stack.one("PrometheusRule", "alerts").spec["groups"]}
+    [too_old] = (rule for rule in groups["eco2-postgres"] if rule["alert"] == "BackupTooOld")
+    assert too_old["expr"].endswith("> 7 * 3600")
+    assert "eco2-redis" not in groups
+    assert "sentinel" not in monitored(stack)
 
 
 def test_a_monitor_selects_one_service_of_its_namespace_and_a_port_of_it(built: Recording) -> None:
