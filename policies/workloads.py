@@ -36,6 +36,7 @@ BROKER_METRICS = {"name": "prometheus", "containerPort": 15692}
 PORTS = {ALERTMANAGER: {"web": 9093}, POSTGRES: {"postgresql": 5432, "metrics": 9187}}
 """As the other operators name them."""
 POD_NAME = "statefulset.kubernetes.io/pod-name"
+ROLE = "cnpg.io/instanceRole"
 
 REFERENCES = (
     ("Secret", "env", "valueFrom.secretKeyRef", "name"),
@@ -144,7 +145,10 @@ def all_pods(stack: Stack) -> list[Pods]:
 def behind(stack: Stack, service: Resource) -> list[Pods]:
     """The pods that a Service sends its clients to."""
     wanted = dict(mapping(service.get("spec.selector")))
+    # Labels that only some of a workload's pods have.
     one_pod = wanted.pop(POD_NAME, None)
+    if wanted.get(ROLE) in ("primary", "replica"):
+        del wanted[ROLE]
     return [
         pods
         for pods in all_pods(stack)

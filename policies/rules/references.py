@@ -142,7 +142,9 @@ def keep_settings_alike(stack: Stack, shared: list[str]) -> Violations:
     for pods in all_pods(stack):
         # A Celery app shares nothing with other programs.
         app = f"{pods.resource.namespace}/{pods.labels[APP]}" if celery_process(pods.labels) else ""
-        for entry in (entry for container in pods.containers for entry in container.each("env")):
+        # An exporter is told of the server beside it.
+        programs = [container for container in pods.containers if container.get("name") != "metrics"]
+        for entry in (entry for container in programs for entry in container.each("env")):
             name, value = str(entry.get("name")), entry.get("value")
             if value is None or has_unknown(value) or not is_named(name, shared):
                 continue
