@@ -15,6 +15,7 @@ SUCCESSOR_SECONDS=60
 HANDOVER_SECONDS=20
 
 own_address() { nth "$PLACE" $servers; }
+other_servers() { printf '%s\n' $servers | grep -vxF "$(own_address)"; }
 has_data() { [ -s $AOF/appendonly.aof.manifest ]; }
 was_primary() { [ -e $CONFIG ] && ! grep -q '^replicaof ' $CONFIG; }
 is_synchronised() { [ "$(ask "$HERE" info replication | field master_link_status)" = up ]; }
@@ -35,7 +36,9 @@ named_primary() {
     done | grep -E ':[0-9]+$' | sort | uniq -d
 }
 
-group_is_new() { [ "$(ask_sentinels master | value num-slaves | sort -u)" = 0 ]; }
+# Neither follows from silence: Sentinels that do not answer may know more.
+group_is_new() { ask_sentinels master | value num-slaves | paste -s -d '\0' | grep -qxE '000?'; }
+group_had_replicas() { ask_sentinels master | value num-slaves | grep -qvx 0; }
 
 # Whether the Sentinel at that address knows a replica that it may promote.
 has_candidate() {
@@ -46,7 +49,7 @@ has_candidate() {
 
 successor_is_possible() {
     local one
-    for one in $servers; do
+    for one in $(other_servers); do
         ask "$one" info replication | grep -q '^slave_priority:[1-9]' && return
     done
     for one in $sentinels; do
@@ -69,7 +72,7 @@ release_volume() { ln -sfn "${AOF##*/}" $SINGLE_AOF; }
 
 may_lead() {
     local one
-    for one in $servers; do
+    for one in $(other_servers); do
         if is_primary "$one"; then
             say "The Sentinels name this server, but $one is a primary. Waiting for them to decide."
             return 1
@@ -90,7 +93,7 @@ may_lead() {
 }
 
 may_follow() {
-    if has_data && group_is_new && ! ask "$primary" info keyspace | grep -q '^db'; then
+    if has_data && ! group_had_replicas && ! ask "$primary" info keyspace | grep -q '^db'; then
         say "This volume has data, and the primary of the new group shows none. Waiting, so as not to erase them."
         return 1
     fi
@@ -175,7 +178,7 @@ ready() {
 replicas_have_all() {
     ask "$HERE" info replication |
         awk -F '[:,=]' '/^slave[0-9]/ { offsets[$1] = $(NF - 2) } $1 == "master_repl_offset" { own = $2 }
-                        END { for (one in offsets) if (offsets[one] != own) exit 1 }'
+                        END { if (own == "") exit 1; for (one in offsets) if (offsets[one] != own) exit 1 }'
 }
 
 # within SECONDS COMMAND...: repeats the command until it succeeds.
@@ -205,7 +208,7 @@ has_successor() {
 # stay paused until the server ends, and the Sentinels replace it as after a crash.
 hand_over() {
     within $HANDOVER_SECONDS find_sentinel || return
-    ask "$HERE" client pause $((2 * HANDOVER_SECONDS * 1000)) write
+    [ "$(ask "$HERE" client pause $((2 * HANDOVER_SECONDS * 1000)) write)" = OK ] || return
     within 3 replicas_have_all || return
     ask "$sentinel" sentinel failover "$PRIMARY_NAME"
     within $HANDOVER_SECONDS has_successor || return
