@@ -26,6 +26,9 @@ class RedisGroup:
         items = self.shell.get("services", namespace=self.name)["items"]
         return {item["metadata"]["name"]: item["spec"]["clusterIP"] for item in items}
 
+    def _is_single(self) -> bool:
+        return bool(self.shell.get("statefulsets", self.name, namespace=self.name)["spec"]["replicas"] == 1)
+
     def _client(self, address: str, port: int) -> redis.Redis:
         return redis.Redis(
             address,
@@ -40,12 +43,12 @@ class RedisGroup:
     def servers(self) -> dict[str, redis.Redis]:
         """A client with all rights for each, by the name of its pod."""
         services, pods = self._services(), [f"{self.name}-{place}" for place in range(PODS)]
-        addresses = {pod: services[pod] for pod in pods if pod in services} or {pods[0]: services[self.name]}
+        addresses = {pods[0]: services[self.name]} if self._is_single() else {pod: services[pod] for pod in pods}
         return {pod: self._client(address, SERVER_PORT) for pod, address in addresses.items()}
 
     def sentinels(self) -> list[redis.Redis]:
         services, pods = self._services(), [f"{self.name}-sentinel-{place}" for place in range(PODS)]
-        return [self._client(services[pod], SENTINEL_PORT) for pod in pods if pod in services]
+        return [] if self._is_single() else [self._client(services[pod], SENTINEL_PORT) for pod in pods]
 
     def primary_name(self) -> str:
         """Of the pod that most Sentinels name."""
