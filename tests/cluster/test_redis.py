@@ -1,0 +1,176 @@
+"""The library's ``Redis`` in a stack and a namespace of its own. Each test goes on from the state of the one before."""
+
+import json
+import os
+import secrets
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+import redis
+
+from tests.cluster.clients import Shell
+from tests.cluster.sentinels import RedisGroup, assert_moved, write_before_move
+from tests.common.clients import ROOT, wait_for
+
+pytestmark = [pytest.mark.long, pytest.mark.high_availability]
+
+NAME = "test-redis"
+WELL_SECONDS = 240
+PROGRAM = f"""
+import json, os
+from infra.library.cluster import Cluster, Images
+from infra.library.stores.component import Redis
+
+given = json.loads(os.environ["ARGUMENTS"])
+cluster = Cluster(images=Images(**given.pop("images")), storage_class=given.pop("storage_class"))
+Redis("{NAME}", cluster=cluster, clients=["default"], memory="128Mi", **given)
+"""
+
+
+@dataclass
+class Store:
+    shell: Shell
+    folder: Path
+    password: str = field(default_factory=lambda: secrets.token_hex(16))
+    confirmed: list[int] = field(default_factory=list)
+    """The numbers that a replica has confirmed to have in the set ``numbers``."""
+
+    @property
+    def group(self) -> RedisGroup:
+        return RedisGroup(self.shell, NAME)
+
+    def pulumi(self, *words: str, **arguments: object) -> None:
+        """With the images and the StorageClass of Eco²'s Redis."""
+        ours = self.shell.get("statefulsets", "redis", namespace="redis")["spec"]
+        server, exporter = (one["image"] for one in ours["template"]["spec"]["containers"])
+        arguments |= {
+            "images": {"redis": server, "redis_exporter": exporter, "pull_policy": "IfNotPresent"},
+            "storage_class": ours["volumeClaimTemplates"][0]["spec"].get("storageClassName", ""),
+            "password": self.password,
+        }
+        own = {"ARGUMENTS": json.dumps(arguments), "PULUMI_BACKEND_URL": f"file://{self.folder}"}
+        shell = Shell(self.shell.environment | own | {"PYTHONPATH": os.fspath(ROOT)})
+        shell("pulumi", *words, "--stack=test", "--non-interactive", cwd=self.folder, timeout_seconds=900)
+
+    def up(self, *, high_availability: bool = True) -> None:
+        self.pulumi("up", "--yes", "--skip-preview", high_availability=high_availability)
+
+    def kubectl(self, *words: str) -> str:
+        return self.shell.kubectl(f"--namespace={NAME}", *words)
+
+    def assert_whole(self) -> None:
+        wait_for("one primary and all replicas", self.group.is_well, WELL_SECONDS)
+        with self.group.primary() as primary:
+            assert set(self.confirmed) - set(map(int, primary.smembers("numbers"))) == set()
+
+    @contextmanager
+    def written_to(self) -> Iterator[list[float]]:
+        """Twenty writes a second. The list has the times of those that a replica confirmed."""
+        times, over = [time.monotonic()], threading.Event()
+        writer = threading.Thread(target=self._write, args=(times, over))
+        writer.start()
+        try:
+            yield times
+        finally:
+            over.set()
+            writer.join()
+            times.append(time.monotonic())
+        assert len(times) > 2, "no write was confirmed"
+
+    def _write(self, times: list[float], over: threading.Event) -> None:
+        primary = None
+        while not over.wait(0.05):
+            number = time.time_ns()
+            try:
+                primary = primary or self.group.primary()
+                _, replicas = primary.pipeline(transaction=False).sadd("numbers", number).wait(1, 1000).execute()
+            except (redis.RedisError, AssertionError):
+                replicas = 0
+            if replicas:
+                self.confirmed.append(number)
+                times.append(time.monotonic())
+            else:
+                primary = None
+
+    def hand_over(self) -> None:
+        self.kubectl("delete", "pod", self.group.primary_name())
+        self.assert_whole()
+
+
+@pytest.fixture(scope="module")
+def store(shell: Shell, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
+    made = Store(shell, tmp_path_factory.mktemp("redis"))
+    (made.folder / "Pulumi.yaml").write_text(f"name: {NAME}\nruntime: python\n")
+    (made.folder / "__main__.py").write_text(PROGRAM)
+    made.pulumi("stack", "init")
+    try:
+        made.up(high_availability=False)
+        yield made
+    finally:
+        shell.kubectl("delete", "namespace", NAME, "--ignore-not-found", "--wait=false")
+
+
+def longest_pause(times: list[float]) -> float:
+    return max(later - earlier for earlier, later in pairwise(times))
+
+
+def test_a_single_redis_gets_replicas_and_stays_the_primary(store: Store) -> None:
+    written = write_before_move(store.shell, NAME)
+    store.up()
+    assert_moved(written)
+    assert store.group.primary_name() == f"{NAME}-0"
+    assert len({pod["spec"]["nodeName"] for pod in store.shell.pods(NAME, "redis")}) == 3
+
+
+def test_a_primary_that_is_deleted_hands_over_before_the_sentinels_would_miss_it(store: Store) -> None:
+    before = store.group.primary_name()
+    with store.written_to() as times:
+        store.hand_over()
+    store.assert_whole()
+    assert store.group.primary_name() != before
+    assert longest_pause(times) < 5
+
+
+def test_all_pods_are_made_anew_while_the_primary_is_not_the_first(store: Store) -> None:
+    primary = store.group.primary_name()
+    assert primary != f"{NAME}-0"
+    # Without time for a handover.
+    store.kubectl("delete", "pods", "--all", "--grace-period=1")
+    store.assert_whole()
+
+
+def test_a_primary_that_comes_back_with_an_empty_volume_is_a_replica(store: Store) -> None:
+    primary = store.group.primary_name()
+    store.kubectl("delete", "pvc", f"data-{primary}", "--wait=false")
+    store.kubectl("delete", "pod", primary, "--grace-period=1")
+    store.assert_whole()
+    assert store.group.primary_name() != primary
+
+
+def test_a_new_password_reaches_all_and_the_old_one_still_serves_clients(store: Store) -> None:
+    old, store.password = store.password, secrets.token_hex(16)
+    with store.written_to():
+        store.up()
+    store.assert_whole()
+    for client in (*store.group.servers().values(), *store.group.sentinels()):
+        with client:
+            assert client.auth(old)
+            assert client.auth(store.password)
+
+
+def test_the_way_back_keeps_the_data_and_old_volumes_do_not_come_back_to_life(store: Store) -> None:
+    if store.group.primary_name() == f"{NAME}-0":
+        store.hand_over()
+    written = write_before_move(store.shell, NAME)
+    store.up(high_availability=False)
+    assert_moved(written, servers=1)
+    written = write_before_move(store.shell, NAME)
+    store.up()
+    assert_moved(written)
+    store.assert_whole()
