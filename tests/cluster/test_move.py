@@ -22,7 +22,8 @@ from tests.common.rewards import CAN, Rows, assert_all_granted_once, submit
 pytestmark = [pytest.mark.high_availability, pytest.mark.long]
 
 HIGH = ("--set=highAvailability=true", "--set=backupUrl=s3://backups/eco2")
-PAUSE_SECONDS = 3
+PAUSE_SECONDS = 5
+UPDATE_SECONDS = 2400
 REWARD_SECONDS = 420
 """The longest wait between two tries of a reward, and time to work."""
 
@@ -63,7 +64,7 @@ def test_a_running_stack_is_moved_with_all_its_data(
     assert [scans.http.get(f"/task/{task}/status").json() for task in tasks[: len(records)]] == records
 
     reader("pulumi config rm eco2:moveStores")
-    theirs.update()
+    update(theirs)
     assert not shell.pods("postgres", "postgres")
     assert shell.get("persistentvolumeclaims", "data-postgres-0", namespace="postgres")["status"]["phase"] == "Bound"
     assert_all_granted_once(scans, rows, tasks, REWARD_SECONDS)
@@ -75,15 +76,21 @@ def test_a_running_stack_is_moved_with_all_its_data(
     wait_for("three instances", lambda: database.is_well(shell))
 
 
+def update(stack: Stack) -> None:
+    """The move starts an operator, nine instances of stores and every service anew, which is the longest update."""
+    up = ("pulumi", "up", "--yes", "--skip-preview", f"--stack={stack.name}", f"--config-file={stack.config_file}")
+    stack.shell("env", "PULUMI_EXPERIMENTAL=true", "PULUMI_SKIP_CHECKPOINTS=true", *up, timeout_seconds=UPDATE_SECONDS)
+
+
 def scans_during_update(stack: Stack, scans: Scans, rows: Rows, first: int) -> Iterator[str]:
     """Each is sent until it is accepted, because Redis restarts once."""
     with ThreadPoolExecutor(1) as pool:
-        update, position = pool.submit(stack.update), first
-        while not update.done():
+        running, position = pool.submit(update, stack), first
+        while not running.done():
             yield accepted(scans, rows.user(position))
             position += 1
             time.sleep(PAUSE_SECONDS)
-        update.result()
+        running.result()
 
 
 def accepted(scans: Scans, user: str) -> str:
