@@ -22,7 +22,7 @@ from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
 from .flows import dns_servers, flows
-from .monitoring import _alerting, targets
+from .monitoring import _alerting, _stores, targets
 from .monitoring.alerts import AlertRules, AlertRulesArgs
 from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
 from .namespaces import Namespaces, NamespacesArgs
@@ -160,21 +160,28 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
     rows = targets.targets(
         own_prometheus=settings.operator,
         own_redis=aws.redis_host is None,
-        own_postgres=_has_own_postgres(config, aws),
+        own_postgres=_has_own_postgres(config, aws) and not config._has_replicated_postgres,
         own_gateway=config.own_gateway is not None,
         by_kafka=config.kafka.is_used,
         builtin_model=config.model.is_builtin,
         own_operators=config.rabbitmq.own_operators,
     )
+    rows += tuple(_stores.targets(config))
     monitors = targets.TargetsArgs(
         rows=rows, broker=broker.name, release=settings.release, existing_namespace=config.rabbitmq.existing_namespace
     )
     targets.Targets("targets", monitors, after(*defined))
     alerts = AlertRulesArgs(
-        namespace=network.monitoring, settings=config.alerts, brokers=config.rabbitmq.replicas, release=settings.release
+        namespace=network.monitoring,
+        settings=config.alerts,
+        brokers=config.rabbitmq.replicas,
+        release=settings.release,
+        further=_stores.groups(config),
     )
     AlertRules("alerts", alerts, after(*defined))
-    dashboards = DashboardsArgs(namespace=network.monitoring, builtin_model=config.model.is_builtin)
+    dashboards = DashboardsArgs(
+        namespace=network.monitoring, builtin_model=config.model.is_builtin, replicated_stores=config.availability.high
+    )
     Dashboards("dashboards", dashboards, after(closed))
     if settings.operator:
         server = PrometheusArgs(
