@@ -1,4 +1,4 @@
-"""The Celery example with ``Scale``, as a second project in the cluster of Eco²'s stack, whose operators it uses."""
+"""The Celery example with KEDA and with Sentinels, as a second project on the operators of Eco²'s stack."""
 
 import json
 from collections import Counter
@@ -17,7 +17,9 @@ from lab.layout import Checkout, cache_root
 from lab.lifecycle import own_image
 from tests.cluster.clients import Shell, Stack
 from tests.cluster.scaling import Autoscaled, deliveries, lab_up
+from tests.cluster.test_example import assert_each_feature_works
 from tests.common.clients import ROOT, Json, wait_for
+from tests.common.processes import kill_in
 
 pytestmark = [pytest.mark.long, pytest.mark.prod]
 
@@ -39,7 +41,14 @@ NetworkPolicy(
 )
 """
 """Eco²'s stack lets its operators reach its own broker alone."""
-OF_THE_LAB = ("rabbitmqImage", "redisImage", "imagePullPolicy", "storageClass", "kubernetesApiCidrs")
+OF_THE_LAB = (
+    "rabbitmqImage",
+    "redisImage",
+    "redisExporterImage",
+    "imagePullPolicy",
+    "storageClass",
+    "kubernetesApiCidrs",
+)
 BACKLOG, BACKLOG_SECONDS = 24, 10
 """One worker would need two minutes for it."""
 LAST_SECONDS = 50
@@ -150,3 +159,27 @@ def test_an_update_keeps_the_number_of_pods_that_keda_has_chosen(shop: Stack, wo
     assert after["spec"]["template"] != before["spec"]["template"]
     assert after["spec"]["replicas"] == 0
     assert after["metadata"]["generation"] == before["metadata"]["generation"] + 1, "it was scaled up and down again"
+
+
+def primary_of_results(shell: Shell) -> str:
+    """The name of its pod, which is that of the Service whose address the Sentinels give."""
+    address, _ = value(shell, "app.backend.client.connection_pool.get_master_address()")
+    [service] = (one for one in shell.get("services", namespace="shop")["items"] if one["spec"]["clusterIP"] == address)
+    return str(service["metadata"]["name"])
+
+
+@pytest.mark.high_availability
+def test_results_move_to_a_redis_with_sentinels_and_outlast_its_primary(shell: Shell, shop: Stack) -> None:
+    early = value(shell, "[add.delay(20, 22).id]")
+    assert results(shell, early) == [42]
+    edit(shop.project, {"RedisResults()": "RedisResults(high_availability=True)"})
+    shop.update()
+    Autoscaled(shell, "shop", "shop-worker-default").wait_for_pods(2)
+
+    former = primary_of_results(shell)
+    one_a_second = value(shell, "[add.apply_async((n, 0), countdown=n + 2).id for n in range(40)]")
+    kill_in([shell.get("pods", former, namespace="shop")], "redis-server")
+    assert results(shell, early + one_a_second) == [42, *range(40)]
+    assert primary_of_results(shell) != former
+    demo = ("exec", "-n=shop", "deploy/shop-worker-default", "--", "python", "-m", "app.demo")
+    assert_each_feature_works(shell.kubectl(*demo))

@@ -1,7 +1,6 @@
 """Who may connect to whom, for a Celery app and its publishers."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 import pulumi
 
@@ -9,14 +8,18 @@ from ..kubernetes.flows import Flow, Namespace, Peer, Pods, pods_of
 from ..kubernetes.network import Network, NetworkArgs, may_ask_dns, policy_spec
 from ..kubernetes.probes import METRICS
 from ..rabbitmq.cluster import MANAGEMENT_PORT
-from ..stores import redis
+from ..stores import redis, replicated
 from ._plan import Plan
 from .arguments import RedisResults, Scale
 
 
 def redis_pods(plan: Plan) -> Pods | None:
-    pods = replace(pods_of(plan.namespace, plan.redis_name, redis.COMPONENT), name=plan.redis_name)
-    return pods if isinstance(plan.results, RedisResults) else None
+    return replicated.servers_of(plan.redis_name, plan.namespace) if isinstance(plan.results, RedisResults) else None
+
+
+def _sentinel_pods(plan: Plan) -> Pods | None:
+    has_them = isinstance(plan.results, RedisResults) and plan.results.high_availability
+    return replicated.sentinels_of(plan.redis_name, plan.namespace) if has_them else None
 
 
 class AppNetwork:
@@ -26,7 +29,8 @@ class AppNetwork:
     """What the app's pods wait for, so that none is open or shut out for a moment."""
 
     def __init__(self, plan: Plan, opts: pulumi.ResourceOptions) -> None:
-        self._plan, self._opts, self._redis = plan, opts, redis_pods(plan)
+        self._plan, self._opts = plan, opts
+        self._redis, self._sentinels = redis_pods(plan), _sentinel_pods(plan)
         names = [*plan.named_workers, *([plan.beat_name] if plan.beat else [])]
         self._processes = [pods_of(plan.namespace, plan.name, name) for name in names]
         flows = list(self._flows())
@@ -40,15 +44,16 @@ class AppNetwork:
         """A publisher's way out is opened only where the app has closed it: a pod's first policy shuts all others."""
         plan, flows = self._plan, self._flows_of_client(client)
         ways = plan.broker.admit(name, plan.namespace, flows, self._opts)
-        if self._redis:
-            ways.append(self._network.add(plan.namespace, f"{name}.results", policy_spec(self._redis, flows)))
+        for part, pods in (("results", self._redis), ("sentinels", self._sentinels)):
+            if pods:
+                ways.append(self._network.add(plan.namespace, f"{name}.{part}", policy_spec(pods, flows)))
         if isinstance(client, Pods) and client.namespace == plan.namespace and plan.create_namespace:
             ways.append(self._network.add(plan.namespace, name, policy_spec(client, flows)))
         return ways
 
     def _close_own_pods(self, flows: list[Flow]) -> None:
         """In a namespace of others, whose pods stay as they are."""
-        for pods in [*self._processes, *([self._redis] if self._redis else [])]:
+        for pods in filter(None, [*self._processes, self._redis, self._sentinels]):
             own, dns = policy_spec(pods, flows), may_ask_dns(self._plan.cluster.dns)
             own.policy_types = ["Ingress", "Egress"]
             dns.pod_selector = own.pod_selector
@@ -62,10 +67,11 @@ class AppNetwork:
             yield from (Flow(pods, way.server, way.ports) for way in plan.egress)
         if any(isinstance(worker.replicas, Scale) for worker in plan.workers.values()):
             yield Flow(Namespace(cluster.keda_namespace), plan.broker.pods, (MANAGEMENT_PORT,))
-        if self._redis and cluster.prometheus_namespace:
-            yield Flow(Namespace(cluster.prometheus_namespace), self._redis, (METRICS.number,))
+        if cluster.prometheus_namespace:
+            for store in filter(None, (self._redis, self._sentinels)):
+                yield Flow(Namespace(cluster.prometheus_namespace), store, (METRICS.number,))
 
     def _flows_of_client(self, client: Peer) -> list[Flow]:
         broker = self._plan.broker
-        to_results = [Flow(client, self._redis, (redis.PORT,))] if self._redis else []
-        return [Flow(client, broker.pods, (broker.port,)), *to_results]
+        servers = ((broker.pods, broker.port), (self._redis, redis.PORT), (self._sentinels, replicated.SENTINEL_PORT))
+        return [Flow(client, pods, (port,)) for pods, port in servers if pods]

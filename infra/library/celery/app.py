@@ -1,5 +1,6 @@
 """``CeleryApp``: a Celery app from an image, with all that it needs on a broker and in the cluster."""
 
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -12,16 +13,14 @@ from ..kubernetes.credentials import fingerprint, secret
 from ..kubernetes.flows import Namespace, Pods
 from ..kubernetes.labels import metadata_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
-from ..kubernetes.resources import amount
 from ..kubernetes.workload import Workload
 from ..monitoring.celery import watch_app
 from ..rabbitmq.component import RabbitMQ
 from ..rabbitmq.definitions import Rights, any_of
 from ..rabbitmq.topology import Topology, TopologyArgs
 from ..rabbitmq.users import User, UserArgs
-from ..stores import redis
 from ..stores.store import volume_claim
-from . import _checks, _pods, _processes, _vhost
+from . import _checks, _pods, _processes, _results, _vhost
 from ._network import AppNetwork, redis_pods
 from ._passwords import kept_password
 from ._plan import LONGEST_PART, Plan
@@ -102,8 +101,8 @@ class CeleryApp(pulumi.ComponentResource):
         self.namespaces = [Namespaces(name, made, self._after())] if create_namespace else []
         self._network = AppNetwork(plan, self._after(*self.namespaces))
         self._topology = self._declare_vhost()
-        self._urls, stores = self._store_results()
-        self._needed = [*self._network.policies, self._declare_launcher(), *stores]
+        self._results = self._store_results()
+        self._needed = [*self._network.policies, self._declare_launcher(), *self._results.stores]
         self._running = [self._run_workers(called, worker) for called, worker in plan.named_workers.items()]
         if beat is not None:
             self._run_beat(beat)
@@ -167,30 +166,12 @@ class CeleryApp(pulumi.ComponentResource):
         )
         return Topology(self.name, args, self._after(self._plan.broker, *self.namespaces))
 
-    def _store_results(self) -> tuple[dict[str, pulumi.Input[str]], list[pulumi.Resource]]:
-        """The variable that leads to the app's own Redis, and that Redis."""
-        if not isinstance(self._plan.results, RedisResults):
-            return {}, []
-        name, memory = self._plan.redis_name, self._plan.results.memory
-        settings = redis.RedisSettings(
-            password=self._password(name),
-            storage=self._plan.results.storage,
-            max_memory=str(int(amount(memory) / 2)),
-            cpu_request="50m",
-            cpu_limit="1",
-            memory_request=memory,
-            memory_limit=memory,
-        )
-        args = redis.RedisArgs(
-            namespace=self.namespace,
-            images=self._plan.cluster.images,
-            storage=self._plan.cluster,
-            avoid_domain=self._plan.cluster.node_domain,
-            settings=settings,
-        )
-        store = redis.Redis(name, args, self._after(*self._network.policies))
-        url = pulumi.Output.format("redis://:{}@{}:{}/0", settings.password, store.host, redis.PORT)
-        return {_pods.RESULT_BACKEND: url}, [store]
+    def _store_results(self) -> _results.Results:
+        plan = self._plan
+        if not isinstance(plan.results, RedisResults):
+            return _results.Results()
+        password = self._password(plan.redis_name)
+        return _results.in_redis(plan, plan.results, password, self._after(*self._network.policies))
 
     def _login(self, rights: Rights) -> tuple[User, dict[str, pulumi.Input[str]]]:
         """A user with these rights, and the variables by which Celery becomes that user."""
@@ -199,10 +180,11 @@ class CeleryApp(pulumi.ComponentResource):
         user = User(rights.name, args, self._after(self._topology))
         scheme = "amqps" if broker.ca_certificate else "amqp"
         address = f"{broker.host}:{broker.port}/{self.vhost}"
+        settings = json.loads(_vhost.celery_settings(self.queues, broker.ca_certificate)) | self._results.settings
         return user, {
             "CELERY_BROKER_URL": pulumi.Output.concat(f"{scheme}://{user.username}:", password, f"@{address}"),
-            "ECO2_CELERY_SETTINGS": _vhost.celery_settings(self.queues, broker.ca_certificate),
-            **self._urls,
+            "ECO2_CELERY_SETTINGS": pulumi.Output.json_dumps(settings),
+            **self._results.variables,
         }
 
     def _password(self, owner: str) -> pulumi.Output[str]:

@@ -146,8 +146,12 @@ class RedisResults:
     memory: str = "512Mi"
     """Results may fill half of it: Redis needs the rest while it rewrites its file."""
     storage: str = "2Gi"
+    high_availability: bool = False
+    """Three servers of this size and three Sentinels, on three nodes, in place of one server."""
 
     def __post_init__(self) -> None:
+        if not isinstance(self.high_availability, bool):
+            raise SettingsError("RedisResults' high_availability must be True or False.")
         _checks.size("RedisResults' memory", self.memory)
         _checks.size("RedisResults' storage", self.storage)
         if amount(self.storage) < 2 * amount(self.memory):

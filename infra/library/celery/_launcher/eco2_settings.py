@@ -41,6 +41,8 @@ def load(name: str) -> Any:
     sys.path.insert(0, os.getcwd())
     app = find_app(name)
     _impose(app, json.loads(os.environ["ECO2_CELERY_SETTINGS"]))
+    if os.environ.get("CELERY_RESULT_BACKEND", "").startswith("sentinel://"):
+        _retry_during_failover()
     app.steps["consumer"].add(_Delays)
     base.calculate_routing_key = _delayed_routing_key
     signals.task_received.connect(_forget_the_way)
@@ -56,8 +58,8 @@ def _change_defaults(changed: dict[str, Any]) -> None:
 
 def _impose(app: Any, settings: dict[str, Any]) -> None:
     """``settings`` say what the broker has, so they win over the app's own."""
-    options = "broker_transport_options"
-    settings[options] = {**app.conf[options], **settings[options]}
+    for options in {"broker_transport_options", "result_backend_transport_options"} & settings.keys():
+        settings[options] = {**app.conf[options], **settings[options]}
     app.conf.update(settings)
     if app.namespace:
         app.conf.update({f"{app.namespace}_{key}".upper(): value for key, value in settings.items()})
@@ -66,6 +68,17 @@ def _impose(app: Any, settings: dict[str, Any]) -> None:
     for queue in app.amqp.queues.values():
         # Older versions of kombu do not read this from the settings.
         queue.no_declare = True
+
+
+def _retry_during_failover() -> None:
+    """A primary without replicas refuses writes, and a replica without a primary refuses reads.
+
+    Celery would give the result up. After an error of the connection it asks the Sentinels and tries again.
+    """
+    from redis import connection, exceptions
+
+    refusals = dict.fromkeys(("NOREPLICAS", "MASTERDOWN"), exceptions.ConnectionError)
+    connection.DefaultParser.EXCEPTION_CLASSES.update(refusals)
 
 
 class _Delays(bootsteps.StartStopStep):  # type: ignore[misc]

@@ -155,6 +155,29 @@ def test_only_what_was_asked_for_is_open() -> None:
     assert not ways(shop(), "web", "egress")
 
 
+@pytest.mark.parametrize("create_namespace", [True, False])
+def test_workers_and_publishers_find_highly_available_results_by_the_sentinels(create_namespace: bool) -> None:
+    results = RedisResults(high_availability=True)
+    stack = record(lambda: app(results=results, create_namespace=create_namespace).publisher("web", namespace="web"))
+    services = {f"{one.metadata['name']}.shop.svc" for one in stack.of_kind("Service")}
+    for client in ("shop-worker-default", "shop-publisher-web"):
+        given = values(stack.one("Secret", client))
+        urls = [urlsplit(url) for url in given["CELERY_RESULT_BACKEND"].split(";")]
+        assert {(url.scheme, url.port) for url in urls} == {("sentinel", 26379)}
+        assert len({url.hostname for url in urls} & services) == 3
+        options = json.loads(given["ECO2_CELERY_SETTINGS"])["result_backend_transport_options"]
+        assert (options["master_name"], options["sentinel_kwargs"]["password"]) == ("shop-results", urls[0].password)
+    out = {way[1:] for way in ways(stack, "shop", "egress") if way[0] == "shop-worker-default"}
+    assert out == {("mq", 5672), ("shop", 6379), ("shop", 26379)}
+    assert {way[2] for way in ways(stack, "shop", "ingress") if way[1] == "web"} == {6379, 26379}
+
+
+def test_the_sentinels_of_the_results_are_watched() -> None:
+    stack = record(lambda: app(broker=existing(cluster=WATCHED), results=RedisResults(high_availability=True)))
+    assert stack.one("ServiceMonitor", "shop-results-sentinels")
+    assert ("shop-results-sentinel", "monitoring", 9000) in ways(stack, "shop", "ingress")
+
+
 def test_a_publisher_in_the_apps_closed_namespace_gets_its_way_out() -> None:
     stack = record(lambda: app(results=RedisResults()).publisher("web", labels={"app": "web"}))
     out = {way[1:] for way in ways(stack, "shop", "egress") if way[0] == "shop-publisher-web"}
@@ -302,6 +325,7 @@ WRONG: dict[str, Callable[[], object]] = {
     "use the argument queues": lambda: Worker(options=["-Qmail"]),
     "use the argument beat": lambda: Worker(options=["--beat"]),
     "maximum must be a whole number from 3": lambda: Scale(3, 2),
+    "must be True or False": lambda: RedisResults(high_availability="no"),
     "storage must be a size": lambda: Beat(storage="1GB"),
     "twice its memory": lambda: RedisResults(memory="4Gi"),
     "not the URL itself": lambda: ResultsFromSecret("redis://:hush@host"),

@@ -1,0 +1,74 @@
+"""A Celery app's own Redis, and how Celery finds it."""
+
+from dataclasses import dataclass, field
+from typing import Any
+
+import pulumi
+
+from ..kubernetes.resources import amount
+from ..monitoring._stores import watch_redis
+from ..stores import redis, replicated
+from ._plan import Plan
+from ._pods import RESULT_BACKEND
+from .arguments import RedisResults
+
+_SENTINEL_SECONDS, _SERVER_SECONDS = 1, 5
+"""How long a client waits for each. By default, one on a dead node would hold it for two minutes."""
+
+
+@dataclass(frozen=True)
+class Results:
+    """What Celery's processes need in order to store and read results."""
+
+    variables: dict[str, pulumi.Input[str]] = field(default_factory=dict)
+    settings: dict[str, Any] = field(default_factory=dict)
+    """Celery's own. They can hold secret Outputs."""
+    stores: list[pulumi.Resource] = field(default_factory=list)
+
+
+def in_redis(plan: Plan, wanted: RedisResults, password: pulumi.Output[str], opts: pulumi.ResourceOptions) -> Results:
+    args = _redis_args(plan, wanted, password)
+    if not wanted.high_availability:
+        store = redis.Redis(plan.redis_name, args, opts)
+        url = pulumi.Output.format("redis://:{}@{}:{}/0", password, store.host, redis.PORT)
+        return Results({RESULT_BACKEND: url}, stores=[store])
+    group = replicated.RedisWithSentinels(plan.redis_name, args, opts)
+    watch_redis(
+        plan.redis_name,
+        servers=replicated.servers_of(plan.redis_name, plan.namespace),
+        sentinels=replicated.sentinels_of(plan.redis_name, plan.namespace),
+        pods=replicated.PODS,
+        cluster=plan.cluster,
+        opts=opts,
+    )
+    urls = password.apply(lambda secret: ";".join(f"sentinel://:{secret}@{one}/0" for one in group.sentinels))
+    return Results({RESULT_BACKEND: urls}, _sentinel_settings(group.primary_name, password), [group])
+
+
+def _redis_args(plan: Plan, wanted: RedisResults, password: pulumi.Output[str]) -> redis.RedisArgs:
+    return redis.RedisArgs(
+        namespace=plan.namespace,
+        images=plan.cluster.images,
+        storage=plan.cluster,
+        avoid_domain=plan.cluster.node_domain,
+        settings=redis.RedisSettings(
+            password=password,
+            storage=wanted.storage,
+            max_memory=str(int(amount(wanted.memory) / 2)),
+            cpu_request="50m",
+            cpu_limit="1",
+            memory_request=wanted.memory,
+            memory_limit=wanted.memory,
+        ),
+    )
+
+
+def _sentinel_settings(primary_name: str, password: pulumi.Output[str]) -> dict[str, Any]:
+    """Celery gives the URL's password to the servers only."""
+    sentinels = {"password": password, "socket_timeout": _SENTINEL_SECONDS, "socket_connect_timeout": _SENTINEL_SECONDS}
+    return {
+        "result_backend_transport_options": {"master_name": primary_name, "sentinel_kwargs": sentinels},
+        "result_backend_always_retry": True,
+        "redis_socket_timeout": _SERVER_SECONDS,
+        "redis_socket_connect_timeout": _SERVER_SECONDS,
+    }
