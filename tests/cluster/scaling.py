@@ -23,8 +23,10 @@ _COUNTS = {
 }
 
 
-def lab_up(*options: str) -> None:
-    subprocess.run([sys.executable, "-m", "lab", "up", "--stack=prod", *options], cwd=ROOT, check=True)
+def install_autoscalers() -> None:
+    """Adds KEDA and metrics-server to the lab, and leaves its stack as it is."""
+    asking = ("--stack=prod", "--set=workerScaling=keda", "--no-deploy")
+    subprocess.run([sys.executable, "-m", "lab", "up", *asking], cwd=ROOT, check=True)
 
 
 @dataclass(frozen=True)

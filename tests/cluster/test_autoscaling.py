@@ -10,13 +10,13 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from app import topology
 from lab.model.answers import VISION_SCHEMA
-from tests.cluster.clients import Shell, metrics
+from tests.cluster.clients import Shell, Stack, metrics
 from tests.cluster.outages import API, WORKER
-from tests.cluster.scaling import SCALING_SECONDS, Autoscaled, deliveries, lab_up
+from tests.cluster.scaling import SCALING_SECONDS, Autoscaled, deliveries, install_autoscalers
 from tests.common.clients import Json, Model, Scans, wait_for
 from tests.common.rewards import CAN, Rows, submit
 
-pytestmark = [pytest.mark.long, pytest.mark.prod, pytest.mark.usefixtures("autoscalers")]
+pytestmark = [pytest.mark.long, pytest.mark.high_availability, pytest.mark.usefixtures("autoscalers")]
 
 LEAST, MOST, SLOTS, CPU_PERCENT = 2, 3, 4, 30
 SETTINGS = {
@@ -29,6 +29,7 @@ SETTINGS = {
     "workerMaxReplicas": MOST,
     "workerConcurrency": SLOTS,
     "workerMessagesPerPod": SLOTS,
+    "workerCpuRequest": "100m",
 }
 BACKLOG, BACKLOG_SECONDS = 80, 15
 """The fewest workers would need two and a half minutes for it."""
@@ -37,12 +38,18 @@ LAST_SCANS, LAST_SECONDS = 6, 50
 
 
 @pytest.fixture(scope="module")
-def autoscalers(shell: Shell) -> Iterator[None]:
+def autoscalers(shell: Shell, stack: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    def deploy(wanted: Stack) -> None:
+        wanted.update()
+        shell.kubectl("rollout", "status", "deployment", API, WORKER, "--namespace=scan")
+
+    install_autoscalers()
+    file = tmp_path_factory.mktemp("scaling") / stack.config_file.name
     try:
-        lab_up(*(f"--set={key}={value}" for key, value in SETTINGS.items()))
+        deploy(stack.with_settings(file, **{key: str(value) for key, value in SETTINGS.items()}))
         yield
     finally:
-        lab_up()
+        deploy(stack)
     assert [Autoscaled(shell, "scan", name).replicas for name in (API, WORKER)] == [LEAST, LEAST]
 
 

@@ -16,7 +16,7 @@ from lab.kubernetes.image_store import ImageStore
 from lab.layout import Checkout, cache_root
 from lab.lifecycle import own_image
 from tests.cluster.clients import Shell, Stack
-from tests.cluster.scaling import Autoscaled, deliveries, lab_up
+from tests.cluster.scaling import Autoscaled, deliveries, install_autoscalers
 from tests.cluster.test_example import assert_each_feature_works
 from tests.common.clients import ROOT, Json, wait_for
 from tests.common.processes import kill_in
@@ -57,7 +57,7 @@ LAST_SECONDS = 50
 
 @pytest.fixture(scope="module")
 def keda(shell: Shell) -> None:
-    lab_up("--no-deploy", "--set=workerScaling=keda")
+    install_autoscalers()
 
 
 def image_on_the_nodes(folder: Path) -> str:
