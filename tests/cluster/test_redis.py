@@ -174,3 +174,11 @@ def test_the_way_back_keeps_the_data_and_old_volumes_do_not_come_back_to_life(st
     store.up()
     assert_moved(written)
     store.assert_whole()
+
+
+def test_no_sentinel_spins_on_a_connection_to_a_pod_that_was_made_anew(store: Store) -> None:
+    def are_idle() -> bool:
+        """An idle one wakes some dozen times a second, and one that spins thousands of times."""
+        return all(one.info("stats")["instantaneous_eventloop_cycles_per_sec"] < 500 for one in store.group.sentinels())
+
+    wait_for("idle Sentinels", are_idle, 30)

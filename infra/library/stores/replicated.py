@@ -35,7 +35,8 @@ _SCRIPTS = Path(__file__).with_name("_scripts")
 _AOF_FOLDER = "replicated"
 """Not where a single Redis looks for its data: server.sh says why."""
 _BACKLOG_BYTES = 64 * 2**20
-_SENTINEL_RESOURCES = Resources(cpu_request="50m", cpu_limit="500m", memory_request="64Mi", memory_limit="128Mi")
+_SENTINEL_RESOURCES = Resources(cpu_request="50m", cpu_limit="200m", memory_request="64Mi", memory_limit="128Mi")
+"""A Sentinel takes all the CPU that it may while a Service that it calls has no pod."""
 
 
 def servers_of(name: str, namespace: str) -> Pods:
@@ -170,7 +171,7 @@ class _Group:
 
     def _server(self) -> Server:
         container = self._container("server.sh")
-        container.liveness_probe = by_script(f"sh {CONFIG_DIR}/server.sh alive", every=20, failures=6)
+        container.liveness_probe = by_script(f"sh {CONFIG_DIR}/server.sh alive", every=30, failures=4)
         return replace(
             redis.server(self.args, self.name),
             files=files(self.args.settings.max_memory),
@@ -209,7 +210,7 @@ class _Group:
         container.env = [*plain_env(group), core.EnvVarArgs(name="POD_NAME", value_from=own_name)]
         # Readiness would not be asked before a startup probe has passed, and a pod that waits may have to be ready.
         container.startup_probe = None
-        container.readiness_probe = by_script(" ".join([*run, "ready"]), every=5, failures=3)
+        container.readiness_probe = by_script(" ".join([*run, "ready"]), every=10, failures=2)
         stop = core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=[*run, "stop"]))
         container.lifecycle = core.LifecycleArgs(pre_stop=stop)
         return container

@@ -111,6 +111,18 @@ spread_password() {
 
 default_user() { echo "user default on >$password ${old_password:+>$old_password} ~* &* +@all"; }
 
+# A Sentinel spins for as long as it keeps a connection whose first attempt was refused by ICMP, which is how kube-proxy
+# answers for a Service without a pod (redis/redis#9956). Such a connection is made within 15 s of this start, or never.
+renew_sentinels_connections() {
+    local seconds id
+    for seconds in 3 13; do
+        sleep $seconds
+        for id in $(ask "$1" client list | sed -n 's/^id=\([0-9]*\) .* name=sentinel-.*/\1/p'); do
+            ask "$1" client kill id "$id" >/dev/null
+        done
+    done
+}
+
 # Clients are replaced after the servers, and need the old password until then.
 expire_old_password() {
     [ -n "$old_password" ] || return 0

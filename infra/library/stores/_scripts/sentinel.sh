@@ -81,6 +81,7 @@ start() {
         state=
     fi
     configuration | store $CONFIG
+    renew_sentinels_connections "$HERE" &
     expire_old_password "$HERE" &
     exec redis-server $CONFIG --sentinel
 }

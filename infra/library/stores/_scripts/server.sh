@@ -152,6 +152,7 @@ start() {
     await_role
     configuration | store $CONFIG
     become_candidate &
+    renew_sentinels_connections "$HERE" &
     expire_old_password "$HERE" &
     rm $WAITING
     exec sh "$FILES/start.sh" $CONFIG
