@@ -23,9 +23,9 @@ _COUNTS = {
 }
 
 
-def install_autoscalers() -> None:
-    """Adds KEDA and metrics-server to the lab, and leaves its stack as it is."""
-    asking = ("--stack=prod", "--set=workerScaling=keda", "--no-deploy")
+def install_autoscalers(**settings: str) -> None:
+    """Adds to the lab what these settings need, and leaves its stack as it is."""
+    asking = ("--stack=prod", "--no-deploy", *(f"--set={key}={value}" for key, value in settings.items()))
     subprocess.run([sys.executable, "-m", "lab", "up", *asking], cwd=ROOT, check=True)
 
 

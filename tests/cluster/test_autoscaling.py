@@ -43,10 +43,11 @@ def autoscalers(shell: Shell, stack: Stack, tmp_path_factory: pytest.TempPathFac
         wanted.update()
         shell.kubectl("rollout", "status", "deployment", API, WORKER, "--namespace=scan")
 
-    install_autoscalers()
+    settings = {key: str(value) for key, value in SETTINGS.items()}
+    install_autoscalers(**settings)
     file = tmp_path_factory.mktemp("scaling") / stack.config_file.name
     try:
-        deploy(stack.with_settings(file, **{key: str(value) for key, value in SETTINGS.items()}))
+        deploy(stack.with_settings(file, **settings))
         yield
     finally:
         deploy(stack)

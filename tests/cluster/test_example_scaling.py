@@ -57,7 +57,7 @@ LAST_SECONDS = 50
 
 @pytest.fixture(scope="module")
 def keda(shell: Shell) -> None:
-    install_autoscalers()
+    install_autoscalers(workerScaling="keda")
 
 
 def image_on_the_nodes(folder: Path) -> str:
