@@ -21,7 +21,7 @@ from tests.cluster.test_example import assert_each_feature_works
 from tests.common.clients import ROOT, Json, wait_for
 from tests.common.processes import kill_in
 
-pytestmark = [pytest.mark.long, pytest.mark.prod]
+pytestmark = [pytest.mark.long, pytest.mark.high_availability]
 
 MOST = 3
 EDITS = {
@@ -168,7 +168,6 @@ def primary_of_results(shell: Shell) -> str:
     return str(service["metadata"]["name"])
 
 
-@pytest.mark.high_availability
 def test_results_move_to_a_redis_with_sentinels_and_outlast_its_primary(shell: Shell, shop: Stack) -> None:
     early = value(shell, "[add.delay(20, 22).id]")
     assert results(shell, early) == [42]
