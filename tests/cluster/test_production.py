@@ -42,7 +42,7 @@ def test_a_budget_lets_one_pod_of_a_kind_go_at_a_time(shell: Shell) -> None:
         (item["metadata"]["namespace"], item["metadata"]["name"]): item["status"]
         for item in shell.get("poddisruptionbudgets")["items"]
     }
-    assert set(budgets) == SPREAD | {("rabbitmq", BROKER)}
+    assert set(budgets) == SPREAD | {("rabbitmq", BROKER), ("kube-system", "coredns")}
     for name, status in budgets.items():
         assert status["disruptionsAllowed"] == 1, f"{name} could not be drained"
         assert status["desiredHealthy"] == status["expectedPods"] - 1
