@@ -1,10 +1,12 @@
 """What holds data: its volumes are encrypted, and no update deletes it."""
 
-from policies.resources import Resource, Stack
+from policies.resources import Resource, Stack, mapping
 from policies.rule import Setting, Violations, rule
 from policies.workloads import MONITORING, POSTGRES
 
 EBS = "ebs.csi.aws.com"
+FORM = "eco2.dev/store"
+"""Annotation of a store's namespace."""
 STORAGE_CLASSES = {
     "RabbitmqCluster": "spec.persistence.storageClassName",
     "KafkaNodePool": "spec.storage.class",
@@ -50,11 +52,17 @@ def require_encrypted_volumes(stack: Stack, trusted: list[str], trust_default: b
                 yield from claimant.must_be(path, *known, *([None] if trust_default else []), wanted=wanted)
 
 
-@rule(*DATA, remedy="Set eco2:protectData to true", kinds=Setting(list(DATA), "kinds that must be protected"))
-def protect_data(resource: Resource, kinds: list[str]) -> Violations:
-    """Pulumi refuses to delete a resource if that would delete data."""
-    if resource.kind in kinds and not resource.protected:
-        yield resource.violation("protect", "true", False)
+@rule(remedy="Set eco2:protectData to true", kinds=Setting(list(DATA), "kinds that must be protected"))
+def protect_data(stack: Stack, kinds: list[str]) -> Violations:
+    """Pulumi refuses to delete a resource if that would delete data.
+
+    A single PostgreSQL whose data are being moved is meant to be deleted by the next update. Its volume stays.
+    """
+    moving = [one for one in stack.of("Namespace") if mapping(one.get("metadata.annotations")).get(FORM) == "forward"]
+    leaving = {f"StatefulSet {one.object_name}/postgres" for one in moving}
+    for resource in stack.of(*DATA):
+        if resource.kind in kinds and not resource.protected and resource.title not in leaving:
+            yield resource.violation("protect", "true", False)
 
 
 @rule(POSTGRES, remedy="Declare it by the component PostgreSQL")

@@ -14,7 +14,8 @@ TEXTS = (
     re.compile(r"\bsk-[A-Za-z0-9_-]{20,}"),
     re.compile(r"[a-z][a-z0-9+.-]*://[^\s/:@]*:[^\s/@$]+@"),
     re.compile(
-        r"(?im)^\s*(?:requirepass|masterauth|[\w.-]*password|[\w.-]*secret|[\w.-]*token)\s*[ :=]\s*[^\s$<{(]\S{7,}\s*$"
+        r"(?im)^\s*(?:requirepass|masterauth|[\w.-]*password|[\w.-]*secret|[\w.-]*token)"
+        r"(?:\s*[:=]\s*|[ \t]+)[^\s$<{(]\S{7,}\s*$"
     ),
 )
 """Keys, and passwords in URLs and in lines of configuration. What begins with $ or is in brackets is put in later."""

@@ -10,12 +10,17 @@ from typing import Any
 import pytest
 
 from infra import (
+    AlertReceivers,
+    Backups,
     Beat,
+    Bucket,
     CeleryApp,
     Cluster,
     Egress,
     Monitoring,
+    PostgreSQL,
     RabbitMQ,
+    Redis,
     RedisResults,
     Scale,
     Worker,
@@ -74,6 +79,14 @@ def for_production() -> None:
     apps(RabbitMQ("mq", cluster=cluster, replicas=3, tls_secret="mq-tls", tls_ca=authority()))
 
 
+def with_stores() -> None:
+    receivers, password = AlertReceivers(slack_url="https://hooks.slack.example/services/1"), "not-a-real-password"
+    cluster = Monitoring("metrics", cluster=cluster_from_config(), receivers=receivers, replicas=2).cluster
+    Redis("cache", password=password, clients=["shop"], high_availability=True, cluster=cluster)
+    backups = Backups(bucket=Bucket(url="s3://backups/db"))
+    PostgreSQL("db", password=password, clients=["shop"], backups=backups, cluster=cluster)
+
+
 def as_a_guest() -> None:
     cluster = replace(cluster_from_config(), prometheus_namespace="theirs")
     apps(RabbitMQ.existing("mq", namespace="messages", cluster=cluster, tls_ca=authority(), network_policies=True))
@@ -93,13 +106,13 @@ def told(against: dict[str, Any]) -> str:
     return "\n".join(f"{rule}: {report.message}" for rule, reports in against.items() for report in reports)
 
 
-@pytest.mark.parametrize("program", [with_defaults, in_a_namespace_of_others])
+@pytest.mark.parametrize("program", [with_defaults, with_stores, in_a_namespace_of_others])
 def test_a_first_stack_passes_with_the_settings_for_the_librarys_defaults(program: Callable[[], None]) -> None:
     against = stopped_by(library(program, is_production=False), "library")
     assert not against, told(against)
 
 
-@pytest.mark.parametrize("program", [for_production, as_a_guest])
+@pytest.mark.parametrize("program", [for_production, with_stores, as_a_guest])
 def test_a_stack_for_production_passes_once_its_owner_vouches_for_the_volumes(program: Callable[[], None]) -> None:
     stack = library(program)
     against = stopped_by(stack, "prod")

@@ -62,6 +62,10 @@ def test_a_rule_stops_what_it_is_for_and_lets_everything_else_pass(case: Case) -
     case.check()
 
 
+def test_a_script_that_calls_two_functions_has_no_password() -> None:
+    assert not messages("forbid-secrets-in-config-maps", config_map("    spread_password\n    remember\n"))
+
+
 def test_a_secret_is_never_in_its_own_message() -> None:
     for case in CASES:
         assert not any("hunter2" in message for message in messages(case.rule, *case.bad))
