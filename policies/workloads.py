@@ -6,7 +6,7 @@ from typing import Any
 
 from pulumi_policy import EnforcementLevel
 
-from policies.resources import UNKNOWN, Part, Resource, Stack, at, mapping, sequence
+from policies.resources import UNKNOWN, Part, Resource, Stack, at, has_unknown, mapping, sequence
 from policies.rule import Rule, Setting, Violations, rule
 
 CLUSTER, PROMETHEUS, ALERTMANAGER = "RabbitmqCluster", "Prometheus", "Alertmanager"
@@ -91,6 +91,11 @@ class Pods(Part):
     @property
     def containers(self) -> list[Part]:
         return [*self.init_containers, *self.running]
+
+    @property
+    def has_known_labels(self) -> bool:
+        path = PODS[self.resource.kind][1]
+        return not (path and has_unknown(self.resource.get(path)))
 
     @property
     def is_operated(self) -> bool:

@@ -34,7 +34,7 @@ def require_probes(pods: Pods) -> Violations:
 def spread_replicas(pods: Pods) -> Violations:
     """The replicas of a workload run on different nodes."""
     kind, constraints = pods.resource.kind, pods.each("topologySpreadConstraints")
-    if not isinstance(pods.replicas, int) or pods.replicas < 2:
+    if not isinstance(pods.replicas, int) or pods.replicas < 2 or not pods.has_known_labels:
         return
     if kind == POSTGRES:
         yield from pods.part("affinity").must_have(APART)
