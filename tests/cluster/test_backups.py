@@ -21,7 +21,7 @@ NAMESPACE = "restored"
 @pytest.fixture
 def new_stack(shell: Shell, stack: Stack, tmp_path: Path) -> Iterator[Stack]:
     """With the settings of the lab's stack and a state of its own."""
-    shutil.copy(ROOT / "tests" / "data" / "restored" / "__main__.py", tmp_path)
+    shutil.copy(ROOT / "tests" / "data" / "restored.py", tmp_path / "__main__.py")
     (tmp_path / "Pulumi.yaml").write_text(yaml.safe_dump({"name": NAMESPACE, "runtime": "python"}))
     (tmp_path / "infra").symlink_to(ROOT / "infra")
     own = Shell({**shell.environment, "PULUMI_BACKEND_URL": f"file://{tmp_path}", "PULUMI_STACK": NAMESPACE})

@@ -12,7 +12,6 @@ from .backups import Bucket
 PORT = 5432
 STATUS_PORT = 8000
 """Where an instance tells the operator, and the other instances, how it is."""
-METRICS_PORT = 9187
 OPERATOR_METRICS_PORT = 8080
 
 OPERATOR_NAMESPACE = "cnpg-system"

@@ -16,7 +16,7 @@ from ..kubernetes.labels import labels, metadata_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import Network, NetworkArgs
 from ..kubernetes.resources import Resources
-from ..monitoring._stores import watch_postgres
+from ..monitoring._stores import POSTGRES_METRICS_PORT, watch_postgres
 from . import _flows, _operator, _spec
 from .backups import Backups, Restore
 
@@ -147,7 +147,7 @@ class PostgreSQL(pulumi.ComponentResource):
         if own_operator:
             yield from _flows.of_operator(cluster)
         if cluster.prometheus_namespace:
-            yield Flow(Namespace(cluster.prometheus_namespace), self.pods, (_flows.METRICS_PORT,))
+            yield Flow(Namespace(cluster.prometheus_namespace), self.pods, (POSTGRES_METRICS_PORT,))
 
     def _secrets(self, password: pulumi.Input[str], needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
         database = self._database

@@ -14,6 +14,7 @@ from ...library.cluster import Cluster
 from ...library.kubernetes._hooks import before_update
 from ...library.kubernetes.flows import Flow, Namespace, pods_of
 from ...library.kubernetes.labels import metadata_of
+from ...library.monitoring._stores import POSTGRES_METRICS_PORT
 from ...library.postgres import _flows, _operator
 from ...library.postgres._spec import Import
 from ...library.postgres.component import PostgreSQL
@@ -53,7 +54,7 @@ def _to_instances(row: Flow, config: Settings) -> Iterator[Flow]:
     if row.server == _SINGLE and row.ports == (PORT,):
         yield replace(row, server=INSTANCES)
     elif row.server == _SINGLE:
-        yield Flow(row.client, INSTANCES, (_flows.METRICS_PORT,))
+        yield Flow(row.client, INSTANCES, (POSTGRES_METRICS_PORT,))
 
 
 def _own_flows(config: Settings) -> Iterator[Flow]:
