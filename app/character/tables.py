@@ -98,6 +98,17 @@ outbox = Table(
     Column("payload", Text),
 )
 
+# One row, which app/kafka/slot.py explains.
+outbox_progress = Table(
+    "outbox_progress",
+    metadata,
+    Column("slot", Text),
+    Column("server", Text),
+    Column("begun_at", DateTime(timezone=True)),
+    Column("is_replayed", Boolean),
+    Column("delivered", BigInteger),
+)
+
 my_scans = Table(
     "my_scans",
     metadata,

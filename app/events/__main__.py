@@ -13,17 +13,15 @@ from sqlalchemy.exc import SQLAlchemyError
 
 from app.character.database import create_database
 from app.character.tables import events
-from app.events import CONTENT_TYPE, FORMS, Event, UnreadableEvent, read_event
+from app.events import FORMS, Event
 from app.events.my import project
-from app.events.store import send_again
+from app.events.store import PIECE, read_piece, send_again
 from app.settings import PostgresSettings
 
 Project = Callable[[Connection, Sequence[Event]], int]
 
 CONSUMERS: dict[str, Project] = {"my": project, "kafka": send_again}
 
-_PIECE = 1000
-"""Positions that are read at a time, and saved in one transaction."""
 _TELL_SECONDS = 5.0
 
 
@@ -82,18 +80,12 @@ def replay(database: Engine, since: datetime, consume: Project) -> int:
         first, last = connection.execute(select(func.min(events.c.position), func.max(events.c.position))).one()
     told = time.monotonic()
     # What is written from now on reaches the consumer by itself.
-    for position in range(first or 0, (last or -1) + 1, _PIECE):
+    for position in range(first or 0, (last or -1) + 1, PIECE):
         with database.begin() as connection:
-            piece = events.c.position.between(position, position + _PIECE - 1)
-            found = connection.execute(select(events.c.event).where(piece, events.c.time >= since)).scalars().all()
-            readable = []
-            for body in found:
-                try:
-                    readable.append(read_event(body.encode(), CONTENT_TYPE, Event))
-                except UnreadableEvent:
-                    unreadable += 1
+            readable, left_out = read_piece(connection, position, events.c.time >= since)
             changed += consume(connection, readable)
-        read += len(found)
+        read += len(readable) + left_out
+        unreadable += left_out
         if time.monotonic() > told + _TELL_SECONDS:
             told = time.monotonic()
             percent = (position - first) * 100 // (last - first + 1)

@@ -3,19 +3,23 @@
 import json
 import uuid
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Engine, RowMapping, Select, Table, column, delete, select
 from sqlalchemy.dialects.postgresql import insert
 
 from app.character.tables import events, insert_given, outbox
-from app.events import Event, write_event
+from app.events import CONTENT_TYPE, Event, UnreadableEvent, read_event, write_event
 from app.events.my import projected_rows, projecting
 from app.savers.saving import Row
 from app.settings import EventBus
 
 event_type: ColumnElement[str] = column("type")
 """Of an event that may be stored."""
+
+PIECE = 1000
+"""Positions that a replay reads at a time, and hands on in one transaction."""
 
 
 class Recording:
@@ -43,6 +47,17 @@ class Recording:
             if self._by_kafka:
                 _take_out(connection, rows[outbox])
             return found
+
+
+def read_piece(connection: Connection, first: int, *conditions: ColumnElement[bool]) -> tuple[list[Event], int]:
+    """The events of the piece that begins at this position, in their order, and how many more it cannot read."""
+    piece = events.c.position.between(first, first + PIECE - 1)
+    found = connection.scalars(select(events.c.event).where(piece, *conditions).order_by(events.c.position)).all()
+    readable = []
+    for body in found:
+        with suppress(UnreadableEvent):
+            readable.append(read_event(body.encode(), CONTENT_TYPE, Event))
+    return readable, len(found) - len(readable)
 
 
 def send_again(connection: Connection, told: Sequence[Event]) -> int:

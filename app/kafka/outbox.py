@@ -1,8 +1,8 @@
 """Keeps events on their way from PostgreSQL to Kafka: ``python -m app.kafka.outbox``.
 
 Debezium, a connector in Kafka Connect, reads the table ``outbox`` in PostgreSQL's write-ahead log. Here it is given
-what it needs: a role, a publication, the topics and its settings. It is started again when it has failed, and the log
-that PostgreSQL keeps for it is measured.
+what it needs: a role, a publication, the topics and its settings. It is started again when it has failed, and begins
+anew when its replication slot is gone (slot.py).
 """
 
 import argparse
@@ -13,15 +13,31 @@ import sys
 import threading
 import urllib.error
 import urllib.request
-from typing import Any
+from collections.abc import Callable
+from typing import Any, cast
 
 import psycopg
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic  # type: ignore[attr-defined]
 from prometheus_client import Counter, Gauge
+from sqlalchemy import Connection, func, select
+from sqlalchemy.exc import SQLAlchemyError
 
 from app import topology
+from app.character.database import create_database
 from app.events import CONTENT_TYPE
+from app.kafka.slot import (
+    NAME,
+    Marks,
+    Progress,
+    Slot,
+    drop_slot,
+    is_broken,
+    read_progress,
+    read_server,
+    read_slot,
+    replay,
+)
 from app.runtime import startup
 from app.runtime.health import LoopHealth, serve
 from app.settings import OutboxSettings
@@ -32,18 +48,19 @@ LAG_BYTES = Gauge("outbox_lag_bytes", "PostgreSQL's log that Debezium has not co
 IS_RUNNING = Gauge("outbox_connector_running", "1 while Debezium reads the outbox.")
 RESTARTS = Counter("outbox_connector_restarts_total", "Times that Debezium was started again after it had failed.")
 LOST = Counter("outbox_slots_lost_total", "Times that Debezium's place in PostgreSQL's log was gone.")
+IS_REPLAY_PENDING = Gauge("outbox_replay_pending", "1 while events that Kafka may lack have not been sent again.")
+REPLAYED = Counter("outbox_events_replayed_total", "Events that were sent again from the store for a new slot.")
 
-NAME = "outbox"
-"""Of the table, its publication, Debezium's replication slot and the connector."""
 ROLE = "debezium"
 
 _PAUSE_SECONDS = 5
 _ANSWER_SECONDS = 10
 _REASON_CHARACTERS = 200
-_SLOT = """
-    SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn), active, wal_status = 'lost'
-    FROM pg_replication_slots WHERE slot_name = %s
-"""
+_STARTS = "Debezium starts"
+_OFFSET_IS_GONE = "no longer available on the server"
+"""How Debezium fails when the offset that Kafka Connect keeps for it lies before its slot."""
+_LOCK = 0x6F757462
+"""The key of the advisory lock by which several of these processes take turns."""
 _TRANSFORMS = "org.apache.kafka.connect.transforms"
 _AS_TEXT = "org.apache.kafka.connect.storage.StringConverter"
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -61,6 +78,8 @@ def connector(settings: OutboxSettings) -> dict[str, str]:
         "database.dbname": settings.postgres_database,
         "database.user": ROLE,
         "database.password": "${env:DEBEZIUM_PASSWORD}",
+        # Otherwise it would wait for a quarter of an hour for a primary whose node has died.
+        "driver.socketTimeout": str(_ANSWER_SECONDS),
         "topic.prefix": "eco2",
         "plugin.name": "pgoutput",
         "slot.name": NAME,
@@ -87,40 +106,70 @@ def connector(settings: OutboxSettings) -> dict[str, str]:
 
 
 class Outbox:
-    """What Debezium needs, and whether it runs. Everything may be done again."""
+    """What Debezium needs, and whether it runs. Everything may be done again.
 
-    def __init__(self, settings: OutboxSettings) -> None:
+    ``beat`` is called while a look takes long but gets on.
+    """
+
+    def __init__(self, settings: OutboxSettings, beat: Callable[[], None]) -> None:
         self._settings = settings
+        self._beat = beat
         self._connector = connector(settings)
         self._kafka = AdminClient({**settings.kafka}, logger=logger)
-        self._is_prepared = False
+        self._database = create_database(settings, connections=1, statement_seconds=_ANSWER_SECONDS)
+        self._marks = Marks()
+        self._prepared_server = ""
 
-    def look(self) -> str:
-        """Does what is missing, and says what is still wrong; empty if Debezium runs.
+    def look(self) -> str | None:
+        """Does what is missing, and says what is still wrong: empty if Debezium runs, None if another process looks.
 
         Raises what the database, Kafka or Kafka Connect raise while they are away.
         """
-        if not self._is_prepared:
+        if not self._prepared_server:
             self._prepare_topics()
-        with psycopg.connect(**self._database(), autocommit=True) as database:
-            if not self._is_prepared:
-                self._prepare_database(database)
-                self._is_prepared = True
-            slot = database.execute(_SLOT, [NAME]).fetchone()
-            lag_bytes, is_read, is_lost = slot or (0, False, False)
-            LAG_BYTES.set(lag_bytes)
-            if self._call("GET", "config") != self._connector:
-                logger.info("tells Kafka Connect how to read the outbox")
-                self._call("PUT", "config", self._connector)
-                return "Debezium starts"
-            if is_lost or (slot is None and self._call("GET", "offsets")["offsets"]):
-                self._begin_anew(database)
-        return self._trouble(is_read)
+        try:
+            with self._database.connect() as database:
+                if not database.scalar(select(func.pg_try_advisory_lock(_LOCK))):
+                    return None
+                # What a failover loses of these commits is done again, so none has to wait for a standby.
+                database.exec_driver_sql("SET synchronous_commit = local")
+                database.commit()
+                return self._look(database)
+        finally:
+            # The lock ends with the connection, and the next one leads to whichever server is the primary by then.
+            self._database.dispose()
 
-    def _trouble(self, is_read: bool) -> str:
-        """Starts what has failed. While Debezium waits for its slot, Kafka Connect says all the same that it runs."""
+    def _look(self, database: Connection) -> str:
+        server, slot = read_server(database), read_slot(database)
+        if server != self._prepared_server:
+            self._prepare_database(database)
+            self._prepared_server = server
+        progress = read_progress(database, server, slot)
+        is_of_no_use = is_broken(progress, server, slot)
+        LAG_BYTES.set(slot.lag_bytes)
+        IS_REPLAY_PENDING.set(is_of_no_use or not progress.is_replayed)
+        if self._call("GET", "config") != self._connector:
+            logger.info("tells Kafka Connect how to read the outbox")
+            self._call("PUT", "config", self._connector)
+            return _STARTS
         status = self._call("GET", "status") or {"connector": {}, "tasks": []}
         parts = [status["connector"], *status["tasks"]]
+        if is_of_no_use or self._has_stale_offset(slot, parts):
+            self._begin_anew(database, server)
+            return _STARTS
+        if slot.is_read and progress.is_replayed:
+            self._marks.advance(database, progress, slot)
+        elif slot.is_read:
+            self._replay(database, progress)
+        return self._trouble(parts, slot.is_read)
+
+    def _has_stale_offset(self, slot: Slot, parts: list[dict[str, str]]) -> bool:
+        if not slot.exists:
+            return bool((self._call("GET", "offsets") or {}).get("offsets"))
+        return any(_OFFSET_IS_GONE in part.get("trace", "") for part in parts)
+
+    def _trouble(self, parts: list[dict[str, str]], is_read: bool) -> str:
+        """Starts what has failed. While Debezium waits for its slot, Kafka Connect says all the same that it runs."""
         if failed := [part.get("trace", "") for part in parts if part.get("state") == "FAILED"]:
             reason = failed[0].partition("\n")[0][:_REASON_CHARACTERS]
             logger.warning("starts Debezium again: %s", reason)
@@ -129,39 +178,44 @@ class Outbox:
             return f"Debezium has failed: {reason}"
         if parts[0].get("state") == "STOPPED":
             self._call("PUT", "resume")
-        return "" if is_read and all(part.get("state") == "RUNNING" for part in parts) else "Debezium starts"
+        return "" if is_read and all(part.get("state") == "RUNNING" for part in parts) else _STARTS
 
-    def _database(self) -> dict[str, Any]:
-        return {
-            "host": self._settings.postgres_host,
-            "port": self._settings.postgres_port,
-            "dbname": self._settings.postgres_database,
-            "user": self._settings.postgres_username,
-            "password": self._settings.postgres_password.get_secret_value(),
-            "connect_timeout": _ANSWER_SECONDS,
-        }
-
-    def _prepare_database(self, database: psycopg.Connection) -> None:
-        """A role that can read the outbox and nothing else, and what it may read there."""
-        if database.execute("SELECT FROM pg_roles WHERE rolname = %s", [ROLE]).fetchone() is None:
-            database.execute(f"CREATE ROLE {ROLE}")
+    def _prepare_database(self, database: Connection) -> None:
+        """A role that can read the outbox and nothing else, and what it may read there. A copy may lack both."""
+        run = database.exec_driver_sql
+        if run(f"SELECT 1 FROM pg_roles WHERE rolname = '{ROLE}'").first() is None:
+            run(f"CREATE ROLE {ROLE}")
         # Hashed here, so that no log of the server has it.
         password = self._settings.debezium_password.get_secret_value().encode()
-        verifier = database.pgconn.encrypt_password(password, ROLE.encode(), b"scram-sha-256").decode()
-        database.execute(f"ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{verifier}'")
-        database.execute(f"GRANT SELECT ON {NAME} TO {ROLE}")
-        if database.execute("SELECT FROM pg_publication WHERE pubname = %s", [NAME]).fetchone() is None:
-            database.execute(f"CREATE PUBLICATION {NAME} FOR TABLE {NAME} WITH (publish = 'insert')")
+        libpq = cast(psycopg.Connection, database.connection.driver_connection).pgconn
+        verifier = libpq.encrypt_password(password, ROLE.encode(), b"scram-sha-256").decode()
+        run(f"ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{verifier}'")
+        # Debezium reports every 10 s, and CloudNativePG would end its connection after 5 s of silence.
+        run(f"ALTER ROLE {ROLE} SET wal_sender_timeout = '30s'")
+        run(f"GRANT SELECT ON {NAME} TO {ROLE}")
+        if run(f"SELECT 1 FROM pg_publication WHERE pubname = '{NAME}'").first() is None:
+            run(f"CREATE PUBLICATION {NAME} FOR TABLE {NAME} WITH (publish = 'insert')")
+        database.commit()
 
-    def _begin_anew(self, database: psycopg.Connection) -> None:
-        """For a place in the log that is gone: PostgreSQL has deleted it, or is another one, made from a backup."""
+    def _begin_anew(self, database: Connection, server: str) -> None:
+        """For a place in the log that is gone: PostgreSQL has deleted it, or another server is the primary."""
         self._call("PUT", "stop")
+        self._beat()
         # Refused until it has stopped: then the next look tries again.
         self._call("DELETE", "offsets")
-        drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
-        database.execute(drop, [NAME])
-        logger.error("Debezium's place in the log was gone: send the events since then again from the store")
+        drop_slot(database, server)
+        logger.warning("Debezium's place in the log is gone: it begins anew")
         LOST.inc()
+        self._call("PUT", "resume")
+
+    def _replay(self, database: Connection, progress: Progress) -> None:
+        total = 0
+        for sent in replay(database, progress):
+            total += sent
+            REPLAYED.inc(sent)
+            self._beat()
+        IS_REPLAY_PENDING.set(0)
+        logger.info("has sent %d events again, those after position %d", total, progress.delivered)
 
     def _prepare_topics(self) -> None:
         """Those that are missing: who has made the others may not let us make any."""
@@ -200,7 +254,7 @@ class Outbox:
 class OutboxHealth(LoopHealth):
     """Ready while Debezium runs."""
 
-    trouble = "Debezium starts"
+    trouble = _STARTS
 
     @property
     def is_ready(self) -> bool:
@@ -219,14 +273,18 @@ def main() -> int:
     stopping = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stopping.set())
-    health, outbox = OutboxHealth(), Outbox(settings)
+    health = OutboxHealth()
+    outbox = Outbox(settings, health.beat)
     serve(health, settings.metrics_port)
     while not stopping.is_set():
         before = health.trouble
         try:
-            health.trouble = outbox.look()
-        except (OSError, psycopg.Error, KafkaException) as error:
-            health.trouble = f"{type(error).__name__}: {str(error).partition(chr(10))[0]}"
+            if (trouble := outbox.look()) is not None:
+                health.trouble = trouble
+        except (OSError, SQLAlchemyError, KafkaException) as error:
+            # The driver's own words; SQLAlchemy's carry the statement and its values.
+            cause = getattr(error, "orig", None) or error
+            health.trouble = f"{type(cause).__name__}: {str(cause).partition(chr(10))[0]}"
         if health.trouble != before:
             logger.info(health.trouble or "Debezium reads the outbox")
         IS_RUNNING.set(not health.trouble)

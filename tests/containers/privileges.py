@@ -6,8 +6,8 @@ from types import CodeType
 
 import pytest
 
-METHODS = frozenset({"processes", "kill", "unreachable"})
-"""Of ``Application``. The others ask the engine, which anybody may who can run `make run`."""
+METHODS = frozenset({"processes", "kill", "unreachable", "severed"})
+"""Of ``Application``, and of primaries.py. The others ask the engine, which anybody may who can run `make run`."""
 
 
 def needs_root(test: pytest.Function) -> bool:

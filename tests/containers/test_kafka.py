@@ -13,12 +13,23 @@ from tests.common.clients import wait_for
 from tests.common.rewards import CAN, Rows, assert_all_granted_once, assert_every_event_once, reward_of, submit
 from tests.common.topics import published
 from tests.containers.application import CONNECT, EVENTS, KAFKA, OUTBOX, Application
+from tests.containers.primaries import PORT, promote, severed
 
 pytestmark = pytest.mark.long
 
 SCANS = 40
 _PRINTED = "python3 -m lab compose exec character python -m app.events replay --from 2026-01-01 --consumer kafka"
 REPLAY = _PRINTED.partition(" character ")[2].split()
+LOST = "outbox_slots_lost_total"
+_NO_SLOT = "SELECT pg_drop_replication_slot('outbox')"
+SUCCESSORS = {
+    "a standby": [_NO_SLOT],
+    "a former primary, whose slot lacks the events": [
+        "SELECT pg_replication_slot_advance('outbox', pg_current_wal_flush_lsn())"
+    ],
+    "a copy of the tables alone": [_NO_SLOT, "DROP PUBLICATION outbox", "DROP OWNED BY debezium", "DROP ROLE debezium"],
+}
+"""What a new primary may be, and the statements that make such a one of a promoted server."""
 
 
 @pytest.fixture(scope="module")
@@ -118,13 +129,55 @@ def test_it_goes_on_when_postgres_has_deleted_what_debezium_had_not_read(applica
         application.query("CHECKPOINT")
         return application.query("SELECT wal_status FROM pg_replication_slots") == [("lost",)]
 
+    wait_for("Debezium", lambda: application.is_ready(OUTBOX), 120)
+    before = application.metric(OUTBOX, LOST)
     application.query("ALTER SYSTEM SET max_slot_wal_keep_size = '16MB'")
     application.query("SELECT pg_reload_conf()")
     with application.without(CONNECT):
         missed = submit(application.scans, rows, 1)
         wait_for("its event", lambda: in_store(rows))
         wait_for("the log to be deleted", is_lost, 120)
-    wait_for("another slot", lambda: application.metric(OUTBOX, "outbox_slots_lost_total") == 1, 120)
-    wait_for("Debezium", lambda: application.is_ready(OUTBOX), 120)
-    application.exec("character", *REPLAY)
-    assert_all_granted_once(application.scans, rows, missed, 120)
+        application.query("ALTER SYSTEM RESET max_slot_wal_keep_size")
+        application.query("SELECT pg_reload_conf()")
+    assert_all_granted_once(application.scans, rows, missed, 240)
+    assert application.metric(OUTBOX, LOST) == before + 1
+
+
+def test_no_event_is_lost_and_none_applied_twice_in_failovers_in_a_row(application: Application, rows: Rows) -> None:
+    """Each former primary dies silently, with events that Debezium has not read."""
+    earlier = Rows(rows.query, f"earlier-{rows.prefix}")
+    assert_all_granted_once(application.scans, earlier, submit(application.scans, earlier, 1), 120)
+    wait_until_delivered(application, earlier)
+    once = in_topics(application, earlier)
+    tasks: list[str] = []
+    with ExitStack() as stack:
+        for changes in SUCCESSORS.values():
+            before = application.metric(OUTBOX, LOST)
+            with application.unreachable(PORT, CONNECT, silently=True):
+                stack.enter_context(severed(application, CONNECT))
+                unread = submit(application.scans, rows, 3, first=len(tasks))
+                tasks += unread
+                wait_for("their events", lambda last=unread: set(last) <= {task for _, task in in_store(rows)})
+                assert not set(unread) & {task for _, task in in_topics(application, rows)}
+                with application.unreachable(PORT, OUTBOX):
+                    promote(application)
+                    for change in changes:
+                        application.query(change)
+            tasks += submit(application.scans, rows, 3, first=len(tasks))
+            assert_all_granted_once(application.scans, rows, tasks, 120)
+            assert application.metric(OUTBOX, LOST) == before + 1
+    assert_every_event_once(rows, tasks, lambda: in_topics(application, rows))
+    assert application.metric(OUTBOX, "outbox_replay_pending") == 0
+    assert in_topics(application, earlier) == once, "what Kafka was known to have was sent again"
+
+
+def wait_until_delivered(application: Application, rows: Rows) -> None:
+    """Debezium confirms once a minute, and only up to an event: so others follow."""
+    others = Rows(rows.query, f"other-{rows.prefix}")
+    last = f"SELECT max(position) FROM events WHERE subject LIKE '{rows.prefix}-%'"
+
+    def is_delivered() -> bool:
+        submit(application.scans, others, 1)
+        return rows.query(f"SELECT delivered >= ({last}) FROM outbox_progress") == [(True,)]
+
+    wait_for("Debezium to confirm them", is_delivered, 180, every_seconds=5)

@@ -1,0 +1,52 @@
+"""What a failover does to the clients of PostgreSQL, with the one server that the containers have."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from itertools import product
+from pathlib import Path
+
+import psycopg
+
+from lab.commands import run
+from tests.common.clients import wait_for
+from tests.containers.application import Application
+
+PORT = 5432
+_ESTABLISHED = "01"
+_DIRECTIONS = (("OUTPUT", "--sport", "--dport"), ("INPUT", "--dport", "--sport"))
+
+
+@contextmanager
+def severed(application: Application, service: str) -> Iterator[None]:
+    """The connections that the service has to PostgreSQL lose all packets, as when the node at the other end dies.
+
+    New ones work, as when the address leads to another server.
+    """
+    process = application.processes(service)[0]
+    tables = "".join(Path(f"/proc/{process}/net/{table}").read_text() for table in ("tcp", "tcp6"))
+    sockets = [fields for fields in map(str.split, tables.splitlines()) if fields[3] == _ESTABLISHED]
+    ports = [int(own.rpartition(":")[2], 16) for _, own, other, *_ in sockets if other.endswith(f":{PORT:04X}")]
+    assert ports, f"{service} has no connection"
+    iptables = ("nsenter", f"--net=/proc/{process}/ns/net", "iptables", "--wait")
+    with ExitStack() as stack:
+        for port, (chain, own, other) in product(ports, _DIRECTIONS):
+            rule = (chain, "--protocol", "tcp", own, str(port), other, str(PORT), "--jump", "DROP")
+            run((*iptables, "--insert", *rule))
+            stack.callback(run, (*iptables, "--delete", *rule))
+        yield
+
+
+def promote(application: Application) -> None:
+    """The server starts again as a standby and is promoted, so that it is on a new timeline."""
+    [(folder,)] = application.query("SHOW data_directory")
+    application.exec("postgres", "touch", f"{folder}/standby.signal")
+    application.query("CHECKPOINT")
+    application.kill("postgres")
+
+    def is_promoted() -> bool:
+        try:
+            return application.query("SELECT pg_promote()") == [(True,)]
+        except psycopg.OperationalError:
+            return False
+
+    wait_for("the promotion", is_promoted, 120, every_seconds=1)

@@ -1,0 +1,108 @@
+"""PostgreSQL's clients when their primary changes, and PostgreSQL when a client's node dies."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+
+import pytest
+from sqlalchemy import Connection, Engine, text
+
+from app.character.database import create_database
+from app.kafka.slot import Marks, Slot, read_progress
+from app.settings import PostgresSettings
+from tests.common.clients import Model, Scans, wait_for
+from tests.common.rewards import Rows, assert_all_granted_once, submit
+from tests.containers.application import CHARACTER, COPIES, OWNERSHIPS, Application
+from tests.containers.primaries import PORT, severed
+
+CLIENTS = (CHARACTER, OWNERSHIPS, COPIES)
+SOON_SECONDS = 60
+"""Without time limits of their own, both ends of a connection wait for a quarter of an hour or longer."""
+
+
+@pytest.mark.long
+def test_rewards_go_on_when_connections_fall_silent_and_the_server_ends_their_sessions(
+    application: Application, scans: Scans, model: Model, rows: Rows
+) -> None:
+    tasks = submit(scans, rows, 2)
+    assert_all_granted_once(scans, rows, tasks, SOON_SECONDS)
+    restarts = application.restarts(*CLIENTS)
+    sessions = "SELECT pid FROM pg_stat_activity WHERE application_name = 'eco2'"
+    with ExitStack() as stack:
+        before = set(application.query(sessions))
+        for client in CLIENTS:
+            stack.enter_context(severed(application, client))
+        tasks += submit(scans, rows, 5, first=len(tasks))
+        assert_all_granted_once(scans, rows, tasks, SOON_SECONDS)
+        wait_for("the silent sessions to end", lambda: not before & set(application.query(sessions)), SOON_SECONDS)
+    assert application.restarts(*CLIENTS) == restarts
+
+
+@pytest.mark.long
+def test_a_commit_whose_answer_is_lost_grants_once(
+    application: Application, scans: Scans, model: Model, rows: Rows
+) -> None:
+    """It is in the log and waits for a standby when its connection ends."""
+
+    def wait_for_standby(name: str) -> None:
+        application.query(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
+        application.query("SELECT pg_reload_conf()")
+
+    end_waiting = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    try:
+        wait_for_standby("absent")
+        tasks = submit(scans, rows, 1)
+        wait_for("a commit that waits", lambda: application.query(end_waiting))
+        wait_for("its event", lambda: rows.query(f"SELECT 1 FROM events WHERE id = '{tasks[0]}'"))
+    finally:
+        wait_for_standby("")
+    assert_all_granted_once(scans, rows, tasks, SOON_SECONDS)
+    assert rows.query(f"SELECT count(*) FROM events WHERE id = '{tasks[0]}'") == [(2,)]
+
+
+@pytest.fixture
+def database(application: Application) -> Iterator[Engine]:
+    """With two tables of the test's own in place of the application's."""
+    settings = PostgresSettings(
+        postgres_host="127.0.0.1",
+        postgres_port=application.port("postgres", PORT),
+        postgres_password=application.exec("postgres", "printenv", "POSTGRES_PASSWORD").stdout.strip(),
+    )
+    application.query("CREATE SCHEMA marks")
+    application.query("CREATE TABLE marks.events (position bigint GENERATED ALWAYS AS IDENTITY)")
+    application.query("CREATE TABLE marks.outbox_progress (LIKE public.outbox_progress)")
+    engine = create_database(settings, connections=2, statement_seconds=SOON_SECONDS)
+    yield engine
+    engine.dispose()
+    application.query("DROP SCHEMA marks CASCADE")
+
+
+def test_a_position_counts_as_delivered_only_when_all_lower_ones_are_confirmed(database: Engine) -> None:
+    marks, write = Marks(), text("INSERT INTO marks.events DEFAULT VALUES")
+
+    def end_of_log(connection: Connection) -> int:
+        return int(connection.execute(text("SELECT pg_current_wal_lsn() - '0/0'")).scalar_one())
+
+    def delivered(connection: Connection, confirmed: int) -> int:
+        slot = Slot(confirmed=confirmed, is_read=True)
+        marks.advance(connection, read_progress(connection, "server", slot), slot)
+        return read_progress(connection, "server", slot).delivered
+
+    with database.connect() as own, database.connect() as slow:
+        own.execute(text("SET search_path = marks"))
+        slow.execute(write)
+        own.execute(write)
+        own.commit()
+        after_second = end_of_log(own)
+        assert delivered(own, after_second + 2**30) == 0, "the first event is not committed yet"
+        slow.commit()
+        assert delivered(own, after_second) == 0, "its commit lies behind what Debezium has confirmed"
+        assert delivered(own, end_of_log(own)) == 2
+
+        own.execute(write)
+        own.commit()
+        assert delivered(own, after_second) == 2
+        own.execute(text("UPDATE outbox_progress SET begun_at = clock_timestamp()"))
+        start_of_slot = end_of_log(own)
+        own.execute(text("CREATE TABLE replayed ()"))
+        own.commit()
+        assert delivered(own, start_of_slot) == 2, "a new slot has not confirmed its replay yet"
