@@ -88,7 +88,7 @@ class Kafka(Component):
 
 @dataclass(frozen=True, kw_only=True)
 class KafkaConnect(Component):
-    """What runs Debezium. There is one: a second would have nothing to do."""
+    """What runs Debezium. There is one, and with highAvailability a second that waits to take over."""
 
     component = "kafkaConnect"
     has_flat_keys = False

@@ -13,11 +13,13 @@ from pulumi_kubernetes.core import v1 as core
 
 from ...config.kafka import Kafka, KafkaConnect
 from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
+from ...library.kubernetes.disruption import one_at_a_time
 from ...library.kubernetes.labels import metadata_of, selector
+from ...library.kubernetes.placement import spread
 from ...library.kubernetes.probes import Port, by_connection, by_http
 from ...library.kubernetes.resources import requirements
 from ...library.kubernetes.security import container_context
-from ...library.kubernetes.workload import NEVER_TWO, Exposure, own_pod_spec, replicated, service_spec
+from ...library.kubernetes.workload import NEVER_TWO, REPLACE_ONE, Exposure, own_pod_spec, replicated, service_spec
 from ..app_service import OnPlatform
 from .clients import CONNECT, CONNECT_GROUP, has_tls, identity_env, servers
 
@@ -54,6 +56,8 @@ class Connect(pulumi.ComponentResource):
         behind = pulumi.ResourceOptions(parent=self, depends_on=[deployment])
         service = service_spec(Exposure(port=REST.number, target=REST), selector(APPLICATION, name))
         core.Service(name, metadata=metadata, spec=service, opts=behind)
+        if args.platform.high_availability:
+            one_at_a_time(name, metadata, selector(APPLICATION, name), child)
         self.url = f"http://{name}.{args.namespace}.svc:{REST.number}"
         self.register_outputs({"url": self.url})
 
@@ -72,7 +76,10 @@ def deployment_spec(args: ConnectArgs) -> apps.DeploymentSpecArgs:
     volumes = [core.VolumeArgs(name=name, empty_dir=core.EmptyDirVolumeSourceArgs()) for name in WRITABLE]
     spec = own_pod_spec(CONNECT, container(args), volumes=volumes, avoid_domain=args.platform.avoid_domain)
     annotations = {FINGERPRINT: read_at_start}
-    return replicated(CONNECT, APPLICATION, spec, replicas=1, rollout=NEVER_TWO, annotations=annotations)
+    if not args.platform.high_availability:
+        return replicated(CONNECT, APPLICATION, spec, replicas=1, rollout=NEVER_TWO, annotations=annotations)
+    spec.topology_spread_constraints = spread(selector(APPLICATION, CONNECT))
+    return replicated(CONNECT, APPLICATION, spec, replicas=2, rollout=REPLACE_ONE, annotations=annotations)
 
 
 def container(args: ConnectArgs) -> core.ContainerArgs:
@@ -82,7 +89,12 @@ def container(args: ConnectArgs) -> core.ContainerArgs:
         image=images.kafka_connect,
         image_pull_policy=images.pull_policy,
         args=["start"],
-        env=[*plain_env(environment(args.kafka)), password_env(), *identity_env(args.kafka, CONNECT)],
+        env=[
+            *plain_env(environment(args.kafka)),
+            password_env(),
+            *identity_env(args.kafka, CONNECT),
+            *(_takeover_env() if args.platform.high_availability else ()),
+        ],
         ports=[core.ContainerPortArgs(name=REST.name, container_port=REST.number)],
         startup_probe=by_connection(REST.name, every=2, failures=300),
         liveness_probe=by_connection(REST.name, every=20, failures=3),
@@ -91,6 +103,18 @@ def container(args: ConnectArgs) -> core.ContainerArgs:
         security_context=container_context(),
         volume_mounts=[core.VolumeMountArgs(name=name, mount_path=path) for name, path in WRITABLE.items()],
     )
+
+
+def _takeover_env() -> list[core.EnvVarArgs]:
+    """For two pods, of which one runs Debezium. They pass requests on to each other, by the address that each names."""
+    address = core.EnvVarSourceArgs(field_ref=core.ObjectFieldSelectorArgs(field_path="status.podIP"))
+    return [
+        # Debezium's image makes the second of the first.
+        core.EnvVarArgs(name="ADVERTISED_HOST_NAME", value_from=address),
+        core.EnvVarArgs(name="CONNECT_REST_ADVERTISED_HOST_NAME", value_from=address),
+        # By default the other one waits for five minutes for a pod that is gone.
+        *plain_env({"CONNECT_SCHEDULED_REBALANCE_MAX_DELAY_MS": "0"}),
+    ]
 
 
 def environment(kafka: Kafka) -> dict[str, str]:

@@ -13,6 +13,7 @@ from ...config.kafka import EventsWorker
 from ...config.services import Api
 from ...library.kubernetes import network
 from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_env
+from ...library.kubernetes.placement import _leaving_dead_nodes
 from ...library.kubernetes.probes import METRICS
 from ...library.kubernetes.workload import CONSUMER, REPLACE_ONE
 from .. import flows
@@ -95,6 +96,7 @@ def client_args(
         probes=CONSUMER,
         resources=args.worker.resources,
         avoid_domain=platform.avoid_domain,
+        tolerations=_leaving_dead_nodes() if platform.high_availability and replicas == 1 else (),
         env=[
             *plain_env({"KAFKA_BOOTSTRAP_SERVERS": servers(args.kafka)}),
             *identity_env(args.kafka, name),

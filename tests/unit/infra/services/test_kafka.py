@@ -133,6 +133,20 @@ def test_the_application_is_given_all_settings_that_it_needs(client: str, settin
     assert needed <= set(env(own, client))
 
 
+def test_with_high_availability_no_node_takes_the_events_along() -> None:
+    stack = run_stack("prod", eventBus="kafka", kafkaConnectImage=CONNECT_IMAGE, highAvailability=True)
+    for name in ("kafka-connect", "events-worker"):
+        deployment = stack.one("Deployment", name).spec
+        assert deployment["replicas"] == 2
+        assert deployment["template"]["spec"]["topologySpreadConstraints"]
+        assert stack.one("PodDisruptionBudget", name).spec["maxUnavailable"] == 1
+    assert env(stack, "kafka-connect")["CONNECT_SCHEDULED_REBALANCE_MAX_DELAY_MS"] == "0"
+    rules = stack.one("NetworkPolicy", "kafka-connect").spec["egress"]
+    assert 8083 in {port["port"] for rule in rules for port in rule["ports"]}, "one could pass no request to the other"
+    tolerations = stack.one("Deployment", "outbox").spec["template"]["spec"]["tolerations"]
+    assert {toleration["tolerationSeconds"] for toleration in tolerations} == {10}
+
+
 def test_debezium_has_a_password_of_its_own(own: Recording) -> None:
     [debezium, postgres] = (own.one("Secret", name, "events") for name in ("debezium", "postgres"))
     assert debezium.secrets == {"data"}
