@@ -1,19 +1,24 @@
-"""Events by Kafka in the lab: none is lost and no reward given twice, though one part after the other is killed."""
+"""Events by Kafka in the lab: none is lost and no reward given twice, though its parts and PostgreSQL's nodes die."""
 
 import json
 import subprocess
 import sys
+import time
+import uuid
 from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
 
 import pytest
 
+from tests.cluster import database
 from tests.cluster.clients import Shell
 from tests.cluster.outages import Lab
 from tests.common import topics
 from tests.common.clients import ROOT, Model, Scans, wait_for
 from tests.common.collector import SETTINGS as TRACING
 from tests.common.processes import in_control_group, kill
-from tests.common.rewards import Pair, Rows, assert_all_granted_once, assert_every_event_once, submit
+from tests.common.rewards import CAN, Pair, Rows, assert_all_granted_once, assert_every_event_once, submit
 
 pytestmark = pytest.mark.long
 
@@ -27,23 +32,27 @@ PARTS = {
 }
 """Namespace and labels of each one's pod."""
 SCANS, PER_SECOND = 500, 5
+FAILOVERS = 2
+AROUND_FAILOVER = 15
+"""Scans before each node's death, and as many after it."""
 
 
 @pytest.fixture(scope="module")
-def by_kafka(lab: Lab) -> Iterator[None]:
+def by_kafka(lab: Lab, pytestconfig: pytest.Config) -> Iterator[None]:
     """The lab's stack with Kafka, until the tests of this module have run."""
+    traced = [f"--set={key}={value}" for key, value in TRACING.items()]
+    stack = ["--stack=prod", "--set=highAvailability=true"] if pytestconfig.getoption("--high-availability") else traced
     try:
-        bring_up(PRINTED)
+        run_lab(*PRINTED.split()[3:], *stack)
         lab.wait_until_well()
         yield
     finally:
-        bring_up("python -m lab up")
+        run_lab("up", *stack)
         lab.wait_until_well()
 
 
-def bring_up(command: str) -> None:
-    traced = [f"--set={key}={value}" for key, value in TRACING.items()]
-    subprocess.run([sys.executable, *command.split()[1:], *traced], cwd=ROOT, check=True)
+def run_lab(*words: str) -> None:
+    subprocess.run([sys.executable, "-m", "lab", *words], cwd=ROOT, check=True)
 
 
 def published(shell: Shell, rows: Rows) -> list[Pair]:
@@ -73,4 +82,57 @@ def test_no_event_is_lost_and_no_reward_given_twice_while_each_part_dies(
     tasks += submit(scans, rows, SCANS - len(tasks), PER_SECOND, first=len(tasks))
     assert_all_granted_once(scans, rows, tasks, 300)
     wait_for("all pods to be ready", lambda: not lab.unready(), 120)
+    assert_every_event_once(rows, tasks, lambda: published(shell, rows))
+
+
+@contextmanager
+def dead(node: str) -> Iterator[None]:
+    """Its cable is pulled first, so that nobody hears of its end."""
+    run_lab("node", "cut", node)
+    try:
+        run_lab("node", "kill", node)
+        yield
+    finally:
+        run_lab("node", "heal", node)
+        run_lab("node", "start", node)
+
+
+def accepted(scans: Scans, user: str) -> str:
+    """Sends a scan again under the same key until it is accepted: the node may have had Redis' primary too."""
+    headers = {"X-User-ID": user, "Idempotency-Key": uuid.uuid4().hex}
+
+    def task_id() -> str:
+        answer = scans.http.post("/classify/async", json={"image_url": CAN}, headers=headers, timeout=5)
+        return str(answer.json()["task_id"]) if answer.status_code == 202 else ""
+
+    return wait_for("the scan to be accepted", task_id, 120, every_seconds=1)
+
+
+def has_reward(scans: Scans, task: str) -> bool:
+    state = scans.http.get(f"/task/{task}/status", timeout=5).raise_for_status().json()
+    return state["status"] == "completed" and state["result"]["reward"]["status"] != "pending"
+
+
+@pytest.mark.high_availability
+@pytest.mark.usefixtures("by_kafka")
+def test_no_event_is_lost_and_none_applied_twice_in_two_failovers_in_a_row(
+    shell: Shell, lab: Lab, scans: Scans, rows: Rows, model: Model
+) -> None:
+    tasks: list[str] = []
+    for _ in range(FAILOVERS):
+        primary = database.primary_pod(shell)
+        tasks += submit(scans, rows, AROUND_FAILOVER, PER_SECOND, first=len(tasks))
+        died = datetime.now(UTC)
+        with dead(primary["spec"]["nodeName"]):
+            for _ in range(AROUND_FAILOVER):
+                tasks.append(accepted(scans, rows.user(len(tasks))))
+                time.sleep(2)
+            for task in tasks:
+                wait_for(f"the reward of {task}", lambda task=task: has_reward(scans, task), 300, every_seconds=1)
+            assert database.primary_pod(shell)["metadata"]["name"] != primary["metadata"]["name"]
+            seconds = (max(rows.decided.values()) - died).total_seconds()
+            sys.stdout.write(f"all rewards were decided {seconds:.0f} s after the death of the primary's node\n")
+        wait_for("the former primary to be a standby", lambda: database.is_well(shell), 300, every_seconds=2)
+        lab.wait_until_well()
+    assert_all_granted_once(scans, rows, tasks, 60)
     assert_every_event_once(rows, tasks, lambda: published(shell, rows))
