@@ -37,16 +37,16 @@ def severed(application: Application, service: str) -> Iterator[None]:
 
 
 def promote(application: Application) -> None:
-    """The server starts again as a standby and is promoted, so that it is on a new timeline."""
+    """The server crashes, recovers as a standby and is promoted, so that it is on a new timeline."""
     [(folder,)] = application.query("SHOW data_directory")
-    application.exec("postgres", "touch", f"{folder}/standby.signal")
-    application.query("CHECKPOINT")
-    application.kill("postgres")
+    [(process,)] = application.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+    # When one of its processes dies, it ends all others and recovers as after a crash.
+    application.exec("postgres", "sh", "-c", f"touch {folder}/standby.signal && kill -KILL {process}")
 
     def is_promoted() -> bool:
         try:
             return application.query("SELECT pg_promote()") == [(True,)]
-        except psycopg.OperationalError:
+        except psycopg.Error:
             return False
 
     wait_for("the promotion", is_promoted, 120, every_seconds=1)
