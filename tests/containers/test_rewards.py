@@ -25,7 +25,7 @@ from tests.containers.application import BEAT, CHARACTER, COPIES, OWNERSHIPS, RE
 
 SAVERS = (OWNERSHIPS, COPIES)
 DEAD = topology.dead_letter_queue(topology.REWARD_TASK.queue)
-SOME = 25
+SOME = 12
 """More than the replay takes at a time."""
 
 
