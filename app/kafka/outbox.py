@@ -32,6 +32,7 @@ from app.kafka.slot import (
     Progress,
     Slot,
     drop_slot,
+    end_of_log,
     is_broken,
     read_progress,
     read_server,
@@ -154,7 +155,7 @@ class Outbox:
             return _STARTS
         status = self._call("GET", "status") or {"connector": {}, "tasks": []}
         parts = [status["connector"], *status["tasks"]]
-        if is_of_no_use or self._has_stale_offset(slot, parts):
+        if is_of_no_use or self._has_stale_offset(database, slot, parts):
             self._begin_anew(database, server)
             return _STARTS
         if slot.is_read and progress.is_replayed:
@@ -163,10 +164,17 @@ class Outbox:
             self._replay(database, progress)
         return self._trouble(parts, slot.is_read)
 
-    def _has_stale_offset(self, slot: Slot, parts: list[dict[str, str]]) -> bool:
+    def _has_stale_offset(self, database: Connection, slot: Slot, parts: list[dict[str, str]]) -> bool:
+        """Kafka Connect keeps a place in the log too, which may be one in another server's log.
+
+        Debezium skips all events before it. A server that is put back from its old volume has such a one ahead of it.
+        """
+        offsets = (self._call("GET", "offsets") or {}).get("offsets", [])
         if not slot.exists:
-            return bool((self._call("GET", "offsets") or {}).get("offsets"))
-        return any(_OFFSET_IS_GONE in part.get("trace", "") for part in parts)
+            return bool(offsets)
+        end = end_of_log(database)
+        is_ahead = any((one["offset"] or {}).get("lsn", 0) > end for one in offsets)
+        return is_ahead or any(_OFFSET_IS_GONE in part.get("trace", "") for part in parts)
 
     def _trouble(self, parts: list[dict[str, str]], is_read: bool) -> str:
         """Starts what has failed. While Debezium waits for its slot, Kafka Connect says all the same that it runs."""

@@ -71,6 +71,10 @@ def read_server(database: Connection) -> str:
     return str(database.scalar(_SERVER))
 
 
+def end_of_log(database: Connection) -> int:
+    return int(database.execute(_END_OF_LOG).scalar_one())
+
+
 def read_slot(database: Connection) -> Slot:
     if (found := database.execute(_SLOT).first()) is None:
         return Slot(exists=False)
@@ -152,7 +156,7 @@ class Marks:
         self._open = (last, writers) if writers else None
         position = position if writers else last
         if not self._whole or self._whole[-1][0] != position:
-            self._whole.append((position, int(database.execute(_END_OF_LOG).scalar_one())))
+            self._whole.append((position, end_of_log(database)))
 
 
 def _last_position(database: Connection) -> int:

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack
 
+import httpx
 import pytest
 
 from app.events import RewardGranted, ScanCompleted
@@ -169,6 +170,20 @@ def test_no_event_is_lost_and_none_applied_twice_in_failovers_in_a_row(applicati
     assert_every_event_once(rows, tasks, lambda: in_topics(application, rows))
     assert application.metric(OUTBOX, "outbox_replay_pending") == 0
     assert in_topics(application, earlier) == once, "what Kafka was known to have was sent again"
+
+
+def test_an_offset_from_the_log_of_another_server_makes_debezium_skip_nothing(
+    application: Application, rows: Rows
+) -> None:
+    """As after the way back from CloudNativePG: the single server has its slot still, and a shorter log."""
+    connector = f"{application.url(CONNECT, 8083)}/connectors/outbox"
+    ahead = {"offsets": [{"partition": {"server": "eco2"}, "offset": {"lsn": 2**40, "txId": 1, "ts_usec": 1}}]}
+    with application.without(OUTBOX):
+        httpx.put(f"{connector}/stop", timeout=30).raise_for_status()
+        wait_for("the offset", lambda: httpx.patch(f"{connector}/offsets", json=ahead, timeout=30).raise_for_status())
+        tasks = submit(application.scans, rows, 3)
+    assert_all_granted_once(application.scans, rows, tasks, 120)
+    assert application.metric(OUTBOX, LOST) == 1
 
 
 def wait_until_delivered(application: Application, rows: Rows) -> None:
