@@ -40,7 +40,7 @@ def install(cluster: Cluster, parent: pulumi.Resource, needed: Sequence[pulumi.R
         metrics_port=OPERATOR_METRICS_PORT,
         has_probes=True,
     )
-    protection = [_protect_definition] if cluster.protect_data else []
+    protection: list[pulumi.ResourceTransformation] = [_protect_definition] if cluster.protect_data else []
     opts = pulumi.ResourceOptions(parent=parent, depends_on=list(needed), transformations=protection)
     operator = Operator(NAME, args, opts)
     after = pulumi.ResourceOptions(parent=parent, depends_on=[operator], version=PROVIDER_VERSION)

@@ -4,6 +4,8 @@ The namespace of each store says in an annotation which form the last update gav
 stack comes after the namespaces, so a refused update changes nothing.
 """
 
+from typing import Any
+
 import pulumi
 
 from ...config.settings import Settings
@@ -45,7 +47,7 @@ def of_namespaces(config: Settings) -> pulumi.ResourceTransformation:
     def guard(made: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
         if made.type_ != "kubernetes:core/v1:Namespace":
             return None
-        metadata = made.props["metadata"]
+        metadata: Any = made.props["metadata"]
         if not own.get(metadata.name):
             return None
         if form:

@@ -26,6 +26,8 @@ SINGLE_HOST = f"{SINGLE}-headless.{NAMESPACE}.svc"
 SCRIPT = Path(__file__).with_name("move.sh")
 _COMPONENT = "postgres-move"
 PODS = pods_of(NAMESPACE, _COMPONENT, _COMPONENT)
+_TIMEOUTS = pulumi.CustomTimeouts(create="1h")
+"""The comparison reads every row on both servers."""
 _RESOURCES = Resources(cpu_request="10m", cpu_limit="500m", memory_request="32Mi", memory_limit="128Mi")
 
 
@@ -39,7 +41,7 @@ def step(name: str, config: Settings, parent: pulumi.Resource, needed: Sequence[
         called,
         metadata=metadata_of(called, NAMESPACE, _COMPONENT, _COMPONENT, {"pulumi.com/replaceUnready": "true"}),
         spec=JobSpecArgs(backoff_limit=1, template=template),
-        opts=pulumi.ResourceOptions(parent=parent, depends_on=list(needed)),
+        opts=pulumi.ResourceOptions(parent=parent, depends_on=list(needed), custom_timeouts=_TIMEOUTS),
     )
 
 
