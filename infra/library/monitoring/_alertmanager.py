@@ -76,7 +76,8 @@ class Alertmanager(pulumi.ComponentResource):
                 "Cluster's runbooks) to the URL of the runbooks."
             )
         metadata, pods = metadata_of(NAME, args.namespace, NAME, NAME), selector(NAME, NAME)
-        files = {"alertmanager.yaml": yaml.safe_dump(configuration(args.receivers)), **args.receivers._checked_urls()}
+        files: dict[str, pulumi.Input[str]] = {"alertmanager.yaml": yaml.safe_dump(configuration(args.receivers))}
+        files.update(args.receivers._checked_urls())
         needed = [
             secret(NAME, metadata, files, child),
             ServiceAccount(NAME, metadata=metadata, automount_service_account_token=False, opts=child),
