@@ -28,6 +28,7 @@ from .platform import Platform, broker_config_maps, broker_env, log_env, tracing
 
 HEALTH = Port(name="health", number=9001)
 """Health pages of a web server, which answers them however many requests wait."""
+_CROWDED_START_SECONDS = 300
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,6 +75,11 @@ class OnPlatform:
     platform: Platform
 
 
+def _patient(probes: Probes) -> Probes:
+    """After a drain all pods of a node start at once. One that is ended for being slow has to begin again."""
+    return replace(probes, startup_seconds=max(probes.startup_seconds, _CROWDED_START_SECONDS))
+
+
 def service_args(
     args: OnPlatform,
     application: str,
@@ -105,7 +111,7 @@ def service_args(
         replicas=settings.replicas,
         most_replicas=settings.most_replicas,
         rollout=rollout,
-        probes=probes,
+        probes=_patient(probes) if platform.high_availability else probes,
         resources=settings.resources,
         avoid_domain=platform.avoid_domain,
         tolerations=_leaving_dead_nodes() if platform.high_availability and settings.replicas == 1 else (),

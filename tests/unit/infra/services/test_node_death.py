@@ -43,3 +43,8 @@ def test_workers_get_the_addresses_of_all_pods_of_the_built_in_model(stack: Reco
     [container] = stack.one("Deployment", "scan-worker").spec["template"]["spec"]["containers"]
     assert {"name": "MODEL_BASE_URL", "value": "http://builtin-model-pods.scan.svc:8000/v1"} in container["env"]
     assert stack.one("Service", "builtin-model-pods").spec["clusterIP"] == "None"
+
+
+def test_a_pod_that_starts_beside_all_others_of_a_drained_node_has_minutes(stack: Recording) -> None:
+    [container] = stack.one("Deployment", "scan-worker").spec["template"]["spec"]["containers"]
+    assert container["startupProbe"]["failureThreshold"] * container["startupProbe"]["periodSeconds"] == 300
