@@ -123,6 +123,7 @@ class Application:
         self.second_gateway.mkdir(exist_ok=True)
         self.authority = Authority.create(folder / "authority")
         """Whom webhook-worker trusts, in place of the internet's authorities."""
+        self._beside: dict[str, Json] = {}
         self._override = folder / "override.yaml"
         engine = find_engine(replace(Checkout.here(), called_in=folder))
         given = {name: str(self._ports[port]) for port, name in IN_COMPOSE_FILE.items()}
@@ -275,6 +276,20 @@ class Application:
         """SIGKILL for every process of these services at once. The engine starts their containers again."""
         kill([process for service in services for process in self.processes(service)])
 
+    def signal(self, name: str, *services: str) -> None:
+        """Has the engine send it to the first process of each."""
+        self._engine("kill", f"--signal={name}", *map(self.container, services))
+
+    @contextmanager
+    def frozen(self, *services: str) -> Iterator[None]:
+        """Their first processes stand still within the block, and their connections stay open."""
+        containers = [self.container(service) for service in services]
+        self._engine("kill", "--signal=STOP", *containers)
+        try:
+            yield
+        finally:
+            self._engine("kill", "--signal=CONT", *containers)
+
     @contextmanager
     def memory_within(self, growth_bytes: int, service: str) -> Iterator[None]:
         """Its first process does not end, or at any moment of the block take so much more memory than at its start."""
@@ -365,6 +380,22 @@ class Application:
             self._environment = before
 
     @contextmanager
+    def beside(self, services: dict[str, Json]) -> Iterator[None]:
+        """These further services of Compose run within the block. They start in this order, and leave nothing."""
+        self._beside = services
+        self._write_override()
+        try:
+            self._make(*services)
+            self._engine("start", *map(self.container, services))
+            yield
+        finally:
+            if made := [found for service in services for found in self._containers(service, "--all")]:
+                at_once = ("--time=0",) if self._compose.engine != "docker" else ()
+                self._engine("rm", "--force", "--volumes", *at_once, *made)
+            self._beside = {}
+            self._write_override()
+
+    @contextmanager
     def env(self, *services: str, **values: str) -> Iterator[None]:
         """These services run with other values of these variables within the block."""
         before = {service: dict(self._environment.get(service, {})) for service in services}
@@ -434,7 +465,7 @@ class Application:
             services[second] = {**origin[first], **services[second], "environment": environment, "profiles": ["second"]}
         services[WEBHOOKS]["volumes"] = [f"{self.authority.certificate}:{_AUTHORITY}:ro"]
         services["gateway-2"]["volumes"] = [f"{self.second_gateway}:/gateway:ro"]
-        self._override.write_text(json.dumps({"services": services}, indent=1))
+        self._override.write_text(json.dumps({"services": services | self._beside}, indent=1))
 
     # Health.
 

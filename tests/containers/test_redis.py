@@ -114,7 +114,11 @@ def test_a_redis_that_goes_away_or_dies_loses_no_scan_and_clients_are_told(
     assert {scans.finish(task_id)["status"] for task_id in just_taken} == {"completed"}
 
 
-@pytest.mark.parametrize("begun", ["", "*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$40\r\ntask"], ids=["zeros", "torn"])
+@pytest.mark.parametrize(
+    "begun",
+    [pytest.param("", marks=pytest.mark.long), "*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$40\r\ntask"],
+    ids=["zeros", "torn"],
+)
 def test_redis_starts_when_the_end_of_its_file_is_damaged_and_keeps_that_end(
     scans: Scans, photo: Path, application: Application, begun: str
 ) -> None:
@@ -134,6 +138,7 @@ def test_redis_starts_when_the_end_of_its_file_is_damaged_and_keeps_that_end(
     assert application.exec("redis", "wc", "-c", "/data/damaged.aof").stdout.split()[0] == str(len(begun) + 600)
 
 
+@pytest.mark.long
 def test_a_message_comes_again_if_its_worker_cannot_reach_redis(
     scans: Scans, photo: Path, application: Application
 ) -> None:

@@ -1,0 +1,110 @@
+"""Redis as three servers and three Sentinels beside the application, started by the scripts that run on Kubernetes.
+
+All six share the network of the single Redis' container, so their addresses are stable with every engine.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from infra.library.stores.replicated import files
+from tests.common.clients import ROOT, Json, wait_for
+from tests.containers.application import API, REWARDS, WELL_SECONDS, WORKER, Application
+
+SERVERS = {f"server-{place}": 7000 + place for place in range(3)}
+SENTINELS = {f"sentinel-{place}": 27000 + place for place in range(3)}
+"""Their ports, by the names of their services."""
+
+_NAME = "scans"
+_FOLDER = "/etc/redis"
+
+
+@dataclass(frozen=True)
+class Group:
+    application: Application
+
+    def ask(self, service: str, *command: str) -> str:
+        """Empty if it does not answer."""
+        client = f'REDISCLI_AUTH=$REDIS_PASSWORD timeout 10 redis-cli -p {(SERVERS | SENTINELS)[service]} "$@"'
+        return self.application.exec("redis", "sh", "-c", client, "-", *command, check=False).stdout.strip()
+
+    def primary(self) -> str:
+        """As the last Sentinel knows it, which no test harms."""
+        port = self.ask("sentinel-2", "sentinel", "get-master-addr-by-name", _NAME).split()[-1]
+        return next(server for server, its in SERVERS.items() if str(its) == port)
+
+    def successor_of(self, former: str) -> str:
+        wait_for("a new primary", lambda: self.primary() != former, WELL_SECONDS)
+        return self.primary()
+
+    def wait_for_promotion(self, replicas: list[str]) -> None:
+        """Returns at the moment in which one of them is a primary, before the Sentinels have told the other."""
+        roles = "; ".join(f"redis-cli -p {SERVERS[one]} role" for one in replicas)
+        loop = f"export REDISCLI_AUTH=$REDIS_PASSWORD; until {{ {roles}; }} | grep -qx master; do sleep 0.02; done"
+        self.application.exec("redis", "timeout", str(WELL_SECONDS), "sh", "-c", loop)
+
+    def hand_over(self, primary: str) -> None:
+        """What a pod does before it ends."""
+        self.application.exec(primary, "sh", f"{_FOLDER}/server.sh", "stop")
+
+    def wait_until_well(self) -> None:
+        """Until each Sentinel knows two replicas that it may promote."""
+        for sentinel in SENTINELS:
+            # They would look at the servers only every ten seconds.
+            wait_for(sentinel, lambda one=sentinel: self.ask(one, "sentinel", "debug", "info-period", "500") == "OK")
+        for sentinel in SENTINELS:
+            wait_for(f"{sentinel} to know the replicas", lambda one=sentinel: self._candidates(one) == 2, WELL_SECONDS)
+
+    def _candidates(self, sentinel: str) -> int:
+        replicas = self.ask(sentinel, "sentinel", "replicas", _NAME)
+        return min(replicas.count("slave-priority\n100"), replicas.count("master-link-status\nok"))
+
+
+def others(server: str) -> list[str]:
+    return [one for one in SERVERS if one != server]
+
+
+def _addresses(ports: dict[str, int]) -> list[str]:
+    return [f"redis:{port}" for port in ports.values()]
+
+
+def _service(name: str, folder: Path) -> Json:
+    single = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["redis"]
+    return {
+        "image": single["image"],
+        "user": single["user"],
+        "network_mode": "service:redis",
+        "entrypoint": ["sh", f"{_FOLDER}/{name.partition('-')[0]}.sh", "start"],
+        "environment": {
+            "SERVERS": " ".join(_addresses(SERVERS)),
+            "SENTINELS": " ".join(_addresses(SENTINELS)),
+            "POD_NAME": name,
+            "PRIMARY_NAME": _NAME,
+            "PASSWORD_FILE": f"{_FOLDER}/password",
+        },
+        "volumes": [f"{folder}:{_FOLDER}:ro"],
+        "tmpfs": ["/data:mode=1777"],
+    }
+
+
+@contextmanager
+def replicated(application: Application, folder: Path, **variables: str) -> Iterator[Group]:
+    """Within the block the application keeps its scans there. ``variables`` are further ones for its services."""
+    folder.mkdir()
+    folder.chmod(0o755)
+    password = application.redis().get_connection_kwargs()["password"]
+    for name, text in (files("512Mi") | {"password": password}).items():
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o644)
+    variables |= {"REDIS_SENTINELS": ",".join(_addresses(SENTINELS)), "REDIS_PRIMARY_NAME": _NAME}
+    with (
+        application.well_afterwards(),
+        application.beside({name: _service(name, folder) for name in SERVERS | SENTINELS}),
+        application.env(API, WORKER, REWARDS, **variables),
+    ):
+        group = Group(application)
+        group.wait_until_well()
+        yield group

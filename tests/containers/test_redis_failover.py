@@ -1,0 +1,128 @@
+"""Redis with replicas and Sentinels: whatever becomes of the primary, no accepted scan is lost or stuck."""
+
+import sys
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from app.api.problems import RETRY_SECONDS
+from tests.common.clients import Model, Scans, wait_for
+from tests.common.load import Load, percentile
+from tests.common.rewards import Rows, assert_all_granted_once, assert_granted, insist, submit
+from tests.containers.application import API, Application
+from tests.containers.replicated import Group, others, replicated
+
+pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("no_letters_left")]
+
+PATIENCE_SECONDS = 90
+
+FILL_THE_LINKS = "redis.call('SET', 'filler', string.rep('x', 3e7))"
+"""More than the sockets to a frozen replica hold. What is written after it stays in the primary's memory."""
+
+
+@pytest.fixture
+def group(application: Application, tmp_path: Path) -> Iterator[Group]:
+    with replicated(application, tmp_path / "redis") as started:
+        yield started
+
+
+def assert_all_complete(load: Load) -> None:
+    impolite = [str(post) for post in load.refused if not post.says_when_to_come_back]
+    assert not impolite, f"clients were told neither 503 nor when to come back: {impolite}"
+    left = load.not_completed(PATIENCE_SECONDS)
+    assert not left, f"{len(left)} of {len(load.accepted)} scans that were answered 202 are lost: {left}"
+
+
+def hand_over_under_load(group: Group, scans: Scans) -> None:
+    former = group.primary()
+    with Load(scans, per_second=4, seconds=6) as load:
+        wait_for("a scan to be taken", lambda: load.accepted)
+        group.hand_over(former)
+    assert group.primary() != former
+    assert not [str(post) for post in load.refused]
+    assert_all_complete(load)
+
+
+def assert_unconfirmed(scans: Scans, photo: Path) -> None:
+    """Two requests with one key. The later one finds the scan there, and has nothing to write."""
+    with ThreadPoolExecutor() as threads:
+        answers = list(threads.map(lambda _: scans.post(photo, **{"Idempotency-Key": "twice"}), range(2)))
+    for answer in answers:
+        assert (answer.status_code, answer.json().get("cause")) == (503, "NotReplicated"), answer.text
+        assert answer.headers["retry-after"] == str(RETRY_SECONDS)
+
+
+def test_a_handover_refuses_no_scan_and_a_crash_takes_back_only_what_nobody_relies_on(
+    group: Group, scans: Scans, photo: Path, model: Model, rows: Rows, application: Application
+) -> None:
+    hand_over_under_load(group, scans)
+
+    primary = group.primary()
+    with model.set(vision_seconds=3.0):
+        under_way = submit(scans, rows, 4)
+        wait_for("model calls", lambda: {scans.status(one)["status"] for one in under_way} == {"processing"})
+    with application.frozen(*others(primary)):
+        group.ask(primary, "eval", FILL_THE_LINKS, "0")
+        assert_unconfirmed(scans, photo)
+        wait_for("the model's answers", lambda: model.counters()["counters"]["in_flight"] == 0)
+        application.signal("KILL", primary)
+
+    later = insist(scans, rows.user(len(under_way)))
+    assert group.ask(group.successor_of(primary), "exists", "filler") == "0", "the failover has taken nothing back"
+    assert_all_granted_once(scans, rows, [*under_way, later], PATIENCE_SECONDS)
+    assert scans.events(scans.submit(photo))[-1].data["status"] == "completed"
+
+
+@pytest.mark.long
+def test_all_follow_the_sentinels_when_the_primary_and_one_of_them_fall_silent(
+    group: Group, scans: Scans, photo: Path, rows: Rows, application: Application
+) -> None:
+    # Many connections, which then lie idle in their pools.
+    assert_granted(scans, submit(scans, rows, 20, per_second=1000), PATIENCE_SECONDS)
+    primary = group.primary()
+    with Load(scans, per_second=4, seconds=30) as load:
+        began = time.monotonic()
+        wait_for("scans to be taken", lambda: len(load.accepted) > 4)
+        with application.frozen(primary, "sentinel-0"):
+            died = time.monotonic() - began
+            while group.primary() == primary:
+                assert application.is_ready(API), "the pod would leave its Service, and come back late"
+            load.wait()
+            assert scans.events(scans.submit(photo))[-1].data["status"] == "completed"
+            assert_all_complete(load)
+            erased = scans.submit(photo, user="leaving")
+            application.exec(API, "python", "-m", "app.erasure", "leaving")
+            assert scans.http.get(f"/task/{erased}/status").status_code == 404
+    again = min(post.at_seconds + post.seconds for post in load.accepted if post.at_seconds > died) - died
+    late = [post for post in load.posts if post.at_seconds > died + 15]
+    usual = percentile((post.seconds for post in late), 0.5)
+    sys.stdout.write(
+        f"accepted again after {again:.1f} s; {len(load.refused)} refused; then {usual:.3f} s for a POST\n"
+    )
+    assert {post.status for post in late} == {202}
+    assert usual < 0.4, "POSTs wait for the server or the Sentinel that is away"
+
+
+@pytest.mark.long
+def test_a_primary_that_wakes_up_during_its_failover_confirms_nothing_that_is_lost(
+    group: Group, scans: Scans, application: Application
+) -> None:
+    primary = group.primary()
+    with Load(scans, per_second=10, seconds=35) as load:
+        wait_for("scans to be taken", lambda: len(load.accepted) > 4)
+        with application.frozen(primary):
+            group.wait_for_promotion(others(primary))
+    assert group.primary() != primary
+    sys.stdout.write(f"{len(load.refused)} of {len(load.posts)} refused\n")
+    assert_all_complete(load)
+
+
+@pytest.mark.long
+def test_a_handover_refuses_no_scan_that_waits_for_limits_and_the_disk(
+    application: Application, scans: Scans, tmp_path: Path
+) -> None:
+    with replicated(application, tmp_path / "redis", REDIS_WAITAOF="true", USER_SCANS_PER_DAY="1000") as group:
+        hand_over_under_load(group, scans)
