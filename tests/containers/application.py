@@ -417,6 +417,10 @@ class Application:
             self._hooks = before
             self._set_env({service: self._environment.get(service, {})})
 
+    def image(self, service: str) -> str:
+        """The name of the image that it runs, which depends on the engine."""
+        return str(self._inspect(service)["Config"]["Image"])
+
     def exit_code(self, service: str) -> int:
         """Of a container that has ended."""
         return int(self._inspect(service)["State"]["ExitCode"])

@@ -8,10 +8,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-import yaml
-
 from infra.library.stores.replicated import files
-from tests.common.clients import ROOT, Json, wait_for
+from tests.common.clients import Json, wait_for
 from tests.containers.application import API, REWARDS, WELL_SECONDS, WORKER, Application
 
 SERVERS = {f"server-{place}": 7000 + place for place in range(3)}
@@ -71,11 +69,10 @@ def _addresses(ports: dict[str, int]) -> list[str]:
     return [f"redis:{port}" for port in ports.values()]
 
 
-def _service(name: str, folder: Path) -> Json:
-    single = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["redis"]
+def _service(name: str, image: str, folder: Path) -> Json:
     return {
-        "image": single["image"],
-        "user": single["user"],
+        "image": image,
+        "user": "redis",
         "network_mode": "service:redis",
         "entrypoint": ["sh", f"{_FOLDER}/{name.partition('-')[0]}.sh", "start"],
         "environment": {
@@ -85,8 +82,7 @@ def _service(name: str, folder: Path) -> Json:
             "PRIMARY_NAME": _NAME,
             "PASSWORD_FILE": f"{_FOLDER}/password",
         },
-        "volumes": [f"{folder}:{_FOLDER}:ro"],
-        "tmpfs": ["/data:mode=1777"],
+        "volumes": [f"{folder}:{_FOLDER}:ro", "/data"],
     }
 
 
@@ -100,9 +96,10 @@ def replicated(application: Application, folder: Path, **variables: str) -> Iter
         (folder / name).write_text(text)
         (folder / name).chmod(0o644)
     variables |= {"REDIS_SENTINELS": ",".join(_addresses(SENTINELS)), "REDIS_PRIMARY_NAME": _NAME}
+    image = application.image("redis")
     with (
         application.well_afterwards(),
-        application.beside({name: _service(name, folder) for name in SERVERS | SENTINELS}),
+        application.beside({name: _service(name, image, folder) for name in SERVERS | SENTINELS}),
         application.env(API, WORKER, REWARDS, **variables),
     ):
         group = Group(application)

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("no_letters_left")]
 
 PATIENCE_SECONDS = 90
 
-FILL_THE_LINKS = "redis.call('SET', 'filler', string.rep('x', 3e7))"
+FILL_THE_LINKS = "return redis.call('SET', 'filler', string.rep('x', 3e7))"
 """More than the sockets to a frozen replica hold. What is written after it stays in the primary's memory."""
 
 
@@ -55,6 +55,17 @@ def assert_unconfirmed(scans: Scans, photo: Path) -> None:
         assert answer.headers["retry-after"] == str(RETRY_SECONDS)
 
 
+def assert_streams_go_on(scans: Scans, photo: Path, model: Model) -> None:
+    """A stream ends early when the API subscribes anew, so it may take more than one."""
+
+    def is_told_to_its_end() -> bool:
+        events = scans.events(scans.submit(photo))
+        return len(events) > 1 and events[-1].data["status"] == "completed"
+
+    with model.set(vision_seconds=0.5):
+        wait_for("a stream that tells a scan's changes", is_told_to_its_end)
+
+
 def test_a_handover_refuses_no_scan_and_a_crash_takes_back_only_what_nobody_relies_on(
     group: Group, scans: Scans, photo: Path, model: Model, rows: Rows, application: Application
 ) -> None:
@@ -65,7 +76,7 @@ def test_a_handover_refuses_no_scan_and_a_crash_takes_back_only_what_nobody_reli
         under_way = submit(scans, rows, 4)
         wait_for("model calls", lambda: {scans.status(one)["status"] for one in under_way} == {"processing"})
     with application.frozen(*others(primary)):
-        group.ask(primary, "eval", FILL_THE_LINKS, "0")
+        assert group.ask(primary, "eval", FILL_THE_LINKS, "0") == "OK"
         assert_unconfirmed(scans, photo)
         wait_for("the model's answers", lambda: model.counters()["counters"]["in_flight"] == 0)
         application.signal("KILL", primary)
@@ -73,12 +84,12 @@ def test_a_handover_refuses_no_scan_and_a_crash_takes_back_only_what_nobody_reli
     later = insist(scans, rows.user(len(under_way)))
     assert group.ask(group.successor_of(primary), "exists", "filler") == "0", "the failover has taken nothing back"
     assert_all_granted_once(scans, rows, [*under_way, later], PATIENCE_SECONDS)
-    assert scans.events(scans.submit(photo))[-1].data["status"] == "completed"
+    assert_streams_go_on(scans, photo, model)
 
 
 @pytest.mark.long
 def test_all_follow_the_sentinels_when_the_primary_and_one_of_them_fall_silent(
-    group: Group, scans: Scans, photo: Path, rows: Rows, application: Application
+    group: Group, scans: Scans, photo: Path, model: Model, rows: Rows, application: Application
 ) -> None:
     # Many connections, which then lie idle in their pools.
     assert_granted(scans, submit(scans, rows, 20, per_second=1000), PATIENCE_SECONDS)
@@ -91,7 +102,7 @@ def test_all_follow_the_sentinels_when_the_primary_and_one_of_them_fall_silent(
             while group.primary() == primary:
                 assert application.is_ready(API), "the pod would leave its Service, and come back late"
             load.wait()
-            assert scans.events(scans.submit(photo))[-1].data["status"] == "completed"
+            assert_streams_go_on(scans, photo, model)
             assert_all_complete(load)
             erased = scans.submit(photo, user="leaving")
             application.exec(API, "python", "-m", "app.erasure", "leaving")
