@@ -10,7 +10,7 @@ from tests.common.clients import Json
 CLUSTER = "postgres-ha"
 INSTANCES = 3
 LOCALE = "SELECT encoding, datlocprovider, datlocale, datcollate, datctype FROM pg_database WHERE datname = 'character'"
-_STREAMING = f"SELECT FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE '{CLUSTER}-%'"
+_STREAMING = f"SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE '{CLUSTER}-%'"
 
 
 def instances(shell: Shell) -> list[Json]:

@@ -72,5 +72,5 @@ def settled(shell: Shell) -> tuple[dict[str, set[str]], str]:
 def archive(shell: Shell) -> None:
     """Ends the current file of the log, as PostgreSQL does by itself within five minutes."""
     [(file,)] = database.query(shell, "SELECT pg_walfile_name(pg_switch_wal())")
-    archived = f"SELECT FROM pg_stat_archiver WHERE last_archived_wal >= '{file}'"
+    archived = f"SELECT 1 FROM pg_stat_archiver WHERE last_archived_wal >= '{file}'"
     wait_for("the log to be in the bucket", lambda: database.query(shell, archived), 120, every_seconds=1)
