@@ -26,6 +26,13 @@ _OLDEST_MAJOR = 17
 _MAJOR = re.compile(r"[^:@]+:([0-9]{2})(?:[._@-].*)?")
 _IDENTIFIER = re.compile(r"[a-z_][a-z0-9_]{0,62}")
 _LOCALE = "C.UTF-8"
+_LIVENESS = {
+    "timeoutSeconds": 15,
+    "failureThreshold": 6,
+    "isolationCheck": {"enabled": True, "connectionTimeout": 5000, "requestTimeout": 5000},
+}
+"""With the operator's one second for an answer, a primary on a busy node takes itself for isolated and restarts. One
+that really is isolated confirms no commit meanwhile, because it reaches no standby."""
 
 
 @dataclass(frozen=True)
@@ -130,6 +137,7 @@ def cluster_spec(database: Database) -> Spec:
         "smartShutdownTimeout": 0,
         # So long a primary that hands over may try to archive its log. The standbys have the log in any case.
         "switchoverDelay": 60,
+        "probes": {"liveness": _LIVENESS},
         **(superuser if database.owner == SUPERUSER else {}),
         **_placement(database),
         **_start(database),
