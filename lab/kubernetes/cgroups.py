@@ -82,6 +82,13 @@ def remove() -> None:
         time.sleep(0.05)
 
 
+def remove_pods(node: str) -> None:
+    """Remove the groups that the pods of a dead node have left. Its next kubelet would spend 3 s on each container."""
+    for root in _roots():
+        for pod in list((root / node).glob("kubepods/**/pod*")):
+            _remove_tree(pod)
+
+
 def end(first: Iterable[int], left: Callable[[], set[int]], whose: str) -> None:
     """Kill processes, and then whatever ``left`` still finds, until there is nothing."""
     kill(first)

@@ -34,6 +34,7 @@ def start(checkout: Checkout, name: str) -> None:
     spec_file = checkout.nodes / name / "spec.json"
     spec = NodeSpec.read(spec_file)
     _forget_memory(spec)
+    cgroups.remove_pods(name)
     spec.start(spec_file, checkout.root)
     deadline = time.monotonic() + _START_SECONDS
     while spec.check() is not State.UP:
