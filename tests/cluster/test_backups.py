@@ -23,11 +23,12 @@ def new_stack(shell: Shell, stack: Stack, tmp_path: Path) -> Iterator[Stack]:
     """With the settings of the lab's stack and a state of its own."""
     shutil.copy(ROOT / "tests" / "data" / "restored.py", tmp_path / "__main__.py")
     (tmp_path / "Pulumi.yaml").write_text(yaml.safe_dump({"name": NAMESPACE, "runtime": "python"}))
-    (tmp_path / "infra").symlink_to(ROOT / "infra")
     own = Shell({**shell.environment, "PULUMI_BACKEND_URL": f"file://{tmp_path}", "PULUMI_STACK": NAMESPACE})
-    own("pulumi", "stack", "init", NAMESPACE, cwd=tmp_path)
     made = Stack(own, NAMESPACE, stack.config_file, tmp_path)
-    made = made.with_settings(tmp_path / "settings.yaml", protectData="false", backupUrl="", prometheusNamespace="")
+    # Written first, so that the new stack takes the salt with which its secrets are encrypted.
+    file = tmp_path / f"Pulumi.{NAMESPACE}.yaml"
+    made = made.with_settings(file, protectData="false", backupUrl="", prometheusNamespace="")
+    own("pulumi", "stack", "init", NAMESPACE, cwd=tmp_path)
     yield made
     made.pulumi("destroy", "--yes", "--skip-preview")
 
