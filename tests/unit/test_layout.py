@@ -42,6 +42,7 @@ SUPPORT = {
     "workloads.py",
     "primaries.py",
     "replicated.py",
+    "restored.py",
     "rewards.py",
     "scaling.py",
     "sentinels.py",
