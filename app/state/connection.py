@@ -80,7 +80,7 @@ def connect(settings: RedisSettings, connections: int, *, repeats: bool = True) 
     if not settings.sentinel_addresses:
         return redis.Redis.from_pool(_Pool.from_url(_url(settings), **options))
     options |= _of_primary(settings, PrimaryConnection, Sentinels(settings))
-    return ReplicatedRedis.from_pool(_PrimaryPool(**options))
+    return ReplicatedRedis.from_pool(_PrimaryPool(**options))  # type: ignore[no-untyped-call]
 
 
 def connect_async(settings: RedisSettings, connections: int, *, listens: bool = False) -> redis.asyncio.Redis:

@@ -82,7 +82,7 @@ class ReplicatedRedis(redis.Redis):
 
     def parse_response(self, connection: Any, command_name: str, **options: Any) -> Any:
         try:
-            answer = super().parse_response(connection, command_name, **options)
+            answer = super().parse_response(connection, command_name, **options)  # type: ignore[no-untyped-call]
         except redis.ResponseError as error:
             if not _lacks_replicas(error):
                 raise
@@ -95,7 +95,7 @@ class ReplicatedRedis(redis.Redis):
 
     def _confirm(self, connection: PrimaryConnection) -> None:
         commands = self._waits.commands()
-        connection.send_packed_command(connection.pack_commands(commands))
+        connection.send_packed_command(connection.pack_commands(commands))  # type: ignore[no-untyped-call]
         try:
             answers = [connection.read_response() for _ in commands]
         except redis.ResponseError as error:
@@ -140,7 +140,7 @@ class AsyncReplicatedRedis(redis.asyncio.Redis):
 
     async def aclose(self, close_connection_pool: bool | None = None) -> None:
         await super().aclose(close_connection_pool)
-        await self.get_connection_kwargs()["sentinels"].close()
+        await self.connection_pool.connection_kwargs["sentinels"].close()
 
 
 async def outlasting_handover(call: Callable[[], Awaitable[T]]) -> T:

@@ -87,15 +87,15 @@ class Survey:
 
     def note(self, answers: Mapping[int, Report | None]) -> list[Report]:
         """The reports among the answers. While no Sentinel answers, the primary stays what it was."""
-        self._made_at = time.monotonic()
         for one, answer in answers.items():
             if answer:
                 self._avoided_until.pop(one, None)
             else:
-                self._avoided_until[one] = self._made_at + _AVOIDED_SECONDS
+                self._avoided_until[one] = time.monotonic() + _AVOIDED_SECONDS
         reports = [answer for answer in answers.values() if answer]
         if reports:
             self._primary = primary_of(reports)
+        self._made_at = time.monotonic()
         return reports
 
     def primary(self) -> Address:
@@ -175,11 +175,11 @@ class Sentinels:
         if address not in self._clients:
             self._clients[address] = redis.Redis(host=host, port=port, **self._options)
         try:
-            state = self._clients[address].sentinel_masters().get(self._name)
+            primaries: Any = self._clients[address].sentinel_masters()
         except redis.RedisError as error:
             self._places[one].has_failed(error)
             return None
-        return Report.of(state) if state else None
+        return Report.of(primaries[self._name]) if self._name in primaries else None
 
 
 class AsyncSentinels:
@@ -216,24 +216,24 @@ class AsyncSentinels:
         if address not in self._clients:
             self._clients[address] = redis.asyncio.Redis(host=host, port=port, **self._options)
         try:
-            state = (await self._clients[address].sentinel_masters()).get(self._name)
+            primaries: Any = await self._clients[address].sentinel_masters()
         except redis.RedisError as error:
             self._places[one].has_failed(error)
             return None
-        return Report.of(state) if state else None
+        return Report.of(primaries[self._name]) if self._name in primaries else None
 
 
 class PrimaryConnection(redis.Connection):
     """Each time that it leaves its pool, it is moved to the primary if that is another server."""
 
     def __init__(self, *, sentinels: Sentinels, **options: Any) -> None:
-        super().__init__(**options)
+        super().__init__(**options)  # type: ignore[no-untyped-call]
         self.sentinels = sentinels
 
     def connect_check_health(self, check_health: bool = True, retry_socket_connect: bool = True) -> None:
         primary = self.sentinels.primary(is_open=self.is_connected)
         if primary != (self.host, self.port):
-            self.disconnect()
+            self.disconnect()  # type: ignore[no-untyped-call]
             self.host, self.port = primary
         super().connect_check_health(check_health, retry_socket_connect)
 
