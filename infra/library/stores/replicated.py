@@ -171,7 +171,7 @@ class _Group:
 
     def _server(self) -> Server:
         container = self._container("server.sh")
-        container.liveness_probe = by_script(f"sh {CONFIG_DIR}/server.sh alive", every=30, failures=4)
+        container.readiness_probe = by_script(f"sh {CONFIG_DIR}/server.sh ready", every=10, failures=2)
         return replace(
             redis.server(self.args, self.name),
             files=files(self.args.settings.max_memory),
@@ -184,7 +184,7 @@ class _Group:
         container.name = SENTINEL
         container.ports = [core.ContainerPortArgs(name=SENTINEL, container_port=SENTINEL_PORT)]
         container.resources = requirements(_SENTINEL_RESOURCES)
-        container.liveness_probe = by_connection(SENTINEL, every=20, failures=6)
+        container.readiness_probe = by_connection(SENTINEL, every=5, failures=3)
         images, address = self.args.images, {"REDIS_ADDR": f"redis://localhost:{SENTINEL_PORT}"}
         env = [*plain_env(address), secret_env("REDIS_PASSWORD", self.name, PASSWORD_KEY)]
         return replace(
@@ -210,7 +210,7 @@ class _Group:
         container.env = [*plain_env(group), core.EnvVarArgs(name="POD_NAME", value_from=own_name)]
         # Readiness would not be asked before a startup probe has passed, and a pod that waits may have to be ready.
         container.startup_probe = None
-        container.readiness_probe = by_script(" ".join([*run, "ready"]), every=10, failures=2)
+        container.liveness_probe = by_script(" ".join([*run, "alive"]), every=60, failures=3)
         stop = core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=[*run, "stop"]))
         container.lifecycle = core.LifecycleArgs(pre_stop=stop)
         return container

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A Sentinel: sentinel.sh start | ready | stop. common.sh describes the environment.
+# A Sentinel: sentinel.sh start | alive | stop. common.sh describes the environment.
 . "$(dirname "$0")/common.sh"
 
 CONFIG=/data/sentinel.conf
@@ -86,9 +86,9 @@ start() {
     exec redis-server $CONFIG --sentinel
 }
 
-ready() {
+alive() {
     recall
-    ask "$HERE" sentinel ckquorum "$PRIMARY_NAME" | grep '^OK'
+    [ "$(ask "$HERE" ping)" = PONG ]
 }
 
 # A drain stops a node's server at the same time, and its handover may have been given to this Sentinel.
@@ -102,6 +102,6 @@ stop() {
 }
 
 case ${1-} in
-start | ready | stop) "$1" ;;
-*) echo "Usage: sentinel.sh start | ready | stop" >&2 && exit 2 ;;
+start | alive | stop) "$1" ;;
+*) echo "Usage: sentinel.sh start | alive | stop" >&2 && exit 2 ;;
 esac
