@@ -1,0 +1,174 @@
+"""Whatever is lost or restarted, no Redis server that is empty or behind takes the place of one that has the data."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from infra.library.stores.replicated import files
+from tests.common.clients import ROOT, wait_for
+from tests.containers.application import WELL_SECONDS, Application
+from tests.containers.replicated import SENTINELS, SERVERS, Group, _service, others
+
+pytestmark = [pytest.mark.rabbitmq, pytest.mark.long]
+
+FIRST, SECOND, THIRD = SERVERS
+ALL = (*SERVERS, *SENTINELS)
+
+
+@dataclass(frozen=True)
+class Pods(Group):
+    """Containers that only sleep, so that their /data outlives the programs that a test starts and kills in them."""
+
+    def _sh(self, service: str, script: str) -> str:
+        return self.application.exec(service, "sh", "-c", script).stdout
+
+    def _spawn(self, service: str, command: str) -> None:
+        self._sh(service, f"setsid {command} >/data/log 2>&1 </dev/null & echo $! >/data/pid")
+
+    def start(self, *services: str) -> None:
+        for service in services:
+            self._spawn(service, f"sh /etc/redis/{service.partition('-')[0]}.sh start")
+
+    def start_single(self) -> None:
+        self._spawn(FIRST, "sh /etc/redis/single.sh /etc/redis/single.conf")
+
+    def kill(self, *services: str) -> None:
+        for service in services:
+            self._sh(service, "[ ! -e /data/pid ] || kill -s KILL -- -$(cat /data/pid) || true; rm -f /data/pid")
+
+    def lose_volumes(self, *services: str) -> None:
+        for service in services:
+            self._sh(service, "rm -rf /data/*")
+
+    def run(self, service: str, verb: str) -> bool:
+        return self.application.exec(service, "sh", "/etc/redis/server.sh", verb, check=False).returncode == 0
+
+    def wait_for_log(self, service: str, text: str) -> None:
+        wait_for(f"{service} to say {text!r}", lambda: text in self._sh(service, "cat /data/log"), WELL_SECONDS)
+
+    def has_given_up(self, sentinel: str) -> bool:
+        return "-failover-abort-no-good-slave" in self._sh(sentinel, "cat /data/log")
+
+    def write(self, server: str, value: str) -> None:
+        wait_for("a write", lambda: self.ask(server, "set", "key", value) == "OK", WELL_SECONDS)
+
+    def wait_until_all_have(self, value: str) -> None:
+        wait_for("the data", lambda: {self.ask(one, "get", "key") for one in SERVERS} == {value}, WELL_SECONDS)
+        assert [self.ask(one, "role").split()[0] for one in SERVERS].count("master") == 1
+
+    def form_group(self) -> None:
+        self.start(*ALL)
+        self.wait_until_well()
+        self.write(FIRST, "old")
+        self.wait_until_all_have("old")
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    made = tmp_path_factory.mktemp("redis")
+    made.chmod(0o755)
+    return made
+
+
+@pytest.fixture(scope="module")
+def containers(application: Application, folder: Path) -> Iterator[Pods]:
+    password = application.redis().get_connection_kwargs()["password"]
+    single = {
+        "single.sh": (ROOT / "infra/library/stores/redis-start.sh").read_text(),
+        "single.conf": f"port {SERVERS[FIRST]}\ndir /data\nappendonly yes\nrequirepass {password}\n",
+    }
+    for name, text in (files("64Mi") | single | {"password": password}).items():
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o644)
+    image, asleep = application.image("redis"), {"entrypoint": ["sleep", "3600"]}
+    with application.beside({name: _service(name, image, folder) | asleep for name in ALL}):
+        yield Pods(application)
+
+
+@pytest.fixture
+def pods(containers: Pods) -> Pods:
+    containers.kill(*ALL)
+    containers.lose_volumes(*ALL)
+    return containers
+
+
+def test_after_a_restart_of_all_the_replicas_wait_for_the_last_primary(pods: Pods) -> None:
+    pods.form_group()
+    pods.kill(FIRST)
+    primary = pods.successor_of(FIRST)
+    pods.write(primary, "new")
+    wait_for("the file", lambda: "aof_buffer_length:0" in pods.ask(primary, "info", "persistence"))
+    pods.kill(*ALL)
+
+    pods.start(*SENTINELS, *others(primary))
+    wait_for("a failover to be given up", lambda: any(map(pods.has_given_up, SENTINELS)), WELL_SECONDS)
+    assert pods.primary() == primary
+    assert pods.run(FIRST, "ready"), "the StatefulSet would never make the primary's pod"
+    assert not pods.run(THIRD, "ready")
+    pods.start(primary)
+    pods.wait_until_all_have("new")
+
+
+def test_an_empty_primary_waits_until_a_person_chooses_among_restarted_replicas(pods: Pods) -> None:
+    pods.form_group()
+    pods.kill(*ALL)
+    pods.lose_volumes(FIRST)
+
+    pods.start(*ALL)
+    pods.wait_for_log(FIRST, "its volume is not the primary's")
+    assert pods.run(FIRST, "alive")
+    wait_for("the choice to be taken", lambda: pods.run(THIRD, "take-over"))
+    pods.wait_until_all_have("old")
+    assert pods.primary() == THIRD
+
+
+def test_a_new_and_empty_group_does_not_erase_the_last_volume(pods: Pods) -> None:
+    pods.form_group()
+    pods.kill(*ALL)
+    pods.lose_volumes(FIRST, THIRD, *SENTINELS)
+
+    pods.start(FIRST, *SENTINELS)
+    wait_for("the empty primary", lambda: pods.ask(FIRST, "ping") == "PONG", WELL_SECONDS)
+    pods.start(SECOND)
+    pods.wait_for_log(SECOND, "so as not to erase them")
+    assert pods.ask(FIRST, "set", "key", "new").startswith("NOREPLICAS")
+
+
+def test_a_single_redis_starts_only_on_the_volume_of_the_last_primary(pods: Pods) -> None:
+    pods.form_group()
+    assert pods.run(FIRST, "stop")
+    pods.kill(FIRST)
+    pods.write(pods.successor_of(FIRST), "new")
+    pods.start_single()
+    pods.wait_for_log(FIRST, "Can't open or create append-only dir appendonlydir: Not a directory")
+
+    pods.start(FIRST)
+    pods.wait_until_all_have("new")
+    for server in (THIRD, SECOND, FIRST):
+        assert pods.run(server, "stop")
+        pods.kill(server)
+    pods.start_single()
+    wait_for("the single Redis", lambda: pods.ask(FIRST, "get", "key") == "new")
+
+
+def test_with_a_new_password_they_are_replaced_one_by_one(pods: Pods, folder: Path) -> None:
+    """``ask`` goes on with the old password, as clients do."""
+    pods.form_group()
+    old = (folder / "password").read_text()
+    (folder / "password").write_text("another-password-of-redis")
+    try:
+        for sentinel in reversed(SENTINELS):
+            pods.kill(sentinel)
+            pods.start(sentinel)
+            wait_for(sentinel, lambda one=sentinel: pods.ask(one, "ping") == "PONG", WELL_SECONDS)
+        for server in reversed(SERVERS):
+            assert pods.run(server, "stop")
+            pods.kill(server)
+            pods.start(server)
+            pods.wait_until_all_have("old")
+        assert pods.ask(FIRST, "config", "get", "masterauth").split()[1] == "another-password-of-redis"
+        assert pods.primary() != FIRST
+    finally:
+        (folder / "password").write_text(old)
