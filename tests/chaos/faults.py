@@ -20,8 +20,9 @@ from tests.common.processes import kill_in
 APPS = tuple((service.namespace, service.name) for service in topology.SERVICES)
 ROLLOUT_SECONDS = 600
 TAKEOVER_SECONDS = 240
-OF_THE_CLUSTER = "app notin (model, s3)"
-"""The model's stand-in and the lab's S3 stand for services outside of the cluster: no drain moves them."""
+OF_THE_CLUSTER = "app notin (model, s3), k8s-app notin (metrics-server)"
+"""The model's stand-in and the lab's S3 stand for services outside of the cluster: no drain moves them. Nor does
+one move metrics-server, whose image a worker node may lack."""
 
 
 @dataclass(frozen=True)
