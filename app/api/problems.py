@@ -126,9 +126,9 @@ async def _on_redis_error(_: Request, error: RedisError) -> JSONResponse:
 
 async def _on_fault(request: Request, error: Exception) -> JSONResponse:
     logger.error("a fault while answering %s %s", request.method, request.scope["path"], exc_info=error)
-    return problem_response(
-        Problem(HTTPStatus.INTERNAL_SERVER_ERROR, "internal-error", "Something went wrong on our side.")
-    )
+    problem = Problem(HTTPStatus.INTERNAL_SERVER_ERROR, "internal-error", "Something went wrong on our side.")
+    # uvicorn closes the connection after a fault. Unless it is told, the gateway sends the next request over it.
+    return problem_response(problem, {"Connection": "close"})
 
 
 def _sentence(detail: str, request: Request) -> str:

@@ -182,6 +182,16 @@ class Sentinels:
         return Report.of(primaries[self._name]) if self._name in primaries else None
 
 
+class _AsyncConnection(redis.asyncio.Connection):
+    """uvloop raises ``RuntimeError`` for a write to a connection that was just reset. redis-py lets it pass."""
+
+    async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
+        try:
+            await super().send_packed_command(command, check_health)
+        except RuntimeError as error:
+            raise redis.ConnectionError(str(error)) from error
+
+
 class AsyncSentinels:
     """The same for an event loop."""
 
@@ -214,7 +224,10 @@ class AsyncSentinels:
     async def _ask(self, one: int) -> Report | None:
         host, port = address = self._places[one].address
         if address not in self._clients:
-            self._clients[address] = redis.asyncio.Redis(host=host, port=port, **self._options)
+            pool = redis.asyncio.ConnectionPool(
+                connection_class=_AsyncConnection, host=host, port=port, **self._options
+            )
+            self._clients[address] = redis.asyncio.Redis.from_pool(pool)
         try:
             primaries: Any = await self._clients[address].sentinel_masters()
         except redis.RedisError as error:
@@ -238,7 +251,7 @@ class PrimaryConnection(redis.Connection):
         super().connect_check_health(check_health, retry_socket_connect)
 
 
-class AsyncPrimaryConnection(redis.asyncio.Connection):
+class AsyncPrimaryConnection(_AsyncConnection):
     """The same for an event loop. A subscriber's connection is moved when it sends a command."""
 
     def __init__(self, *, sentinels: AsyncSentinels, **options: Any) -> None:

@@ -231,3 +231,9 @@ def test_a_crowd_of_polls_takes_few_connections_of_redis_and_holds_no_post_up(
             assert [answer.status_code for answer in await asyncio.gather(*polls)].count(404) == 8
 
     asyncio.run(asyncio.wait_for(act(), 10))
+
+
+def test_the_answer_to_a_fault_says_that_its_connection_ends(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(api.scans, "read", None)
+    answer = api.client.get(f"/task/{TASK}/status")
+    assert (answer.status_code, answer.headers["connection"]) == (500, "close")

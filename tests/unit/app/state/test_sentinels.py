@@ -9,13 +9,14 @@ from collections.abc import Mapping
 
 import pytest
 import redis
+import uvloop
 from pydantic import SecretStr, ValidationError
 from redis.sentinel import MasterNotFoundError
 
 from app.settings import RedisSettings
 from app.state import replicas
 from app.state.replicas import NotReplicated, outlasting_handover
-from app.state.sentinels import Report, Survey, _Place, primary_of
+from app.state.sentinels import AsyncSentinels, Report, Survey, _Place, primary_of
 from tests.common.clients import wait_for
 
 OLD, NEW = ("10.0.0.1", 6379), ("10.0.0.2", 6379)
@@ -159,3 +160,29 @@ def test_any_list_of_sentinels_is_read_as_it_was_written() -> None:
 def test_settings_that_lead_to_no_redis_are_refused(sentinels: str, others: Mapping[str, object], named: str) -> None:
     with pytest.raises(ValidationError, match=named):
         settings_of(sentinels, **others)
+
+
+def test_a_connection_that_closes_just_before_a_write_is_made_anew(monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = []
+
+    async def sentinel_without_primaries(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while commands := await reader.read(4096):
+            asked.append(b"MASTERS" in commands)
+            writer.write(b"*0\r\n" if asked[-1] else b"+OK\r\n" * commands.count(b"*"))
+
+    def closing_first(writer: asyncio.StreamWriter, pieces: list[bytes]) -> None:
+        if b"MASTERS" in b"".join(pieces):
+            monkeypatch.undo()
+            writer.transport.abort()
+        writer.transport.writelines(pieces)
+
+    async def act() -> None:
+        async with await asyncio.start_server(sentinel_without_primaries, "127.0.0.1", 0) as server:
+            sentinels = AsyncSentinels(settings_of(f"127.0.0.1:{server.sockets[0].getsockname()[1]}"))
+            monkeypatch.setattr(asyncio.StreamWriter, "writelines", closing_first)
+            with pytest.raises(MasterNotFoundError):
+                await sentinels.primary(is_open=False)
+            await sentinels.close()
+
+    uvloop.run(act())
+    assert asked.count(True) == 1
