@@ -6,9 +6,11 @@ import socket
 import threading
 import time
 from collections.abc import Mapping
+from typing import Any
 
 import pytest
 import redis
+import redis.asyncio
 import uvloop
 from pydantic import SecretStr, ValidationError
 from redis.sentinel import MasterNotFoundError
@@ -170,16 +172,19 @@ def test_a_connection_that_closes_just_before_a_write_is_made_anew(monkeypatch: 
             asked.append(b"MASTERS" in commands)
             writer.write(b"*0\r\n" if asked[-1] else b"+OK\r\n" * commands.count(b"*"))
 
-    def closing_first(writer: asyncio.StreamWriter, pieces: list[bytes]) -> None:
+    write = redis.asyncio.Connection._send_packed_command
+
+    async def closing_first(connection: Any, pieces: list[bytes]) -> None:
         if b"MASTERS" in b"".join(pieces):
             monkeypatch.undo()
-            writer.transport.abort()
-        writer.transport.writelines(pieces)
+            connection._writer.transport.abort()
+            await connection._writer.wait_closed()
+        await write(connection, pieces)
 
     async def act() -> None:
         async with await asyncio.start_server(sentinel_without_primaries, "127.0.0.1", 0) as server:
             sentinels = AsyncSentinels(settings_of(f"127.0.0.1:{server.sockets[0].getsockname()[1]}"))
-            monkeypatch.setattr(asyncio.StreamWriter, "writelines", closing_first)
+            monkeypatch.setattr(redis.asyncio.Connection, "_send_packed_command", closing_first)
             with pytest.raises(MasterNotFoundError):
                 await sentinels.primary(is_open=False)
             await sentinels.close()
