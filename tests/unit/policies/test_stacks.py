@@ -76,7 +76,8 @@ def replaced(one: Resource, properties: Any) -> Resource:
 def test_no_single_unknown_value_stops_a_change_or_fails_a_rule() -> None:
     seen = set()
     choices = chosen("prod")
-    resources = [one for overlay in ({}, STORES, HIGH) for one in recorded("prod", **overlay).resources]
+    with_tls = HIGH | {"gatewayTlsSecret": "gateway-tls"}
+    resources = [one for overlay in ({}, STORES, with_tls) for one in recorded("prod", **overlay).resources]
     for one in (each for each in resources if each.kind != "CustomResourceDefinition"):
         for path in paths(dict(one.properties)):
             shape = (one.kind, *(key if isinstance(key, str) else 0 for key in path))
