@@ -6,8 +6,9 @@ from tests.cluster.clients import Shell
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
 from tests.cluster.reachability import running_pods
-from tests.cluster.test_kafka import bring_up
+from tests.cluster.test_kafka import run_lab
 from tests.common.clients import ROOT, Json, Scans, wait_for
+from tests.common.collector import SETTINGS as TRACING
 
 pytestmark = pytest.mark.long
 
@@ -21,7 +22,7 @@ def switch(lab: Lab, command: str) -> None:
     def old_workers_have_ended() -> bool:
         return all("deletionTimestamp" not in pod["metadata"] for pod in lab.shell.all_pods("scan", WORKER))
 
-    bring_up(command)
+    run_lab(*command.split()[3:], *(f"--set={key}={value}" for key, value in TRACING.items()))
     wait_for("the end of the old workers", old_workers_have_ended, 120)
     lab.wait_until_well()
 
