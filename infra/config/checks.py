@@ -3,11 +3,9 @@
 import re
 from collections.abc import Mapping
 
-from ..library.checks import SettingsError
+from ..library.checks import _PASSWORD, SettingsError
 
-PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
-"""What needs no quoting in a configuration file, and is too long to be guessed from a digest."""
-
+PASSWORD = _PASSWORD
 STORE_PASSWORD_LENGTH = 128
 
 

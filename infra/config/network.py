@@ -6,13 +6,13 @@ from ipaddress import IPv4Network, IPv6Network, collapse_addresses, ip_network
 from typing import Annotated
 
 from ..library.checks import SettingsError, at_least
-from ..library.kubernetes.flows import ANYWHERE
+from ..library.kubernetes.flows import _SERVICE_HOST, ANYWHERE
 from .keys import Group, Key
 
 _PRIVATE = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10"
 _LOAD_BALANCER = "LoadBalancer"
 LAST_PORT = 65535
-SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
+SERVICE_HOST = _SERVICE_HOST
 LABELLED = re.compile(r"(?P<namespace>[^/=\s]+)/(?P<key>[^=\s]+)=(?P<value>[^=\s]+)")
 
 

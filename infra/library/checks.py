@@ -2,12 +2,14 @@
 
 import re
 import ssl
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import pulumi
 
 DIGEST = re.compile(r"[^@\s]+@sha256:[0-9a-f]{64}")
+_PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
+"""What needs no quoting in a configuration file, and is too long to be guessed from a digest."""
 _DNS_LABEL = re.compile(r"[a-z]([a-z0-9-]*[a-z0-9])?")
 
 Check = Callable[[str, Any], object]
@@ -41,6 +43,13 @@ def check_name(name: str, value: object, longest: int = 63) -> None:
             f"{name} must be at most {longest} small letters, digits and hyphens that begin with a letter and end with "
             f"no hyphen (got {value!r})."
         )
+
+
+def _listed(name: str, values: Sequence[str]) -> tuple[str, ...]:
+    """A single text is a sequence too, of its letters."""
+    if isinstance(values, str):
+        raise SettingsError(f"{name} must be a list, such as [{values!r}].")
+    return tuple(values)
 
 
 def check_image(name: str, image: str) -> None:

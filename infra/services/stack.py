@@ -79,7 +79,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         amqp_port=amqp_port(config.rabbitmq),
         keda=config.worker.scaling == KEDA,
         own_redis=aws.redis_host is None,
-        own_postgres=_has_own_postgres(config, aws),
+        own_postgres=config._has_own_postgres,
         own_prometheus=own_prometheus,
         topology_webhooks=config.operators.topology_webhooks,
         postgres_host=config.postgres.host,
@@ -93,10 +93,6 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
     rows = _replicated.with_flows(rows, config)
     args = NetworkArgs(flows=rows, dns=dns_servers(config.network), monitoring=spaces.monitoring, names=names)
     return ClosedNamespaces(policies=Network("network", args, after(spaces)), flows=rows, monitoring=spaces.monitoring)
-
-
-def _has_own_postgres(config: Settings, aws: Cloud) -> bool:
-    return not config.postgres.host and aws.postgres_host is None
 
 
 def declare_redis(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Redis:
@@ -160,7 +156,7 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
     rows = targets.targets(
         own_prometheus=settings.operator,
         own_redis=aws.redis_host is None,
-        own_postgres=_has_own_postgres(config, aws) and not config._has_replicated_postgres,
+        own_postgres=config._has_own_postgres and not config._has_replicated_postgres,
         own_gateway=config.own_gateway is not None,
         by_kafka=config.kafka.is_used,
         builtin_model=config.model.is_builtin,

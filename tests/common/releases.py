@@ -44,4 +44,5 @@ RELEASES = (
     Release("1ae7a18ad645776e6a8fe9f87b25c9ea5d21b8c6"),
     Release("7555204488761ee2fc087f1cb572dca08571becc"),
     Release("7e2e1a62ad3ecf6a8205e43d6da1c73f01921c52"),
+    Release("5363eb54bff59f874b51a5c1aff678b77d896c50"),
 )

@@ -1,5 +1,6 @@
 """The terms in which a program says who may open a connection to whom. NetworkPolicies follow from them."""
 
+import re
 from dataclasses import dataclass
 
 from .labels import selector
@@ -8,6 +9,7 @@ ANYWHERE = "0.0.0.0/0"
 NAMESPACE_NAME = "kubernetes.io/metadata.name"
 """The label by which Kubernetes itself names each namespace."""
 DNS_PORT = 53
+_SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
 
 
 @dataclass(frozen=True)

@@ -1,11 +1,10 @@
 """The connections that PostgreSQL's instances and their operator need, whoever uses them."""
 
-import re
 from collections.abc import Iterable, Iterator
 from urllib.parse import urlsplit
 
 from ..cluster import Cluster
-from ..kubernetes.flows import EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
+from ..kubernetes.flows import _SERVICE_HOST, EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
 from ..kubernetes.operators import WEBHOOK_PORT
 from .backups import Bucket
 
@@ -17,8 +16,6 @@ OPERATOR_METRICS_PORT = 8080
 OPERATOR_NAMESPACE = "cnpg-system"
 """The operator's manifest puts its objects there."""
 OPERATOR = Pods(OPERATOR_NAMESPACE, "cloudnative-pg", (("app.kubernetes.io/name", "cloudnative-pg"),))
-
-_SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
 
 
 def instances(name: str, namespace: str) -> Pods:

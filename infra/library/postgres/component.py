@@ -7,7 +7,7 @@ import pulumi
 from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ..checks import SettingsError, check_name
+from ..checks import SettingsError, _listed, check_name
 from ..cluster import Cluster
 from ..kubernetes._hooks import Inputs, before_update
 from ..kubernetes.credentials import secret
@@ -93,7 +93,8 @@ class PostgreSQL(pulumi.ComponentResource):
         self.name, self.namespace = name, namespace or name
         check_name("The database's name", name, _LONGEST_NAME)
         check_name("namespace", self.namespace)
-        _check_clients(clients)
+        for client in _listed("clients", clients):
+            check_name("Each of clients", client)
         _check_operator(name, cluster, install_operator, operator_namespace)
         self.host = f"{name}-rw.{self.namespace}.svc"
         self.pods = _flows.instances(name, self.namespace)
@@ -198,13 +199,6 @@ def _ready(database: _spec.Database) -> str:
     if database.backups and not isinstance(database.source, _spec.Import):
         return json.dumps(["condition=Ready", "condition=ContinuousArchiving"])
     return "condition=Ready"
-
-
-def _check_clients(clients: Sequence[str]) -> None:
-    if isinstance(clients, str):
-        raise SettingsError(f"clients must be a list, such as [{clients!r}].")
-    for client in clients:
-        check_name("Each of clients", client)
 
 
 def _check_operator(name: str, cluster: Cluster, is_installed_here: bool, namespace: str) -> None:

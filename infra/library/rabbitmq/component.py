@@ -7,7 +7,7 @@ from weakref import WeakKeyDictionary
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
-from ..checks import SettingsError, check_certificates, check_name, without_mark
+from ..checks import SettingsError, _listed, check_certificates, check_name, without_mark
 from ..cluster import Cluster
 from ..kubernetes.flows import Flow, Namespace, Pods
 from ..kubernetes.labels import metadata_of
@@ -257,12 +257,6 @@ class RabbitMQ(pulumi.ComponentResource):
 
     def _after(self, needed: Sequence[pulumi.Resource]) -> pulumi.ResourceOptions:
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
-
-
-def _listed(argument: str, values: Sequence[str]) -> tuple[str, ...]:
-    if isinstance(values, str):
-        raise SettingsError(f"{argument} must be a list, such as [{values!r}].")
-    return tuple(values)
 
 
 def _checked_namespaces(allowed: Sequence[str] | None) -> tuple[str, ...] | None:

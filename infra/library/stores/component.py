@@ -1,11 +1,10 @@
 """``Redis``: a store for a program of one's own, with all that it needs."""
 
-import re
 from collections.abc import Iterator, Sequence
 
 import pulumi
 
-from ..checks import SettingsError, check_name
+from ..checks import _PASSWORD, SettingsError, check_name
 from ..cluster import Cluster
 from ..kubernetes.flows import Flow, Namespace
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
@@ -16,8 +15,6 @@ from ..monitoring._stores import watch_redis
 from . import redis, replicated
 
 _ANY_CLUSTER = Cluster()
-_PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
-"""It stands in configuration files without quotes."""
 _LEAST_MEMORY = "64Mi"
 
 
