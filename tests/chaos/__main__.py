@@ -31,7 +31,7 @@ RESULTS = Checkout.here().scratch / "chaos.json"
 def parser() -> argparse.ArgumentParser:
     top = argparse.ArgumentParser(prog="python -m tests.chaos", description="Faults under load in the prod stack.")
     top.add_argument("--only", default="", help=f"some of {','.join(FAULTS)} (default: all)")
-    top.add_argument("--rate", type=float, default=5.0, help="scans a second, 50 at most (default: 5)")
+    top.add_argument("--rate", type=float, default=2.0, help="scans a second, 50 at most (default: 2)")
     top.add_argument("--short", action="store_true", help="faults as short as in the tests")
     return top
 

@@ -192,6 +192,7 @@ WITH_REPLICAS: dict[str, Fault] = {
 """Those that only a stack with highAvailability outlasts."""
 
 FAULTS: dict[str, Fault] = {
+    **WITH_REPLICAS,
     "worker-pod-kill": lambda lab, _: kill_one(lab, WORKER),
     "api-pod-kill": lambda lab, _: kill_one(lab, API),
     "broker-leader-kill": kill_leader,
@@ -202,5 +203,4 @@ FAULTS: dict[str, Fault] = {
     "rolling-update-apps": update_apps,
     "disk-alarm": disk_alarm,
     "brokers-all-killed": kill_all_brokers,
-    **WITH_REPLICAS,
 }

@@ -34,14 +34,23 @@ def _is_ready(pod: Json) -> bool:
 
 
 def is_well(shell: Shell) -> bool:
-    """Every instance is ready, and the standbys follow the primary. A single server only has to answer."""
+    """Every instance is ready, and either standby could take over. A single server only has to answer."""
     pods = instances(shell)
     try:
         if not pods:
             return query(shell, "SELECT 1") == [(1,)]
-        return sum(map(_is_ready, pods)) == INSTANCES and len(query(shell, _STREAMING)) == INSTANCES - 1
+        are_ready = sum(map(_is_ready, pods)) == INSTANCES
+        return are_ready and _allows_failover(shell, pods) and len(query(shell, _STREAMING)) == INSTANCES - 1
     except (LookupError, psycopg.OperationalError):
         return False
+
+
+def _allows_failover(shell: Shell, pods: list[Json]) -> bool:
+    """The primary lists ready standbys first. To change that order it empties the list, which forbids a failover."""
+    primary = primary_pod(shell)["metadata"]["name"]
+    standbys = sorted({pod["metadata"]["name"] for pod in pods} - {primary})
+    quorum = shell.get("failoverquorums", CLUSTER, namespace="postgres").get("status", {})
+    return (quorum.get("primary"), quorum.get("standbyNames")) == (primary, standbys)
 
 
 def connect(shell: Shell) -> "psycopg.Connection[tuple[Any, ...]]":

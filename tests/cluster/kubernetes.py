@@ -12,6 +12,7 @@ _KINDS = {
     "/apis/batch/v1": "jobs",
     "/apis/monitoring.coreos.com/v1": "prometheusrules servicemonitors",
     "/apis/policy/v1": "poddisruptionbudgets",
+    "/apis/postgresql.cnpg.io/v1": "failoverquorums",
     "/apis/rabbitmq.com/v1beta1": "bindings exchanges permissions policies queues rabbitmqclusters users vhosts",
 }
 _API_OF = {kind: api for api, kinds in _KINDS.items() for kind in kinds.split()}
