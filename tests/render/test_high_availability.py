@@ -20,6 +20,14 @@ SETTINGS = {
     "eco2:alertWebhookUrl": {"secure": "encrypted with a passphrase that the renderer does not have"},
 }
 
+SELECT_NO_TEMPLATE = {
+    *(f"{name}/postgres networking.k8s.io/v1/NetworkPolicy" for name in ("default-deny", "dns", "postgres-ha")),
+    *(f"{name}/postgres v1/Service" for name in ("postgres", "postgres-ha-metrics")),
+    *(f"{name}-{place}/redis v1/Service" for name in ("redis", "redis-sentinel") for place in range(3)),
+    "redis/redis v1/Service",
+}
+"""They select CloudNativePG's pods, or one pod of a StatefulSet by its name. kube-score knows pod templates alone."""
+
 
 @pytest.fixture(scope="module")
 def high(tmp_path_factory: pytest.TempPathFactory) -> Path:
@@ -48,8 +56,10 @@ def test_every_object_satisfies_the_schema_of_its_kind(high: Path, tmp_path: Pat
     assert kubeconform(high, f"{tmp_path}/{LOCATION}") == []
 
 
-def test_kube_score_finds_nothing_critical(high: Path) -> None:
-    assert kube_score(high, NOT_ASKED_OF_KUBE_SCORE) == []
+def test_kube_score_only_misses_the_pods_that_no_template_describes(high: Path) -> None:
+    found = kube_score(high, NOT_ASKED_OF_KUBE_SCORE)
+    assert all(line.endswith("match any pods") for line in found), found
+    assert {line.removeprefix("[CRITICAL] ").partition(":")[0] for line in found} == SELECT_NO_TEMPLATE
 
 
 def test_checkov_finds_nothing(high: Path) -> None:

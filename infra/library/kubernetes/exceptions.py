@@ -36,6 +36,7 @@ EXEMPT = (
     Exempt("NetworkPolicy", "alertmanager", "networkpolicy-targets-pod", _OPERATORS_PODS, "monitoring"),
     Exempt("Service", "alertmanager", "service-targets-pod", _OPERATORS_PODS, "monitoring"),
     Exempt("Deployment", "cnpg-controller-manager", "CKV_K8S_38", _ASKS_THE_API, "cnpg-system"),
+    Exempt("ClusterRole", "cnpg-manager", "CKV_K8S_155", "the operator gives its webhooks the certificate it has made"),
 )
 
 
