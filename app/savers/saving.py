@@ -6,7 +6,7 @@ The same event always makes the same row, under the same id.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from operator import attrgetter
+from operator import attrgetter, itemgetter
 from typing import Any
 
 from prometheus_client import Counter, Histogram
@@ -31,8 +31,6 @@ Row = dict[str, Any]
 
 _COUNTED = {"preserve_rowcount": True}
 """SQLAlchemy keeps the number of rows that an INSERT has written only if it is told to."""
-
-_granted_at = attrgetter("granted_at")
 
 
 def save_ownerships(database: Engine) -> Save:
@@ -84,17 +82,17 @@ def saving(database: Engine) -> Iterator[Connection]:
 
 
 def ownership_rows(events: Sequence[RewardGranted]) -> list[Row]:
-    """Who owns which character, and by which scan it was earned first."""
-    return _one_each(
-        sorted(events, key=_granted_at, reverse=True),
-        lambda event: {"source": "scan", "task_id": event.task_id, "granted_at": event.granted_at},
-    )
+    """Who owns which character, and by which scan. Of several rows with one id, PostgreSQL keeps the first.
+
+    The later ones are needed too: it leaves out those from before an erasure.
+    """
+    return _rows(events, lambda event: {"source": "scan", "task_id": event.task_id, "granted_at": event.granted_at})
 
 
 def user_character_rows(events: Sequence[RewardGranted]) -> list[Row]:
-    """The user's copy of each character, as it was granted last."""
-    return _one_each(
-        sorted(events, key=_granted_at),
+    """The user's copy of each character, as it was granted last: one INSERT cannot update a row twice."""
+    rows = _rows(
+        events,
         lambda event: {
             "name": event.character.name,
             "type_label": event.character.type,
@@ -102,19 +100,20 @@ def user_character_rows(events: Sequence[RewardGranted]) -> list[Row]:
             "updated_at": event.granted_at,
         },
     )
+    return list({row["id"]: row for row in rows}.values())
 
 
-def _one_each(events: Iterable[RewardGranted], values: Callable[[RewardGranted], Row]) -> list[Row]:
-    """A row for each user and character, by the last of their events: one INSERT cannot update a row twice.
+def _rows(events: Iterable[RewardGranted], values: Callable[[RewardGranted], Row]) -> list[Row]:
+    """A row for each event, by id and then by time.
 
     They are in one order for all: two processes that write the same ones then wait for each other, and cannot lock
     each other out.
     """
-    rows = {}
-    for event in events:
+    rows = []
+    for event in sorted(events, key=attrgetter("granted_at")):
         key = {"user_id": event.user_id, "character_code": event.character.code}
-        rows[ownership_id(**key)] = key | values(event)
-    return [{"id": row_id, **rows[row_id]} for row_id in sorted(rows)]
+        rows.append({"id": ownership_id(**key), **key, **values(event)})
+    return sorted(rows, key=itemgetter("id"))
 
 
 def traced(queue: str, save: Save, system: str = "rabbitmq") -> Save:

@@ -218,6 +218,20 @@ def test_late_messages_and_replays_bring_nothing_back(
     assert (user, "char-paper") in rows.granted, "a late message has used the character up"
 
 
+def test_a_batch_with_grants_from_before_and_after_an_erasure_keeps_the_later_one(
+    application: Application, database: Engine, rows: Rows
+) -> None:
+    user = rows.user(0)
+    earn(application, user)
+    _, before = events_of(application, user)
+    erase_user(database, user)
+    earn(application, user)
+    _, after = events_of(application, user)
+    application.query(f"DELETE FROM character_ownerships WHERE user_id = '{user}'")
+    save_ownerships(database)([before, after])
+    assert rows.query(f"SELECT task_id::text FROM character_ownerships WHERE user_id = '{user}'") == [(after.task_id,)]
+
+
 def test_an_erasure_waits_for_a_batch_that_is_being_saved(
     application: Application, scans: Scans, database: Engine, rows: Rows
 ) -> None:

@@ -38,11 +38,11 @@ def test_the_same_ownership_has_the_same_id_in_both_tables() -> None:
     assert owned["id"] != ownership_rows([event(user="u2")])[0]["id"]
 
 
-def test_one_insert_has_each_row_once() -> None:
+def test_of_two_grants_the_first_is_owned_and_the_last_is_copied() -> None:
     first, second = event(name="alt"), event(name="neu", minutes=1)
     for events in ([first, second], [second, first]):
-        [owned], [copy] = ownership_rows(events), user_character_rows(events)
-        assert owned["task_id"] == first.task_id, "the scan that earned it first"
+        owned, [copy] = ownership_rows(events), user_character_rows(events)
+        assert [row["task_id"] for row in owned] == [first.task_id, second.task_id], "the first may have been erased"
         assert copy["name"] == "neu", "PostgreSQL refuses to update a row twice in one statement"
 
 
