@@ -15,6 +15,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata: {name: cnpg-manager, namespace: cnpg-system}
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: cnpg-manager}
+rules:
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations]
+    verbs: [get, patch]
+---
 apiVersion: v1
 kind: Service
 metadata: {name: cnpg-webhook-service, namespace: cnpg-system}
