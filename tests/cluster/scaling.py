@@ -58,15 +58,22 @@ class Autoscaled:
     def scale_down_at_once(self) -> Json:
         """Takes the five minutes of waiting out of its ScaledObject. Returns the pod that is then told to end."""
         behavior = {"scaleDown": {"stabilizationWindowSeconds": 0}}
-        spec = {"cooldownPeriod": 0, "advanced": {"horizontalPodAutoscalerConfig": {"behavior": behavior}}}
-        patch = ("--type=merge", f"--patch={json.dumps({'spec': spec})}")
-        self.shell.kubectl("patch", "scaledobject", self.name, f"--namespace={self.namespace}", *patch)
+        self._patch({"advanced": {"horizontalPodAutoscalerConfig": {"behavior": behavior}}})
 
         def ending() -> list[Json]:
             return [pod for pod in self.pods if "deletionTimestamp" in pod["metadata"]]
 
         [pod] = wait_for(f"a pod of {self.name} to be told to end", ending, SCALING_SECONDS, every_seconds=0.5)
         return pod
+
+    def scale_to_zero_at_once(self) -> None:
+        """Only for a queue that stays empty: the broker's count is some seconds old, and KEDA acts on it."""
+        self._patch({"cooldownPeriod": 0})
+        self.wait_for_pods(0)
+
+    def _patch(self, spec: Json) -> None:
+        patch = ("--type=merge", f"--patch={json.dumps({'spec': spec})}")
+        self.shell.kubectl("patch", "scaledobject", self.name, f"--namespace={self.namespace}", *patch)
 
     def wait_for_end_of(self, pod: Json) -> None:
         def is_gone() -> bool:

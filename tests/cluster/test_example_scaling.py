@@ -142,7 +142,7 @@ def test_a_backlog_adds_workers_and_scaling_down_interrupts_no_task(shell: Shell
     assert any(f"[{task}] succeeded" in while_it_ended for task in last), last_words
     assert results(shell, last) == [LAST_SECONDS] * MOST
 
-    workers.wait_for_pods(0)
+    workers.scale_to_zero_at_once()
     counts = deliveries(shell.pods("mq", "rabbitmq"), "shop", ["reports"])
     assert counts == Counter(delivered=BACKLOG + MOST, acknowledged=BACKLOG + MOST, redelivered=0)
 
