@@ -194,8 +194,8 @@ def _setting(key: str, stack: Mapping[str, Any], settings: Mapping[str, str]) ->
 
 
 def kafka_values(image: Callable[[str], str]) -> dict[str, str]:
-    """Plain values by key that name the lab's Kafka (addons/kafka.yaml). One image has Debezium as well."""
-    return {"kafkaBootstrap": "kafka.kafka.svc:9092", "kafkaConnectImage": image("kafka")}
+    """Plain values by key that name the lab's Kafka (addons/kafka.yaml): one broker, whose image has Debezium too."""
+    return {"kafkaBootstrap": "kafka.kafka.svc:9092", "kafkaReplicas": "1", "kafkaConnectImage": image("kafka")}
 
 
 PINNED_MANIFESTS = {f"{NAMESPACE}:{key}Sha256": tool for key, tool in _MANIFEST_KEYS.items()}
