@@ -23,6 +23,8 @@ from tests.common.rewards import CAN, Pair, Rows, assert_all_granted_once, asser
 pytestmark = pytest.mark.long
 
 PRINTED = "python -m lab up --set eventBus=kafka"
+NAMESPACE_URN = "urn:pulumi:prod::eco2::eco2:namespaces:Namespaces$kubernetes:core/v1:Namespace::namespace-events"
+"""Prod protects it, as it does every namespace."""
 SERVERS = "kafka.kafka.svc:9092"
 PARTS = {
     "kafka-connect": ("events", "app.kubernetes.io/component=kafka-connect"),
@@ -41,12 +43,15 @@ AROUND_FAILOVER = 15
 def by_kafka(lab: Lab, pytestconfig: pytest.Config) -> Iterator[None]:
     """The lab's stack with Kafka, until the tests of this module have run."""
     traced = [f"--set={key}={value}" for key, value in TRACING.items()]
-    stack = ["--stack=prod", "--set=highAvailability=true"] if pytestconfig.getoption("--high-availability") else traced
+    is_prod = pytestconfig.getoption("--high-availability")
+    stack = ["--stack=prod", "--set=highAvailability=true"] if is_prod else traced
     try:
         run_lab(*PRINTED.split()[3:], *stack)
         lab.wait_until_well()
         yield
     finally:
+        if is_prod:
+            lab.shell("pulumi", "state", "unprotect", NAMESPACE_URN, "--stack=prod", "--yes")
         run_lab("up", *stack)
         lab.wait_until_well()
 
