@@ -38,11 +38,11 @@ class Authority:
         return self.directory / "ca.key"
 
     def issue(self, *names: str) -> Certificate:
-        """A server's certificate for these DNS names."""
+        """A server's certificate for these DNS names or IPv4 addresses."""
         file = self.directory / names[0]
         made = Certificate(file.with_name(f"{file.name}.crt"), file.with_name(f"{file.name}.key"))
         request, extensions = file.with_name(f"{file.name}.csr"), file.with_name(f"{file.name}.ext")
-        alternatives = ",".join(f"DNS:{name}" for name in names)
+        alternatives = ",".join(f"{'IP' if name.replace('.', '').isdigit() else 'DNS'}:{name}" for name in names)
         extensions.write_text(f"extendedKeyUsage=serverAuth\nsubjectAltName={alternatives}\n")
         _openssl("req", "-new", *_KEY, "-subj", "/CN=server", "-keyout", str(made.key), "-out", str(request))
         signer = ("-CA", str(self.certificate), "-CAkey", str(self._key), "-extfile", str(extensions))

@@ -37,6 +37,7 @@ SUPPORT = {
     "processes.py",
     "reader.py",
     "reference.py",
+    "registry.py",
     "releases.py",
     "reachability.py",
     "workloads.py",
