@@ -1,0 +1,58 @@
+"""What a check has found, and how it is printed."""
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+
+class State(StrEnum):
+    OK = "ok"
+    WARNING = "warning"
+    FAILED = "failed"
+
+
+@dataclass(frozen=True)
+class Finding:
+    """Setup writes ``settings`` where the stack has not chosen others. Doctor prints them."""
+
+    subject: str
+    state: State
+    text: str
+    """A complete sentence."""
+    settings: Mapping[str, str] = field(default_factory=dict)
+    """The values that mend it. A key without a namespace is Eco²'s."""
+    command: str = ""
+    """A command that mends it, or shows more."""
+
+    def line(self, stack: str) -> str:
+        """With the remedy, as commands for this stack."""
+        commands = [set_command(stack, key, value) for key, value in self.settings.items()]
+        remedy = " && ".join(filter(None, [*commands, self.command]))
+        return printable(f"{self.state:<8}{self.subject}: {self.text}" + (f" Run: {remedy}" if remedy else ""))
+
+
+def ok(subject: str, text: str) -> Finding:
+    return Finding(subject, State.OK, text)
+
+
+def warning(subject: str, text: str, settings: Mapping[str, str] | None = None, command: str = "") -> Finding:
+    return Finding(subject, State.WARNING, text, settings or {}, command)
+
+
+def failed(subject: str, text: str, settings: Mapping[str, str] | None = None, command: str = "") -> Finding:
+    return Finding(subject, State.FAILED, text, settings or {}, command)
+
+
+def full_key(key: str) -> str:
+    return key if ":" in key else f"eco2:{key}"
+
+
+def set_command(stack: str, key: str, value: str) -> str:
+    word = shlex.quote(value) if value else '""'
+    return f"pulumi config set --stack {shlex.quote(stack)} {full_key(key)} {word}"
+
+
+def printable(text: str) -> str:
+    """One line without control characters: a cluster's text must not steer the terminal."""
+    return "".join(character if character.isprintable() else " " for character in text)

@@ -1,0 +1,50 @@
+"""What Eco²'s program makes of a stack's settings, found out by the program's own code."""
+
+import asyncio
+import contextlib
+import io
+from collections.abc import Mapping
+
+import pulumi.runtime
+
+from infra.config import settings
+from infra.library.checks import SettingsError
+from lab.own_cluster.stack import Stack, as_text
+
+_SECRET = "https://secret.invalid/0123456789"
+_PASSWORD = "0" * 16
+_IMAGE = "unset:0"
+_LATER = {"appImage": _IMAGE, "modelImage": _IMAGE, "imageDigests": "optional"}
+"""Images have checks of their own."""
+_UNLESS_SET = {"redisPassword": _PASSWORD, "postgresPassword": _PASSWORD, "modelApiKey": ""}
+"""So have missing secrets."""
+_AWS = {"awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003", "awsClusterSecurityGroupId": "sg-00000001"}
+
+
+def read(stack: Stack) -> settings.Settings:
+    """With stand-ins for secrets, and for what other checks ask for. Raises ``SettingsError``."""
+    missing = {key: value for key, value in (_UNLESS_SET | _AWS).items() if not stack.is_chosen(key)}
+    later = {key: value for key, value in _LATER.items() if key == "imageDigests" or not stack.get(key)}
+    filled = stack.with_settings(missing | later)
+    values = {key: as_text(value) for key, value in {**filled.declared, **filled.config}.items()}
+    secrets = [key for key in filled.config if filled.is_secret(key)]
+    values |= {key: _SECRET if key.endswith("Url") else _PASSWORD for key in secrets}
+    # A plain password would be checked later, by a task that nobody waits for.
+    values |= {"eco2:redisPassword": _PASSWORD, "eco2:postgresPassword": _PASSWORD}
+    # Without an engine, Pulumi prints the program's warnings. The checks have their own.
+    with contextlib.redirect_stderr(io.StringIO()):
+        return asyncio.run(_load(values, secrets))
+
+
+async def _load(values: Mapping[str, str], secrets: list[str]) -> settings.Settings:
+    """Pulumi keeps its configuration in the task's context, and its secrets need an event loop."""
+    pulumi.runtime.set_all_config(dict(values), secrets)
+    try:
+        return settings.load()
+    except (pulumi.ConfigTypeError, pulumi.ConfigMissingError) as error:
+        raise SettingsError(str(error)) from None
+
+
+def images_run(stack: Stack) -> dict[str, str]:
+    """The images of Eco²'s stack by key; "" for one that is not set, or is its manifest's. Raises ``SettingsError``."""
+    return {key: stack.get(key) for key in read(stack).images_run()}
