@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 import pulumi
 
-from ..checks import _PASSWORD, SettingsError, check_name
+from ..checks import _PASSWORD, SettingsError, _listed, check_name
 from ..cluster import Cluster
 from ..kubernetes.flows import Flow, Namespace
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
@@ -95,7 +95,7 @@ class Redis(pulumi.ComponentResource):
 def _check_names(name: str, namespace: str, clients: Sequence[str]) -> None:
     check_name("The name of a Redis", name, replicated.LONGEST_NAME)
     check_name("namespace", namespace)
-    if isinstance(clients, str) or not clients:
+    if not _listed("clients", clients):
         raise SettingsError(f"clients must list the namespaces that may connect, such as ['shop'] (got {clients!r}).")
     for client in clients:
         check_name("Each of clients", client)
