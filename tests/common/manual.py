@@ -52,7 +52,7 @@ NOT_HERE = {
     r"docker compose up": "there is no Docker engine: a test runs Docker's client on the socket of Podman",
     r"python -m infra\.manifests pin ": "GitHub is out of reach",
     r"(cd|pip install) ": "tests install the package with uv, from a wheel and by a local address",
-    r"kubectl -n events |.* --consumer kafka$": "the lab has no Kafka",
+    r"kubectl -n events |.* --consumer kafka$": "only a stack with Kafka has these",
     r"kubectl -n shop ": "its stack is an example of its own, which tests/cluster/test_example*.py run",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",
     r"kubectl -n cnpg-system |kubectl -n postgres \w+ \w+\.postgresql\.cnpg\.io": (
