@@ -85,12 +85,20 @@ def up(checkout: Checkout, options: Options) -> None:
             images.prune()
         # The nodes have their images, so others may build while the stack is deployed.
         references = {key: reference for key, (reference, _) in own_images.items()}
-        outputs = deploy(cluster, options, needs, references, phases) if options.deploy else {}
+        outputs: Mapping[str, object] = {}
+        if options.deploy:
+            outputs = deploy(cluster, options, needs, references, phases)
+        else:
+            with phases.phase("Pulumi and manifests"):
+                Stack(checkout, options.stack, {}, cluster.programs, cluster.pinned_image, cluster.manifests).equip()
     say(phases.summary())
+    environment = f'eval "$({"eco2" if checkout.called_in else "python -m lab"} env)"'
+    if not options.deploy:
+        say(f"For the lab's kubectl and pulumi:\n{environment}")
     if url := outputs.get(API_OUTPUT):
         say(f"API {url}")
     if command := outputs.get(TRY_OUTPUT):
-        say(f'Try it:\neval "$({"eco2" if checkout.called_in else "python -m lab"} env)"\n{command}')
+        say(f"Try it:\n{environment}\n{command}")
 
 
 def own_image(checkout: Checkout, images: ImageBuilder) -> tuple[str, Path]:

@@ -52,26 +52,38 @@ class Stack:
 
     def deploy(self) -> Mapping[str, object]:
         """Bring the stack to what this checkout says; returns its outputs. Raises ``LabError``."""
-        self._prepare()
+        values = self._install()
+        self.write_environment(self.workspace.environment)
+        self.workspace.configure({**values, **self.settings}, self.secrets)
         self._update()
         outputs: dict[str, object] = json.loads(self.workspace.pulumi("stack", "output", "--json"))
-        self.write_environment({API_OUTPUT.upper(): str(outputs.get(API_OUTPUT, ""))})
+        self.write_environment({**self.workspace.environment, API_OUTPUT.upper(): str(outputs.get(API_OUTPUT, ""))})
         return outputs
 
-    def write_environment(self, more: Mapping[str, str]) -> None:
+    def equip(self) -> None:
+        """Deploy nothing, but provide what a deployment by hand needs: programs, manifests and ``.lab/env``.
+
+        The environment names no stack, so Pulumi takes the one that the user selects. That of a stack which the lab
+        has deployed before stays as it is. Raises ``LabError``.
+        """
+        self._install()
+        if not self.checkout.environment.exists():
+            self.write_environment({k: v for k, v in self.workspace.environment.items() if k != "PULUMI_STACK"})
+
+    def write_environment(self, variables: Mapping[str, str]) -> None:
         """Write ``.lab/env``."""
         inherited = os.environ["PATH"]
         lines = []
-        for name, value in {**self.workspace.environment, **more}.items():
+        for name, value in variables.items():
             kept = value.removesuffix(inherited) if name == "PATH" else value
             lines.append(f"export {name}={shlex.quote(kept)}" + ('"$PATH"' if name == "PATH" else ""))
         self.checkout.environment.write_text("\n".join([*lines, ""]))
 
-    def _prepare(self) -> None:
+    def _install(self) -> dict[str, str]:
+        """Put Pulumi and the operators' manifests in place; returns the lab's settings, which name the manifests."""
         self._drop_dead_locks()
         self.workspace.install(["kubernetes"])
-        self.write_environment({})
-        self.workspace.configure({**lab_values(self.image, self._manifest), **self.settings}, self.secrets)
+        return lab_values(self.image, self._manifest)
 
     def _manifest(self, tool: str) -> Path:
         file = self.checkout.manifests / f"{tool}.yml"

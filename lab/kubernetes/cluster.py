@@ -29,7 +29,7 @@ from lab.teardown import remove_data
 
 _MODULES = ("k8s.io/kubernetes", "github.com/containerd/containerd/v2", "go.etcd.io/etcd/server/v3")
 """What the nodes' programs are built from."""
-_FORM = "3:"
+_FORM = "4:"
 """Begins the hashes of what nodes are started from."""
 _PART_OF = "app.kubernetes.io/part-of"
 _API_SECONDS = 90

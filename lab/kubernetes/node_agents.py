@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lab.kubernetes.cgroups import kubelet_root
-from lab.kubernetes.nodes import DNS_ADDRESS, POD_RANGE, Node
+from lab.kubernetes.nodes import BRIDGE_ADDRESS, DNS_ADDRESS, POD_RANGE, REGISTRY, REGISTRY_PORT, Node
 from lab.kubernetes.pki import Pki
 from lab.kubernetes.process import Process
 from lab.netpol import cni
@@ -98,6 +98,7 @@ class Agents:
         """The configuration files, by path below ``files``."""
         return {
             "containerd.toml": containerd_configuration(self.files, self.pause_image),
+            f"registries/{REGISTRY}/hosts.toml": f'server = "http://{BRIDGE_ADDRESS}:{REGISTRY_PORT}"\n',
             "cni/10-eco2.conflist": json.dumps(pod_network(self.node), indent=1),
             f"cni-programs/{_NETPOL_PLUGIN}": f"#!/bin/sh\nexec {_PYTHON} -SE {cni.__file__}\n",
             "resolv.conf": "",
@@ -128,7 +129,7 @@ class Agents:
             "cgroupRoot": kubelet_root(self.node.name),
             "enforceNodeAllocatable": [],
             "evictionHard": {"memory.available": "100Mi"},
-            # Images come from the lab, not from a registry: one that is removed would not come back.
+            # The lab's own images come from no registry: one that is removed would not come back.
             "imageGCHighThresholdPercent": 100,
             "nodeStatusUpdateFrequency": "4s",
             # What crashes is started again at once, and not after up to five minutes: whoever breaks things here waits.
@@ -176,6 +177,9 @@ version = 3
 
 [plugins.'io.containerd.cri.v1.images'.pinned_images]
   sandbox = "{pause_image}"
+
+[plugins.'io.containerd.cri.v1.images'.registry]
+  config_path = "{files / "registries"}"
 
 [plugins.'io.containerd.cri.v1.runtime']
   # Without CAP_SYS_RESOURCE a score below the daemon's own cannot be set, and containers would not start.

@@ -14,6 +14,9 @@ BRIDGE_ADDRESS = NODE_RANGE[1]
 API_SERVICE_ADDRESS = SERVICE_RANGE[1]
 DNS_ADDRESS = SERVICE_RANGE[10]
 API_PORT = 6443
+REGISTRY_PORT = 5000
+REGISTRY = f"localhost:{REGISTRY_PORT}"
+"""Images of this registry are those of this machine's: the nodes ask for them at the bridge's address."""
 CONTROL = "control"
 
 

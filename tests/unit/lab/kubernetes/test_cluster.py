@@ -19,13 +19,13 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
     """A cluster that was started from what this checkout says, and whose API server answers."""
     unused: Any = None
     found = Cluster(Checkout(tmp_path), "dev", {}, unused, unused)
-    found.__dict__["content"] = "3:this"
+    found.__dict__["content"] = "4:this"
     monkeypatch.setattr(cluster, "_ANSWER_SECONDS", 1)
     monkeypatch.setattr(Cluster, "_check_api", lambda self: None)
     return found
 
 
-def recorded(here: Cluster, content: str = "3:this") -> Record:
+def recorded(here: Cluster, content: str = "4:this") -> Record:
     return Record(checkout=str(here.checkout.root), stack="dev", content=content)
 
 
@@ -34,7 +34,7 @@ def test_a_lab_that_answers_is_kept(here: Cluster) -> None:
 
 
 def test_a_lab_of_other_sources_is_not_kept(here: Cluster) -> None:
-    assert here.why_not(recorded(here, content="3:that")) == "it was started from something else"
+    assert here.why_not(recorded(here, content="4:that")) == "it was started from something else"
 
 
 def test_a_lab_of_an_earlier_version_goes_on(here: Cluster) -> None:
