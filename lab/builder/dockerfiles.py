@@ -9,8 +9,8 @@ from pathlib import Path
 
 from lab.commands import run, succeeds
 
-_CERTIFICATES = Path("/etc/ssl/certs")
-_BUNDLE = _CERTIFICATES / "ca-certificates.crt"
+CERTIFICATES = Path("/etc/ssl/certs")
+_BUNDLE = CERTIFICATES / "ca-certificates.crt"
 _PIP_SETTINGS = ("index-url", "extra-index-url", "trusted-host", "proxy", "timeout", "retries", "cert", "client-cert")
 """Settings of this machine's pip that also hold inside a build: how to reach the package index."""
 
@@ -40,9 +40,9 @@ class Buildah:
     def build(self, context: Path, *options: str, name: str, scratch: Path) -> str:
         """Build ``context`` with these ``options`` of buildah; returns the image's ID."""
         pip_configuration, identity = scratch / "pip.conf", scratch / "id"
-        pip_configuration.write_text(pip_settings(_pip_configuration()))
+        pip_configuration.write_text(pip_settings(machines_pip_settings()))
         maven = [f"--secret=id=maven,src={file}" for file in _MAVEN_SETTINGS if file.is_file()][:1]
-        mounts = (f"{_CERTIFICATES}:{_CERTIFICATES}:ro", f"{pip_configuration}:/etc/pip.conf:ro")
+        mounts = (f"{CERTIFICATES}:{CERTIFICATES}:ro", f"{pip_configuration}:/etc/pip.conf:ro")
         run(
             [
                 *(*self._command, "bud", "--isolation", "chroot", "--layers", "--pull-never"),
@@ -71,7 +71,7 @@ class Buildah:
             run([*self._command, "rmi", "--force", *stale])
 
 
-def _pip_configuration() -> str:
+def machines_pip_settings() -> str:
     """An environment that uv has made has no pip, but the machine may have one."""
     pip = [sys.executable, "-m", "pip"] if find_spec("pip") else [shutil.which("pip3") or "pip"]
     try:

@@ -1,0 +1,64 @@
+"""A Podman that builds the Dockerfiles as they are, on the lab's stand-ins for the public images of Python."""
+
+from contextlib import closing
+from pathlib import Path
+
+from lab import packages
+from lab.builder.cache import Cache
+from lab.builder.dockerfiles import CERTIFICATES, machines_pip_settings, pip_settings
+from lab.builder.images import IMAGES, PROJECT_BASE, ImageBuilder
+from lab.builder.tools import ToolBuilder
+from lab.commands import run
+from lab.containers.podman import PACKAGES
+from lab.layout import cache_root
+from tests.common.clients import ROOT
+
+_STAND_INS = {"python-builder": "python:3.13", PROJECT_BASE: "python:3.13-slim"}
+
+_FILES = {
+    "CONTAINERS_CONF": """
+[containers]
+volumes = ["{certificates}:{certificates}:ro", "{folder}/pip.conf:/etc/pip.conf:ro"]
+[engine]
+cgroup_manager = "cgroupfs"
+events_logger = "none"
+""",
+    "CONTAINERS_STORAGE_CONF": """
+[storage]
+driver = "overlay"
+graphroot = "{folder}/root"
+runroot = "{folder}/run"
+[storage.options.overlay]
+skip_mount_home = "true"
+""",
+    "CONTAINERS_REGISTRIES_CONF": """
+unqualified-search-registries = ["docker.io"]
+[[registry]]
+location = "docker.io"
+blocked = true
+[[registry]]
+location = "{registry}"
+insecure = true
+""",
+}
+
+
+def podman_environment(folder: Path, registry: str) -> dict[str, str]:
+    """With these variables it keeps its files in ``folder``, and may push to ``registry`` by plain HTTP. Needs root."""
+    packages.install_missing(PACKAGES)
+    folder.mkdir(parents=True)
+    (folder / "pip.conf").write_text(pip_settings(machines_pip_settings()))
+    for variable, text in _FILES.items():
+        (folder / variable).write_text(text.format(folder=folder, registry=registry, certificates=CERTIFICATES))
+    environment = {variable: str(folder / variable) for variable in _FILES} | {"BUILDAH_ISOLATION": "chroot"}
+    cache, bases = Cache(cache_root()), [image for image in IMAGES if image.name in _STAND_INS]
+    with (
+        cache.locked(),
+        closing(ToolBuilder(cache, [])) as tools,
+        closing(ImageBuilder(cache, ROOT, tools, bases)) as images,
+    ):
+        images.start()
+        for name, public in _STAND_INS.items():
+            run(["podman", "load", "--quiet", "--input", images.archive(name)], environment=environment)
+            run(["podman", "tag", images.reference(name), f"docker.io/library/{public}"], environment=environment)
+    return environment
