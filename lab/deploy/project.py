@@ -70,9 +70,13 @@ def monitors(folder: Path) -> bool:
 
 def names(folder: Path, word: str) -> bool:
     """Whether the files of the project's program have this word."""
+    return any(re.search(rf"\b{word}\b".encode(), file.read_bytes()) for file in program_files(folder))
+
+
+def program_files(folder: Path) -> list[Path]:
+    """The Python files of the project's program, without those in folders below it."""
     main = folder / read(folder / "Pulumi.yaml").get("main", ".")
-    files = [main] if main.is_file() else main.glob("*.py")
-    return any(re.search(rf"\b{word}\b".encode(), file.read_bytes()) for file in files)
+    return [main] if main.is_file() else sorted(main.glob("*.py"))
 
 
 def _copies(root: Path, example: Path) -> dict[Path, Path]:

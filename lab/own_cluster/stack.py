@@ -45,8 +45,6 @@ class Stack:
         """The chosen value or else the default, as Pulumi gives it to the program. A secret reads as ""."""
         key = full_key(key)
         default = defaults().get(key.removeprefix("eco2:"), "")
-        if not self.is_eco2 and key in _LIBRARY_DEFAULTS:
-            default = ""
         return "" if self.is_secret(key) else as_text(self.config.get(key, self.declared.get(key, default)))
 
     def is_on(self, key: str) -> bool:
@@ -127,6 +125,8 @@ def load(folder: Path, name: str, file: Path | None = None) -> Stack:
     file = Path(os.path.abspath(file or own))
     content = read(file) if file.is_file() else {}
     declared = {key: _declared(value) for key, value in (project.get("config") or {}).items()}
+    if names(root, "cluster_from_config"):
+        declared = dict.fromkeys(_LIBRARY_DEFAULTS, "") | declared
     stack = Stack(
         name=name,
         folder=root,

@@ -1,0 +1,81 @@
+"""Which operators a stack installs, and whether their manifests are pinned."""
+
+import ast
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+from infra.library.checks import SettingsError
+from infra.library.kubernetes.manifests import Manifest, ManifestError, digest, read
+from lab.deploy.project import program_files
+from lab.own_cluster import program
+from lab.own_cluster.findings import Finding, failed, ok
+from lab.own_cluster.stack import Stack
+
+CLUSTER, TOPOLOGY = "clusterOperatorManifest", "topologyOperatorManifest"
+PROMETHEUS, POSTGRES = "prometheusOperatorManifest", "postgresOperatorManifest"
+
+_INSTALLED_BY = {
+    "RabbitMQ": (CLUSTER, TOPOLOGY),
+    "cluster_operator_args": (CLUSTER,),
+    "topology_operator_args": (TOPOLOGY,),
+    "Monitoring": (PROMETHEUS,),
+    "PostgreSQL": (POSTGRES,),
+}
+"""What a program of the library calls."""
+
+
+def installs(stack: Stack) -> list[str]:
+    """The keys of the manifests that the program reads. Raises ``SettingsError``."""
+    if not stack.is_eco2:
+        return list(dict.fromkeys(key for called in _installers(stack) for key in _INSTALLED_BY.get(called, ())))
+    settings = program.read(stack)
+    wanted = {
+        CLUSTER: settings.rabbitmq.own_operators,
+        TOPOLOGY: settings.rabbitmq.own_operators,
+        PROMETHEUS: settings.monitoring.operator,
+        POSTGRES: settings._installs_postgres_operator,
+    }
+    return [key for key, is_wanted in wanted.items() if is_wanted]
+
+
+def _installers(stack: Stack) -> Iterator[str]:
+    """The names that the program calls without ``install_operator=False`` or ``install_operators=False``."""
+    for file in program_files(stack.folder):
+        try:
+            tree = ast.parse(file.read_bytes(), file)
+        except SyntaxError as error:
+            raise SettingsError(f"{file}, line {error.lineno}: {error.msg}.") from None
+        for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
+            given = {keyword.arg: ast.unparse(keyword.value) for keyword in call.keywords}
+            if "False" not in (given.get("install_operator"), given.get("install_operators")):
+                yield ast.unparse(call.func).rpartition(".")[2]
+
+
+def needed(stack: Stack) -> list[Manifest]:
+    """The manifests that the program reads, with the stack's checksums. Raises ``SettingsError``."""
+    return [Manifest(key, stack.get(key), stack.get(f"{key}Sha256"), stack.folder) for key in installs(stack)]
+
+
+def check_manifests(stack: Stack) -> Iterator[Finding]:
+    for manifest in needed(stack):
+        key = manifest.key
+        try:
+            if manifest.sha256:
+                _verify(manifest)
+                yield ok(key, f"{manifest.location} has the pinned checksum.")
+            else:
+                checksum = _checksum(manifest.location, stack.folder)
+                yield failed(key, f"{manifest.location} is not pinned.", {f"{key}Sha256": checksum})
+        except ManifestError as error:
+            yield failed(key, str(error).replace("<stack>", stack.name))
+
+
+@cache
+def _checksum(location: str, folder: Path) -> str:
+    return digest(read(location, folder))
+
+
+@cache
+def _verify(manifest: Manifest) -> None:
+    manifest.verified()
