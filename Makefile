@@ -19,7 +19,7 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Hundreds of modules of Pulumi's SDKs are imported by each of many processes: compiled once, not every time.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests sbom chaos bench compare lint lint-python lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench compare lint lint-python lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 10
@@ -58,8 +58,8 @@ test: python ## Lint, types, unit tests, and the application in containers as it
 	@$(MAKE) --no-print-directory containers WHICH='$(IN_TEST)'  # by itself: people, and tests of what they see, wait for seconds
 
 test-cluster: preflight ## What needs root, Go, Kubernetes, the operators or Pulumi: make test-cluster [ONLY=network,tls]
-	@$(MAKE) --no-print-directory --jobs=2 images environment checkov
-	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) manifests previews lint-workflows)
+	@$(MAKE) --no-print-directory --jobs=2 images environment checkov $(if $(ONLY),,opentofu)
+	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) manifests previews aws lint-workflows)
 	@$(if $(ONLY)$(TOGETHER),,$(MAKE) --no-print-directory unit containers WHICH=privileged)
 	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(OR_NONE)
 	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
@@ -115,6 +115,13 @@ previews: $(VENV)/installed
 manifests: $(VENV)/installed checkov
 	@$(RUN)/pytest $(MARK) tests/render
 
+aws: $(VENV)/installed opentofu $(if $(MARK),,$(VENV)-ministack/installed) ## What Terraform's AWS provider says of prod's resources, as root; also in an emulator: make aws [MARK=]
+	@$(RUN)/pytest $(MARK) tests/aws
+
+opentofu:
+	@$(PYTHON) -m lab.packages iproute2
+	@$(PYTHON) -m tests.aws.programs
+
 sbom: $(VENV)/installed ## What the app's image is made of, as CycloneDX: make sbom [OUT=.lab/sbom/app.cdx.json]
 	@$(RUN)/python -m lab sbom --out '$(OUT)'
 OUT := .lab/sbom/app.cdx.json
@@ -151,6 +158,7 @@ lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes i
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/builder/conda_client/requirements.in -o lab/builder/conda_client/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.13 lab/envoy/requirements.in -o lab/envoy/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/aws/requirements.in -o tests/aws/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/bench/requirements.in -o tests/bench/requirements.lock
 	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
 	@$(PYTHON) -m lab.packages maven
@@ -198,6 +206,13 @@ $(VENV)-checkov/installed: tests/render/requirements.lock | $(VENV)/installed
 	@echo "installing checkov into $(VENV)-checkov ..."
 	@$(PYTHON) -m venv --clear --without-pip $(VENV)-checkov
 	@$(UV) install --python $(VENV)-checkov $(AS_LOCKED) tests/render/requirements.lock
+	@touch $@
+
+# The emulator of AWS. By itself, because it starts containers where it finds the package `docker`.
+$(VENV)-ministack/installed: tests/aws/requirements.lock | $(VENV)/installed
+	@echo "installing MiniStack into $(VENV)-ministack ..."
+	@$(PYTHON) -m venv --clear --without-pip $(VENV)-ministack
+	@$(UV) install --python $(VENV)-ministack $(AS_LOCKED) tests/aws/requirements.lock
 	@touch $@
 
 # The product's rivals, which are none of its dependencies.

@@ -116,7 +116,7 @@ class Recording:
         return [self.by_urn[urn] for urn in seen if urn in self.by_urn]
 
 
-class _Echo(Mocks):
+class Echo(Mocks):
     """Every resource comes out as it went in, as in a preview without a cluster."""
 
     def call(self, args: Any) -> tuple[dict[str, Any], None]:
@@ -133,8 +133,8 @@ def _made_by_aws(args: MockResourceArgs) -> dict[str, Any]:
 
 
 class _Monitor(MockMonitor):
-    def __init__(self, recording: Recording) -> None:
-        super().__init__(_Echo())
+    def __init__(self, recording: Recording, mocks: Mocks) -> None:
+        super().__init__(mocks)
         self.recording = recording
 
     def RegisterResource(self, request: Any) -> Any:
@@ -169,7 +169,9 @@ def _plain(value: Any, path: str, secrets: set[str]) -> Any:
     return {key: _plain(item, f"{path}.{key}".lstrip("."), secrets) for key, item in value.items()}
 
 
-def record(program: Callable[[], object], config: Mapping[str, Any] | None = None, stack: str = "dev") -> Recording:
+def record(
+    program: Callable[[], object], config: Mapping[str, Any] | None = None, stack: str = "dev", mocks: type[Echo] = Echo
+) -> Recording:
     """Runs ``program`` on a new engine. What it raises, now or in an ``apply``, is raised here."""
     recording = Recording()
 
@@ -184,7 +186,8 @@ def record(program: Callable[[], object], config: Mapping[str, Any] | None = Non
         # What fails is raised below. Hundreds of futures that waited for it would each tell of it again, pages in all.
         loop.set_exception_handler(lambda _loop, _context: None)
         asyncio.set_event_loop(loop)
-        pulumi.runtime.set_mocks(_Echo(), project="eco2", stack=stack, preview=False, monitor=_Monitor(recording))
+        monitor = _Monitor(recording, mocks())
+        pulumi.runtime.set_mocks(monitor.mocks, project="eco2", stack=stack, preview=False, monitor=monitor)
         pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()}, ENCRYPTED)
         pulumi.runtime.test(program_then_outputs)()
 
@@ -260,11 +263,11 @@ IMAGES = {
 
 
 @functools.cache
-def run_stack(stack: str, **overlay: Any) -> Recording:
+def run_stack(stack: str, mocks: type[Echo] = Echo, /, **overlay: Any) -> Recording:
     """The recording of a stack, with settings laid over its file. Made once each, because tests only read it."""
-    program = ROOT / "stacks" / "__main__.py"
+    program, config = ROOT / "stacks" / "__main__.py", stack_config(stack, **overlay)
     try:
-        return record(lambda: runpy.run_path(str(program), run_name="__main__"), stack_config(stack, **overlay), stack)
+        return record(lambda: runpy.run_path(str(program), run_name="__main__"), config, stack, mocks)
     finally:
         # The program does without, because it ends soon.
         gc.enable()

@@ -9,6 +9,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 SUPPORT = {
+    "account.py",
     "application.py",
     "collector.py",
     "conftest.py",
@@ -22,6 +23,7 @@ SUPPORT = {
     "clients.py",
     "database.py",
     "docker_compose.py",
+    "emulator.py",
     "environment.py",
     "fault_hooks.py",
     "faults.py",
@@ -30,6 +32,7 @@ SUPPORT = {
     "load.py",
     "monitoring.py",
     "newcomer.py",
+    "opentofu.py",
     "outages.py",
     "package.py",
     "pages.py",
@@ -37,6 +40,7 @@ SUPPORT = {
     "manual.py",
     "privileges.py",
     "processes.py",
+    "programs.py",
     "reader.py",
     "reference.py",
     "registry.py",
@@ -47,12 +51,14 @@ SUPPORT = {
     "replicated.py",
     "restored.py",
     "rewards.py",
+    "sandbox.py",
     "scaling.py",
     "sentinels.py",
     "schemas.py",
     "servers.py",
     "shop.py",
     "topics.py",
+    "translation.py",
     "usability.py",
     "wire.py",
 }

@@ -1,0 +1,111 @@
+"""OpenTofu with Terraform's AWS provider, in the sandbox."""
+
+import json
+import re
+import subprocess
+from collections.abc import Mapping
+from functools import cached_property
+from pathlib import Path
+
+import pytest
+
+from tests.aws import programs
+from tests.aws.sandbox import Sandbox
+from tests.aws.translation import Json
+
+_SOURCE = "hashicorp/aws"
+_REATTACH = re.compile(r"TF_REATTACH_PROVIDERS='(.+)'")
+_CALL = re.compile(r'^\{.*"rpc\.method".*\}$', re.MULTILINE)
+_PROVIDER = {"skip_metadata_api_check": True, "max_retries": 5}
+"""The emulator closes a connection now and then. By default, the provider would try for an hour."""
+WITHOUT_ACCOUNT = {"skip_credentials_validation": True, "skip_requesting_account_id": True}
+"""Arguments of the provider with which it plans new resources and calls nobody."""
+
+
+class OpenTofu:
+    """The provider is started once, and every command attaches to it, so that there is no ``tofu init``."""
+
+    def __init__(self, sandbox: Sandbox, **logging: str) -> None:
+        self._sandbox = sandbox
+        self._programs = programs.installed()
+        [provider] = self._programs.rglob("terraform-provider-aws_v*")
+        self._log = sandbox.serve("provider", provider, "-debug", ready=_REATTACH.search, **logging)
+        # By the short name, which OpenTofu completes with its own host and not with Terraform's.
+        [attachment] = json.loads(_REATTACH.findall(self._log.read_text())[0]).values()
+        self._attach = json.dumps({_SOURCE: attachment})
+
+    @cached_property
+    def schemas(self) -> Json:
+        """Of all types of resources."""
+        folder = self.write("schemas", {})
+        [provider] = json.loads(self._output(folder, "providers", "schema", "-json"))["provider_schemas"].values()
+        return dict(provider["resource_schemas"])
+
+    def write(self, name: str, module: Json, **provider: object) -> Path:
+        """The folder of a root module. A state that it has stays."""
+        return self._file(name, module | {"provider": {"aws": _PROVIDER | provider}})
+
+    def objections(self, name: str, modules: Mapping[str, Json]) -> dict[str, list[str]]:
+        """Errors and warnings of one plan that creates all these modules, by module. It needs no emulator."""
+        for child, module in modules.items():
+            self._file(f"{name}/{child}", module)
+        calls = {child: {"source": f"./{child}"} for child in modules}
+        folder = self.write(name, {"module": calls}, **WITHOUT_ACCOUNT)
+        self._output(folder, "get")
+        done = self._run(folder, "plan", "-json", "-consolidate-warnings=false")
+        found: dict[str, list[str]] = {}
+        for one in _diagnostics(done.stdout):
+            found.setdefault(one.get("range", {}).get("filename", "").partition("/")[0], []).append(_sentence(one))
+        planned = [one for one in _messages(done.stdout) if one["type"] == "planned_change"]
+        wanted = sum(len(named) for module in modules.values() for named in module["resource"].values())
+        if not found and len(planned) != wanted:
+            pytest.fail(f"OpenTofu planned {len(planned)} of {wanted} resources.\n{done.stderr}", pytrace=False)
+        return found
+
+    def plan(self, folder: Path, *options: str) -> dict[str, Json]:
+        """The changes by address, without those that change nothing."""
+        self._output(folder, "plan", "-json", "-out=plan", *options)
+        changes = json.loads(self._output(folder, "show", "-json", "plan"))["resource_changes"]
+        return {one["address"]: one["change"] for one in changes if one["change"]["actions"] != ["no-op"]}
+
+    def apply(self, folder: Path, *options: str) -> dict[str, str]:
+        """What was done, by address: ``create``, ``update`` or ``delete``; ``replace`` for both."""
+        messages = _messages(self._output(folder, "apply", "-json", "-auto-approve", *options))
+        changes = [one["change"] for one in messages if one["type"] == "planned_change"]
+        return {change["resource"]["addr"]: change["action"] for change in changes}
+
+    def calls(self) -> set[str]:
+        """What the provider has called so far, like ``RDS/CreateDBInstance``, if it logs with ``TF_LOG=debug``."""
+        lines = [json.loads(line) for line in _CALL.findall(self._log.read_text())]
+        return {line["rpc.method"] for line in lines}
+
+    def _file(self, name: str, module: Json) -> Path:
+        folder = self._sandbox.folder / name
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / "main.tf.json").write_text(json.dumps(module, indent=1))
+        return folder
+
+    def _run(self, folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
+        tofu = self._programs / "bin" / "tofu"
+        return self._sandbox.run(tofu, f"-chdir={folder}", *words, TF_REATTACH_PROVIDERS=self._attach, TF_INPUT="0")
+
+    def _output(self, folder: Path, *words: str) -> str:
+        done = self._run(folder, *words)
+        if done.returncode:
+            said = "\n".join([*map(_sentence, _diagnostics(done.stdout)), done.stderr])
+            pytest.fail(f"tofu {' '.join(words)} failed:\n{said}", pytrace=False)
+        return done.stdout
+
+
+def _messages(output: str) -> list[Json]:
+    return [json.loads(line) for line in output.splitlines() if line.startswith("{")]
+
+
+def _diagnostics(output: str) -> list[Json]:
+    return [message["diagnostic"] for message in _messages(output) if "diagnostic" in message]
+
+
+def _sentence(diagnostic: Json) -> str:
+    """Without the lines of the source that it quotes, in which there may be a password."""
+    where = diagnostic.get("address") or diagnostic.get("snippet", {}).get("context")
+    return f"{diagnostic['severity']} in {where}: {diagnostic['summary']} {diagnostic['detail']}"

@@ -1,0 +1,36 @@
+"""OpenTofu and Terraform's AWS provider, as conda-forge builds them. Pulumi's provider wraps Terraform's.
+
+``python -m tests.aws.programs`` fetches them before any test waits for them. Standard library only, like all that this
+imports. ``python -m lab.builder.conda NAME=VERSION`` prints a new pin.
+"""
+
+import sys
+from pathlib import Path
+
+from lab.builder import conda
+from lab.builder.cache import Cache
+from lab.errors import LabError
+from lab.layout import cache_root
+
+_PACKAGES = (
+    conda.Package(
+        file="linux-64/opentofu-1.11.5-ha770c72_0.conda",
+        sha256="e960bb0f76a530a78c50a36f9e4cbfc69c64dcf2162382a1d250afa7f8dca27b",
+    ),
+    conda.Package(
+        file="linux-64/terraform-provider-aws-6.46.0-h520bb56_0.conda",
+        sha256="63a69da2df254f8d5c4ce76162ad9b1f56f065877875d35cf95828fa5e6af7a7",
+    ),
+)
+
+
+def installed() -> Path:
+    """The folder of the lab's cache that has both. Raises ``LabError``."""
+    return conda.installed(Cache(cache_root()), *_PACKAGES)
+
+
+if __name__ == "__main__":
+    try:
+        installed()
+    except LabError as error:
+        sys.exit(f"error: {error}")

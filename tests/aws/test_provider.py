@@ -1,0 +1,81 @@
+"""Terraform's AWS provider validates and plans every AWS resource of prod. It has no account and no emulator."""
+
+import json
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.aws.opentofu import OpenTofu
+from tests.aws.sandbox import Sandbox
+from tests.aws.translation import Json, module, prod
+from tests.unit.conftest import STORES
+
+VARIANTS: dict[str, dict[str, Any]] = {
+    "plain": {},
+    "stores": STORES,
+    "turned": STORES
+    | {
+        "protectData": False,
+        "elasticacheTokenUpdate": "SET",
+        "awsDataInstanceType": "m7g.large",
+        "awsDataAmiType": "AL2023_ARM_64_STANDARD",
+        "awsCniOnNodes": False,
+        "awsPodIdentityAgent": False,
+        "awsRepository": "",
+    },
+}
+"""Other settings only leave resources out."""
+
+NODES, CACHE = "aws_eks_node_group.data", "aws_elasticache_replication_group.redis"
+MISTAKES: dict[str, tuple[str, Json, str]] = {
+    "taint": (NODES, {"taints": [{"key": "domain", "effect": "NoSchedule"}]}, "NoSchedule"),
+    "ami": (NODES, {"amiType": "AL2023_x86"}, "ami_type"),
+    "missing": (NODES, {"scalingConfig": {"minSize": 3, "maxSize": 3}}, "desired_size"),
+    "unknown": (NODES, {"diskGib": 50}, "disk_gib"),
+    "token": (CACHE, {"authToken": "short"}, "auth_token"),
+    "version": (CACHE, {"engineVersion": "7.1.0"}, "engine_version"),
+    "log": ("aws_db_instance.postgres", {"enabledCloudwatchLogsExports": ["postgres"]}, "cloudwatch_logs"),
+    "trust": ("aws_iam_role.data-node", {"assumeRolePolicy": "{"}, "assume_role_policy"),
+}
+"""A resource, inputs that are laid over its own, and a word of the objection."""
+
+
+@pytest.fixture(scope="module")
+def tofu(sandbox: Sandbox) -> OpenTofu:
+    return OpenTofu(sandbox)
+
+
+def planted(tofu: OpenTofu, address: str, inputs: Json) -> Json:
+    resources = prod(**STORES)
+    resources[address] = replace(resources[address], inputs=resources[address].inputs | inputs)
+    return module(resources, tofu.schemas)
+
+
+def test_the_sandbox_has_loopback_alone_and_nothing_of_the_callers_environment(
+    sandbox: Sandbox, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("AWS_PROFILE", "the-callers")
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "the-callers")
+    assert [link["ifname"] for link in json.loads(sandbox.run("ip", "-json", "link", "show", "up").stdout)] == ["lo"]
+    environment = sandbox.run("env").stdout
+    assert "AWS_EC2_METADATA_DISABLED=true" in environment
+    assert "the-callers" not in environment
+
+
+def test_the_provider_has_no_objection_to_any_resource(tofu: OpenTofu) -> None:
+    modules = {name: module(prod(**settings), tofu.schemas) for name, settings in VARIANTS.items()}
+    assert tofu.objections("variants", modules) == {}
+
+
+def test_each_planted_mistake_is_found(tofu: OpenTofu) -> None:
+    modules = {name: planted(tofu, address, inputs) for name, (address, inputs, _) in MISTAKES.items()}
+    found = tofu.objections("mistakes", modules)
+    missed = [name for name, (_, _, word) in MISTAKES.items() if word not in " ".join(found.get(name, []))]
+    assert not missed, found
+
+
+def test_arguments_that_do_not_go_together_are_found(tofu: OpenTofu) -> None:
+    """These the provider finds in its plan, which does not begin while any argument is invalid by itself."""
+    found = tofu.objections("together", {"zones": planted(tofu, CACHE, {"automaticFailoverEnabled": False})})
+    assert "automatic_failover_enabled must be true if multi_az_enabled is true" in " ".join(found["zones"])
