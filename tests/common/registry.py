@@ -103,7 +103,8 @@ def running_registry(
         trust_env=False,
     )
     command, log = [_program(), "serve", folder / "config.yml"], folder / "log"
-    with client, log.open("ab") as output, subprocess.Popen(command, stdout=output, stderr=output) as process:
+    # It would take Podman's REGISTRY_AUTH_FILE for a setting of its own.
+    with client, log.open("ab") as out, subprocess.Popen(command, stdout=out, stderr=out, env={}) as process:
         try:
             _await(client, process, log)
             yield Registry(host, client, log)

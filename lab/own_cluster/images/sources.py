@@ -1,0 +1,84 @@
+"""A checksum of the files that an image is built from, so that the same files get the same tag."""
+
+import hashlib
+import os
+import posixpath
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from lab.errors import LabError
+
+_STACK_FILE = re.compile(r"Pulumi\.[^/]+\.yaml")
+"""It gets the image's name, so it cannot be a part of what the name follows from."""
+_WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
+
+
+class Ignored:
+    """What a .dockerignore keeps from a build. In doubt it keeps nothing: a change must never go unnoticed."""
+
+    def __init__(self, text: str) -> None:
+        self._rules: list[tuple[re.Pattern[str], bool]] = []
+        for line in text.splitlines():
+            is_exception = line.strip().startswith("!")
+            pattern = line.strip().removeprefix("!").strip()
+            if line.startswith("#") or not pattern:
+                continue
+            if not re.search(r"[\[\\]", pattern):
+                self._rules.append((_expression(pattern), is_exception))
+            elif is_exception:
+                self._rules.append((_expression("**"), True))
+
+    def has(self, path: str) -> bool:
+        """The last rule that matches the path, or a folder above it, decides."""
+        return next((not is_exception for rule, is_exception in reversed(self._rules) if rule.fullmatch(path)), False)
+
+    def has_all_below(self, folder: str) -> bool:
+        for rule, is_exception in reversed(self._rules):
+            if is_exception or rule.fullmatch(folder):
+                return not is_exception
+        return False
+
+
+def checksum(context: Path, dockerfile: Path) -> str:
+    """Of the Dockerfile, and of the names and contents of the context's files. Raises ``LabError``."""
+    try:
+        whole = hashlib.sha256(dockerfile.read_bytes())
+        for path in _files(context, _ignore_files(context, dockerfile)):
+            whole.update(b"\0" + os.fsencode(path) + b"\0" + _content(context / path))
+    except OSError as error:
+        raise LabError(f"{error.filename}, which the image is built from, cannot be read: {error.strerror}.") from None
+    return whole.hexdigest()[:12]
+
+
+def _expression(pattern: str) -> re.Pattern[str]:
+    pieces = re.findall(r"\*\*/|\*\*|.", posixpath.normpath(pattern).lstrip("/"))
+    return re.compile("".join(_WILDCARDS.get(piece) or re.escape(piece) for piece in pieces) + "(?:/.*)?")
+
+
+def _ignore_files(context: Path, dockerfile: Path) -> list[Ignored]:
+    """The one that Docker would take, and those that Podman may take in its place."""
+    docker = [Path(f"{dockerfile}.dockerignore"), context / ".dockerignore"]
+    files = [*docker, Path(f"{dockerfile}.containerignore"), context / ".containerignore"]
+    found = [Ignored(file.read_text("utf-8-sig", "replace")) for file in files if file.is_file()]
+    return found if any(file.is_file() for file in docker) else [Ignored("")]
+
+
+def _files(context: Path, ignored: list[Ignored], below: str = "") -> Iterator[str]:
+    for name in sorted(os.listdir(context / below)):
+        path = below + name
+        if (context / path).is_dir() and not (context / path).is_symlink():
+            if not all(one.has_all_below(path) for one in ignored):
+                yield from _files(context, ignored, f"{path}/")
+        elif not (_STACK_FILE.fullmatch(path) or all(one.has(path) for one in ignored)):
+            yield path
+
+
+def _content(file: Path) -> bytes:
+    if file.is_symlink():
+        return b"link " + os.fsencode(os.readlink(file))
+    if not file.is_file():
+        return b"special"
+    with file.open("rb") as opened:
+        kind = b"program " if file.stat().st_mode & 0o100 else b"file "
+        return kind + hashlib.file_digest(opened, "sha256").digest()
