@@ -1,7 +1,7 @@
 """Checks the images of a stack: that each exists, runs on the nodes' processors, and is named by its digest."""
 
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -12,7 +12,7 @@ from infra.library.checks import SettingsError
 from infra.library.kubernetes.manifests import Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG
 from lab.errors import LabError
-from lab.own_cluster import program
+from lab.own_cluster import manifests, program
 from lab.own_cluster.findings import Finding, failed, full_key, ok, warning
 from lab.own_cluster.images import building
 from lab.own_cluster.images.registry import Denied, Image, NotFound, Reference, RegistryError, login_command, look_up
@@ -21,17 +21,13 @@ from lab.parallel import for_each
 
 _RELOADER = "eco2:prometheusConfigReloaderImage"
 _OF_COMPONENTS = {
-    r"(?:RabbitMQ|Broker)(?=\()": ("rabbitmqImage", "clusterOperatorImage", "topologyOperatorImage"),
-    r"Redis(?:Results)?(?=\()": ("redisImage", "redisExporterImage"),
-    r"PostgreSQL(?=\()": ("postgresClusterImage", "postgresOperatorImage"),
-    r"Monitoring(?=\()": ("prometheusImage", "prometheusOperatorImage", _RELOADER),
-    r"AlertReceivers(?=\()": ("alertmanagerImage",),
+    "RabbitMQ|Broker": ("rabbitmqImage",),
+    "Redis|RedisResults": ("redisImage", "redisExporterImage"),
+    "PostgreSQL": ("postgresClusterImage",),
+    "Monitoring": ("prometheusImage", _RELOADER),
+    "AlertReceivers": ("alertmanagerImage",),
 }
 """Another program than Eco²'s cannot be asked what it runs. The components that its files call say it."""
-_LEFT_OUT = {
-    r"install_operators\s*=\s*False": ("clusterOperatorImage", "topologyOperatorImage"),
-    r"install_operator\s*=\s*False": ("postgresOperatorImage",),
-}
 _OF_CLOUDS = (".amazonaws.com", ".amazonaws.com.cn", ".azurecr.io", ".pkg.dev", "gcr.io")
 """Registries to which a cloud's nodes log in by themselves."""
 _AT_ONCE = 16
@@ -43,15 +39,11 @@ def needed(stack: Stack) -> list[str]:
     if stack.is_eco2:
         keys = list(program.images_run(stack))
     else:
-        left_out = _named(stack, _LEFT_OUT)
-        keys = [key for key in _named(stack, _OF_COMPONENTS) if key not in left_out]
+        keys = [key for names, keys in _OF_COMPONENTS.items() if stack.names(rf"(?:{names})(?=\()") for key in keys]
+        keys += [key.replace("Manifest", "Image") for key in manifests.installs(stack)]
         settings = (key.name for _, key in Images.keys().values() if key.name.endswith("Image"))
         keys += [key for key in settings if stack.is_chosen(key) and stack.get(key)]
     return list(dict.fromkeys([*own, *map(full_key, keys)]))
-
-
-def _named(stack: Stack, table: Mapping[str, tuple[str, ...]]) -> list[str]:
-    return [key for words, keys in table.items() if stack.names(words) for key in keys]
 
 
 def check_images(stack: Stack, processors: Collection[str]) -> list[Finding]:
