@@ -48,6 +48,7 @@ NOT_HERE = {
     r"kubectl -n NAMESPACE describe certificate ": "the lab has no cert-manager",
     r"kubectl -n redis (patch persistentvolumeclaim|delete statefulset) ": "the lab has volumes that cannot grow",
     r"aws |pulumi .*(awskms:|Registry\*\*)": "there is no AWS account",
+    r"kubectl (cordon --selector eks\.|drain NODE )": "there is no EKS; `make chaos` drains the lab's nodes",
     r"docker (build|buildx) |kind ": "there is no Docker, and no registry to push to",
     r"docker compose up": "there is no Docker engine: a test runs Docker's client on the socket of Podman",
     r"python -m infra\.manifests pin ": "GitHub is out of reach",

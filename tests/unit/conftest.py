@@ -57,6 +57,8 @@ class Made:
     """An alias says that it had no parent."""
     replaced_on: frozenset[str] = frozenset()
     """Paths of the inputs whose change makes it anew."""
+    deleted_first: bool | None = None
+    """Whether a replacement deletes it before it makes the new one. None: its provider decides."""
 
     @property
     def metadata(self) -> dict[str, Any]:
@@ -153,6 +155,7 @@ class _Monitor(MockMonitor):
             keeps=frozenset(request.ignoreChanges),
             was_at_top_level=any(alias.spec.noParent for alias in request.aliases),
             replaced_on=frozenset(request.replaceOnChanges),
+            deleted_first=request.deleteBeforeReplace if request.deleteBeforeReplaceDefined else None,
         )
         return response
 

@@ -53,8 +53,19 @@ class DataNodes(pulumi.ComponentResource):
             labels={DOMAIN: args.domain},
             taints=[eks.NodeGroupTaintArgs(key=DOMAIN, value=args.domain, effect="NO_SCHEDULE")],
             tags=TAGS,
-            # Without its rights a node never joins, and one that loses them cannot be drained.
-            opts=pulumi.ResourceOptions(parent=self, depends_on=rights),
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                # Without its rights a node never joins, and one that loses them cannot be drained.
+                depends_on=rights,
+                # Whatever protectData says: EKS deletes a group with all its nodes at once, and waits only minutes
+                # for a disruption budget. So not even a new group that is created first makes replacing safe.
+                protect=True,
+                # For a state in which the group is not protected yet: the provider would delete it first. This way
+                # EKS refuses a second group of the same name, and the first one stays.
+                delete_before_replace=False,
+                # Another domain changes label and taint in place, where another name would be another group.
+                ignore_changes=["node_group_name"],
+            ),
         )
         self.register_outputs({})
 

@@ -57,8 +57,9 @@ class Rds(pulumi.ComponentResource):
         parameters = ParameterGroup(
             name,
             family=FAMILY,
-            # A client that does not ask for TLS is refused.
-            parameters=[ParameterGroupParameterArgs(name="rds.force_ssl", value="1")],
+            # A client that does not ask for TLS is refused. That is the family's default, which RDS reports as
+            # pending-reboot however it was sent: any other method would be a difference after each refresh.
+            parameters=[ParameterGroupParameterArgs(name="rds.force_ssl", value="1", apply_method="pending-reboot")],
             tags=TAGS,
             opts=child,
         )
@@ -85,7 +86,9 @@ class Rds(pulumi.ComponentResource):
             copy_tags_to_snapshot=True,
             deletion_protection=args.protect,
             skip_final_snapshot=False,
-            final_snapshot_identifier=f"eco2-{name}-final",
+            # A snapshot outlives the stack, and RDS refuses a name that is taken. The subnet group comes and goes
+            # with the instance, and Pulumi ends its name at random.
+            final_snapshot_identifier=pulumi.Output.concat("eco2-", subnets.id, "-final"),
             enabled_cloudwatch_logs_exports=["postgresql"],
             auto_minor_version_upgrade=True,
             apply_immediately=True,

@@ -79,10 +79,14 @@ FIXED = {
     "KafkaNodePool": (*NAMES, "spec.storage.type", "spec.storage.class"),
     "KafkaTopic": (*NAMES, "spec.topicName", "spec.partitions"),
     "ReplicationGroup": ("engine", "port", "atRestEncryptionEnabled"),
-    "Instance": ("engine", "username", "dbName", "storageEncrypted"),
+    "Instance": ("engine", "identifier", "username", "dbName", "storageEncrypted"),
+    "NodeGroup": (
+        *("clusterName", "nodeGroupName", "nodeGroupNamePrefix", "nodeRoleArn", "subnetIds", "amiType"),
+        *("capacityType", "diskSize", "instanceTypes", "remoteAccess", "launchTemplate.id", "launchTemplate.name"),
+    ),
     "Repository": ("name", "encryptionConfigurations"),
 }
-"""Of each kind that holds data, the properties that cannot change while it lives."""
+"""Of each kind that holds data or carries the brokers, the properties that cannot change while it lives."""
 
 RECORD = """
 import json, os, runpy, sys
@@ -227,6 +231,15 @@ def test_each_kind_of_loss_is_found() -> None:
         "the output api_url is gone",
         f"the alert or recording rule {min(alerts(list(before['inputs'].values())))} is gone",
     } <= set(losses(before, Recording(kept | {queue.urn: classic})))
+
+
+def test_a_node_group_that_would_be_replaced_is_found() -> None:
+    before, after = as_released(RELEASES[0])[PROD], on_todays_components(PROD, ROOT)
+    group = after.one_of_aws("NodeGroup")
+    moved = replace(group, inputs=group.inputs | {"subnetIds": group.inputs["subnetIds"][1:]})
+    assert losses(before, Recording(after.by_urn | {group.urn: moved}, after.outputs)) == [
+        f"{group.urn} would be replaced, because subnetIds has changed"
+    ]
 
 
 def test_a_component_that_moves_without_an_alias_is_found() -> None:

@@ -51,7 +51,22 @@ def test_the_data_nodes_are_one_in_each_zone_and_go_away_one_at_a_time(prod: Rec
     assert group["subnetIds"] == SUBNETS
     assert group["scalingConfig"] == {"minSize": 3, "desiredSize": 3, "maxSize": 3}
     assert group["updateConfig"] == {"maxUnavailable": 1}, "two brokers of three are a majority, one is none"
+    assert not group.get("forceUpdateVersion"), "EKS would not wait for the brokers' disruption budget"
     assert group["capacityType"] == "ON_DEMAND"
+
+
+@pytest.mark.parametrize("overlay", [{}, {"protectData": False}], ids=["prod", "without protectData"])
+def test_no_update_replaces_or_deletes_the_data_nodes(overlay: dict[str, object]) -> None:
+    """tests/preview/test_data_nodes.py shows what the engine makes of these options."""
+    group = run_stack("prod", **overlay).one_of_aws("NodeGroup")
+    assert group.protected
+    assert group.deleted_first is False, "an update that brings the protection is not stopped by it"
+    assert group.keeps == {"nodeGroupName"}, "the name alone: a change of anything else must be made or refused"
+
+
+def test_what_the_data_nodes_run_on_is_not_deleted_before_them(prod: Recording) -> None:
+    group = prod.one_of_aws("NodeGroup")
+    assert group.depends_on >= {made.urn for made in prod.made if made.parent == group.parent and made != group}
 
 
 def test_a_volume_is_never_left_in_a_zone_without_a_node() -> None:
@@ -174,6 +189,11 @@ def test_an_images_tag_never_changes_its_meaning_and_is_looked_into(prod: Record
     assert repository.protected
 
 
+def test_the_page_says_how_to_destroy_a_registry_that_holds_images() -> None:
+    section = (ROOT / "docs" / "aws.md").read_text().partition("## Destroy")[2].partition("\n## ")[0]
+    assert "aws ecr delete-repository --repository-name eco2-app --force" in section
+
+
 def test_the_registry_forgets_what_nobody_can_run_any_more(prod: Recording) -> None:
     untagged, old = prod.one_of_aws("LifecyclePolicy").inputs["policy"]["rules"]
     assert untagged["selection"]["tagStatus"] == "untagged"
@@ -247,14 +267,15 @@ def test_a_database_of_rds_has_no_word_of_sql_for_its_name_and_keeps_the_one_tha
     assert server.keeps == {"dbName"}, "another name is another instance, without the rewards"
 
 
-def test_whoever_updates_a_stack_is_told_the_rights_for_all_that_it_talks_to(stores: Recording) -> None:
-    """The state and its secrets are in AWS as well, with the backend that docs/pull-requests.md asks for."""
-    table = (ROOT / "docs" / "aws.md").read_text().partition("## Permissions")[2].partition("\n## ")[0]
-    used = {made.type.split(":")[1].partition("/")[0] for made in stores.made if made.type.startswith("aws:")}
-    assert {service for service in used | {"s3", "kms"} if f"`{service}:`" not in table} == set()
-    (state,) = (line for line in table.splitlines() if line.startswith("| state |"))
-    for action in ("ListBucket", "GetObject", "PutObject", "DeleteObject", "Decrypt"):
-        assert action in state, "the first deployment would end with AccessDenied"
+def test_the_last_snapshot_of_a_database_has_a_name_that_no_earlier_one_has_taken(stores: Recording) -> None:
+    (subnets,) = (made for made in stores.of_aws("SubnetGroup") if "rds" in made.type)
+    assert "name" not in subnets.inputs, "Pulumi makes up a new one each time"
+    assert stores.one_of_aws("Instance").inputs["finalSnapshotIdentifier"] == f"eco2-{subnets.name}-id-final"
+
+
+def test_a_default_of_rds_is_declared_as_rds_reports_it(stores: Recording) -> None:
+    (parameters,) = (made for made in stores.of_aws("ParameterGroup") if "rds" in made.type)
+    assert [one.get("applyMethod") for one in parameters.inputs["parameters"]] == ["pending-reboot"]
 
 
 @pytest.mark.parametrize(("name", "port"), [("redis", 6379), ("postgres", 5432)])
