@@ -105,7 +105,7 @@ config:
   clusterOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `python -m infra.manifests pin --stack <stack>` writes it
+    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it
   topologyOperatorManifest:
     type: string
     default: https://github.com/rabbitmq/messaging-topology-operator/releases/download/v1.16.0/messaging-topology-operator.yaml
@@ -113,7 +113,7 @@ config:
   topologyOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `python -m infra.manifests pin --stack <stack>` writes it
+    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it
   topologyWebhooks:
     type: boolean
     default: false
@@ -133,7 +133,7 @@ config:
   postgresOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `python -m infra.manifests pin --stack <stack>` writes it once highAvailability is set
+    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it once highAvailability is set
   prometheusOperatorManifest:
     type: string
     default: https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.85.0/bundle.yaml
@@ -141,7 +141,7 @@ config:
   prometheusOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `python -m infra.manifests pin --stack <stack>` writes it
+    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it
 
   # network
   clientCidrs:
@@ -159,7 +159,7 @@ config:
   kubernetesApiCidrs:
     type: string
     default: 0.0.0.0/0
-    description: Address ranges of the Kubernetes API servers and of their Service, for the operators and the brokers; network plugins judge by one or the other
+    description: Address ranges of the Kubernetes API servers and of their Service, for the operators, the brokers, Prometheus, CloudNativePG's instances and Kafka; network plugins judge by one or the other
   kubernetesApiPorts:
     type: string
     default: 443,6443
@@ -167,7 +167,7 @@ config:
   webhookNamespace:
     type: string
     default: ""
-    description: Namespace of the pods through which the Kubernetes API calls webhooks, for topologyWebhooks; empty where it calls them itself
+    description: Namespace of the pods through which the Kubernetes API calls webhooks, for topologyWebhooks and for CloudNativePG with highAvailability; empty where it calls them itself
   dnsPods:
     type: string
     default: kube-system/k8s-app=kube-dns
@@ -229,7 +229,7 @@ config:
   storageClass:
     type: string
     default: gp3
-    description: StorageClass of the brokers', of Redis' and of PostgreSQL's volumes
+    description: StorageClass of all volumes of the stack
   protectData:
     type: boolean
     default: false
@@ -435,7 +435,7 @@ config:
   postgresMaxConnections:
     type: integer
     default: 100
-    description: Connections that PostgreSQL takes; each Character pod keeps up to 10, other pods a few
+    description: Connections that PostgreSQL takes; each Character pod keeps up to 11, other pods a few
 
   # gateway
   gatewayReplicas:
@@ -653,7 +653,7 @@ config:
   deadletterReplaySeconds:
     type: integer
     default: 300
-    description: Seconds between two attempts to put dead letters of rewards back; after three attempts a message is left to people
+    description: Seconds between two attempts to put dead letters of rewards back; after three attempts a message is archived
   celeryBeatResources:
     type: object
     default: {}
@@ -951,7 +951,7 @@ config:
   awsSubnetIds:
     type: string
     default: ""
-    description: Three or more private subnets with a way out, one in each zone, separated by commas
+    description: Three or more private subnets with a way out, one in each zone, separated by commas; an update with other ones is refused (docs/aws.md)
   awsClusterSecurityGroupId:
     type: string
     default: ""
@@ -963,7 +963,7 @@ config:
   awsDataAmiType:
     type: string
     default: AL2023_x86_64_STANDARD
-    description: AMI type of the data nodes, for the processor of the instance type and of the images
+    description: AMI type of the data nodes, for the processor of the instance type and of the images; an update with another one is refused (docs/aws.md)
   awsDataDiskGib:
     type: integer
     default: 50
