@@ -1,5 +1,5 @@
 # One broker, one API pod, two workers: a cluster on one machine (kind, or a node labelled domain=data).
-# Still to be set: appImage, and the secrets redisPassword, postgresPassword and modelApiKey (docs/cluster.md).
+# `eco2 setup --stack dev` adds images, secrets, checksums, and what depends on the cluster (docs/cluster.md).
 config:
   eco2:rabbitmqReplicas: 1
   eco2:rabbitmqStorage: 10Gi

@@ -1,9 +1,7 @@
 # Three brokers on three data nodes, at least two pods of everything that answers users.
-# Still to be set: every image by its digest (docs/cluster.md, "Images by digest"), and the secrets redisPassword,
-# postgresPassword and modelApiKey (docs/cluster.md);
-# for AWS awsSubnetIds and awsClusterSecurityGroupId (docs/aws.md). Without AWS: awsClusterName "".
-# Before the first update: highAvailability and backups (docs/availability.md).
-# Before users come: an issuer of tokens, HTTPS and the users' limits (docs/cluster.md, "Before users come").
+# `eco2 setup --stack prod` adds images, secrets, checksums, and what depends on the cluster (docs/cluster.md). It asks
+# for an issuer of tokens, a certificate and backups, and switches on the users' limits and high availability.
+# Its first run replaces aws:region and awsClusterName by those of the cluster (docs/aws.md), or switches AWS off.
 config:
   aws:region: ap-northeast-2
   eco2:awsClusterName: eco2-prod

@@ -14,6 +14,7 @@ from lab.console import say
 from lab.errors import LabError
 from lab.kubernetes.nodes import NODES
 from lab.layout import EXAMPLES, FOLDER, Checkout
+from lab.own_cluster import options as own_cluster
 
 _INTERRUPTED = 130
 
@@ -22,7 +23,7 @@ def parser() -> argparse.ArgumentParser:
     """All commands and their options."""
     own_name = Path(sys.argv[0]).name
     program = "python -m lab" if own_name == "__main__.py" else own_name
-    description = "Eco² on this machine: in containers, or as a Pulumi stack in a Kubernetes of its own."
+    description = "Eco² in containers, as a Pulumi stack in a Kubernetes on this machine, or on a cluster of your own."
     top = argparse.ArgumentParser(prog=program, description=description)
     subparsers = top.add_subparsers(dest="command", required=True, metavar="COMMAND")
 
@@ -45,6 +46,8 @@ def parser() -> argparse.ArgumentParser:
     init = command("init", "write a Pulumi project of your own that uses these components", "shop --example celery")
     init.add_argument("folder", nargs="?", type=Path, default=Path(), help="new, or without such files (default: this)")
     init.add_argument("--example", choices=EXAMPLES, default="stack", help=_EXAMPLES)
+    own_cluster.add_to_setup(command("setup", _SETUP, "--stack dev --model builtin --registry ghcr.io/NAME"))
+    own_cluster.add_to_doctor(command("doctor", _DOCTOR, "--stack dev"))
     up = command("up", "bring the lab up, or up to date, and deploy the stack", "--set workerReplicas=3")
     up.add_argument("--stack", default="dev", help=f"one of {', '.join(NODES)} (default: dev)")
     up.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a setting other than the stack's")
@@ -74,6 +77,8 @@ def parser() -> argparse.ArgumentParser:
     return top
 
 
+_SETUP = "make a stack's settings and images fit the cluster of the current kube context, for `pulumi up`"
+_DOCTOR = "check a stack and its cluster, and send a scan if it is deployed; exit 0 only if no check fails"
 _PHOTOS = (
     "with a folder of photos for each category, such as 금속류, or with a labels.csv of the columns file and accepted"
 )
@@ -92,7 +97,8 @@ def eco2() -> int:
 def main() -> int:
     """Run one command; returns the exit code."""
     arguments = parser().parse_args()
-    for number in (signal.SIGTERM, signal.SIGHUP):
+    # Windows has no SIGHUP.
+    for number in (number for number in signal.Signals if number.name in ("SIGTERM", "SIGHUP")):
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, _interrupt)
     try:
@@ -132,6 +138,23 @@ def _run(arguments: argparse.Namespace) -> int:
 
             files = create(checkout, arguments.folder, arguments.example)
             say("\n".join(str(arguments.folder / file) for file in files))
+            # Not on stdout, which scripts read as the list of files.
+            sys.stderr.write(_next_steps(arguments.folder))
+        case "setup":
+            from lab.own_cluster.setup import setup
+
+            return setup(checkout.folder, own_cluster.Options.of(arguments))
+        case "doctor":
+            from lab.own_cluster.doctor.command import doctor
+
+            return doctor(
+                checkout.folder,
+                arguments.stack,
+                scan=not arguments.no_scan,
+                photo=arguments.photo,
+                url=arguments.url,
+                config_file=arguments.config_file,
+            )
         case "chaos":
             words = [sys.executable, "-P", "-m", "tests.chaos", *arguments.words]
             return subprocess.run(words, cwd=checkout.root, check=False).returncode
@@ -195,6 +218,15 @@ def _run(arguments: argparse.Namespace) -> int:
 
             write_sbom(checkout, arguments.out)
     return 0
+
+
+def _next_steps(folder: Path) -> str:
+    there = "" if folder.resolve() == Path.cwd() else f", in {folder}"
+    return (
+        f"\nNext{there}:\n"
+        "  eco2 setup --stack dev && pulumi up     on the cluster of the current kube context\n"
+        "  eco2 up                                 in a Kubernetes on this machine\n"
+    )
 
 
 def settings(checkout: Checkout, texts: Sequence[str]) -> dict[str, str]:

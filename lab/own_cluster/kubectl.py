@@ -105,3 +105,8 @@ def namespace_of(one: Object) -> str:
 
 def labels_of(one: Object) -> dict[str, str]:
     return dict(one["metadata"].get("labels") or {})
+
+
+def is_true(one: Object, condition: str) -> bool:
+    conditions = (one.get("status") or {}).get("conditions") or ()
+    return any(found["type"] == condition and found["status"] == "True" for found in conditions)

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import io
-from collections.abc import Mapping
+from functools import cache
 
 import pulumi.runtime
 
@@ -18,7 +18,11 @@ _LATER = {"appImage": _IMAGE, "modelImage": _IMAGE, "imageDigests": "optional"}
 """Images have checks of their own."""
 _UNLESS_SET = {"redisPassword": _PASSWORD, "postgresPassword": _PASSWORD, "modelApiKey": ""}
 """So have missing secrets."""
-_AWS = {"awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003", "awsClusterSecurityGroupId": "sg-00000001"}
+_AWS = {
+    "awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003",
+    "awsClusterSecurityGroupId": "sg-00000001",
+    "awsVpcId": "vpc-00000001",
+}
 
 
 def read(stack: Stack) -> settings.Settings:
@@ -31,14 +35,19 @@ def read(stack: Stack) -> settings.Settings:
     values |= {key: _SECRET if key.endswith("Url") else _PASSWORD for key in secrets}
     # A plain password would be checked later, by a task that nobody waits for.
     values |= {"eco2:redisPassword": _PASSWORD, "eco2:postgresPassword": _PASSWORD}
+    return _loaded(tuple(values.items()), tuple(secrets))
+
+
+@cache
+def _loaded(values: tuple[tuple[str, str], ...], secrets: tuple[str, ...]) -> settings.Settings:
     # Without an engine, Pulumi prints the program's warnings. The checks have their own.
     with contextlib.redirect_stderr(io.StringIO()):
-        return asyncio.run(_load(values, secrets))
+        return asyncio.run(_load(dict(values), list(secrets)))
 
 
-async def _load(values: Mapping[str, str], secrets: list[str]) -> settings.Settings:
+async def _load(values: dict[str, str], secrets: list[str]) -> settings.Settings:
     """Pulumi keeps its configuration in the task's context, and its secrets need an event loop."""
-    pulumi.runtime.set_all_config(dict(values), secrets)
+    pulumi.runtime.set_all_config(values, secrets)
     try:
         return settings.load()
     except (pulumi.ConfigTypeError, pulumi.ConfigMissingError) as error:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from infra.config.keys import defaults
+from infra.library.checks import SettingsError
 from lab.deploy.project import image_key, names
 from lab.deploy.stack_file import read
 from lab.errors import LabError
@@ -49,6 +50,12 @@ class Stack:
 
     def is_on(self, key: str) -> bool:
         return self.get(key).lower() == "true"
+
+    def number(self, key: str) -> int:
+        """Raises ``SettingsError``."""
+        if not self.get(key).isdecimal():
+            raise SettingsError(f"{key} must be a number (got {self.get(key)!r}).")
+        return int(self.get(key))
 
     def is_chosen(self, key: str) -> bool:
         return full_key(key) in self.config

@@ -21,6 +21,7 @@ SUPPORT = {
     "checkers.py",
     "checkouts.py",
     "clients.py",
+    "clusters.py",
     "database.py",
     "docker_compose.py",
     "emulator.py",

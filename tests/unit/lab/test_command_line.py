@@ -15,7 +15,9 @@ def test_what_is_no_setting_is_refused(text: str) -> None:
         pair(text)
 
 
-@pytest.mark.parametrize("verb", ["run", "stop", "logs", "up", "down", "preview", "render", "chaos", "sbom", "init"])
+@pytest.mark.parametrize(
+    "verb", ["run", "stop", "logs", "up", "down", "preview", "render", "chaos", "sbom", "init", "setup", "doctor"]
+)
 def test_each_verb_of_the_makefile_has_its_help_and_an_example(verb: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         parser().parse_args([verb, "--help"])

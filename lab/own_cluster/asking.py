@@ -1,0 +1,96 @@
+"""Asks the user. Without a terminal, it collects the flags that would have answered."""
+
+import codecs
+import getpass
+import os
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from lab.console import say
+from lab.errors import LabError
+
+_LARGEST_FILE = 64 * 1024
+
+
+class Asker:
+    def __init__(self, *, has_terminal: bool, wants_secrets: bool = True) -> None:
+        self.has_terminal, self._wants_secrets = has_terminal, wants_secrets
+        self._open: list[str] = []
+
+    def text(self, question: str, flag: str, *, default: str = "", choices: Sequence[str] = ()) -> str:
+        """Returns "" for a question that stays open."""
+        if not self.has_terminal:
+            self._open.append(f"{question} {flag}")
+            return ""
+        hint = (f" ({', '.join(choices)})" if choices else "") + (f" [{default}]" if default else "")
+        while True:
+            answer = _typed(f"{question}{hint} ").strip() or default
+            if answer and (not choices or answer in choices):
+                return answer
+
+    def secret(self, question: str, variable: str, flag: str = "") -> str:
+        """From the environment or the terminal. Returns "" for a question that stays open."""
+        if given := os.environ.get(variable, "").strip():
+            return given
+        if not self._wants_secrets:
+            return "https://not-asked.invalid"
+        if not self.has_terminal:
+            self._open.append(f"{question} {f'{flag}, or the' if flag else 'The'} variable {variable}")
+            return ""
+        while not (answer := _typed(f"{question} ", is_hidden=True).strip()):
+            continue
+        return answer
+
+    def passphrase(self, *, is_new: bool) -> str:
+        question = (
+            "Which passphrase is to encrypt the stack's secrets?" if is_new else "What is the stack's passphrase?"
+        )
+        if not self.has_terminal:
+            self._open.append(f"{question} The variable PULUMI_CONFIG_PASSPHRASE or PULUMI_CONFIG_PASSPHRASE_FILE")
+            return ""
+        while True:
+            answer = _typed(f"{question} ", is_hidden=True)
+            if not is_new or answer == _typed("Type it again: ", is_hidden=True):
+                return answer
+            say("The two differ.")
+
+    def agrees(self) -> bool:
+        if not self.has_terminal:
+            raise LabError("There is no terminal to ask whether to go ahead, so nothing was written. Add --yes.")
+        return _typed("Go ahead? [y/N] ").strip().lower() in ("y", "yes")
+
+    def insist(self) -> None:
+        """Raises ``LabError`` with all questions that are open."""
+        if self._open:
+            listed = "".join(f"\n  {question}" for question in self._open)
+            raise LabError(f"There is no terminal to ask, so nothing was written. These answer the questions:{listed}")
+
+
+def _typed(prompt: str, *, is_hidden: bool = False) -> str:
+    try:
+        return getpass.getpass(prompt) if is_hidden else input(prompt)
+    except EOFError:
+        raise LabError("The input has ended, so nothing was written.") from None
+
+
+def text_of(name: str, flag: str) -> str:
+    """Of a file, or of stdin for "-", as editors and PowerShell write it. Raises ``LabError``."""
+    try:
+        if name != "-":
+            with Path(name).expanduser().open("rb") as file:
+                content = file.read(_LARGEST_FILE + 1)
+        elif sys.stdin.isatty():
+            content = _typed(f"{flag}: ", is_hidden=True).encode()
+        else:
+            content = sys.stdin.buffer.read(_LARGEST_FILE + 1)
+        is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+        text = content.decode("utf-16" if is_wide else "utf-8-sig").strip()
+    except OSError as error:
+        # Without the name: it may be the secret itself, given by mistake.
+        raise LabError(f"The file of {flag} cannot be read: {error.strerror}.") from None
+    except UnicodeDecodeError:
+        raise LabError(f"The file of {flag} is no text in UTF-8 or UTF-16.") from None
+    if not text or len(content) > _LARGEST_FILE:
+        raise LabError(f"The file of {flag} is {'too large' if text else 'empty'}.")
+    return text

@@ -1,0 +1,1 @@
+"""The checks that setup and doctor share, one module for each subject."""

@@ -1,0 +1,191 @@
+"""What a cluster can have only once: operators and namespaces.
+
+What the stack has made itself is never taken for the cluster's, and a deployed stack gets no setting that changes who
+owns an operator. Uninstalling one deletes all that it runs.
+"""
+
+from collections.abc import Iterator, Mapping
+from shlex import quote
+
+from infra.library.postgres._flows import OPERATOR_NAMESPACE
+from infra.services import namespaces
+from lab.own_cluster import program
+from lab.own_cluster.findings import Finding, failed, ok, warning
+from lab.own_cluster.kubectl import Cluster, Object, is_true, labels_of, name_of, namespace_of
+from lab.own_cluster.manifests import CLUSTER, POSTGRES, PROMETHEUS, installs
+from lab.own_cluster.stack import Stack
+from lab.own_cluster.subjects.tools import version_of
+
+_BROKERS, _QUEUES = "rabbitmqclusters.rabbitmq.com", "queues.rabbitmq.com"
+_DATABASES, _PROMETHEUSES = "clusters.postgresql.cnpg.io", "prometheuses.monitoring.coreos.com"
+_OLDEST_KEDA = (2, 16)
+
+
+def _is_defined(cluster: Cluster, resource: str) -> bool:
+    return cluster.get("customresourcedefinitions", resource) is not None
+
+
+def _is_of_others(stack: Stack, cluster: Cluster, resource: str) -> bool:
+    return resource not in stack.objects("CustomResourceDefinition") and _is_defined(cluster, resource)
+
+
+def deployment_of(cluster: Cluster, word: str) -> Object | None:
+    """By its name, or by the labels that Helm charts give it whatever their release is called."""
+    for one in cluster.items("deployments"):
+        labels = labels_of(one)
+        names = (name_of(one), labels.get("app.kubernetes.io/name", ""), labels.get("app.kubernetes.io/component", ""))
+        if any(word in name for name in names):
+            return one
+    return None
+
+
+def _twice(stack: Stack, subject: str, settings: Mapping[str, str], in_program: str) -> Finding:
+    text = "The cluster has this already, and the stack would install it again."
+    if stack.is_deployed:
+        return failed(subject, f"{text} If an update of this stack was cut off, import or delete what it has left.")
+    if not stack.is_eco2:
+        return failed(subject, f"{text} In the program, {in_program}.")
+    return failed(subject, text, settings)
+
+
+def _without_operator(subject: str, definition: str) -> Finding:
+    text = f"The cluster has the definition {definition}, but not its operator. Install that, or delete the definition."
+    return failed(subject, text)
+
+
+def _where(stack: Stack, subject: str, operator: Object | None, key: str, *, is_setting: bool = True) -> Finding:
+    """Of an operator that the stack uses and does not install."""
+    if operator is None:
+        return failed(subject, "The stack needs this in the cluster, and no Deployment of it was found. Install it.")
+    namespace = namespace_of(operator)
+    if is_setting and stack.get(key) != namespace:
+        return failed(subject, f"It runs in {namespace}, which the NetworkPolicies would refuse.", {key: namespace})
+    return ok(subject, f"The stack uses the cluster's, in {namespace}.")
+
+
+def check_rabbitmq(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    subject, key = "rabbitmq operators", "rabbitmqOperatorsNamespace"
+    operator = deployment_of(cluster, "messaging-topology-operator")
+    of_others = [resource for resource in (_BROKERS, _QUEUES) if _is_of_others(stack, cluster, resource)]
+    if CLUSTER not in installs(stack):
+        if stack.is_eco2 or stack.names("RabbitMQ"):
+            yield _where(stack, subject, operator, key, is_setting=stack.is_eco2)
+    elif not of_others:
+        yield ok(subject, "The stack has its own.")
+    elif operator is None or not _is_defined(cluster, _BROKERS):
+        text = (
+            f"The cluster has the definition {of_others[0]}, but not both the cluster operator and the topology "
+            "operator. Install what is missing: the stack installs both or neither."
+        )
+        yield failed(subject, text)
+    else:
+        namespace = namespace_of(operator)
+        settings = {"rabbitmqOperators": "existing"} | ({key: namespace} if namespace != stack.get(key) else {})
+        arguments = f'give RabbitMQ install_operators=False, operators_namespace="{namespace}"'
+        yield _twice(stack, subject, settings, arguments)
+
+
+def check_existing_broker(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    if not (stack.is_eco2 and stack.has("rabbitmqExisting")):
+        return
+    name, namespace = stack.get("rabbitmqExisting"), stack.get("rabbitmqExistingNamespace")
+    if (broker := cluster.get(_BROKERS, name, namespace)) is None:
+        yield failed("broker", f"The cluster has no RabbitmqCluster {namespace}/{name}.")
+        return
+    annotation = "rabbitmq.com/topology-allowed-namespaces"
+    allowed = list(filter(None, broker["metadata"].get("annotations", {}).get(annotation, "").split(",")))
+    if "*" in allowed or set(namespaces.APP) <= set(allowed):
+        yield ok("broker", f"The stack may add its vhost to {namespace}/{name}.")
+    else:
+        both = ",".join(dict.fromkeys([*allowed, *namespaces.APP]))
+        command = f"kubectl -n {namespace} annotate --overwrite rabbitmqcluster {name} {quote(f'{annotation}={both}')}"
+        yield failed("broker", f"{namespace}/{name} takes no queues from the stack's namespaces.", command=command)
+
+
+def check_postgres(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    subject, key = "cloudnative-pg", "postgresOperatorNamespace"
+    if not (program.read(stack)._has_replicated_postgres if stack.is_eco2 else stack.names("PostgreSQL")):
+        return
+    operator = deployment_of(cluster, "cloudnative-pg")
+    if POSTGRES not in installs(stack):
+        if stack.is_eco2:
+            yield _where(stack, subject, operator, key)
+    elif not _is_of_others(stack, cluster, _DATABASES):
+        yield ok(subject, "The stack has its own.")
+    elif operator is None:
+        yield _without_operator(subject, _DATABASES)
+    else:
+        namespace = namespace_of(operator)
+        settings = {"postgresOperator": "existing"} | ({key: namespace} if namespace != stack.get(key) else {})
+        yield _twice(
+            stack, subject, settings, f'give PostgreSQL install_operator=False, operator_namespace="{namespace}"'
+        )
+
+
+def check_prometheus(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    subject = "prometheus"
+    is_there = _is_of_others(stack, cluster, _PROMETHEUSES)
+    if PROMETHEUS in installs(stack):
+        twice = _twice(stack, subject, {"monitoringOperator": "false"}, "leave Monitoring out")
+        yield twice if is_there else ok(subject, "The stack has its own.")
+    elif is_there or _is_defined(cluster, _PROMETHEUSES):
+        yield _of_cluster(stack, cluster.items(_PROMETHEUSES))
+    elif stack.has("prometheusNamespace") and (stack.is_eco2 or stack.is_chosen("prometheusNamespace")):
+        yield failed(subject, "The stack declares monitors, and the cluster has no prometheus-operator. Install it.")
+
+
+def _of_cluster(stack: Stack, servers: list[Object]) -> Finding:
+    """Only an empty selector of namespaces finds monitors in all of them."""
+    wide = [one for one in servers if one["spec"].get("serviceMonitorNamespaceSelector") == {}]
+    named = [one for one in servers if namespace_of(one) == stack.get("prometheusNamespace")]
+    server = next(iter([one for one in named if one in wide or stack.is_chosen("prometheusNamespace")] or wide), None)
+    if server is None:
+        return warning("prometheus", "No Prometheus of the cluster looks for monitors in all namespaces.")
+    release = (server["spec"].get("serviceMonitorSelector") or {}).get("matchLabels", {}).get("release")
+    fitting = {"prometheusNamespace": namespace_of(server), "prometheusRelease": release}
+    called = f"{namespace_of(server)}/{name_of(server)}"
+    if remedy := {key: value for key, value in fitting.items() if value and value != stack.get(key)}:
+        return warning("prometheus", f"The cluster's Prometheus {called} would not measure the stack.", remedy)
+    return ok("prometheus", f"The stack uses the cluster's, {called}.")
+
+
+def check_add_ons(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    """Those that some settings need, and that the stack never installs."""
+    scaling = {stack.get("workerScaling"), stack.get("apiScaling")}
+    if "keda" in scaling or (not stack.is_eco2 and stack.names("Scale")):
+        keda = deployment_of(cluster, "keda-operator")
+        version = labels_of(keda).get("app.kubernetes.io/version", "") if keda else ""
+        if () < version_of(version) < _OLDEST_KEDA:
+            yield failed("keda", f"KEDA is {version}. Install {'.'.join(map(str, _OLDEST_KEDA))} or later.")
+        else:
+            yield _where(stack, "keda", keda, "kedaNamespace")
+    if "hpa" in scaling:
+        if is_true(cluster.get("apiservices", "v1beta1.metrics.k8s.io") or {}, "Available"):
+            yield ok("metrics-server", "The cluster measures the CPU of pods.")
+        else:
+            yield failed("metrics-server", "Scaling by hpa needs metrics-server, which does not answer. Install it.")
+    if stack.get("eventBus") == "kafka" and not stack.has("kafkaBootstrap"):
+        yield _where(stack, "strimzi", deployment_of(cluster, "strimzi-cluster-operator"), "strimziNamespace")
+    if stack.is_on("topologyWebhooks") and not _is_defined(cluster, "certificates.cert-manager.io"):
+        yield failed("cert-manager", "topologyWebhooks needs cert-manager. Install it.")
+
+
+def check_namespaces(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    """A program of the library chooses its own names, so only those of Eco²'s stack are known."""
+    if not stack.is_eco2:
+        return
+    settings = program.read(stack)
+    needed = dict.fromkeys(namespaces.ALL, True) | {
+        namespaces.OPERATORS: settings.rabbitmq.own_operators,
+        namespaces.RABBITMQ: not settings.rabbitmq.existing,
+        namespaces.EVENTS: settings.kafka.is_used,
+        namespaces.MONITORING: settings.monitoring.operator,
+        namespaces.RULES: not settings.monitoring.operator,
+        OPERATOR_NAMESPACE: settings._installs_postgres_operator,
+    }
+    of_others = {name_of(one) for one in cluster.items("namespaces")} - set(stack.objects("Namespace"))
+    if taken := [name for name, is_needed in needed.items() if is_needed and name in of_others]:
+        text = f"The stack would create {', '.join(taken)}, which the cluster has. Free them, or use another cluster."
+        yield failed("namespaces", text)
+    else:
+        yield ok("namespaces", "Nobody else has the stack's namespaces.")

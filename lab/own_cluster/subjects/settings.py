@@ -1,0 +1,112 @@
+"""What the stack's file has to have: secrets, and what a stack needs before users come."""
+
+from collections.abc import Iterator
+
+from infra.config.settings import misspelt
+from infra.library.checks import SettingsError
+from lab.own_cluster import program
+from lab.own_cluster.findings import Finding, failed, ok, warning
+from lab.own_cluster.kubectl import Cluster
+from lab.own_cluster.stack import Stack
+from lab.own_cluster.subjects.nodes import REPLICAS_OF_STORES, other_nodes
+
+PASSWORDS = ("redisPassword", "postgresPassword")
+MODEL_KEY = "modelApiKey"
+RECEIVERS = {"slack": "alertSlackUrl", "webhook": "alertWebhookUrl"}
+BACKUP_KEYS = ("backupAccessKeyId", "backupSecretAccessKey")
+
+_USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
+
+
+def is_production(stack: Stack) -> bool:
+    """As for the program's own warnings: a stack that protects its data."""
+    return stack.is_eco2 and stack.is_on("protectData")
+
+
+def check_settings(stack: Stack) -> Iterator[Finding]:
+    unknown = [key for key in stack.config if key not in stack.declared]
+    yield from (warning("settings", text if text.endswith("?") else f"{text}.") for text in misspelt(unknown))
+    if stack.is_eco2:
+        try:
+            program.read(stack)
+        except SettingsError as error:
+            yield failed("settings", str(error))
+        else:
+            yield ok("settings", "The program takes them.")
+
+
+def check_secrets(stack: Stack) -> Iterator[Finding]:
+    if not stack.is_eco2:
+        return
+    needed = (*PASSWORDS, *([MODEL_KEY] if stack.get("model") == "external" else []))
+    missing = [key for key in needed if not stack.is_chosen(key)]
+    plain = [key for key in (*needed, *RECEIVERS.values()) if stack.is_chosen(key) and stack.get(key)]
+    by_hand = f"pulumi config set --stack {stack.name} --secret eco2:"
+    if stack.is_deployed and (lost := [key for key in missing if key in PASSWORDS]):
+        text = f"The stack is deployed, and its file lacks {', '.join(lost)}. Set what the stores were deployed with."
+        yield failed("secrets", text, command=by_hand + lost[0])
+    elif missing:
+        yield failed("secrets", f"The stack lacks {', '.join(missing)}.", command=f"eco2 setup --stack {stack.name}")
+    elif plain:
+        yield warning("secrets", f"Everybody can read {', '.join(plain)} in the file.", command=by_hand + plain[0])
+    else:
+        yield ok("secrets", f"{', '.join(needed)} are set.")
+
+
+def check_production(stack: Stack) -> Iterator[Finding]:
+    if not is_production(stack):
+        return
+    settings, setup = program.read(stack), f"eco2 setup --stack {stack.name}"
+    if settings.own_gateway is not None:
+        if stack.has("authIssuer"):
+            yield ok("issuer", f"Callers need a token of {stack.get('authIssuer')}.")
+        else:
+            yield warning("issuer", "The API believes every user id.", command=f"{setup} --issuer URL --audience NAME")
+        if not settings._has_tls:
+            yield warning("certificate", "The API takes plain HTTP.", command=f"{setup} --certificate ARN_OR_SECRET")
+        elif stack.has("apiCertificateArn"):
+            yield ok("certificate", "The load balancer takes HTTPS.")
+    if unset := {key: value for key, value in _USER_LIMITS.items() if not stack.is_chosen(key)}:
+        yield warning("user limits", "One user may send any number of scans.", unset)
+    else:
+        yield ok("user limits", "The stack has chosen them.")
+    if stack.has("backupUrl"):
+        yield ok("backups", f"PostgreSQL is backed up to {stack.get('backupUrl')}.")
+    elif settings._has_own_postgres:
+        command = f"{setup} --backup-url s3://BUCKET/PATH" if settings.availability.high else ""
+        yield warning("backups", "PostgreSQL has no scheduled backups.", command=command)
+    if settings.alerting.receivers is not None:
+        yield ok("alerts", "Alerts have a receiver.")
+    elif settings.monitoring.operator:
+        yield warning("alerts", "Alerts reach nobody.", command=f"{setup} --alerts slack")
+
+
+def check_availability(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    if not is_production(stack):
+        return
+    subject, text = "high availability", "The death of one node can be an outage."
+    if stack.is_on("highAvailability"):
+        yield ok(subject, "It is switched on.")
+    elif stack.is_deployed:
+        yield warning(subject, f"{text} docs/availability.md has the steps for a running stack.")
+    elif (nodes := len(other_nodes(stack, cluster))) < REPLICAS_OF_STORES:
+        yield warning(subject, f"{text} It takes {REPLICAS_OF_STORES} nodes for the stores; the cluster has {nodes}.")
+    else:
+        yield warning(subject, text, {"highAvailability": "true"})
+
+
+def check_certificate(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
+    """The gateway's pods wait for their Secret, and the update waits for them."""
+    if not (name := stack.get("gatewayTlsSecret")):
+        return
+    if not stack.is_deployed:
+        text = (
+            f"The Secret {name} belongs in the namespace scan, which the first update creates. Deploy with "
+            "--certificate none, create the Secret, and name it then."
+        )
+        yield failed("certificate", text)
+    elif cluster.run("get", "secrets", name, "--namespace=scan", "--ignore-not-found", "--output=name").strip():
+        yield ok("certificate", f"The gateway takes HTTPS, with the Secret {name}.")
+    else:
+        command = f"kubectl -n scan create secret tls {name} --cert FILE --key FILE"
+        yield failed("certificate", f"The namespace scan has no Secret {name}.", command=command)
