@@ -15,7 +15,7 @@ import pulumi
 
 from ..cluster import Images, Operators
 from .exceptions import annotated
-from .manifests import KubernetesObject, Manifest
+from .manifests import KubernetesObject, Manifest, ManifestError
 from .probes import by_connection, by_http
 from .resources import DISK, DISK_LIMIT, DISK_REQUEST
 from .security import container_context, pod_context
@@ -26,6 +26,7 @@ may be somebody on the node."""
 
 CLUSTER_OPERATOR_PORT = 9782
 TOPOLOGY_OPERATOR_PORT = 8080
+_METRICS_FLAG = "--metrics-bind-address="
 
 WEBHOOK_KINDS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration", "Certificate", "Issuer")
 WEBHOOK_PORT = 9443
@@ -63,8 +64,9 @@ class OperatorArgs:
 
 
 def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
+    manifest = Manifest("clusterOperatorManifest", operators.cluster_manifest, operators.cluster_sha256)
     return OperatorArgs(
-        objects=Manifest("clusterOperatorManifest", operators.cluster_manifest, operators.cluster_sha256).objects(),
+        objects=_fitting(manifest, CLUSTER_OPERATOR_PORT, Operators.cluster_manifest, lists_port=True),
         image=images.cluster_operator,
         pull_policy=images.pull_policy,
         metrics_port=CLUSTER_OPERATOR_PORT,
@@ -72,8 +74,9 @@ def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
 
 
 def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs:
+    manifest = Manifest("topologyOperatorManifest", operators.topology_manifest, operators.topology_sha256)
     return OperatorArgs(
-        objects=Manifest("topologyOperatorManifest", operators.topology_manifest, operators.topology_sha256).objects(),
+        objects=_fitting(manifest, TOPOLOGY_OPERATOR_PORT, Operators.topology_manifest, lists_port=False),
         image=images.topology_operator,
         pull_policy=images.pull_policy,
         env={
@@ -87,6 +90,27 @@ def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs
         metrics_port=TOPOLOGY_OPERATOR_PORT,
         webhooks=operators.topology_webhooks,
     )
+
+
+def _fitting(manifest: Manifest, port: int, tested: str, *, lists_port: bool) -> list[KubernetesObject]:
+    """The manifest's objects. Raises ``ManifestError`` for a release whose metrics have left ``port``.
+
+    Probes, monitors and NetworkPolicies all ask that port in plain HTTP, so such an operator would never get ready.
+    ``lists_port``: the releases that fit have it among their container's ports.
+    """
+    objects = manifest.objects()
+    pods = (one["spec"]["template"]["spec"] for one in objects if one["kind"] == "Deployment")
+    for container in (container for pod in pods for container in pod["containers"]):
+        flags = (flag for flag in container.get("args") or () if flag.startswith(_METRICS_FLAG))
+        is_moved = any(not flag.endswith(f":{port}") for flag in flags)
+        is_listed = any(listed["containerPort"] == port for listed in container.get("ports") or ())
+        if is_moved or (lists_port and not is_listed):
+            raise ManifestError(
+                f"{manifest.key}: {container['image']} does not serve its metrics at port {port}, where the stack "
+                f"probes it, so it would never get ready. Use a release that does, and pin it: {tested} is tested. "
+                "See docs/versions.md."
+            )
+    return objects
 
 
 class Operator(pulumi.ComponentResource):
