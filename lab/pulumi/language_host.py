@@ -110,11 +110,10 @@ class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
 
     def RunPlugin(self, request: Any, context: grpc.ServicerContext) -> Iterator[Any]:
         """Run a policy pack until the engine drops this call. The pack's first line on stdout says its port."""
-        module = [sys.executable, "-u", "-m", "pulumi.policy", *request.args, request.info.program_directory]
+        module = [sys.executable, "-u", "-m", "lab.pulumi.policy_pack"]
         environment = dict(entry.split("=", 1) for entry in request.env)
         with subprocess.Popen(
-            # However this process ends, the pack ends with it.
-            ["setpriv", "--pdeathsig=TERM", *module],
+            [*module, *request.args, request.info.program_directory],
             env=environment,
             cwd=request.info.program_directory,
             stdin=subprocess.DEVNULL,
