@@ -40,16 +40,16 @@ accuracy: python ## How many labelled photos the running application gets right:
 python:
 	@$(PYTHON) -c 'import sys; sys.exit("error: Python 3.11 or newer is needed, $(PYTHON) is " + sys.version.split()[0] if sys.version_info < (3, 11) else 0)'
 
-up: preflight $(VENV)/installed ## Stand the stack up on this machine: make up [STACK=dev]
+up: preflight $(VENV)/deployable ## Stand the stack up on this machine: make up [STACK=dev]
 	@$(RUN)/python -m lab up --stack $(STACK)
 
 down: ## Remove the lab and everything it made, whichever checkout brought it up
 	@$(PYTHON) -m lab down
 
-preview: $(VENV)/installed ## What an update of the stack would make, without any cluster: make preview [STACK=dev|prod]
+preview: $(VENV)/deployable ## What an update of the stack would make, without any cluster: make preview [STACK=dev|prod]
 	@$(RUN)/python -m lab preview --stack $(STACK)
 
-render: $(VENV)/installed ## The stack's objects as YAML: make render STACK=dev OUT=dir [SET="KEY=VALUE ..."]
+render: $(VENV)/deployable ## The stack's objects as YAML: make render STACK=dev OUT=dir [SET="KEY=VALUE ..."]
 	@$(RUN)/python -m lab render --stack $(STACK) --out '$(OUT)' $(addprefix --set=,$(SET))
 
 test: python ## Lint, types, unit tests, and the application in containers as its users see it: minutes
@@ -152,6 +152,7 @@ lint-workflows: $(RUN)/actionlint
 
 lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes included
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/containers/requirements.in -o lab/containers/requirements.lock
@@ -226,15 +227,20 @@ preflight:
 	@$(PYTHON) -m lab.preflight
 
 # An interrupted install leaves no marker, so the next call begins again. A link is replaced: what it leads to is not ours.
-# pip fetches uv alone, by the lock file's own lines, and uv the rest.
-$(VENV)/installed: requirements.lock pyproject.toml
+# pip fetches uv alone, by the lock file's own lines, and uv the rest: first what it takes to preview and deploy.
+$(VENV)/deployable: infra/requirements.lock requirements.lock pyproject.toml
 	@echo "installing the Python environment into $(VENV) ..."
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || $(if $(IS_ROOT),$(APT) install --yes --no-install-recommends python3-venv,\
 	{ echo 'error: $(PYTHON) lacks its module venv: install the package python3-venv' >&2; exit 1; })
 	@[ ! -L $(VENV) ] || rm $(VENV)
 	@$(PYTHON) -m venv --clear $(VENV)
 	@sed -n '/^uv==/,/[^\\]$$/p' requirements.lock | $(RUN)/pip install --quiet --disable-pip-version-check $(AS_LOCKED) /dev/stdin
-	@$(UV) install --python $(VENV) $(AS_LOCKED) requirements.lock
+	@$(UV) install --python $(VENV) $(AS_LOCKED) infra/requirements.lock
 	@site=$$($(RUN)/python -c 'import sysconfig; print(sysconfig.get_path("purelib"))') && \
 	echo $(CURDIR) >$$site/eco2.pth && cp -R lab/site-packages/eco2 $$site
+	@touch $@
+
+$(VENV)/installed: $(VENV)/deployable
+	@echo "installing the application's packages and the test tools into $(VENV) ..."
+	@$(UV) install --python $(VENV) $(AS_LOCKED) requirements.lock
 	@touch $@

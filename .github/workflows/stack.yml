@@ -39,7 +39,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.pulumi/plugins
-          key: pulumi-plugins-${{ hashFiles('requirements.lock') }}
+          key: pulumi-plugins-${{ hashFiles('infra/requirements.lock') }}
       - uses: aws-actions/configure-aws-credentials@e6de054238d6b7531b4efff3b6587d9aade6a06c # v6.2.3
         with:
           role-to-assume: ${{ vars.AWS_ROLE }}

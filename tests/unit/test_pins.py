@@ -1,12 +1,14 @@
 """Everything that is fetched is pinned, and its content is known beforehand."""
 
 import re
+import tomllib
 from pathlib import Path
 
 import pytest
 
 ROOT = Path(__file__).parents[2]
-LOCKS = [ROOT / "requirements.lock", *sorted((ROOT / "app").rglob("requirements.lock"))]
+FOR_DEPLOYING = ROOT / "infra" / "requirements.lock"
+LOCKS = [ROOT / "requirements.lock", FOR_DEPLOYING, *sorted((ROOT / "app").rglob("requirements.lock"))]
 MODULES = sorted([*(ROOT / "lab").rglob("go.mod"), ROOT / ".github" / "actionlint" / "go.mod"])
 REQUIREMENT = re.compile(r"[a-z0-9._-]+(\[[a-z0-9,._-]+\])?==[^\s;]+( ; [^\\]+)?( --hash=sha256:[0-9a-f]{64})+")
 VERSION = re.compile(r"v\d+\.\d+\.\d+\S*")
@@ -16,9 +18,17 @@ VERSION = re.compile(r"v\d+\.\d+\.\d+\S*")
 def test_every_python_package_has_one_version_and_hashes_and_no_address(lock: Path) -> None:
     text = re.sub(r"\s*#.*", "", lock.read_text()).replace("\\\n", "")
     lines = [" ".join(line.split()) for line in text.splitlines() if line.strip()]
-    assert len(lines) > 40
+    assert len(lines) > 30
     loose = [line for line in lines if not REQUIREMENT.fullmatch(line)]
     assert not loose, "pip would take whatever the index has, or another index"
+
+
+def test_deploying_takes_the_tested_versions_of_the_packages_dependencies_and_no_test_tool() -> None:
+    every, deploying = (dict(re.findall(r"(?m)^([\w.-]+)==(\S+)", lock.read_text())) for lock in LOCKS[:2])
+    assert deploying.items() <= every.items(), "run `make lock`"
+    needed = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    assert {re.split(r"[\[<>=]", one)[0] for one in needed} <= deploying.keys(), "run `make lock`"
+    assert not {"celery", "grpcio-tools", "onnxruntime", "pytest"} & deploying.keys()
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.parent.name)
