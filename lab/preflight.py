@@ -93,12 +93,6 @@ def go_needed(checkout: Checkout) -> tuple[int, int]:
     return go_directive((checkout.tools / "go.mod").read_text())
 
 
-def check_go(checkout: Checkout) -> None:
-    """Raises ``LabError`` where the tools cannot be built."""
-    if found := go_problems(go_version(), go_needed(checkout)):
-        raise LabError("\n".join(found))
-
-
 def check_machine(checkout: Checkout) -> None:
     """Raises ``LabError`` with all problems of this machine."""
     cache = cache_root()

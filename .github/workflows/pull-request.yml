@@ -47,7 +47,7 @@ jobs:
   # The whole plan from nothing, with the policies: it needs no account, so that pull requests of forks have it too.
   plan:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 10
     permissions:
       contents: read
     strategy:
@@ -60,23 +60,12 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
-        with:
-          go-version-file: lab/tools/go.mod
-          cache: false
-      # The operators' manifests are rendered by a kubectl that is built from source, once.
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
-        with:
-          path: ~/.cache/eco2-lab
-          key: lab-${{ hashFiles('lab/tools/**') }}
       - uses: ./.github/actions/setup
         id: setup
+      # Without a command it only installs Pulumi, with which `make preview` compiles nothing.
       - uses: pulumi/actions@8e5e406f4007fca908480587cb9893c07090f58d # v7.0.0
         with:
           pulumi-version: ${{ steps.setup.outputs.pulumi-version }}
-      - run: pulumi plugin install resource kubernetes "$VERSION"
-        env:
-          VERSION: ${{ steps.setup.outputs.kubernetes-version }}
       - run: make preview 2>&1 | tee plan.txt
       - if: always()
         run: |

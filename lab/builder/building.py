@@ -6,6 +6,7 @@ still being installed.
 
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext
+from pathlib import Path
 
 from lab import packages
 from lab.builder.cache import Cache
@@ -22,7 +23,7 @@ from lab.builder.images import (
     PROMETHEUS,
     ImageBuilder,
 )
-from lab.builder.tools import ToolBuilder, all_tools, optional_tools
+from lab.builder.tools import Tool, ToolBuilder, all_tools, optional_tools
 from lab.console import say
 from lab.deploy.official_pulumi import official_pulumi
 from lab.layout import Checkout, cache_root
@@ -30,21 +31,42 @@ from lab.preflight import check_machine
 
 
 @contextmanager
-def building_tools(
-    checkout: Checkout, names: Sequence[str] = (), *, requested: Sequence[str] = ()
-) -> Iterator[ToolBuilder]:
-    """Build the named tools that are missing (or all), in the background. Nobody else builds meanwhile.
+def building_tools(checkout: Checkout, *, requested: Sequence[str] = ()) -> Iterator[ToolBuilder]:
+    """Build the tools that are missing, in the background. Nobody else builds meanwhile.
 
     Of the optional tools only the ``requested`` ones are built.
     """
     cache = Cache(cache_root())
-    tools = [tool for tool in all_tools(checkout.tools) if not names or tool.name in names]
-    tools += optional_tools(checkout.optional_tools, requested)
+    tools = all_tools(checkout.tools) + optional_tools(checkout.optional_tools, requested)
     wanted = [tool for tool in tools if tool.name != "pulumi" or not official_pulumi()]
     # Pulumi is in no image, so it is built while the nodes start.
     wanted.sort(key=lambda tool: tool.name == "pulumi")
     with cache.locked(), closing(ToolBuilder(cache, wanted)) as builder:
         yield builder
+
+
+def built_pulumi(checkout: Checkout) -> dict[str, Path]:
+    """The lab's Pulumi programs by name, built first if they are missing."""
+    return _built(_tool_with(checkout, "pulumi"))
+
+
+def built_kubectl(checkout: Checkout) -> Path:
+    """The kubectl among the nodes' programs where those are built; otherwise one that is built by itself."""
+    tool = _tool_with(checkout, "kubectl")
+    if not tool.is_built(Cache(cache_root())):
+        tool = Tool("kubectl", checkout.tools, ("kubectl",))
+    return _built(tool)["kubectl"]
+
+
+def _tool_with(checkout: Checkout, program: str) -> Tool:
+    return next(tool for tool in all_tools(checkout.tools) if program in tool.programs)
+
+
+def _built(tool: Tool) -> dict[str, Path]:
+    """Where it is there this waits for nobody: a lab that comes up holds the lock for minutes."""
+    cache = Cache(cache_root())
+    with nullcontext() if tool.is_built(cache) else cache.locked(), closing(ToolBuilder(cache, [tool])) as builder:
+        return dict(builder.programs)
 
 
 @contextmanager

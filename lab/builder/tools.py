@@ -8,6 +8,7 @@ for a whole package, any other file for the one of its name.
 Programs that only some stacks need, and that need other libraries, have modules in ``lab/optional-tools``.
 """
 
+import functools
 import os
 import re
 import shutil
@@ -126,6 +127,14 @@ class Tool:
         settings = repr((list(self.programs), self.linker_flags(), sorted(ENVIRONMENT.items())))
         return content_hash(self.folder, settings, go_version)
 
+    @property
+    def entry(self) -> str:
+        """Its name in the cache."""
+        return f"{self.name}-{self.key(_go_version())[:24]}"
+
+    def is_built(self, cache: Cache) -> bool:
+        return cache.entry("tools", self.entry).is_dir()
+
     def build(self, directory: Path) -> None:
         """Put the tool's binaries into an empty directory."""
         sources = directory / "sources"
@@ -156,6 +165,11 @@ class Tool:
                 for file in package.glob("*.go") if stub.name == "stub.go" else ():
                     file.unlink()
                 stub.rename(package / stub.name)
+
+
+@functools.cache
+def _go_version() -> str:
+    return run(["go", "env", "GOVERSION"]).strip()
 
 
 @contextmanager
@@ -241,10 +255,9 @@ class ToolBuilder:
 
     def __init__(self, cache: Cache, tools: Sequence[Tool]) -> None:
         self._cache = cache
-        go_version = run(["go", "env", "GOVERSION"]).strip() if tools else ""
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="tools")
-        self._entries = {tool.name: f"{tool.name}-{tool.key(go_version)[:24]}" for tool in tools}
-        missing = [tool.name for tool in tools if not self._is_built(tool)]
+        self._entries = {tool.name: tool.entry for tool in tools}
+        missing = [tool.name for tool in tools if not tool.is_built(cache)]
         if missing:
             say(f"building programs from source, one time: {', '.join(missing)}")
         directories = {tool.name: self._pool.submit(self._ensure, tool) for tool in tools}
@@ -252,11 +265,8 @@ class ToolBuilder:
         self.keys = {program: self._entries[tool.name] for tool in tools for program in tool.programs}
         """What each program is made from, as a hash."""
 
-    def _is_built(self, tool: Tool) -> bool:
-        return self._cache.entry("tools", self._entries[tool.name]).is_dir()
-
     def _ensure(self, tool: Tool) -> Path:
-        begun, is_new = time.monotonic(), not self._is_built(tool)
+        begun, is_new = time.monotonic(), not tool.is_built(self._cache)
         directory = self._cache.ensure("tools", self._entries[tool.name], tool.build)
         if is_new:
             say(f"  {tool.name} built in {time.monotonic() - begun:.0f} s")

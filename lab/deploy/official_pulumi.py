@@ -1,23 +1,81 @@
-"""A Pulumi that is installed on this machine: with plugins of its own it is used instead of the lab's."""
+"""A Pulumi that is installed on this machine: with its own Kubernetes plugin it is used instead of the lab's."""
 
 import os
+import pwd
+import re
 import shutil
+from functools import cache
+from importlib.metadata import version
 from pathlib import Path
+
+from lab.commands import CommandError, run
+from lab.console import say
+from lab.errors import LabError
+
+LANGUAGE_HOST = "pulumi-language-python"
+OLDEST = (3, 187)
+"""Older ones refuse a Pulumi.yaml that declares settings of the type ``object``."""
+
+WANTED = f"Pulumi {OLDEST[0]}.{OLDEST[1]} or later"
+
+_WITHOUT_CLOUD = {"PULUMI_SKIP_UPDATE_CHECK": "true", "PULUMI_DISABLE_REGISTRY_RESOLVE": "true"}
+"""Otherwise Pulumi asks its cloud for a newer version of itself, and for where a plugin is."""
 
 
 def official_pulumi() -> bool:
     """Whether Pulumi is installed with its own Kubernetes plugin; it is then used instead of the lab's."""
-    # In a shell that has sourced a lab's environment, that lab's engine and plugin (a link) would be found.
-    return shutil.which("pulumi") is not None and bool(_installed_plugins("kubernetes"))
+    return _has_kubernetes_plugin() and _is_installed()
 
 
-def official_plugin(package: str) -> bool:
-    """Whether an installed Pulumi has a package's own plugin."""
-    return official_pulumi() and bool(_installed_plugins(package))
+def install_kubernetes_plugin() -> None:
+    """Let a freshly installed Pulumi download the plugin, as its first update would. Raises ``LabError``."""
+    if _has_kubernetes_plugin() or not _is_installed():
+        return
+    wanted = version("pulumi-kubernetes")
+    say(f"downloading Pulumi's Kubernetes plugin {wanted}, one time ...")
+    try:
+        run(["pulumi", "plugin", "install", "resource", "kubernetes", wanted], environment=_WITHOUT_CLOUD)
+    except CommandError as error:
+        raise LabError(
+            f"{error}\nPulumi's Kubernetes plugin could not be downloaded. Without a way to it, give its archive to "
+            f"`pulumi plugin install resource kubernetes {wanted} --file FILE`"
+        ) from None
 
 
-def _installed_plugins(package: str) -> list[Path]:
-    """The plugins of a package that Pulumi has installed, without the lab's links."""
-    home = Path(os.environ.get("PULUMI_HOME") or Path.home() / ".pulumi")
-    found = (home / "plugins").glob(f"resource-{package}-v*/pulumi-resource-{package}")
-    return [plugin for plugin in found if not plugin.is_symlink()]
+def _is_installed() -> bool:
+    engine = shutil.which("pulumi")
+    return engine is not None and not _is_a_labs(Path(engine)) and _is_recent(engine)
+
+
+def _is_a_labs(engine: Path) -> bool:
+    """A shell that has sourced a lab's environment finds that lab's engine, with a link to the lab's language host."""
+    return engine.with_name(LANGUAGE_HOST).resolve().parent.match("lab/pulumi/bin")
+
+
+@cache
+def _is_recent(engine: str) -> bool:
+    """Says why not, once."""
+    try:
+        found = re.search(r"(\d+)\.(\d+)\.\d+", run([engine, "version"], environment=_WITHOUT_CLOUD))
+    except (CommandError, OSError):
+        found = None
+    if found and (int(found[1]), int(found[2])) >= OLDEST:
+        return True
+    what = f"is version {found[0]}" if found else "does not tell its version"
+    say(f"{engine} {what}, so it is not used: {WANTED} is needed")
+    return False
+
+
+def _has_kubernetes_plugin() -> bool:
+    """The lab's links to its own plugin do not count."""
+    home = Path(os.environ.get("PULUMI_HOME") or _users_home() / ".pulumi")
+    found = (home / "plugins").glob("resource-kubernetes-v*/pulumi-resource-kubernetes")
+    return any(not plugin.is_symlink() for plugin in found)
+
+
+def _users_home() -> Path:
+    """Pulumi takes it from the user's account. HOME may be another folder, as in the containers of GitHub's jobs."""
+    try:
+        return Path(pwd.getpwuid(os.getuid()).pw_dir)
+    except KeyError:
+        return Path.home()

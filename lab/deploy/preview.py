@@ -1,7 +1,6 @@
 """What an update of a stack would make: a preview by the real engine, from nothing and without any cluster."""
 
 import os
-import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
@@ -9,16 +8,15 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from lab.builder.building import building_tools
-from lab.builder.cache import Cache
-from lab.builder.manifests import Manifests
+from lab.builder.building import built_pulumi
 from lab.deploy import project
-from lab.deploy.official_pulumi import official_pulumi
-from lab.deploy.stack_file import RECEIVERS, operator_of, optional_secrets, placeholders, read, unpinned_manifests
+from lab.deploy.official_pulumi import WANTED, install_kubernetes_plugin, official_pulumi
+from lab.deploy.stack_file import RECEIVERS, optional_secrets, placeholders, read
+from lab.deploy.unpinned import manifest_values
 from lab.deploy.workspace import Workspace, random_secret
 from lab.errors import LabError
-from lab.layout import Checkout, cache_root
-from lab.preflight import check_go
+from lab.layout import Checkout
+from lab.preflight import go_needed, go_problems, go_version
 
 NO_AMBIENT_CLUSTER = {"KUBERNETES_SERVICE_HOST": "", "KUBERNETES_SERVICE_PORT": ""}
 """In a pod the official Kubernetes plugin would take the cluster around it."""
@@ -33,7 +31,8 @@ def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
     """
     with scratch(checkout) as place:
         own = settings_of(place, stack)
-        programs, manifests = tools(place, unpinned=unpinned_manifests(own, settings))
+        programs = engine(place)
+        manifests = manifest_values(place, own, settings)
         # It is planned with and thrown away, so it may stand for all of them.
         made_up = random_secret("")
         workspace = Workspace(place, stack, programs, secret=lambda key: made_up)
@@ -41,7 +40,7 @@ def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
         more = {
             key: _NO_RECEIVER if key in RECEIVERS else made_up for key in optional_secrets({"config": own}, settings)
         }
-        workspace.configure({**placeholders(own, manifests, project.image_key(place.project)), **settings}, more)
+        workspace.configure({**placeholders(own, project.image_key(place.project)), **settings, **manifests}, more)
         return workspace.on_terminal("preview", *policy_packs(place, stack), environment=NO_AMBIENT_CLUSTER)
 
 
@@ -64,23 +63,14 @@ def settings_of(place: Checkout, stack: str, file: Path | None = None) -> Mappin
     return read(source).get("config") or {}
 
 
-def tools(place: Checkout, unpinned: set[str]) -> tuple[Mapping[str, Path], Mapping[str, Path]]:
-    """The programs, and the operators' manifests by the key of their checksum. Builds what is needed and missing."""
-    needed = (["pulumi"] if not official_pulumi() else []) + (["kubernetes"] if unpinned else [])
-    if not needed:
-        return {}, {}
-    check_go(place)
-    with building_tools(place, needed) as builder:
-        programs = dict(builder.programs)
-        place.manifests.mkdir(parents=True)
-        manifests = {}
-        if unpinned:
-            renderer = Manifests(Cache(cache_root()), place, programs["kubectl"])
-            for key in unpinned:
-                operator = operator_of(key)
-                manifests[key] = place.manifests / f"{operator}.yml"
-                shutil.copyfile(renderer.rendered(operator), manifests[key])
-        return programs, manifests
+def engine(place: Checkout) -> Mapping[str, Path]:
+    """The lab's Pulumi programs, built if need be; none where Pulumi is installed. Raises ``LabError``."""
+    install_kubernetes_plugin()
+    if official_pulumi():
+        return {}
+    if problems := go_problems(go_version(), go_needed(place)):
+        raise LabError(f"install {WANTED} and put it on PATH. Without it Pulumi is compiled, but {problems[0]}")
+    return built_pulumi(place)
 
 
 def policy_packs(checkout: Checkout, stack: str) -> list[str]:

@@ -24,6 +24,9 @@ BACKUP_SECRETS = ("backupAccessKeyId", "backupSecretAccessKey")
 RECEIVERS = ("alertWebhookUrl", "alertSlackUrl")
 """Keys of the secrets that say where alerts go."""
 
+_CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster")
+"""They would lead a preview, or an update of the lab, to the cluster that the stack is deployed in."""
+
 _IMAGE_KEYS = {
     "appImage": "app",
     "gatewayImage": "envoy",
@@ -198,10 +201,8 @@ def kafka_values(image: Callable[[str], str]) -> dict[str, str]:
     return {"kafkaBootstrap": "kafka.kafka.svc:9092", "kafkaReplicas": "1", "kafkaConnectImage": image("kafka")}
 
 
-PINNED_MANIFESTS = {f"{NAMESPACE}:{key}Sha256": tool for key, tool in _MANIFEST_KEYS.items()}
-"""Operator by the full key of its manifest's checksum. A stack file without the checksum has not chosen a manifest."""
-
-_ALL_MANIFESTS = {f"{NAMESPACE}:{key}Sha256": tool for key, tool in (_MANIFEST_KEYS | _POSTGRES_MANIFEST).items()}
+MANIFESTS = _MANIFEST_KEYS | _POSTGRES_MANIFEST
+"""Operator by the key of its manifest."""
 
 _PLACEHOLDERS = {
     "appImage": f"registry.example/eco2-app@sha256:{'0' * 64}",
@@ -216,22 +217,25 @@ _NO_DIGEST = f"sha256:{'0' * 64}"
 """Of no image: a placeholder that a registry would refuse."""
 
 
-def unpinned_manifests(own: Mapping[str, Any], settings: Mapping[str, str]) -> set[str]:
-    """Full keys of the checksums of those manifests that the stack reads and has not chosen."""
-    keys = _ALL_MANIFESTS if is_highly_available({"config": own}, settings) else PINNED_MANIFESTS
-    return keys.keys() - own.keys()
+def unpinned_manifests(own: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str, str]:
+    """By key, the manifests that the stack reads and has no checksum of: where it says that each is, or ""."""
+    stack = {"config": own}
+    keys = list(_MANIFEST_KEYS)
+    if str(_setting("monitoringOperator", stack, settings)).lower() == "false":
+        keys.remove("prometheusOperatorManifest")
+    # A program of the library has no highAvailability, and asks by naming the manifest or an empty checksum.
+    is_named = any(_setting(f"postgresOperatorManifest{end}", stack, settings) is not None for end in ("", "Sha256"))
+    if is_named or is_highly_available(stack, settings):
+        keys += _POSTGRES_MANIFEST
+    return {
+        key: str(_setting(key, stack, settings) or "") for key in keys if not _setting(f"{key}Sha256", stack, settings)
+    }
 
 
-def operator_of(key: str) -> str:
-    """The operator whose manifest's checksum has this full key."""
-    return _ALL_MANIFESTS[key]
-
-
-def placeholders(own: Mapping[str, Any], manifests: Mapping[str, Path], image_key: str = "") -> dict[str, str]:
+def placeholders(own: Mapping[str, Any], image_key: str = "") -> dict[str, str]:
     """Values for a preview by key: what the stack's own configuration leaves to be set, and nothing that it sets.
 
-    ``manifests`` are those to use for the operators, by the full keys of their checksums. ``image_key`` is the full
-    key of the project's own image, if it has one.
+    ``image_key`` is the full key of the project's own image, if it has one.
     """
     unset = dict(_PLACEHOLDERS)
     if own.get(f"{NAMESPACE}:imageDigests") == "required":
@@ -240,9 +244,6 @@ def placeholders(own: Mapping[str, Any], manifests: Mapping[str, Path], image_ke
     values = {key: value for key, value in unset.items() if f"{NAMESPACE}:{key}" not in own}
     if image_key and image_key not in own:
         values[image_key] = f"registry.example/project:preview@{_NO_DIGEST}"
-    for key, file in manifests.items():
-        name = key.removeprefix(f"{NAMESPACE}:")
-        values |= {name.removesuffix("Sha256"): str(file), name: hashlib.sha256(file.read_bytes()).hexdigest()}
     return values
 
 
@@ -257,9 +258,10 @@ def merged(stack: Mapping[str, Any], values: Mapping[str, str], encrypted: Mappi
 
     ``stack`` is the stack's own file, ``values`` are laid over it (a key without a namespace is Eco²'s), ``encrypted``
     is a stack file that holds the lab's secrets with the salt that they are encrypted with. Secrets of the stack's own
-    file are left out: they are encrypted with a passphrase that the lab does not have.
+    file are left out: they are encrypted with a passphrase that the lab does not have. So is its choice of a cluster.
     """
-    readable = {key: value for key, value in (stack.get("config") or {}).items() if not _is_encrypted(value)}
+    own = stack.get("config") or {}
+    readable = {key: value for key, value in own.items() if not _is_encrypted(value) and key not in _CLUSTER_KEYS}
     return {
         "encryptionsalt": encrypted["encryptionsalt"],
         "config": {

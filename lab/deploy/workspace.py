@@ -16,11 +16,10 @@ from typing import Any
 import yaml
 
 from lab.commands import run
-from lab.deploy.official_pulumi import official_plugin, official_pulumi
+from lab.deploy.official_pulumi import LANGUAGE_HOST, official_pulumi
 from lab.deploy.stack_file import BACKUP_SECRETS, NAMESPACE, merged, missing_secrets, read
 from lab.layout import Checkout
 
-LANGUAGE_HOST = "pulumi-language-python"
 PLUGIN = "pulumi-resource-"
 _STOP_SECONDS = 60
 
@@ -74,7 +73,10 @@ class Workspace:
         return self.checkout.stack_file(self.stack)
 
     def install(self, packages: Sequence[str]) -> None:
-        """Put the engine and the plugins of these packages ("kubernetes", "aws") where they are found."""
+        """Put the engine and the plugins of these packages ("kubernetes", "aws") where they are found.
+
+        An installed Pulumi has a Kubernetes plugin of its own. AWS always gets the stand-in, which needs no account.
+        """
         for directory in (self.checkout.backend, self.checkout.manifests):
             directory.mkdir(parents=True, exist_ok=True)
         on_path = {name: program for name, program in self.programs.items() if not name.startswith(PLUGIN)}
@@ -82,7 +84,7 @@ class Workspace:
         if not official_pulumi():
             self._install_engine()
         for package in packages:
-            if not official_plugin(package):
+            if package != "kubernetes" or not official_pulumi():
                 self._install_plugin(package)
         if not self.checkout.passphrase.exists():
             self.checkout.passphrase.touch(mode=0o600)
@@ -137,8 +139,9 @@ class Workspace:
             raise
 
     def _for_engine(self, more: Mapping[str, str] | None) -> dict[str, str]:
-        # Go looks for garbage less often than by default: that was a tenth of a preview.
-        return {**self.environment, "GOGC": "400", **(more or {})}
+        # Go looks for garbage less often than by default: that was a tenth of a preview. An installed Pulumi finds the
+        # stand-in for AWS on PATH alone.
+        return {**self.environment, "GOGC": "400", "PULUMI_IGNORE_AMBIENT_PLUGINS": "false", **(more or {})}
 
     def _encrypted(self, more: Mapping[str, str]) -> dict[str, Any]:
         """The stack's salt and secrets, each made once.
@@ -152,7 +155,8 @@ class Workspace:
             project.mkdir(exist_ok=True)
             name = yaml.safe_load((self.checkout.project / "Pulumi.yaml").read_text())["name"]
             (project / "Pulumi.yaml").write_text(yaml.safe_dump({"name": name, "runtime": "python"}))
-            self.pulumi("stack", "init", cwd=project)
+            # Selecting it would leave a file in the home of an installed Pulumi, one for each preview.
+            self.pulumi("stack", "init", "--no-select", cwd=project)
         given = {f"{NAMESPACE}:{key}": value for key, value in more.items()}
         missing = {key: given.get(key) or self.secret(key) for key in missing_secrets(read(file), more)}
         # Each takes a process and a derivation of the passphrase's key, half a second: equal ones once.

@@ -8,9 +8,10 @@ import yaml
 
 from lab.commands import CommandError
 from lab.console import say
-from lab.deploy.preview import NO_AMBIENT_CLUSTER, scratch, settings_of, tools
+from lab.deploy.preview import NO_AMBIENT_CLUSTER, engine, scratch, settings_of
 from lab.deploy.project import image_key
-from lab.deploy.stack_file import needed_secrets, optional_secrets, placeholders, read, unpinned_manifests
+from lab.deploy.stack_file import needed_secrets, optional_secrets, placeholders, read
+from lab.deploy.unpinned import manifest_values
 from lab.deploy.workspace import Workspace
 from lab.errors import LabError
 from lab.layout import Checkout
@@ -38,12 +39,13 @@ def render(checkout: Checkout, options: Options) -> None:
     """Write the stack's objects. Asks no cluster, and knows no secret. Raises ``LabError``."""
     with scratch(checkout) as place:
         own = settings_of(place, options.stack, options.stack_file)
-        programs, manifests = tools(place, unpinned=unpinned_manifests(own, options.settings))
-        left_open = placeholders(own, manifests, image_key(place.project))
+        programs = engine(place)
+        manifests = manifest_values(place, own, options.settings)
+        left_open = placeholders(own, image_key(place.project))
         workspace = Workspace(place, options.stack, programs, source=options.stack_file, secret=secrets.marker)
         workspace.install(["kubernetes", "aws"])
         more = optional_secrets({"config": own}, options.settings)
-        workspace.configure({**left_open, **options.settings}, {key: secrets.marker(key) for key in more})
+        workspace.configure({**left_open, **options.settings, **manifests}, {key: secrets.marker(key) for key in more})
         resources = planned(workspace)
         needed = needed_secrets(read(workspace.stack_file))
     schema = yaml.safe_load((checkout.root / "Pulumi.yaml").read_text())["config"]

@@ -1,7 +1,8 @@
 """What the servers that tests run beside themselves have in common."""
 
 import threading
-from http.server import ThreadingHTTPServer
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from typing import Self
 
 
@@ -17,3 +18,21 @@ class LocalServer:
     def __exit__(self, *_: object) -> None:
         self.server.shutdown()
         self.server.server_close()
+
+
+class Downloads(LocalServer):
+    """Serves the files of a folder at ``url``, and keeps what it was asked for. As a proxy it lets nothing through."""
+
+    def __init__(self, folder: Path) -> None:
+        asked: list[str] = []
+
+        class Handler(SimpleHTTPRequestHandler):
+            def log_message(self, *_: object) -> None:
+                pass
+
+            def log_request(self, *_: object) -> None:
+                asked.append(self.path)
+
+        self.asked = asked
+        self.server = ThreadingHTTPServer(("127.0.0.1", 0), lambda *request: Handler(*request, directory=folder))
+        self.url = f"http://127.0.0.1:{self.server.server_port}"

@@ -3,8 +3,9 @@
 import pytest
 import yaml
 
-from lab.deploy.preview import NO_AMBIENT_CLUSTER, policy_packs, scratch, settings_of, tools
-from lab.deploy.stack_file import PINNED_MANIFESTS, placeholders, read
+from lab.deploy.preview import NO_AMBIENT_CLUSTER, engine, policy_packs, scratch, settings_of
+from lab.deploy.stack_file import placeholders, read
+from lab.deploy.unpinned import manifest_values
 from lab.deploy.workspace import Workspace
 from lab.layout import Checkout
 from tests.preview.test_preview import POLICY_PACK, ROOT
@@ -14,10 +15,10 @@ pytestmark = pytest.mark.long
 
 def preview_without_key(stack: str, **settings: str) -> int:
     with scratch(Checkout(ROOT)) as place:
-        programs, manifests = tools(place, unpinned=set(PINNED_MANIFESTS))
-        workspace = Workspace(place, stack, programs)
+        own = settings_of(place, stack)
+        workspace = Workspace(place, stack, engine(place))
         workspace.install(["kubernetes", "aws"])
-        workspace.configure(placeholders(settings_of(place, stack), manifests) | settings)
+        workspace.configure(placeholders(own) | settings | manifest_values(place, own, settings))
         content = read(workspace.stack_file)
         del content["config"]["eco2:modelApiKey"]
         workspace.stack_file.write_text(yaml.safe_dump(content))

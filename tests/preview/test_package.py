@@ -1,13 +1,26 @@
 """The installed package plans stacks in any folder, without this checkout."""
 
 import re
+import shlex
+import shutil
+import tarfile
 from hashlib import sha256
+from importlib.metadata import version
 from pathlib import Path
 
 import pytest
 
+from lab.builder.building import built_kubectl, built_pulumi
+from lab.builder.cache import Cache
+from lab.builder.manifests import Manifests
+from lab.commands import run
+from lab.deploy.official_pulumi import LANGUAGE_HOST
+from lab.deploy.stack_file import MANIFESTS, unpinned_manifests
+from lab.deploy.workspace import hard_link
+from lab.layout import Checkout, cache_root
 from tests.common.clients import ROOT
 from tests.common.package import Package, built_wheel
+from tests.common.servers import Downloads
 
 
 @pytest.fixture(scope="module")
@@ -16,11 +29,41 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Package:
     return Package(place, built_wheel(place))
 
 
-def test_an_empty_folder_gets_the_plan_of_the_stack_as_it_comes(package: Package) -> None:
-    plan = package.typed("eco2 preview").stdout
+def freshly_installed(programs: Path, downloads: Path) -> None:
+    """The lab's engine laid out as Pulumi's installer does, a Go that fails, and what Pulumi's users can download."""
+    checkout = Checkout(ROOT)
+    built = built_pulumi(checkout)
+    programs.mkdir()
+    hard_link(built["pulumi"], programs / "pulumi")
+    shutil.copy(checkout.lab / "pulumi" / "bin" / LANGUAGE_HOST, programs)
+    (programs / "go").symlink_to("/bin/false")
+    downloads.mkdir()
+    system = "-".join(run(["go", "env", "GOOS", "GOARCH"]).split())
+    name = f"pulumi-resource-kubernetes-v{version('pulumi-kubernetes')}-{system}.tar.gz"
+    with tarfile.open(downloads / name, "w:gz", compresslevel=0) as archive:
+        archive.add(built["pulumi-resource-kubernetes"], "pulumi-resource-kubernetes")
+    sources = Manifests(Cache(cache_root()), checkout, built_kubectl(checkout))
+    for key in unpinned_manifests({}, {}):
+        shutil.copyfile(sources.rendered(MANIFESTS[key]), downloads / key)
+
+
+def test_a_freshly_installed_pulumi_plans_the_stack_in_an_empty_folder_and_builds_nothing(
+    package: Package, tmp_path: Path
+) -> None:
+    freshly_installed(tmp_path / "bin", tmp_path / "downloads")
+    with Downloads(tmp_path / "downloads") as server:
+        machine = (
+            f"PATH={shlex.quote(str(tmp_path))}/bin:$PATH PULUMI_PLUGIN_DOWNLOAD_URL_OVERRIDES='.*={server.url}' "
+            f"PULUMI_HOME={shlex.quote(str(tmp_path))}/home XDG_CACHE_HOME={shlex.quote(str(tmp_path))}/cache "
+            f"HTTPS_PROXY={server.url} https_proxy={server.url} NO_PROXY= no_proxy="
+        )
+        manifests = " ".join(f"--set {key}={server.url}/{key}" for key in unpinned_manifests({}, {}))
+        plan = package.typed(" ".join([machine, "eco2 preview", "--stack prod", manifests])).stdout
     assert re.search(r"\+ \d{3} to create\n", plan), plan[-500:]
-    assert "eco2-dev" in plan
+    assert "aws:eks:NodeGroup" in plan
     assert "eco2@v1.0.0" in plan, "nobody has held it against the policies"
+    assert sorted(server.asked) == sorted(f"/{file.name}" for file in (tmp_path / "downloads").iterdir())
+    assert not (tmp_path / "cache").exists()
 
 
 def test_a_project_of_ones_own_is_planned_with_what_it_changes(package: Package) -> None:
@@ -50,6 +93,7 @@ def test_a_project_that_is_there_already_is_left_alone(package: Package) -> None
     assert mine.read_text() == "name: mine\n"
 
 
+@pytest.mark.long
 def test_the_repository_can_be_installed_by_its_address(tmp_path: Path) -> None:
     package = Package(tmp_path, f"eco2-async @ git+file://{ROOT}")
     package.typed("eco2 render --out objects")

@@ -126,5 +126,12 @@ def test_the_command_line_has_the_version_of_the_package() -> None:
     [script] = [step["run"] for step in steps(content) if step.get("id") == "versions"]
     expression = re.search(r"s/(.+?)/", script)
     assert expression is not None
-    found = re.findall(expression.group(1), (ROOT / "requirements.lock").read_text(), re.MULTILINE)
-    assert [name for name, _ in found] == ["pulumi", "pulumi-kubernetes"]
+    found = re.findall(expression.group(1), (ROOT / "infra/requirements.lock").read_text(), re.MULTILINE)
+    assert [name for name, _ in found] == ["pulumi"]
+
+
+def test_a_plan_is_made_by_an_installed_pulumi_and_without_go() -> None:
+    plan = read(ROOT / ".github" / "workflows" / "pull-request.yml")["jobs"]["plan"]
+    done = [step.get("uses", "").partition("@")[0] or step["run"] for step in plan["steps"]]
+    assert "actions/setup-go" not in done
+    assert done.index("pulumi/actions") < next(i for i, step in enumerate(done) if "make preview" in step)

@@ -15,7 +15,7 @@ from lab.errors import LabError
 from lab.layout import Checkout
 
 ROOT = Checkout.here().root
-POSTGRES_MANIFEST = "eco2:postgresOperatorManifestSha256"
+POSTGRES_MANIFEST = "postgresOperatorManifest"
 
 
 @pytest.fixture
@@ -98,7 +98,7 @@ def test_a_rendered_stack_asks_for_the_secrets_of_its_alerts_and_backups() -> No
 def test_cloudnative_pgs_manifest_is_fetched_only_for_a_stack_that_reads_it() -> None:
     high, fetched = {"highAvailability": "true"}, []
     assert POSTGRES_MANIFEST in unpinned_manifests({}, high)
-    assert POSTGRES_MANIFEST not in unpinned_manifests({POSTGRES_MANIFEST: "0" * 64}, high)
+    assert POSTGRES_MANIFEST not in unpinned_manifests({f"eco2:{POSTGRES_MANIFEST}Sha256": "0" * 64}, high)
 
     def manifest(operator: str) -> Path:
         fetched.append(operator)

@@ -1,33 +1,88 @@
+"""Which Pulumi is used. The engine is a script that answers as the real one does."""
+
+import pwd
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from lab.deploy.official_pulumi import official_pulumi
+from lab.deploy.official_pulumi import LANGUAGE_HOST, install_kubernetes_plugin, official_pulumi
+from lab.deploy.preview import engine
+from lab.deploy.workspace import Workspace
+from lab.errors import LabError
+from lab.layout import Checkout
 
 PLUGIN = Path("plugins/resource-kubernetes-v4.34.2/pulumi-resource-kubernetes")
 
 
+def install(home: Path, version: str = "v3.250.0", download: str = f': >"$PULUMI_HOME/{PLUGIN}"') -> None:
+    program = home / "bin" / "pulumi"
+    program.write_text(f'#!/bin/sh\nif [ "$1" = version ]; then echo {version}; else {download}; fi\n')
+    program.chmod(0o755)
+
+
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A PULUMI_HOME without plugins, and an engine on PATH."""
-    engine = tmp_path / "bin" / "pulumi"
-    engine.parent.mkdir()
-    engine.touch(mode=0o755)
-    monkeypatch.setenv("PATH", str(engine.parent))
+    """A PULUMI_HOME without plugins, and a PATH with nothing but an engine."""
+    (tmp_path / "bin").mkdir()
+    install(tmp_path)
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
     monkeypatch.setenv("PULUMI_HOME", str(tmp_path))
     (tmp_path / PLUGIN).parent.mkdir(parents=True)
     return tmp_path
 
 
-def test_an_engine_without_the_plugin_is_not_enough(home: Path) -> None:
-    assert not official_pulumi()
-
-
-def test_an_installed_pulumi_is_used(home: Path) -> None:
-    (home / PLUGIN).touch(mode=0o755)
+def test_a_fresh_pulumi_gets_its_plugin_and_nothing_is_built(home: Path) -> None:
+    assert not official_pulumi(), "the lab, which needs no internet, keeps to its own"
+    assert engine(Checkout.here()) == {}
     assert official_pulumi()
 
 
+def test_a_plugin_that_is_there_is_not_downloaded(home: Path) -> None:
+    (home / PLUGIN).touch(mode=0o755)
+    install(home, download="exit 1")
+    assert engine(Checkout.here()) == {}
+
+
+def test_plugins_are_in_the_home_of_the_account_whatever_home_says(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (home / ".pulumi" / PLUGIN).parent.mkdir(parents=True)
+    (home / ".pulumi" / PLUGIN).touch(mode=0o755)
+    monkeypatch.delenv("PULUMI_HOME")
+    monkeypatch.setenv("HOME", str(home / "other"))
+    monkeypatch.setattr(pwd, "getpwuid", lambda _: SimpleNamespace(pw_dir=str(home)))
+    assert official_pulumi()
+
+
+def test_a_failed_download_is_told_with_its_cause_and_a_way_out(home: Path) -> None:
+    install(home, download="echo no such host >&2; exit 1")
+    with pytest.raises(LabError, match=r"(?s)no such host.*--file FILE"):
+        install_kubernetes_plugin()
+
+
+@pytest.mark.parametrize(("version", "said"), [("v3.99.0", "is version 3.99.0"), ("", "does not tell its version")])
+def test_an_old_pulumi_is_named_and_not_used(
+    home: Path, version: str, said: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (home / PLUGIN).touch(mode=0o755)
+    install(home, version)
+    with pytest.raises(LabError, match=r"install Pulumi 3\.187 or later.*Go is missing"):
+        engine(Checkout.here())
+    assert capsys.readouterr().out.count(said) == 1
+
+
 def test_a_labs_own_engine_is_none_that_is_installed(home: Path) -> None:
-    (home / PLUGIN).symlink_to(home / "bin" / "pulumi")
+    (home / "bin" / LANGUAGE_HOST).symlink_to(Checkout.here().lab / "pulumi" / "bin" / LANGUAGE_HOST)
+    install_kubernetes_plugin()
+    assert not (home / PLUGIN).exists()
+    (home / PLUGIN).touch(mode=0o755)
     assert not official_pulumi(), "in a shell that has sourced .lab/env, `up` would delete what it runs with"
+
+
+def test_aws_gets_the_stand_in_even_beside_its_real_plugin(home: Path) -> None:
+    real = home / "plugins" / "resource-aws-v7.51.1" / "pulumi-resource-aws"
+    real.parent.mkdir()
+    for plugin in (real, home / PLUGIN):
+        plugin.touch(mode=0o755)
+    place = Checkout(Checkout.here().root, other_scratch=home / "scratch")
+    Workspace(place, "prod", {}).install(["kubernetes", "aws"])
+    assert [link.resolve() for link in place.programs.iterdir()] == [place.lab / "pulumi" / "bin" / real.name]

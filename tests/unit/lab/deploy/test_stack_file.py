@@ -4,7 +4,6 @@ from pathlib import Path
 import pytest
 
 from lab.deploy.stack_file import (
-    PINNED_MANIFESTS,
     SECRETS,
     chosen,
     lab_values,
@@ -91,27 +90,23 @@ def test_the_builtin_model_is_chosen_by_the_file_or_the_command_line_and_needs_n
     assert needed_secrets({}) == list(SECRETS)
 
 
-def test_a_preview_sets_what_the_stack_leaves_open_and_nothing_else(manifest: Path) -> None:
-    values = placeholders({"eco2:appImage": "registry/app:7"}, {})
+def test_a_preview_sets_what_the_stack_leaves_open_and_nothing_else() -> None:
+    values = placeholders({"eco2:appImage": "registry/app:7"})
     assert "appImage" not in values, "the plan would not be the stack's own"
-    assert "appImage" in placeholders({}, {})
+    assert "appImage" in placeholders({})
 
 
 def test_a_preview_of_a_stack_that_asks_for_digests_has_a_placeholder_for_every_image() -> None:
-    images = {
-        key: value for key, value in placeholders({"eco2:imageDigests": "required"}, {}).items() if "Image" in key
-    }
+    images = {key: value for key, value in placeholders({"eco2:imageDigests": "required"}).items() if "Image" in key}
     assert len(images) == 17
     assert all(value.endswith(f":preview@sha256:{'0' * 64}") for value in images.values()), "it could be taken for real"
     own = {"eco2:imageDigests": "required", "eco2:redisImage": "r@sha256:1"}
-    assert "redisImage" not in placeholders(own, {})
+    assert "redisImage" not in placeholders(own)
 
 
-def test_a_manifest_of_a_preview_comes_with_its_checksum(manifest: Path) -> None:
-    values = placeholders({}, dict.fromkeys(PINNED_MANIFESTS, manifest))
-    for key in ("clusterOperatorManifest", "topologyOperatorManifest"):
-        assert values[key] == str(manifest)
-        assert values[f"{key}Sha256"] == hashlib.sha256(manifest.read_bytes()).hexdigest()
+def test_the_cluster_that_a_stack_is_deployed_in_is_left_out() -> None:
+    own = {"kubernetes:kubeconfig": "/etc/prod", "kubernetes:context": "prod", "kubernetes:enablePatchForce": "true"}
+    assert list(merged({"config": own}, {}, {"encryptionsalt": "salt"})["config"]) == ["kubernetes:enablePatchForce"]
 
 
 SCHEMA = {"apiReplicas": {}, "redisPassword": {"secret": True}}

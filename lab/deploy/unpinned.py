@@ -1,0 +1,54 @@
+"""The operators' manifests for a plan of a stack that has not pinned them.
+
+The program takes no manifest without its checksum. A plan changes nothing, so it is made with what is there today.
+"""
+
+import hashlib
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from lab.builder.building import built_kubectl
+from lab.builder.cache import Cache
+from lab.builder.manifests import Manifests
+from lab.console import say
+from lab.deploy.official_pulumi import official_pulumi
+from lab.deploy.stack_file import MANIFESTS, read, unpinned_manifests
+from lab.errors import LabError
+from lab.layout import Checkout, cache_root
+
+
+def manifest_values(place: Checkout, own: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str, str]:
+    """A file and its checksum by key, for each manifest that the stack reads and has not pinned.
+
+    A manifest that the stack names is read from there. Of the others an installed Pulumi gets the released files, and
+    the lab's own gets them from the operators' Go modules, which needs no way to GitHub. Raises ``LabError``.
+    """
+    place.manifests.mkdir(parents=True, exist_ok=True)
+    values: dict[str, str] = {}
+    sources = None
+    for key, location in unpinned_manifests(own, settings).items():
+        file = place.manifests / f"{MANIFESTS[key]}.yml"
+        if location or official_pulumi():
+            file.write_bytes(_fetched(key, location or _released(place, key), place.folder))
+        else:
+            sources = sources or Manifests(Cache(cache_root()), place, built_kubectl(place))
+            shutil.copyfile(sources.rendered(MANIFESTS[key]), file)
+        values |= {key: str(file), f"{key}Sha256": hashlib.sha256(file.read_bytes()).hexdigest()}
+    return values
+
+
+def _released(place: Checkout, key: str) -> str:
+    return str(read(place.root / "Pulumi.yaml")["config"][key]["default"])
+
+
+def _fetched(key: str, location: str, folder: Path) -> bytes:
+    # Imported late: it brings Pulumi's SDK along, which takes half a second.
+    from infra.library.kubernetes import manifests
+
+    say(f"{key} is not pinned, so nothing verifies it: reading {location}")
+    try:
+        return manifests.read(location, folder)
+    except manifests.ManifestError as error:
+        raise LabError(f"{error}\nSet {key} to a file or a URL that can be read from here.") from None
