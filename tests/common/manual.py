@@ -60,6 +60,7 @@ NOT_HERE = {
         "only a stack with highAvailability has these; its own tests run them"
     ),
     r"sh /etc/redis/server\.sh ": "it is typed in a server's container; test_redis_roles.py runs it there",
+    r"eco2 (init$|(setup|doctor) --stack \w+$)": "setup asks questions; test_own_cluster.py answers them with flags",
     r"python3 -m venv ": "`make` has made the environment that the tests run in",
     r"pulumi preview --policy-pack ": "the policies refuse the lab's images; tests/preview runs them by `make preview`",
     r"cd deploy/prod && cp ": "an editor waits for people; test_destroy.py writes the file",

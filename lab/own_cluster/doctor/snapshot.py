@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from functools import partial
 
 from infra.library.kubernetes.labels import PART_OF
-from lab.own_cluster.kubectl import Cluster, Object, labels_of, name_of, namespace_of
+from lab.own_cluster.kubectl import Cluster, Object, is_true, labels_of, name_of, namespace_of
 from lab.own_cluster.stack import Stack
 
 PATIENCE_SECONDS = 30
@@ -86,7 +86,7 @@ def condition(one: Object, name: str) -> Object:
 
 
 def is_ready(one: Object) -> bool:
-    return condition(one, "Ready").get("status") == "True"
+    return is_true(one, "Ready")
 
 
 def listed(names: Iterable[str], most: int = 4) -> str:
