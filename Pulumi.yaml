@@ -4,7 +4,7 @@ main: stacks
 runtime:
   name: python
   options:
-    # `pip install -r requirements.lock && pip install -e .` fills it; the editable install lets stacks/ import infra and app.
+    # `pip install -r infra/requirements.lock && pip install -e .` fills it; the editable install lets stacks/ import infra and app.
     virtualenv: .venv
 
 # Every key with its default, read by infra/config/settings.py. The stack files hold what differs between stacks.
