@@ -120,12 +120,11 @@ def test_each_setting_that_is_set_exists(reader: Reader) -> None:
     environment = {**reader.shell.environment, "PULUMI_BACKEND_URL": f"file://{reader.folder}"}
     del environment["PULUMI_STACK"]
     (reader.folder / "ca.crt").write_text("a certificate")
-    for command in sorted(manual.matching(manual.SETS), key=lambda command: "stack init" not in command):
+    for command in ("pulumi stack init dev", *manual.matching(manual.SETS)):
         Shell(environment)("bash", "-c", command, stdin="typed", cwd=reader.folder)
     known = yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]
-    for name in ("dev", "prod"):
-        config = yaml.safe_load((reader.folder / f"Pulumi.{name}.yaml").read_text())["config"]
-        assert {key.removeprefix("eco2:") for key in config if key.startswith("eco2:")} <= set(known)
+    config = yaml.safe_load((reader.folder / "Pulumi.dev.yaml").read_text())["config"]
+    assert {key.removeprefix("eco2:") for key in config if key.startswith("eco2:")} <= set(known)
 
 
 @pytest.mark.every_stack

@@ -36,8 +36,8 @@ LOOKS = re.compile(
 FORWARDS = re.compile(r"kubectl -n \S+ port-forward ")
 """What goes on until somebody ends it. The same test does."""
 
-SETS = re.compile(r"pulumi (config set|stack init \w+$)")
-"""What changes a stack's file and its state alone. The same test runs these on a stack of its own."""
+SETS = re.compile(r"pulumi config set")
+"""What changes a stack's file alone. The same test runs these on a stack of its own."""
 
 DEFINES = re.compile(r"\w+\(\) ")
 """What the commands behind it need."""
