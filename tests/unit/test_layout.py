@@ -33,6 +33,7 @@ SUPPORT = {
     "load.py",
     "monitoring.py",
     "newcomer.py",
+    "node_groups.py",
     "opentofu.py",
     "outages.py",
     "package.py",

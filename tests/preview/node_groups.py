@@ -1,0 +1,61 @@
+"""A plugin in the place of AWS's, which keeps node groups as files in the folder ``NODE_GROUPS``.
+
+It answers the engine as the real one does by its source: these inputs replace a group, one whose name the program
+chooses is deleted first, and EKS has one group of each name. Every other resource is changed in place.
+"""
+
+import os
+import sys
+import uuid
+from importlib import metadata
+from pathlib import Path
+
+from pulumi.provider.experimental import provider
+from pulumi.provider.experimental.property_value import PropertyValue
+from pulumi.provider.experimental.server import main as serve
+
+from lab.pulumi.aws import Previews
+from lab.pulumi.plugin import end_with_engine
+
+NODE_GROUP = "aws:eks/nodeGroup:NodeGroup"
+"""The type of a request begins with those of the parents."""
+REPLACING = ("clusterName", "nodeGroupName", "nodeRoleArn", "subnetIds", "amiType", "capacityType")
+COMPUTED = {"arn": PropertyValue("arn"), "name": PropertyValue("name"), "latestVersion": PropertyValue(1.0)}
+
+
+def file_of(group_id: str) -> Path:
+    """It holds a text that no other group of the same name has had."""
+    return Path(os.environ["NODE_GROUPS"]) / group_id
+
+
+class NodeGroups(Previews):
+    async def diff(self, request: provider.DiffRequest) -> provider.DiffResponse:
+        changed = [key for key, value in request.new_inputs.items() if request.old_state.get(key) != value]
+        replaces = [key for key in changed if key in REPLACING and request.type.endswith(NODE_GROUP)]
+        return provider.DiffResponse(changes=bool(changed), replaces=replaces, delete_before_replace=bool(replaces))
+
+    async def create(self, request: provider.CreateRequest) -> provider.CreateResponse:
+        inputs, made = request.properties, request.name
+        if request.type.endswith(NODE_GROUP) and not request.preview:
+            made = f"{inputs['clusterName'].value}:{inputs['nodeGroupName'].value}"
+            if file_of(made).exists():
+                raise RuntimeError(f"ResourceInUseException: {made}")
+            file_of(made).write_text(uuid.uuid4().hex)
+        return provider.CreateResponse(resource_id=made, properties=COMPUTED | inputs)
+
+    async def read(self, request: provider.ReadRequest) -> provider.ReadResponse:
+        if request.type.endswith(NODE_GROUP) and not file_of(request.resource_id).exists():
+            return provider.ReadResponse(resource_id="")
+        return provider.ReadResponse(request.resource_id, request.properties, request.inputs)
+
+    async def update(self, request: provider.UpdateRequest) -> provider.UpdateResponse:
+        return provider.UpdateResponse(COMPUTED | request.news)
+
+    async def delete(self, request: provider.DeleteRequest) -> None:
+        if request.type.endswith(NODE_GROUP):
+            file_of(request.resource_id).unlink()
+
+
+def main() -> None:
+    end_with_engine()
+    serve(sys.argv[1:], metadata.version("pulumi-aws"), NodeGroups())

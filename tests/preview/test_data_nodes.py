@@ -1,0 +1,139 @@
+"""No setting takes the brokers' nodes away at once: updates by the real engine, with a stand-in for AWS's plugin."""
+
+import json
+import os
+import shlex
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from lab.deploy.preview import engine, scratch
+from lab.deploy.workspace import Workspace
+from lab.layout import Checkout
+from tests.unit.conftest import ROOT, stack_config
+
+pytestmark = pytest.mark.long
+
+PROGRAM = """
+import os
+
+import pulumi
+
+from infra.config import settings
+from infra.services.aws.cloud import cloud
+
+
+def without_guards(resource):
+    resource.opts.protect = resource.opts.delete_before_replace = resource.opts.ignore_changes = None
+    return pulumi.ResourceTransformationResult(resource.props, resource.opts)
+
+
+if os.environ.get("AS_RELEASED"):
+    pulumi.runtime.register_stack_transformation(without_guards)
+cloud(settings.load())
+"""
+"""The stack's part of AWS. With ``AS_RELEASED`` it leaves the state that earlier releases have left."""
+
+NODES_ALONE = {"awsEbsCsi": False, "awsRepository": "", "protectData": False}
+OTHER_SUBNETS = {"awsSubnetIds": "subnet-0000001a,subnet-0000001b,subnet-0000001c"}
+OTHER_IMAGE = {"awsDataAmiType": "AL2023_ARM_64_STANDARD"}
+OTHER_DOMAIN = {"rabbitmqNodeDomain": "brokers"}
+UP = "pulumi up --skip-preview"
+"""A preview would stop at the same errors, and hide what an update does before it meets them."""
+
+
+@dataclass(frozen=True)
+class Stack:
+    workspace: Workspace
+    project: Path
+    folder_of_groups: Path
+
+    def groups(self) -> dict[str, str]:
+        return {file.name: file.read_text() for file in self.folder_of_groups.iterdir()}
+
+    def configure(self, **settings: object) -> None:
+        file = self.project / "Pulumi.prod.yaml"
+        salt = [line for line in file.read_text().splitlines() if line.startswith("encryptionsalt:")]
+        config = stack_config("prod", **NODES_ALONE | settings)
+        file.write_text("\n".join([*salt, f"config: {json.dumps(config)}"]))
+
+    def run(self, command: str, *, fails: bool = False, **environment: str) -> str:
+        own = {"NODE_GROUPS": str(self.folder_of_groups), "PULUMI_SKIP_CONFIRMATIONS": "true", **environment}
+        done = subprocess.run(
+            shlex.split(command),
+            cwd=self.project,
+            env={**os.environ, **self.workspace.environment, "PYTHONPATH": str(ROOT), **own},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+        assert (done.returncode != 0) == fails, done.stdout
+        return done.stdout
+
+
+@pytest.fixture
+def stack(tmp_path: Path) -> Iterator[Stack]:
+    """Not yet deployed."""
+    plugin, project, groups = tmp_path / "plugin", tmp_path / "project", tmp_path / "groups"
+    plugin.write_text("#!/usr/bin/env python3\nfrom tests.preview.node_groups import main\nmain()\n")
+    plugin.chmod(0o755)
+    project.mkdir()
+    groups.mkdir()
+    (project / "Pulumi.yaml").write_text("name: eco2\nruntime: python\n")
+    (project / "__main__.py").write_text(PROGRAM)
+    with scratch(Checkout(ROOT)) as place:
+        workspace = Workspace(place, "prod", {**engine(place), "pulumi-resource-aws": plugin})
+        workspace.install(["aws"])
+        made = Stack(workspace, project, groups)
+        made.run("pulumi stack init prod --no-select")
+        made.configure()
+        yield made
+
+
+def test_what_would_replace_or_delete_the_group_is_refused(stack: Stack) -> None:
+    stack.run(UP)
+    before = stack.groups()
+    for change, refusal in (
+        (OTHER_SUBNETS, "unable to replace resource"),
+        (OTHER_IMAGE, "unable to replace resource"),
+        ({"awsClusterName": "another"}, "unable to replace resource"),
+        ({"awsClusterName": ""}, "because it is protected"),
+        ({"rabbitmqExisting": "theirs", "rabbitmqExistingNamespace": "theirs"}, "because it is protected"),
+    ):
+        stack.configure(**change)
+        assert refusal in stack.run(UP, fails=True), change
+        assert stack.groups() == before, change
+    stack.configure()
+    stack.run(f"{UP} --expect-no-changes")
+
+
+def test_the_first_update_of_a_released_stack_keeps_its_group(stack: Stack) -> None:
+    stack.run(UP, AS_RELEASED="true")
+    before = stack.groups()
+    stack.configure(**OTHER_SUBNETS)
+    assert "ResourceInUseException" in stack.run(UP, fails=True)
+    stack.configure(**OTHER_DOMAIN)
+    stack.run(UP)
+    assert stack.groups() == before
+    assert '"domain": "brokers"' in stack.run("pulumi stack export")
+
+
+def test_a_group_that_was_emptied_and_deleted_is_made_anew_and_a_stack_can_be_destroyed(stack: Stack) -> None:
+    """As docs/aws.md says."""
+    stack.run(UP)
+    (name,) = stack.groups()
+    (stack.folder_of_groups / name).unlink()
+    stack.configure(**OTHER_SUBNETS, **OTHER_IMAGE)
+    stack.run("pulumi refresh --target '**NodeGroup::data'")
+    stack.run("pulumi up")
+    assert stack.groups().keys() == {name}
+
+    stack.run("pulumi destroy", fails=True)
+    stack.run("pulumi state unprotect --all")
+    stack.run("pulumi destroy")
+    assert not stack.groups()
