@@ -14,7 +14,7 @@ Object = dict[str, Any]
 
 _SECONDS = 60
 """Long enough to log in with a browser, which some kubeconfigs ask for."""
-_READ = ("--output=json", "--request-timeout=15s")
+_TIMEOUT = "--request-timeout=15s"
 
 
 class ClusterError(ProgramError):
@@ -52,7 +52,7 @@ class Cluster:
         """The JSON that a command prints, or None where there is no such object or resource."""
         if arguments not in self._answers:
             try:
-                self._answers[arguments] = json.loads(self.run(*arguments, *_READ))
+                self._answers[arguments] = json.loads(self.run(*arguments, "--output=json", _TIMEOUT))
             except Unreachable as error:
                 if "(NotFound)" not in error.errors and "doesn't have a resource type" not in error.errors:
                     raise
@@ -62,14 +62,12 @@ class Cluster:
     def may(self, verb: str, resource: str) -> bool:
         """Whether the user has this right in all namespaces."""
         try:
-            return self.run("auth", "can-i", verb, resource, "--all-namespaces", "--request-timeout=15s").startswith(
-                "y"
-            )
+            answer = self.run("auth", "can-i", verb, resource, "--all-namespaces", _TIMEOUT)
         except Unreachable as error:
-            # For "no", kubectl fails without an error.
-            if "exit code 1" in str(error) or error.errors.startswith("Warning"):
-                return False
-            raise
+            # With the answer "no", kubectl fails.
+            if not (answer := error.output).startswith("no"):
+                raise
+        return answer.startswith("yes")
 
     def run(self, *arguments: str) -> str:
         """What kubectl prints. It is asked each time."""
@@ -78,7 +76,7 @@ class Cluster:
                 return call("kubectl", *options, *arguments, seconds=_SECONDS)
             except ProgramError as error:
                 kind = Forbidden if "(Forbidden)" in error.errors else Unreachable
-                raise kind(str(error), error.errors) from None
+                raise kind(str(error), error.errors, error.output) from None
 
     @contextmanager
     def options(self) -> Iterator[list[str]]:

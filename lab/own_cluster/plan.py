@@ -1,11 +1,11 @@
 """What setup is going to write, and what it must never write."""
 
 import shlex
-import shutil
 import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from infra.config.pin import typed
 from lab.errors import LabError
 from lab.own_cluster.findings import Finding, full_key, printable, set_command
 from lab.own_cluster.images.building import UNBUILT
@@ -122,8 +122,10 @@ def write(stack: Stack, values: Mapping[str, str], secrets: Mapping[str, str], e
     """All or nothing: Pulumi edits a copy of the stack's file. Raises ``ProgramError``."""
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder, stack.file.name)
-        if stack.file.is_file():
-            shutil.copyfile(stack.file, copy)
+        # Pulumi would add empty lines to the comments of a file with Windows' line ends.
+        text, encoding = typed(stack.file) if stack.file.is_file() else ("", "utf-8")
+        if text:
+            copy.write_bytes(text.replace("\r\n", "\n").encode())
         in_copy = f"--config-file={copy}"
         for key, secret in secrets.items():
             stack.pulumi("config", "set", "--secret", key, in_copy, stdin=secret, environment=environment)
@@ -131,4 +133,4 @@ def write(stack: Stack, values: Mapping[str, str], secrets: Mapping[str, str], e
             pairs = (f"--plaintext={key}={value}" for key, value in values.items())
             stack.pulumi("config", "set-all", *pairs, in_copy, environment=environment)
         stack.file.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(copy, stack.file)
+        stack.file.write_text(copy.read_text("utf-8"), encoding, newline="\r\n" if "\r\n" in text else "\n")

@@ -50,7 +50,7 @@ async def _load(values: dict[str, str], secrets: list[str]) -> settings.Settings
     pulumi.runtime.set_all_config(values, secrets)
     try:
         return settings.load()
-    except (pulumi.ConfigTypeError, pulumi.ConfigMissingError) as error:
+    except (pulumi.ConfigTypeError, pulumi.ConfigMissingError, ValueError) as error:
         raise SettingsError(str(error)) from None
 
 

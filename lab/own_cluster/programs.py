@@ -15,10 +15,10 @@ _LONGEST_REASON = 600
 class ProgramError(LabError):
     """A program is missing, has failed, or has taken too long."""
 
-    def __init__(self, message: str, errors: str = "") -> None:
+    def __init__(self, message: str, errors: str = "", output: str = "") -> None:
         super().__init__(message)
-        self.errors = errors
-        """All that it has printed on stderr."""
+        self.errors, self.output = errors, output
+        """All that it has printed on stderr, and on stdout."""
 
 
 def call(
@@ -46,10 +46,11 @@ def call(
         raise ProgramError(f"{program} has not answered within {seconds:.0f} s.") from None
     except OSError as error:
         raise ProgramError(f"{path} cannot be run: {error.strerror}.") from None
+    output = done.stdout.decode(errors="replace")
     if done.returncode != 0:
         errors = done.stderr.decode(errors="replace")
-        raise ProgramError(f"{program} says: {_reason(errors) or f'exit code {done.returncode}'}", errors)
-    return done.stdout.decode(errors="replace")
+        raise ProgramError(f"{program} says: {_reason(errors) or f'exit code {done.returncode}'}", errors, output)
+    return output
 
 
 def _reason(errors: str) -> str:

@@ -99,16 +99,15 @@ def _builds(plan: Plan, cluster: Cluster, options: Options, asker: Asker) -> lis
         if not (registry := asker.text(question, "--registry HOST/PATH, or --app-image")):
             return []
     builds = building.plan(stack, checks.processors_of(stack, cluster), registry, options.rebuild)
-    wanted = (build for build in builds if build.key not in plan.asked_for)
-    return [build for build in wanted if not stack.get(build.key).startswith(f"{build.reference}@") or _is_lost(build)]
+    return [build for build in builds if build.key not in plan.asked_for and not _is_done(build, stack.get(build.key))]
 
 
-def _is_lost(build: Build) -> bool:
+def _is_done(build: Build, image: str) -> bool:
+    """The stack names what the build would make, and the registry still has it."""
     try:
-        look_up(Reference.parse(build.reference))
+        return image.startswith(f"{build.reference}@") and bool(look_up(Reference.parse(image)))
     except RegistryError:
-        return True
-    return False
+        return False
 
 
 def _remaining(stack: Stack, cluster: Cluster, builds: Sequence[Build]) -> tuple[list[Finding], str]:

@@ -164,12 +164,16 @@ def check_webhooks(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
 def check_called_services(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     """A NetworkPolicy names the port of the pods, which may differ from that of their Service."""
     for key, port_key in _CALLED.items():
-        url = urlsplit(stack.get(key))
+        try:
+            url = urlsplit(stack.get(key))
+            port = url.port or (443 if url.scheme == "https" else 80)
+        except ValueError as error:
+            yield failed(key, f"It is no URL: {error}.")
+            continue
         host = SERVICE_HOST.fullmatch(url.hostname or "")
         if host is None or (key == "modelBaseUrl" and stack.get("model") == "builtin"):
             continue
         name, namespace = host[0].partition(".")[0], host["namespace"]
-        port = url.port or (443 if url.scheme == "https" else 80)
         if (service := cluster.get("services", name, namespace)) is None:
             yield warning(key, f"The cluster has no Service {namespace}/{name}.")
             continue

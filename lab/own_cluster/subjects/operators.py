@@ -7,7 +7,9 @@ owns an operator. Uninstalling one deletes all that it runs.
 from collections.abc import Iterator, Mapping
 from shlex import quote
 
+from infra.library.kubernetes.labels import PART_OF
 from infra.library.postgres._flows import OPERATOR_NAMESPACE
+from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
 from infra.services import namespaces
 from lab.own_cluster import program
 from lab.own_cluster.findings import Finding, failed, ok, warning
@@ -70,6 +72,7 @@ def check_rabbitmq(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     if CLUSTER not in installs(stack):
         if stack.is_eco2 or stack.names("RabbitMQ"):
             yield _where(stack, subject, operator, key, is_setting=stack.is_eco2)
+            yield from _unshared(stack, cluster, subject, operator)
     elif not of_others:
         yield ok(subject, "The stack has its own.")
     elif operator is None or not _is_defined(cluster, _BROKERS):
@@ -83,6 +86,23 @@ def check_rabbitmq(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         settings = {"rabbitmqOperators": "existing"} | ({key: namespace} if namespace != stack.get(key) else {})
         arguments = f'give RabbitMQ install_operators=False, operators_namespace="{namespace}"'
         yield _twice(stack, subject, settings, arguments)
+        yield from _unshared(stack, cluster, subject, operator)
+
+
+def _unshared(stack: Stack, cluster: Cluster, subject: str, operator: Object | None) -> Iterator[Finding]:
+    """The topology operator of another stack of Eco² reaches only that stack's broker, unless it is shared."""
+    if operator is None or stack.has("rabbitmqExisting") or stack.names(r"RabbitMQ\.existing"):
+        return
+    policy = cluster.get("networkpolicies", TOPOLOGY_OPERATOR.name, namespace_of(operator))
+    if policy is None or labels_of(policy).get("app.kubernetes.io/part-of") != PART_OF:
+        return
+    peers = (peer for rule in policy["spec"].get("egress") or () for peer in rule.get("to") or ())
+    if {"namespaceSelector": {}} not in peers:
+        text = (
+            "They are another stack's, and may call only its broker. In that stack, set eco2:rabbitmqOperators to "
+            "shared and run `pulumi up`."
+        )
+        yield failed(subject, text)
 
 
 def check_existing_broker(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
@@ -129,7 +149,10 @@ def check_prometheus(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         twice = _twice(stack, subject, {"monitoringOperator": "false"}, "leave Monitoring out")
         yield twice if is_there else ok(subject, "The stack has its own.")
     elif is_there or _is_defined(cluster, _PROMETHEUSES):
-        yield _of_cluster(stack, cluster.items(_PROMETHEUSES))
+        finding = _of_cluster(stack, cluster.items(_PROMETHEUSES))
+        # A program of the library declares no monitors until it is told of a Prometheus.
+        if finding.settings or stack.has("prometheusNamespace"):
+            yield finding
     elif stack.has("prometheusNamespace") and (stack.is_eco2 or stack.is_chosen("prometheusNamespace")):
         yield failed(subject, "The stack declares monitors, and the cluster has no prometheus-operator. Install it.")
 

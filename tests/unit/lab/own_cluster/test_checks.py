@@ -246,6 +246,7 @@ def test_a_program_of_the_library_is_told_the_arguments_for_operators_that_are_t
         ({"eventBus": "kafka"}, {}, "strimzi", "Install it"),
         ({"rabbitmqExisting": "mq", "rabbitmqExistingNamespace": "mq"}, {}, "broker", "no RabbitmqCluster mq/mq"),
         ({"gatewayTlsSecret": "tls"}, {}, "certificate", "--certificate none"),
+        ({"modelBaseUrl": "http://model.ai.svc:http/v1"}, {}, "modelBaseUrl", "no URL"),
         ({"rabbitmqReplicas": "two"}, {}, "settings", "rabbitmqReplicas"),
     ],
 )
@@ -253,6 +254,16 @@ def test_what_setup_cannot_mend_is_named(
     stack: Stacks, values: dict[str, str], objects: dict[str, Any], subject: str, said: str
 ) -> None:
     assert said in troubles(stack(**values), clusters.kind().having(**objects))[subject].line("dev")
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_the_operators_of_another_stack_have_to_be_shared(stack: Stacks, is_shared: bool) -> None:
+    own = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "rabbitmq"}}, "podSelector": {}}
+    egress = [{"to": [peer]} for peer in (own, *[{"namespaceSelector": {}}] * is_shared)]
+    labels = {"app.kubernetes.io/part-of": "eco2"}
+    policy = thing("messaging-topology-operator", "rabbitmq-system", labels, spec={"egress": egress})
+    left = troubles(stack(), clusters.kind().with_rabbitmq().having(networkpolicies=[policy]))
+    assert ["rabbitmqOperators to shared" in one.text for one in left.values()] == [True] * (not is_shared)
 
 
 def test_keda_and_the_pods_of_a_model_are_found(stack: Stacks) -> None:

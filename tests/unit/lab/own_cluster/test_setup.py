@@ -208,6 +208,13 @@ def test_a_key_is_read_as_editors_save_it_and_never_replaced(user: User, tmp_pat
     assert user.config()["appImage"] == f"registry.example/app:1@{DIGEST}"
 
 
+def test_a_stack_file_of_windows_keeps_its_encoding_and_line_ends(user: User) -> None:
+    file = user.folder / "Pulumi.dev.yaml"
+    file.write_text(file.read_text(), "utf-16", newline="\r\n")
+    assert user.setup(DEV) == 0
+    assert "  eco2:storageClass: standard\r\n" in file.read_bytes().decode("utf-16")
+
+
 def test_a_celery_project_gets_its_image_and_nothing_of_eco2s_own(user: User, tmp_path: Path) -> None:
     user.folder = clusters.project(tmp_path / "celery", "celery")
     (user.folder / "operator.yaml").write_text(json.dumps(OPERATOR))
@@ -237,6 +244,16 @@ def test_on_eks_the_registry_comes_before_the_images(
     assert user.setup("--stack prod --yes") == 0
     assert user.config("prod")["appImage"].startswith(f"{repository}:")
     assert "require-encrypted-volumes" not in user.policies("prod")
+
+
+def test_an_issuer_says_where_its_keys_are_and_what_it_is_called(monkeypatch: pytest.MonkeyPatch) -> None:
+    document = {"issuer": "https://id.example/", "jwks_uri": "https://id.example/jwks"}
+    pages = {"https://id.example/.well-known/openid-configuration": json.dumps(document).encode()}
+    monkeypatch.setattr("urllib.request.urlopen", lambda url, timeout: io.BytesIO(pages.get(url, b"<html>")))
+    assert questions.keys_address("https://id.example/") == "https://id.example/jwks"
+    assert questions.keys_address("https://other.example") == ""
+    with pytest.raises(LabError, match="all would be refused"):
+        questions.keys_address("https://id.example")
 
 
 def test_the_commands_import_nothing_that_only_linux_has() -> None:
