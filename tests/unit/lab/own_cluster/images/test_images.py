@@ -225,15 +225,24 @@ class TestWithRegistry:
             build.run()
 
 
+@pytest.fixture(scope="module")
+def podman(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    """It is told of no registry of these tests: setup has to allow it plain HTTP."""
+    return podman_environment(tmp_path_factory.mktemp("engine") / "podman", "localhost:1")
+
+
 @pytest.mark.long
 @pytest.mark.privileged
 class TestWithPodman:
     @pytest.fixture(autouse=True)
-    def _podman(self, private: Registry, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        for name, value in podman_environment(tmp_path / "podman", "localhost:1").items():
+    def _engine(
+        self, podman: dict[str, str], private: Registry, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        for name, value in podman.items():
             monkeypatch.setenv(name, value)
         shutil.copy(private.log_in(tmp_path / "docker") / "config.json", tmp_path / "auth.json")
-        monkeypatch.setenv("REGISTRY_AUTH_FILE", str(tmp_path / "auth.json"))
+        # A Docker that answers would come first.
+        monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/absent")
 
     def test_the_example_is_built_and_pushed_once(self, private: Registry, shop: Stack) -> None:
         [build] = building.plan(shop, ["amd64"], private.host)
