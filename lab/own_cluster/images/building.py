@@ -129,6 +129,9 @@ class Build:
             )
             yield ["buildx", "build", "--push", f"--tag={image}", *what], f"{builder} {to_build} {to_push}"
             return
+        # Podman's cache tells processors apart only by the image that a stage begins with.
+        if engine == "podman" and re.search(rb"(?im)^\s*FROM\s.*\bscratch\b", self.source.dockerfile.read_bytes()):
+            what.insert(0, "--no-cache")
         # Docker takes plain HTTP from localhost by itself.
         plain = ["--tls-verify=false"] if engine == "podman" and reference.is_local else []
         yield ["build", f"--manifest={image}" if is_mixed else f"--tag={image}", *what], to_build
