@@ -18,7 +18,7 @@ _REATTACH = re.compile(r"TF_REATTACH_PROVIDERS='(.+)'")
 _CALL = re.compile(r'^\{.*"rpc\.method".*\}$', re.MULTILINE)
 _PROVIDER = {"skip_metadata_api_check": True, "max_retries": 5}
 """The emulator closes a connection now and then. By default, the provider would try for an hour."""
-WITHOUT_ACCOUNT = {"skip_credentials_validation": True, "skip_requesting_account_id": True}
+_WITHOUT_ACCOUNT = {"skip_credentials_validation": True, "skip_requesting_account_id": True}
 """Arguments of the provider with which it plans new resources and calls nobody."""
 
 
@@ -50,29 +50,25 @@ class OpenTofu:
         for child, module in modules.items():
             self._file(f"{name}/{child}", module)
         calls = {child: {"source": f"./{child}"} for child in modules}
-        folder = self.write(name, {"module": calls}, **WITHOUT_ACCOUNT)
+        folder = self.write(name, {"module": calls}, **_WITHOUT_ACCOUNT)
         self._output(folder, "get")
         done = self._run(folder, "plan", "-json", "-consolidate-warnings=false")
         found: dict[str, list[str]] = {}
         for one in _diagnostics(done.stdout):
             found.setdefault(one.get("range", {}).get("filename", "").partition("/")[0], []).append(_sentence(one))
-        planned = [one for one in _messages(done.stdout) if one["type"] == "planned_change"]
+        planned = _actions(done.stdout)
         wanted = sum(len(named) for module in modules.values() for named in module["resource"].values())
         if not found and len(planned) != wanted:
             pytest.fail(f"OpenTofu planned {len(planned)} of {wanted} resources.\n{done.stderr}", pytrace=False)
         return found
 
-    def plan(self, folder: Path, *options: str) -> dict[str, Json]:
-        """The changes by address, without those that change nothing."""
-        self._output(folder, "plan", "-json", "-out=plan", *options)
-        changes = json.loads(self._output(folder, "show", "-json", "plan"))["resource_changes"]
-        return {one["address"]: one["change"] for one in changes if one["change"]["actions"] != ["no-op"]}
+    def plan(self, folder: Path, *options: str) -> dict[str, str]:
+        """What would be done, by address: ``create``, ``update``, ``replace`` or ``delete``."""
+        return _actions(self._output(folder, "plan", "-json", *options))
 
     def apply(self, folder: Path, *options: str) -> dict[str, str]:
-        """What was done, by address: ``create``, ``update`` or ``delete``; ``replace`` for both."""
-        messages = _messages(self._output(folder, "apply", "-json", "-auto-approve", *options))
-        changes = [one["change"] for one in messages if one["type"] == "planned_change"]
-        return {change["resource"]["addr"]: change["action"] for change in changes}
+        """What was done, in the same words."""
+        return _actions(self._output(folder, "apply", "-json", "-auto-approve", *options))
 
     def calls(self) -> set[str]:
         """What the provider has called so far, like ``RDS/CreateDBInstance``, if it logs with ``TF_LOG=debug``."""
@@ -99,6 +95,11 @@ class OpenTofu:
 
 def _messages(output: str) -> list[Json]:
     return [json.loads(line) for line in output.splitlines() if line.startswith("{")]
+
+
+def _actions(output: str) -> dict[str, str]:
+    changes = [message["change"] for message in _messages(output) if message["type"] == "planned_change"]
+    return {change["resource"]["addr"]: change["action"] for change in changes}
 
 
 def _diagnostics(output: str) -> list[Json]:

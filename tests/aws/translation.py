@@ -65,7 +65,7 @@ def module(resources: Mapping[str, Made], schemas: Json, ignored: Mapping[str, I
             "depends_on": sorted(addresses[urn] for urn in made.depends_on if urn in addresses),
             "lifecycle": {"ignore_changes": keeps},
         }
-    return {"resource": blocks}
+    return {"resource": blocks} if blocks else {}
 
 
 def _arguments(inputs: Json, schema: Json) -> Json:

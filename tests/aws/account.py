@@ -1,0 +1,63 @@
+"""An account in MiniStack, with what the program expects to be there: a network and an EKS cluster.
+
+All of it is records. No instance, no store and no Kubernetes runs, and no permission is enforced.
+"""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.aws.sandbox import PORT, REGION, Sandbox
+from tests.aws.translation import Json
+from tests.unit.conftest import ROOT, config_in
+
+_PYTHON = ROOT / ".venv-ministack" / "bin" / "python"
+_EMULATOR = (_PYTHON, "-I", Path(__file__).with_name("emulator.py"))
+CLUSTER = config_in("Pulumi.prod.yaml")["eco2:awsClusterName"]
+
+NOT_KEPT = {
+    "aws_db_instance": ["enabled_cloudwatch_logs_exports"],
+    # It returns them only because of the patch in emulator.py.
+    "aws_eks_addon": ["pod_identity_association"],
+    "aws_eks_node_group": ["launch_template", "update_config"],
+    # It lists the defaults as the user's.
+    "aws_elasticache_parameter_group": ["parameter"],
+    "aws_launch_template": ["network_interfaces[0].security_groups", "network_interfaces[0].delete_on_termination"],
+    # The default rule stays when the provider revokes it.
+    "aws_security_group": ["egress"],
+}
+"""What MiniStack does not report as it was sent, by type. Of these attributes the emulator shows nothing."""
+
+
+class Account:
+    def __init__(self, sandbox: Sandbox) -> None:
+        if not _PYTHON.exists():
+            pytest.fail("MiniStack is missing. This installs it and runs the tests: make aws MARK=", pytrace=False)
+        self._sandbox = sandbox
+        listeners = {"BIND_HOST": "127.0.0.1", "GATEWAY_PORT": str(PORT), "SFTP_ENABLED": "0", "IOT_MTLS_ENABLED": "0"}
+        sandbox.serve("emulator", *_EMULATOR, "serve", ready=lambda printed: "Running on" in printed, **listeners)
+        self.settings = self._cluster()
+        """The stack's settings for this account."""
+
+    def call(self, service: str, operation: str, **arguments: Any) -> Json:
+        """Asks the emulator itself, and not the provider."""
+        done = self._sandbox.run(*_EMULATOR, service, operation, json.dumps(arguments))
+        if done.returncode:
+            pytest.fail(f"{service} {operation} failed:\n{done.stderr[-2000:]}", pytrace=False)
+        return dict(json.loads(done.stdout))
+
+    def _cluster(self) -> dict[str, str]:
+        vpc = self.call("ec2", "create_vpc", CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
+        subnets = [self._subnet(vpc, f"10.0.{number}.0/24", zone) for number, zone in enumerate("abc")]
+        group = self.call("ec2", "create_security_group", VpcId=vpc, GroupName=CLUSTER, Description="nodes and pods")
+        trust = {"Effect": "Allow", "Principal": {"Service": "eks.amazonaws.com"}, "Action": "sts:AssumeRole"}
+        policy = json.dumps({"Version": "2012-10-17", "Statement": [trust]})
+        role = self.call("iam", "create_role", RoleName=CLUSTER, AssumeRolePolicyDocument=policy)["Role"]["Arn"]
+        self.call("eks", "create_cluster", name=CLUSTER, roleArn=role, resourcesVpcConfig={"subnetIds": subnets})
+        return {"awsVpcId": vpc, "awsSubnetIds": ",".join(subnets), "awsClusterSecurityGroupId": group["GroupId"]}
+
+    def _subnet(self, vpc: str, addresses: str, zone: str) -> str:
+        made = self.call("ec2", "create_subnet", VpcId=vpc, CidrBlock=addresses, AvailabilityZone=REGION + zone)
+        return str(made["Subnet"]["SubnetId"])

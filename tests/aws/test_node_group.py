@@ -1,0 +1,98 @@
+"""Which changes of settings take the brokers' nodes away at once, by the plans of Terraform's AWS provider.
+
+Each of them has to meet a protected node group, which Pulumi neither deletes nor replaces.
+"""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.aws.account import NOT_KEPT, Account
+from tests.aws.opentofu import OpenTofu
+from tests.aws.sandbox import Sandbox
+from tests.aws.translation import Json, module, prod
+from tests.unit.conftest import STORES, config_in
+
+pytestmark = pytest.mark.long
+
+GROUP, TEMPLATE = "aws_eks_node_group.data", "aws_launch_template.data"
+UNPROTECTED = {"protectData": False}
+"""The node group is protected even so."""
+NOTHING, UPDATE, REPLACE, DELETE = None, "update", "replace", "delete"
+CHANGES: list[tuple[Json, str | None]] = [
+    ({"awsSubnetIds": "subnet-0000001a,subnet-0000001b,subnet-0000001c"}, REPLACE),
+    ({"awsDataAmiType": "AL2023_ARM_64_STANDARD"}, REPLACE),
+    ({"awsClusterName": "another"}, REPLACE),
+    ({"awsClusterName": ""}, DELETE),
+    ({"rabbitmqExisting": "shared", "rabbitmqExistingNamespace": "brokers"}, DELETE),
+    ({"awsDataInstanceType": "m7i.xlarge"}, UPDATE),
+    ({"awsDataDiskGib": 80}, UPDATE),
+    ({"awsClusterSecurityGroupId": "sg-0000001d"}, UPDATE),
+    ({"rabbitmqNodeDomain": "brokers"}, UPDATE),
+    ({"rabbitmqReplicas": 5}, UPDATE),
+    ({"awsCniOnNodes": False, "awsEbsCsi": False, "awsPodIdentityAgent": False, "awsRepository": ""}, NOTHING),
+    (STORES | {"elasticacheTokenUpdate": "SET", "protectData": True}, NOTHING),
+]
+"""What the provider plans for the group."""
+
+Planner = Callable[[Json], dict[str, str]]
+
+
+def attributes(state: Json, address: str) -> Json:
+    [resource] = [one for one in state["resources"] if f"{one['type']}.{one['name']}" == address]
+    return resource["instances"][0]["attributes"]
+
+
+def complete(file: Path, security_group: str) -> None:
+    """Writes into a state what MiniStack has not kept of the group and its template."""
+    state = json.loads(file.read_text())
+    group, template = attributes(state, GROUP), attributes(state, TEMPLATE)
+    version = str(template["latest_version"])
+    group["launch_template"] = [{"id": template["id"], "name": template["name"], "version": version}]
+    group["update_config"] = [{"max_unavailable": 1, "max_unavailable_percentage": 0, "update_strategy": ""}]
+    template["network_interfaces"][0] |= {"security_groups": [security_group], "delete_on_termination": "true"}
+    file.write_text(json.dumps(state))
+
+
+@pytest.fixture(scope="module")
+def account(sandbox: Sandbox) -> Account:
+    return Account(sandbox)
+
+
+@pytest.fixture(scope="module")
+def planned(sandbox: Sandbox, account: Account) -> Planner:
+    """The actions by address if settings of the created stack change. Like Pulumi, it reads only the state."""
+    tofu, settings = OpenTofu(sandbox), account.settings | UNPROTECTED
+    folder = tofu.write("prod", module(prod(**settings), tofu.schemas, NOT_KEPT))
+    tofu.apply(folder)
+    complete(folder / "terraform.tfstate", account.settings["awsClusterSecurityGroupId"])
+
+    def plan(changes: Json) -> dict[str, str]:
+        tofu.write("prod", module(prod(**settings | changes), tofu.schemas))
+        return tofu.plan(folder, "-refresh=false")
+
+    assert not {GROUP, TEMPLATE} & set(plan({})), "the state is not that of these settings"
+    return plan
+
+
+def test_every_setting_of_aws_is_tried() -> None:
+    settings = {key for key in config_in("Pulumi.yaml") if key.startswith(("aws", "elasticache", "rds"))}
+    assert settings <= {key for changes, _ in CHANGES for key in changes}
+
+
+@pytest.mark.parametrize(("changes", "action"), CHANGES, ids=[f"{next(iter(one))}-{to}" for one, to in CHANGES])
+def test_a_change_keeps_the_group_or_meets_its_protection(
+    planned: Planner, account: Account, changes: Json, action: str | None
+) -> None:
+    assert planned(changes).get(GROUP) == action
+    if action in (REPLACE, DELETE):
+        before, after = (prod(**account.settings | UNPROTECTED | more) for more in ({}, changes))
+        protected = [stack[GROUP].protected for stack in (before, after) if GROUP in stack]
+        assert set(protected) == {True}
+
+
+def test_the_order_of_the_subnets_changes_nothing(planned: Planner, account: Account) -> None:
+    backwards = ",".join(reversed(account.settings["awsSubnetIds"].split(",")))
+    assert GROUP not in planned({"awsSubnetIds": backwards})
