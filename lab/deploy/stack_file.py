@@ -24,6 +24,9 @@ BACKUP_SECRETS = ("backupAccessKeyId", "backupSecretAccessKey")
 RECEIVERS = ("alertWebhookUrl", "alertSlackUrl")
 """Keys of the secrets that say where alerts go."""
 
+_WEBHOOK_SECRET = "webhookSecret"
+"""A stack that sets it has webhooks."""
+
 _CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster")
 """They would lead a preview, or an update of the lab, to the cluster that the stack is deployed in."""
 
@@ -107,7 +110,7 @@ def chosen(pairs: Iterable[tuple[str, str]], schema: Mapping[str, Any]) -> dict[
     """
     values = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in pairs}
     for key in values:
-        if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS):
+        if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS, _WEBHOOK_SECRET):
             raise LabError(
                 f"--set {key}: no secret is taken from a command line, which every user of this machine can read. "
                 "lab/README.md says how the lab is given one"
@@ -188,8 +191,12 @@ def needed_secrets(stack: Mapping[str, Any]) -> list[str]:
 
 
 def optional_secrets(stack: Mapping[str, Any], settings: Mapping[str, str]) -> list[str]:
-    """Keys of the secrets for the stack's backups and alerts. ``settings`` are laid over those of its own file."""
-    return [*(BACKUP_SECRETS if _setting("backupUrl", stack, settings) else ()), *receivers(stack)]
+    """Keys of the secrets for backups, alerts and webhooks. ``settings`` are laid over those of the stack's file."""
+    return [
+        *(BACKUP_SECRETS if _setting("backupUrl", stack, settings) else ()),
+        *receivers(stack),
+        *([_WEBHOOK_SECRET] if _setting(_WEBHOOK_SECRET, stack, {}) else ()),
+    ]
 
 
 def _setting(key: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -> object:

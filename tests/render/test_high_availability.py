@@ -17,6 +17,7 @@ pytestmark = pytest.mark.long
 SETTINGS = {
     "eco2:highAvailability": True,
     "eco2:backupUrl": "s3://backups/eco2",
+    "eco2:webhookSecret": {"secure": "not read"},
     "eco2:alertWebhookUrl": {"secure": "encrypted with a passphrase that the renderer does not have"},
 }
 
@@ -47,7 +48,8 @@ def test_it_has_the_replicated_stores_their_backups_and_alertmanager(high: Path)
 
 def test_its_secrets_are_asked_for_and_not_rendered(high: Path) -> None:
     asked = (high / "secrets.env.example").read_text().splitlines()
-    assert {"BACKUP_ACCESS_KEY_ID=", "BACKUP_SECRET_ACCESS_KEY=", "ALERT_WEBHOOK_URL="} <= set(asked)
+    assert {"BACKUP_ACCESS_KEY_ID=", "BACKUP_SECRET_ACCESS_KEY=", "ALERT_WEBHOOK_URL=", "WEBHOOK_SECRET="} <= set(asked)
+    assert any(one["metadata"]["name"] == "webhook-worker" for one in objects(high) if one["kind"] == "Deployment")
     assert not [file for file in files(high) if "from-secrets-env" in file.read_text()]
 
 

@@ -89,10 +89,11 @@ def test_the_secrets_of_alerts_and_backups_are_not_taken_from_a_command_line(key
         chosen([(key, "value")], {key: {}})
 
 
-def test_a_rendered_stack_asks_for_the_secrets_of_its_alerts_and_backups() -> None:
+def test_a_rendered_stack_asks_for_the_secrets_of_its_alerts_backups_and_webhooks() -> None:
     own = {"config": {"eco2:backupUrl": "s3://backups", "eco2:alertSlackUrl": {"secure": "abc"}}}
     more = set(needed_secrets(own)) - set(needed_secrets({}))
     assert more == {"backupAccessKeyId", "backupSecretAccessKey", "alertSlackUrl"}
+    assert "webhookSecret" in needed_secrets({"config": {"eco2:webhookSecret": {"secure": "abc"}}})
 
 
 def test_cloudnative_pgs_manifest_is_fetched_only_for_a_stack_that_reads_it() -> None:
