@@ -22,6 +22,14 @@ from lab.layout import Checkout
 
 PLUGIN = "pulumi-resource-"
 _STOP_SECONDS = 60
+_FOR_ENGINE = {
+    # Go looks for garbage less often than by default: that was a tenth of a preview.
+    "GOGC": "400",
+    # An installed Pulumi finds the stand-in for AWS on PATH alone.
+    "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
+    # With https_proxy set, Python's gRPC would call the engine through that proxy, and wait for ever.
+    "no_grpc_proxy": "127.0.0.1",
+}
 
 
 def random_secret(key: str) -> str:
@@ -139,9 +147,7 @@ class Workspace:
             raise
 
     def _for_engine(self, more: Mapping[str, str] | None) -> dict[str, str]:
-        # Go looks for garbage less often than by default: that was a tenth of a preview. An installed Pulumi finds the
-        # stand-in for AWS on PATH alone.
-        return {**self.environment, "GOGC": "400", "PULUMI_IGNORE_AMBIENT_PLUGINS": "false", **(more or {})}
+        return {**self.environment, **_FOR_ENGINE, **(more or {})}
 
     def _encrypted(self, more: Mapping[str, str]) -> dict[str, Any]:
         """The stack's salt and secrets, each made once.
