@@ -19,7 +19,8 @@ TEXTS = (
     ),
 )
 """Keys, and passwords in URLs and in lines of configuration. What begins with $ or is in brackets is put in later."""
-OPTION = re.compile(r"(?i)^--?[\w-]*(password|secret|token|api-?key)[\w-]*=(?!\$)\S+")
+OPTION = re.compile(r"(?i)^--?[\w-]*(password|secret|token|api-?key)[\w-]*(?<!-name)=(?!\$)\S+")
+"""But for those that only name one, as CloudNativePG's ``--secret-name`` does."""
 
 TO_SECRET = "Put it into a Secret by infra/library/kubernetes/credentials.py"
 

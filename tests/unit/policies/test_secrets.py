@@ -24,7 +24,9 @@ def config_map(text: str) -> Resource:
     return kubernetes("ConfigMap", "c", data={"file": text})
 
 
-HARMLESS = pod([REFERENCE, {"name": "AUTH_TOKEN_FILE", "value": "/run/token"}], args=["--web.port=1"])
+HARMLESS = pod(
+    [REFERENCE, {"name": "AUTH_TOKEN_FILE", "value": "/run/token"}], args=["--web.port=1", "--secret-name=x"]
+)
 SECRET = kubernetes("Secret", "s", data={"key": "eA=="}, secrets=["data"])
 
 CASES = [
