@@ -1,15 +1,17 @@
 """Checks the images of a stack: that each exists, runs on the nodes' processors, and is named by its digest."""
 
 import shlex
+import threading
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
 
 import yaml
 
 from infra.config.cluster import REQUIRED, Images
 from infra.library.checks import SettingsError
-from infra.library.kubernetes.manifests import Manifest, ManifestError
+from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG
 from lab.errors import LabError
 from lab.own_cluster import manifests, program
@@ -31,6 +33,8 @@ _OF_COMPONENTS = {
 _OF_CLOUDS = (".amazonaws.com", ".amazonaws.com.cn", ".azurecr.io", ".pkg.dev", "gcr.io")
 """Registries to which a cloud's nodes log in by themselves."""
 _AT_ONCE = 16
+
+_parsing = threading.Lock()
 
 
 def needed(stack: Stack) -> list[str]:
@@ -165,8 +169,15 @@ class _Check:
             return ""
         manifest = Manifest(key, self.stack.get(key), self.stack.get(f"{key}Sha256"), self.stack.folder)
         with suppress(ManifestError, OSError, yaml.YAMLError, LookupError, TypeError):
-            deployments = [one for one in manifest.objects() if one["kind"] == "Deployment"]
-            container = deployments[0]["spec"]["template"]["spec"]["containers"][0]
+            with _parsing:
+                container = _container(manifest)
             flags = [one.removeprefix(RELOADER_FLAG) for one in container.get("args", []) if RELOADER_FLAG in one]
             return str(flags[0] if self.key == _RELOADER else container["image"])
         return ""
+
+
+@cache
+def _container(manifest: Manifest) -> KubernetesObject:
+    """The operator's. The largest manifest takes a second to parse, and two images are named in it."""
+    deployments = [one for one in manifest.objects() if one["kind"] == "Deployment"]
+    return dict(deployments[0]["spec"]["template"]["spec"]["containers"][0])

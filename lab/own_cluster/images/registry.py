@@ -6,6 +6,7 @@ import json
 import os
 import re
 import ssl
+import threading
 import time
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -38,6 +39,8 @@ _CONNECT_SECONDS = 5
 _ANSWER_SECONDS = 20
 _AUTHORITIES = ("/etc/docker/certs.d", "~/.docker/certs.d", "/etc/containers/certs.d", "~/.config/containers/certs.d")
 """Where Docker and Podman look for HOST/*.crt."""
+
+_loading = threading.Lock()
 
 
 class RegistryError(LabError):
@@ -270,10 +273,17 @@ def _is_loopback(host: str) -> bool:
 
 def _trust(host: str) -> ssl.SSLContext:
     """The public authorities, the machine's, those of SSL_CERT_FILE, and those that Docker has for this host."""
+    files = [str(file) for folder in _AUTHORITIES for file in Path(os.path.expanduser(folder), host).glob("*.crt")]
+    with _loading:
+        return _trusting(*filter(None, [os.environ.get("SSL_CERT_FILE"), *files]))
+
+
+@cache
+def _trusting(*files: str) -> ssl.SSLContext:
+    """Loading the authorities takes longer than asking a registry."""
     context = httpx.create_ssl_context(trust_env=False)
     context.load_default_certs()
-    files = [str(file) for folder in _AUTHORITIES for file in Path(os.path.expanduser(folder), host).glob("*.crt")]
-    for file in filter(None, [os.environ.get("SSL_CERT_FILE"), *files]):
+    for file in files:
         try:
             context.load_verify_locations(file)
         except OSError:
