@@ -266,7 +266,7 @@ IMAGES = {
 
 
 @functools.cache
-def run_stack(stack: str, mocks: type[Echo] = Echo, /, **overlay: Any) -> Recording:
+def run_stack(stack: str, mocks: type[Echo] = Echo, **overlay: Any) -> Recording:
     """The recording of a stack, with settings laid over its file. Made once each, because tests only read it."""
     program, config = ROOT / "stacks" / "__main__.py", stack_config(stack, **overlay)
     try:
