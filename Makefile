@@ -97,7 +97,7 @@ application: python
 	@$(PYTHON) -m lab.containers.engine || $(PYTHON) -m lab images --application
 
 unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## The unit tests alone: no container
-	@$(RUN)/pytest --durations=5 $(if $(WHICH),-m '$(WHICH)') tests/unit
+	@$(RUN)/pytest --durations=5 $(CHOSEN) tests/unit
 
 privileged-tools: $(RUN)/promtool
 	@$(PYTHON) -m lab.packages iproute2 nftables
