@@ -48,6 +48,7 @@ LAST = (
     "test_lab.py",
     "test_example.py",
     "test_example_queues.py",
+    "test_own_cluster.py",
     "test_upgrade.py",
 )
 """They take plain AMQP, the broker, the stack and the lab away from under the others."""

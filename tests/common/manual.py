@@ -49,7 +49,6 @@ NOT_HERE = {
     r"kubectl -n redis (patch persistentvolumeclaim|delete statefulset) ": "the lab has volumes that cannot grow",
     r"aws |pulumi .*(awskms:|Registry\*\*)": "there is no AWS account",
     r"kubectl (cordon --selector eks\.|drain NODE )": "there is no EKS; `make chaos` drains the lab's nodes",
-    r"docker (build|buildx) |kind ": "there is no Docker, and no registry to push to",
     r"docker compose up": "there is no Docker engine: a test runs Docker's client on the socket of Podman",
     r"python -m infra\.manifests pin ": "GitHub is out of reach",
     r"(cd|pip install) ": "tests install the package with uv, from a wheel and by a local address",
@@ -60,9 +59,8 @@ NOT_HERE = {
         "only a stack with highAvailability has these; its own tests run them"
     ),
     r"sh /etc/redis/server\.sh ": "it is typed in a server's container; test_redis_roles.py runs it there",
-    r"eco2 (init$|(setup|doctor) --stack \w+$)": "setup asks questions; test_own_cluster.py answers them with flags",
+    r"eco2 setup --stack \w+$": "it asks questions; test_own_cluster.py answers them with flags",
     r"python3 -m venv ": "`make` has made the environment that the tests run in",
-    r"pulumi preview --policy-pack ": "the policies refuse the lab's images; tests/preview runs them by `make preview`",
     r"cd deploy/prod && cp ": "an editor waits for people; test_destroy.py writes the file",
 }
 """Why nothing here can run the commands that begin like this."""

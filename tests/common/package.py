@@ -12,12 +12,12 @@ UV = ROOT / ".venv" / "bin" / "uv"
 class Package:
     """An environment with the command ``eco2``, and an empty folder to use it in."""
 
-    def __init__(self, place: Path, requirement: str | Path) -> None:
+    def __init__(self, place: Path, requirement: str | Path, python: str = "") -> None:
         environment = place / "environment"
         self.folder = place / "empty"
         self.folder.mkdir()
         self._path = f"{environment / 'bin'}:{os.environ['PATH']}"
-        self.typed(f"{UV} venv --quiet {environment}")
+        self.typed(f"{UV} venv --quiet {python and f'--python={python}'} {environment}")
         self.typed(f"{UV} --system-certs pip install --quiet --python={environment} '{requirement}'")
 
     def typed(self, command: str, folder: str = ".", *, check: bool = True) -> subprocess.CompletedProcess[str]:

@@ -1,0 +1,131 @@
+"""Somebody with the installed package, an empty cluster and a registry, who deploys by hand."""
+
+import json
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import cached_property, partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from lab.deploy.stack_file import lab_values
+from lab.kubernetes.nodes import BRIDGE_ADDRESS, CONTROL, REGISTRY, REGISTRY_PORT
+from lab.layout import Checkout
+from lab.records import run_directory
+from tests.cluster.clients import Shell
+from tests.cluster.environment import read_environment
+from tests.common.clients import ROOT, Json
+from tests.common.package import Package, built_wheel
+from tests.common.podman import podman_environment
+from tests.common.registry import Registry, running_registry
+from tests.common.servers import LocalServer
+
+_OF_THE_LAB = "localhost/eco2/"
+_PYTHON = "/usr/bin/python3"
+"""Debian's, which every user can run."""
+_QUICK = {"PULUMI_EXPERIMENTAL": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
+"""The state is saved at the end alone, as the lab does."""
+_RESTLESS = {"events", "events.events.k8s.io", "leases.coordination.k8s.io", "componentstatuses"}
+
+
+def lab(*words: str) -> str:
+    done = subprocess.run([sys.executable, "-m", "lab", *words], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@contextmanager
+def registry_for_nodes(folder: Path) -> Iterator[Registry]:
+    """Two servers of the same images, so that none has to listen at all of the machine's addresses.
+
+    Gives the one that only the nodes ask.
+    """
+    (folder / "here" / "images").mkdir(parents=True, exist_ok=True)
+    (folder / "nodes").mkdir()
+    (folder / "nodes" / "images").symlink_to(folder / "here" / "images")
+    with (
+        running_registry(folder / "here", "localhost", REGISTRY_PORT),
+        running_registry(folder / "nodes", str(BRIDGE_ADDRESS), REGISTRY_PORT) as for_nodes,
+    ):
+        yield for_nodes
+
+
+class Releases(LocalServer):
+    """Serves the lab's manifests of the operators, as GitHub serves the released ones."""
+
+    def __init__(self) -> None:
+        files = partial(SimpleHTTPRequestHandler, directory=Checkout.here().manifests)
+        self.server = ThreadingHTTPServer(("127.0.0.1", 0), files)
+        self.url = f"http://127.0.0.1:{self.server.server_port}"
+
+
+@dataclass(frozen=True)
+class Newcomer:
+    package: Package
+    profile: Path
+    """What their shell has been told."""
+    images: Mapping[str, str]
+    """The lab's images in the registry, named by their tags, by setting."""
+    manifests: Mapping[str, str]
+    """Addresses by setting."""
+
+    @cached_property
+    def shell(self) -> Shell:
+        return Shell(read_environment())
+
+    def typed(self, command: str, folder: str = ".", *, check: bool = True) -> subprocess.CompletedProcess[str]:
+        """There is no terminal."""
+        return self.package.typed(f"source {self.profile} && exec </dev/null && {command}", folder, check=check)
+
+    def given(self, *without: str) -> str:
+        """The flags of setup that lead to the lab's images and manifests, because the public ones are out of reach.
+
+        The app's image is not among them, nor any whose setting has one of these words.
+        """
+        flags = [f"--image={key}={image}" for key, image in self.images.items() if key != "appImage"]
+        flags += [f"--set={key}={url}" for key, url in self.manifests.items()]
+        return shlex.join(flag for flag in flags if not any(word in flag.split("=")[1] for word in without))
+
+    def stack_file(self, stack: str, folder: str = ".") -> Path:
+        return self.package.folder / folder / f"Pulumi.{stack}.yaml"
+
+    def settings(self, stack: str, folder: str = ".") -> dict[str, Any]:
+        config = yaml.safe_load(self.stack_file(stack, folder).read_text())["config"]
+        return {key.removeprefix("eco2:"): value for key, value in config.items()}
+
+    def cluster(self) -> dict[str, Json]:
+        """Every object of every kind, without what the cluster changes by itself."""
+        kinds = set(self.shell.kubectl("api-resources", "--verbs=list", "--output=name").split()) - _RESTLESS
+        found = json.loads(self.shell.kubectl("get", ",".join(kinds), "--all-namespaces", "--output=json"))["items"]
+        for one in found:
+            one.pop("status", None)
+            del one["metadata"]["resourceVersion"]
+        return {f"{one['kind']} {one['metadata'].get('namespace', '')}/{one['metadata']['name']}": one for one in found}
+
+
+def newcomer_in(place: Path, releases: Releases) -> Newcomer:
+    """The lab is up, and the registry runs."""
+    package, profile = Package(place, built_wheel(place), _PYTHON), place / "profile"
+    variables = {**podman_environment(place / "podman", REGISTRY), **_QUICK}
+    exports = [f"export {name}={shlex.quote(value)}" for name, value in variables.items()]
+    profile.write_text("\n".join([lab("env"), *exports, f"source {place / 'environment' / 'bin' / 'activate'}\n"]))
+    values = lab_values(_pushed, lambda operator: Checkout.here().manifests / f"{operator}.yml")
+    images = {key: value for key, value in values.items() if key.endswith("Image")}
+    manifests = {key: f"{releases.url}/{Path(file).name}" for key, file in values.items() if key.endswith("Manifest")}
+    return Newcomer(package, profile, images, manifests)
+
+
+def _pushed(name: str) -> str:
+    """Copies an image of the lab from a node to the registry, and returns its name there."""
+    socket = run_directory(CONTROL) / "run" / "containerd.sock"
+    ctr = partial(Shell(read_environment()), "ctr", f"--address={socket}", "--namespace=k8s.io", "images")
+    [image] = (one for one in ctr("list", "--quiet").stdout.split() if one.startswith(f"{_OF_THE_LAB}{name}:"))
+    pushed = image.replace(_OF_THE_LAB, f"{REGISTRY}/lab/")
+    ctr("push", "--local", "--plain-http", pushed, image)
+    return pushed

@@ -1,0 +1,331 @@
+"""From the installed package in an empty folder to an answered photo, by `eco2 init`, `eco2 setup` and `pulumi up`.
+
+The lab is a cluster like any other here: it deploys nothing, and its nodes pull the stack's images from a registry. It
+has the nodes that prod needs. The tests up to the first that asks for ``deployed`` find it empty.
+"""
+
+import json
+import re
+import shutil
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import httpx
+import pytest
+
+from app import topology
+from lab.kubernetes.nodes import REGISTRY
+from tests.cluster.clients import Shell
+from tests.cluster.newcomer import Newcomer, Releases, lab, newcomer_in, registry_for_nodes
+from tests.cluster.outages import BROKER_PODS
+from tests.cluster.workloads import REWARDS, scaled
+from tests.common.clients import Json, Model, Scans, wait_for
+from tests.common.registry import Registry
+
+pytestmark = pytest.mark.long
+
+MODEL_KEY = "the-key-of-the-model"
+MODEL = "--model external --model-url http://model.model.svc.cluster.local:8000/v1 --model-key-file -"
+SETUP = f"echo {MODEL_KEY} | eco2 setup --yes {MODEL} --set prometheusVersion=2.53.3"
+"""That is the version of the lab's Prometheus."""
+ONLY_IN_PROD = ("postgresOperator", "postgresCluster", "alertmanager")
+NOBODY = 65534
+
+
+@pytest.fixture(scope="module")
+def place() -> Iterator[Path]:
+    """Other users can read it, unlike the folders of pytest."""
+    with tempfile.TemporaryDirectory(prefix="eco2-") as folder:
+        Path(folder).chmod(0o755)
+        yield Path(folder)
+
+
+@pytest.fixture(scope="module")
+def registry(place: Path) -> Iterator[Registry]:
+    """As the nodes see it. Their lab takes the place of the one that the other tests had."""
+    lab("down")
+    try:
+        lab("up", "--no-deploy", "--stack=prod", "--set=highAvailability=true", "--set=alertmanagerImage=alertmanager")
+        with registry_for_nodes(place / "registry") as running:
+            yield running
+    finally:
+        lab("down")
+
+
+@pytest.fixture(scope="module")
+def user(place: Path, registry: Registry) -> Iterator[Newcomer]:
+    with Releases() as releases:
+        yield newcomer_in(place, releases)
+
+
+@pytest.fixture(scope="module")
+def empty_cluster(user: Newcomer) -> dict[str, Json]:
+    return user.cluster()
+
+
+def setup_of_dev(user: Newcomer) -> str:
+    return f"{SETUP} --stack dev --registry {REGISTRY}/own {user.given(*ONLY_IN_PROD)}"
+
+
+@pytest.fixture(scope="module")
+def said(user: Newcomer, empty_cluster: dict[str, Json]) -> str:
+    """By the first setup."""
+    user.typed("eco2 init")
+    done = user.typed(setup_of_dev(user))
+    return done.stdout + done.stderr
+
+
+def assert_a_second_run_changes_nothing(user: Newcomer, registry: Registry) -> None:
+    before = user.stack_file("dev").read_text(), registry.tags("own/eco2-app")
+    for command in (setup_of_dev(user), "eco2 setup --stack dev --yes"):
+        user.typed(command)
+        assert (user.stack_file("dev").read_text(), registry.tags("own/eco2-app")) == before, command
+
+
+def test_setup_writes_each_image_with_the_digest_of_the_registry(user: Newcomer, registry: Registry, said: str) -> None:
+    images = {key: value for key, value in user.settings("dev").items() if key.endswith("Image")}
+    assert images["appImage"].startswith(f"{REGISTRY}/own/")
+    assert set(images) == {key for key in user.images if not key.startswith(ONLY_IN_PROD)}
+    kinds = "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
+    for image in images.values():
+        name, tag, digest = re.split("[:@]", image.removeprefix(f"{REGISTRY}/"), maxsplit=2)
+        answer = registry.client.head(f"/v2/{name}/manifests/{tag}", headers={"Accept": kinds})
+        assert answer.headers["Docker-Content-Digest"] == digest
+        assert digest in said
+
+
+def test_setup_shows_no_secret_and_writes_them_encrypted(user: Newcomer, said: str) -> None:
+    config = json.loads(user.typed("pulumi config --show-secrets --json").stdout)
+    secrets = {key: one["value"] for key, one in config.items() if one["secret"]}
+    assert secrets["eco2:modelApiKey"] == MODEL_KEY
+    assert secrets["eco2:redisPassword"] != secrets["eco2:postgresPassword"]
+    assert not [key for key, value in secrets.items() if value in said + user.stack_file("dev").read_text()]
+
+
+@pytest.mark.usefixtures("said")
+def test_a_second_setup_changes_nothing(user: Newcomer, registry: Registry) -> None:
+    assert_a_second_run_changes_nothing(user, registry)
+
+
+@pytest.mark.usefixtures("said")
+def test_setup_and_doctor_need_neither_root_nor_go(user: Newcomer, place: Path) -> None:
+    """Of all programs this user has Python, pulumi and kubectl. They are given the image that has been built."""
+    home, programs = place / "nobody", Path(user.shell.environment["KUBECONFIG"]).with_name("bin")
+    home.mkdir(mode=0o700)
+    for program in ("pulumi", "pulumi-language-python", "kubectl"):
+        shutil.copy(programs / program, home)
+    variables = {
+        "PATH": f"{place / 'environment' / 'bin'}:{home}",
+        "HOME": home,
+        "PULUMI_HOME": home / ".pulumi",
+        "KUBECONFIG": home / "kubeconfig",
+        "PULUMI_BACKEND_URL": f"file://{home}",
+        "PULUMI_CONFIG_PASSPHRASE": "nobody's",
+        "PULUMI_SKIP_UPDATE_CHECK": "true",
+    }
+    as_nobody = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "env", "--ignore-environment")
+    given = f"--app-image {user.settings('dev')['appImage']} {user.given(*ONLY_IN_PROD)}"
+    commands = f"eco2 init own && cd own && {SETUP} --stack dev {given} && eco2 doctor --stack dev"
+    (home / "kubeconfig").write_text(user.shell.kubectl("config", "view", "--flatten"))
+    user.shell("chown", "--recursive", f"{NOBODY}:{NOBODY}", str(home))
+    user.shell(*as_nobody, *(f"{k}={v}" for k, v in variables.items()), "/bin/sh", "-c", commands, cwd=home)
+
+    def plain(settings: Json) -> Json:
+        return {key: value for key, value in settings.items() if "secure" not in str(value)}
+
+    assert plain(user.settings("dev", str(home / "own"))) == plain(user.settings("dev"))
+
+
+@pytest.mark.usefixtures("said")
+def test_prod_is_set_up_for_users_and_its_preview_passes(user: Newcomer) -> None:
+    user.typed("eco2 init production")
+    secrets = (
+        "ECO2_BACKUP_ACCESS_KEY_ID=id ECO2_BACKUP_SECRET_ACCESS_KEY=key ECO2_ALERT_URL=https://alerts.example/hook"
+    )
+    answers = (
+        "--issuer https://issuer.example --audience eco2 --jwks-uri https://issuer.example/jwks.json "
+        "--certificate none --backup-url s3://backups/eco2 --backup-endpoint http://s3.s3.svc:8333 --alerts webhook"
+    )
+    given = f"--app-image {user.settings('dev')['appImage']} {user.given('postgresImage')}"
+    user.typed(f"export {secrets} && {SETUP} --stack prod {answers} {given}", "production")
+
+    settings = user.settings("prod", "production")
+    assert int(settings["userOpenScans"]) > 0
+    assert int(settings["userScansPerDay"]) > 0
+    plan = user.typed(
+        "pulumi preview --policy-pack policies --policy-pack-config policies/prod.json", "production"
+    ).stdout
+    assert "postgresql.cnpg.io/v1:ScheduledBackup" in plan
+    assert "monitoring.coreos.com/v1:Alertmanager" in plan
+    assert " aws:" not in plan
+
+
+@pytest.mark.usefixtures("empty_cluster")
+def test_the_celery_example_is_built_and_set_up_and_its_preview_passes(user: Newcomer) -> None:
+    user.typed("eco2 init shop --example celery")
+    given = user.given("postgres", "prometheus", "alertmanager", "gateway")
+    user.typed(f"eco2 setup --stack dev --yes --registry {REGISTRY}/own {given}", "shop")
+
+    assert re.fullmatch(rf"{REGISTRY}/own/shop:\S+@sha256:\w+", user.settings("dev", "shop")["shop:image"])
+    assert "rabbitmq.com/v1beta1:RabbitmqCluster" in user.typed("pulumi preview", "shop").stdout
+
+
+@pytest.mark.usefixtures("said")
+def test_setup_has_changed_nothing_in_the_cluster(user: Newcomer, empty_cluster: dict[str, Json]) -> None:
+    assert "StorageClass /gp3" in empty_cluster
+    assert user.cluster() == empty_cluster
+
+
+@pytest.fixture(scope="module")
+def deployed(user: Newcomer, said: str) -> Shell:
+    user.typed("pulumi up --yes --skip-preview")
+    for namespace in ("scan", "character", "auth"):
+        user.shell.kubectl("rollout", "status", "deployment", f"--namespace={namespace}", "--timeout=180s")
+    return user.shell
+
+
+@pytest.fixture(scope="module")
+def stand_in(user: Newcomer) -> Iterator[Model]:
+    with httpx.Client(base_url=f"http://{user.shell.cluster_ip('model', 'model')}:8000", timeout=30) as http:
+        Model(http).control(vision_seconds=0.2, answer_seconds=0.2)
+        yield Model(http)
+
+
+@pytest.mark.usefixtures("deployed", "stand_in")
+def test_a_photo_is_answered(user: Newcomer, photo: Path) -> None:
+    with httpx.Client(base_url=user.typed("pulumi stack output api_url").stdout.strip(), timeout=30) as http:
+        scans = Scans(http)
+        status = scans.settle(scans.submit(photo))
+    assert status["status"] == "completed", status
+    assert status["result"]["answer"]
+
+
+def test_the_nodes_have_pulled_the_image_that_setup_has_built(
+    user: Newcomer, deployed: Shell, registry: Registry
+) -> None:
+    [pod] = deployed.pods("scan", "scan-api")
+    assert pod["spec"]["containers"][0]["image"] == user.settings("dev")["appImage"]
+    assert re.search(r'GET /v2/own/eco2-app/blobs/\S+ HTTP/1.1" 200 .*"containerd/', registry.log.read_text())
+
+
+@pytest.mark.usefixtures("deployed")
+def test_setup_does_not_take_the_stacks_own_operators_for_the_clusters(user: Newcomer, registry: Registry) -> None:
+    assert_a_second_run_changes_nothing(user, registry)
+
+
+@pytest.mark.usefixtures("deployed", "stand_in")
+def test_doctor_finds_nothing_wrong_and_sends_a_scan(user: Newcomer) -> None:
+    assert "was answered" in user.typed("eco2 doctor --stack dev").stdout
+
+
+@pytest.mark.usefixtures("deployed")
+def test_setup_of_another_project_finds_the_operators_and_refuses_the_namespaces(user: Newcomer) -> None:
+    user.typed("eco2 init second")
+    before = user.stack_file("dev", "second").read_text()
+    done = user.typed(setup_of_dev(user), "second", check=False)
+    assert "eco2:rabbitmqOperators: existing" in done.stdout
+    assert "eco2:monitoringOperator: false" in done.stdout
+    assert re.search(r"(?m)^failed +namespaces", done.stdout)
+    assert (done.returncode, user.stack_file("dev", "second").read_text()) == (1, before)
+
+
+def assert_doctor_names(user: Newcomer, *words: str, options: str = "--no-scan") -> None:
+    """In one line. What has only waited for a moment is no failure yet, so doctor may have to be asked again."""
+    deadline = time.monotonic() + 120
+    while True:
+        done = user.typed(f"eco2 doctor --stack dev {options}", check=False)
+        if any(line.startswith("failed") and all(word in line for word in words) for line in done.stdout.splitlines()):
+            break
+        assert time.monotonic() < deadline, done.stdout + done.stderr
+    assert done.returncode == 1
+
+
+def wait_for_container(shell: Shell, namespace: str, component: str, reason: str) -> None:
+    wait_for(reason, lambda: re.search(reason, json.dumps([pod["status"] for pod in shell.pods(namespace, component)])))
+
+
+@contextmanager
+def changed(shell: Shell, *how: str, until: str) -> Iterator[None]:
+    """The reward worker has a new pod, whose status has this in it."""
+    namespace, name = REWARDS
+    target = (f"deployment/{name}", f"--namespace={namespace}")
+    shell.kubectl("set", how[0], *target, *how[1:])
+    try:
+        wait_for_container(shell, namespace, name, until)
+        yield
+    finally:
+        shell.kubectl("rollout", "undo", *target)
+        shell.kubectl("rollout", "status", *target, "--timeout=120s")
+
+
+@contextmanager
+def deleted(shell: Shell, *which: str) -> Iterator[None]:
+    found = shell.kubectl("get", *which, "--output=json")
+    shell.kubectl("delete", *which)
+    try:
+        yield
+    finally:
+        shell.kubectl("create", "--filename=-", stdin=found)
+
+
+def rabbitmqctl(shell: Shell, *words: str) -> str:
+    return shell.kubectl("exec", "--namespace=rabbitmq", f"{BROKER_PODS}-0", "--", "rabbitmqctl", *words)
+
+
+def test_doctor_names_a_pending_volume(user: Newcomer, deployed: Shell) -> None:
+    """A second pod of PostgreSQL asks for one while the StorageClass is gone."""
+    scale = ("scale", "statefulset/postgres", "--namespace=postgres")
+    with deleted(deployed, "storageclass/gp3"):
+        deployed.kubectl(*scale, "--replicas=2")
+        try:
+            wait_for_container(deployed, "postgres", "postgres", "Unschedulable")
+            assert_doctor_names(user, "postgres/data-postgres-1", "is pending", "gp3", "eco2:storageClass")
+        finally:
+            deployed.kubectl(*scale, "--replicas=1")
+            deployed.kubectl("delete", "persistentvolumeclaim/data-postgres-1", "--namespace=postgres")
+
+
+def test_doctor_names_an_image_that_cannot_be_pulled(user: Newcomer, deployed: Shell) -> None:
+    image = f"{REGISTRY}/own/eco2-app:never-pushed"
+    with changed(deployed, "image", f"*={image}", until="ErrImagePull|ImagePullBackOff"):
+        assert_doctor_names(user, "cannot be pulled", image, "eco2:appImage")
+
+
+def test_doctor_names_a_pod_that_fits_on_no_node(user: Newcomer, deployed: Shell) -> None:
+    with changed(deployed, "resources", "--requests=cpu=1000", "--limits=cpu=1000", until="Unschedulable"):
+        assert_doctor_names(user, "/".join(REWARDS), "cannot be scheduled", "Insufficient cpu")
+
+
+def test_doctor_names_a_secret_that_is_missing(user: Newcomer, deployed: Shell) -> None:
+    with deleted(deployed, "secret/webhooks", "--namespace=scan"):
+        [pod] = deployed.pods("scan", "webhook-worker")
+        deployed.kubectl("delete", "pod", pod["metadata"]["name"], "--namespace=scan", "--wait=false")
+        wait_for_container(deployed, "scan", "webhook-worker", "CreateContainerConfigError")
+        assert_doctor_names(user, "lacks the Secret webhooks")
+    deployed.kubectl("rollout", "status", "deployment/webhook-worker", "--namespace=scan", "--timeout=120s")
+
+
+def test_doctor_names_a_queue_without_consumers(user: Newcomer, deployed: Shell) -> None:
+    queue, listing = topology.VISION.queue, ("list_queues", f"--vhost={topology.VHOST}", "name", "consumers")
+    with scaled(deployed, ("scan", "scan-worker"), 0):
+        wait_for("the broker's count", lambda: f"\n{queue}\t0\n" in rabbitmqctl(deployed, *listing))
+        assert_doctor_names(user, "no consumer", queue)
+
+
+def test_doctor_names_a_broker_whose_disk_is_full(user: Newcomer, deployed: Shell) -> None:
+    limit = json.loads(rabbitmqctl(deployed, "status", "--formatter=json"))["disk_free_limit"]
+    rabbitmqctl(deployed, "set_disk_free_limit", "100000GB")
+    try:
+        assert_doctor_names(user, "disk alarm")
+    finally:
+        rabbitmqctl(deployed, "set_disk_free_limit", str(limit))
+
+
+@pytest.mark.usefixtures("deployed")
+def test_doctor_names_a_key_that_the_model_refuses(user: Newcomer, stand_in: Model) -> None:
+    """Only its scan can find that, and it sends none while one of the faults above is left."""
+    with stand_in.set(fault="error401"):
+        assert_doctor_names(user, "key is not valid", "eco2:modelApiKey", options="")
