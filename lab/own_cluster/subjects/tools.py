@@ -14,7 +14,6 @@ from lab.own_cluster.stack import Stack
 
 CONTEXT = "context"
 
-_NEWEST_PYTHON = (3, 13)
 _OLDEST_PULUMI = (3, 187)
 _OLDEST_KUBERNETES = (1, 30)
 _CREATED = ("namespaces", "customresourcedefinitions", "clusterroles", "clusterrolebindings")
@@ -40,10 +39,7 @@ def check_python(stack: Stack) -> Finding:
     if not options and (on_path is None or Path(on_path).parent != Path(sys.executable).parent):
         text = f"Pulumi would run {on_path or 'no Python'}. Activate the environment {sys.prefix}, which has Eco²."
         return warning("python", text)
-    version = _shown(sys.version_info[:3])
-    if sys.version_info[:2] > _NEWEST_PYTHON:
-        return warning("python", f"Python {version} is newer than {_shown(_NEWEST_PYTHON)}, the newest that is tested.")
-    return ok("python", f"Python is {version}.")
+    return ok("python", f"Python is {_shown(sys.version_info[:3])}.")
 
 
 def check_pulumi() -> Finding:
