@@ -36,7 +36,7 @@ Costs = dict[str, float]
 def main() -> int:
     parser = argparse.ArgumentParser(prog="make compare WITH=", description=__doc__)
     parser.add_argument("commit", help="any name that git knows, such as HEAD or v1.2")
-    parser.add_argument("--rounds", type=int, default=3, help="how often each is measured (default: 3)")
+    parser.add_argument("--rounds", type=int, default=4, help="how often each is measured (default: 4)")
     arguments = parser.parse_args()
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -52,7 +52,8 @@ def main() -> int:
             costs(instance, WARM_UP_SECONDS)
         found: dict[str, list[Costs]] = {name: [] for name in instances}
         for number in range(arguments.rounds):
-            for name, instance in instances.items():
+            # They take turns at going first: a machine that gets slower would always count against the second.
+            for name, instance in list(instances.items())[:: -1 if number % 2 else 1]:
                 found[name].append(costs(instance, SECONDS))
                 sys.stderr.write(f"round {number + 1}, {name}: {sum(found[name][-1].values()):.1f} ms\n")
     sys.stdout.write(table({name: middle(rounds) for name, rounds in found.items()}))
