@@ -13,7 +13,6 @@ from lab.own_cluster.subjects.nodes import REPLICAS_OF_STORES, other_nodes
 PASSWORDS = ("redisPassword", "postgresPassword")
 MODEL_KEY = "modelApiKey"
 RECEIVERS = {"slack": "alertSlackUrl", "webhook": "alertWebhookUrl"}
-BACKUP_KEYS = ("backupAccessKeyId", "backupSecretAccessKey")
 
 _USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
 
