@@ -10,13 +10,11 @@ from pathlib import Path
 
 from lab.commands import CommandError, run
 from lab.console import say
+from lab.deploy.project import OLDEST_PULUMI
 from lab.errors import LabError
 
 LANGUAGE_HOST = "pulumi-language-python"
-OLDEST = (3, 187)
-"""Older ones refuse a Pulumi.yaml that declares settings of the type ``object``."""
-
-WANTED = f"Pulumi {OLDEST[0]}.{OLDEST[1]} or later"
+WANTED = f"Pulumi {OLDEST_PULUMI[0]}.{OLDEST_PULUMI[1]} or later"
 
 _WITHOUT_CLOUD = {"PULUMI_SKIP_UPDATE_CHECK": "true", "PULUMI_DISABLE_REGISTRY_RESOLVE": "true"}
 """Otherwise Pulumi asks its cloud for a newer version of itself, and for where a plugin is."""
@@ -59,7 +57,7 @@ def _is_recent(engine: str) -> bool:
         found = re.search(r"(\d+)\.(\d+)\.\d+", run([engine, "version"], environment=_WITHOUT_CLOUD))
     except (CommandError, OSError):
         found = None
-    if found and (int(found[1]), int(found[2])) >= OLDEST:
+    if found and (int(found[1]), int(found[2])) >= OLDEST_PULUMI:
         return True
     what = f"is version {found[0]}" if found else "does not tell its version"
     say(f"{engine} {what}, so it is not used: {WANTED} is needed")

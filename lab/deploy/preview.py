@@ -38,7 +38,8 @@ def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
         workspace = Workspace(place, stack, programs, secret=lambda key: made_up)
         workspace.install(["kubernetes", "aws"])
         more = {
-            key: _NO_RECEIVER if key in RECEIVERS else made_up for key in optional_secrets({"config": own}, settings)
+            key: _NO_RECEIVER if key in RECEIVERS.values() else made_up
+            for key in optional_secrets({"config": own}, settings)
         }
         workspace.configure({**placeholders(own, project.image_key(place.project)), **settings, **manifests}, more)
         return workspace.on_terminal("preview", *policy_packs(place, stack), environment=NO_AMBIENT_CLUSTER)

@@ -1,8 +1,9 @@
 """Pulumi projects outside of this repository, whose programs and policy packs use the installed components."""
 
+import ast
 import re
 import shutil
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,9 @@ from lab.layout import EXAMPLES, Checkout
 
 IMAGE = "image"
 """The project's setting that names the image of its Dockerfile."""
+
+OLDEST_PULUMI = (3, 187)
+"""Older ones refuse a Pulumi.yaml that declares settings of the type ``object``."""
 
 _DOCKERFILE = "Dockerfile"
 _IGNORED = ".env\n.lab/\n"
@@ -64,19 +68,31 @@ def image_key(folder: Path) -> str:
 
 
 def monitors(folder: Path) -> bool:
-    """Whether the files of the project's program name the component ``Monitoring``."""
+    """Whether the project's program names the component ``Monitoring``."""
     return names(folder, "Monitoring")
 
 
-def names(folder: Path, word: str) -> bool:
-    """Whether the files of the project's program have this word."""
-    return any(re.search(rf"\b{word}\b".encode(), file.read_bytes()) for file in program_files(folder))
+def names(folder: Path, name: str) -> bool:
+    """Whether the program has a name such as ``Scale`` or ``settings.load``, outside of comments and strings."""
+    found = (node for node in _nodes(folder) if isinstance(node, ast.Name | ast.Attribute | ast.alias))
+    dotted = (node.name if isinstance(node, ast.alias) else ast.unparse(node) for node in found)
+    return any(f".{one}".endswith(f".{name}") for one in dotted)
 
 
-def program_files(folder: Path) -> list[Path]:
-    """The Python files of the project's program, without those in folders below it."""
+def calls(folder: Path) -> Iterator[tuple[str, dict[str | None, str]]]:
+    """For each call in the program, the last part of the called name, and the code of its keyword arguments."""
+    for call in (node for node in _nodes(folder) if isinstance(node, ast.Call)):
+        yield ast.unparse(call.func).rpartition(".")[2], {one.arg: ast.unparse(one.value) for one in call.keywords}
+
+
+def _nodes(folder: Path) -> Iterator[ast.AST]:
+    """Of the program's Python files, without those in folders below it. Raises ``LabError`` for a syntax error."""
     main = folder / read(folder / "Pulumi.yaml").get("main", ".")
-    return [main] if main.is_file() else sorted(main.glob("*.py"))
+    for file in [main] if main.is_file() else sorted(main.glob("[!.]*.py")):
+        try:
+            yield from ast.walk(ast.parse(file.read_bytes(), file))
+        except SyntaxError as error:
+            raise LabError(f"{file}, line {error.lineno or 1}: {error.msg}") from None
 
 
 def _copies(root: Path, example: Path) -> dict[Path, Path]:

@@ -15,16 +15,19 @@ from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODES
 
 NAMESPACE = "eco2"
 
-SECRETS = ("modelApiKey", "redisPassword", "postgresPassword")
+MODEL_KEY = "modelApiKey"
+PASSWORDS = ("redisPassword", "postgresPassword")
+
+SECRETS = (MODEL_KEY, *PASSWORDS)
 """Keys whose values the lab makes up at random."""
 
 BACKUP_SECRETS = ("backupAccessKeyId", "backupSecretAccessKey")
 """Keys of the secrets that a stack has only with ``backupUrl``."""
 
-RECEIVERS = ("alertWebhookUrl", "alertSlackUrl")
-"""Keys of the secrets that say where alerts go."""
+RECEIVERS = {"webhook": "alertWebhookUrl", "slack": "alertSlackUrl"}
+"""Keys of the secrets that say where alerts go, by the kind of receiver."""
 
-_WEBHOOK_SECRET = "webhookSecret"
+WEBHOOK_SECRET = "webhookSecret"
 """A stack that sets it has webhooks."""
 
 _CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster")
@@ -110,7 +113,7 @@ def chosen(pairs: Iterable[tuple[str, str]], schema: Mapping[str, Any]) -> dict[
     """
     values = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in pairs}
     for key in values:
-        if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS, _WEBHOOK_SECRET):
+        if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET):
             raise LabError(
                 f"--set {key}: no secret is taken from a command line, which every user of this machine can read. "
                 "lab/README.md says how the lab is given one"
@@ -160,7 +163,7 @@ def scales_by(way: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -
 
 def receivers(stack: Mapping[str, Any]) -> list[str]:
     """Keys of the receivers of alerts that a stack file has."""
-    return [key for key in RECEIVERS if _setting(key, stack, {})]
+    return [key for key in RECEIVERS.values() if _setting(key, stack, {})]
 
 
 def has_labs_alertmanager(stack: Mapping[str, Any]) -> bool:
@@ -186,7 +189,7 @@ def backup_secrets(keys: s3.Keys) -> dict[str, str]:
 
 def needed_secrets(stack: Mapping[str, Any]) -> list[str]:
     """Keys of the secrets that the stack uses: the built-in model takes no key."""
-    usual = [key for key in SECRETS if key != "modelApiKey" or not uses_builtin_model(stack, {})]
+    usual = [key for key in SECRETS if key != MODEL_KEY or not uses_builtin_model(stack, {})]
     return usual + optional_secrets(stack, {})
 
 
@@ -195,7 +198,7 @@ def optional_secrets(stack: Mapping[str, Any], settings: Mapping[str, str]) -> l
     return [
         *(BACKUP_SECRETS if _setting("backupUrl", stack, settings) else ()),
         *receivers(stack),
-        *([_WEBHOOK_SECRET] if _setting(_WEBHOOK_SECRET, stack, {}) else ()),
+        *([WEBHOOK_SECRET] if _setting(WEBHOOK_SECRET, stack, {}) else ()),
     ]
 
 

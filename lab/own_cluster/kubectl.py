@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from lab.own_cluster.programs import ProgramError, call
+from lab.own_cluster.subprocesses import ProgramError, call
 
 Object = dict[str, Any]
 

@@ -1,13 +1,11 @@
 """Which operators a stack installs, and whether their manifests are pinned."""
 
-import ast
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from infra.library.checks import SettingsError
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest, read
-from lab.deploy.project import program_files
+from lab.deploy.project import calls
 from lab.own_cluster import program
 from lab.own_cluster.findings import Finding, failed, ok
 from lab.own_cluster.stack import Stack
@@ -41,15 +39,9 @@ def installs(stack: Stack) -> list[str]:
 
 def _installers(stack: Stack) -> Iterator[str]:
     """The names that the program calls without ``install_operator=False`` or ``install_operators=False``."""
-    for file in program_files(stack.folder):
-        try:
-            tree = ast.parse(file.read_bytes(), file)
-        except SyntaxError as error:
-            raise SettingsError(f"{file}, line {error.lineno}: {error.msg}.") from None
-        for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
-            given = {keyword.arg: ast.unparse(keyword.value) for keyword in call.keywords}
-            if "False" not in (given.get("install_operator"), given.get("install_operators")):
-                yield ast.unparse(call.func).rpartition(".")[2]
+    for called, given in calls(stack.folder):
+        if "False" not in (given.get("install_operator"), given.get("install_operators")):
+            yield called
 
 
 def needed(stack: Stack) -> list[Manifest]:

@@ -13,7 +13,7 @@ from infra.config.network import SERVICE_HOST
 from infra.config.settings import config_keys
 from infra.library.checks import check_image
 from lab.console import say
-from lab.deploy.stack_file import BACKUP_SECRETS
+from lab.deploy.stack_file import BACKUP_SECRETS, MODEL_KEY, PASSWORDS, RECEIVERS, WEBHOOK_SECRET
 from lab.errors import LabError
 from lab.own_cluster import options as flags
 from lab.own_cluster.asking import Asker, text_of
@@ -22,9 +22,9 @@ from lab.own_cluster.images.registry import Reference
 from lab.own_cluster.options import NONE, Options
 from lab.own_cluster.plan import Plan
 from lab.own_cluster.stack import Stack
-from lab.own_cluster.subjects.settings import MODEL_KEY, PASSWORDS, RECEIVERS, is_production
+from lab.own_cluster.subjects.settings import is_production
 
-_SECRETS = (*PASSWORDS, MODEL_KEY, *BACKUP_SECRETS, *RECEIVERS.values(), "webhookSecret", "secretKey", "token")
+_SECRETS = (*PASSWORDS, MODEL_KEY, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET, "secretKey", "token")
 _OF_ECO2 = ("model", "issuer", "audience", "jwks", "certificate", "api_url", "backup", "alerts")
 """What the names of the options begin with that a program of the library has no use for."""
 _LARGEST_DOCUMENT = 1024 * 1024

@@ -21,10 +21,10 @@ from lab.own_cluster.kubectl import Cluster
 from lab.own_cluster.options import Options
 from lab.own_cluster.plan import Plan, write
 from lab.own_cluster.policy_file import PolicyFile
-from lab.own_cluster.programs import call
 from lab.own_cluster.questions import Questions, take_settings
 from lab.own_cluster.stack import Stack, load
 from lab.own_cluster.subjects.tools import check_context
+from lab.own_cluster.subprocesses import call
 
 _PASSPHRASE = "PULUMI_CONFIG_PASSPHRASE"
 

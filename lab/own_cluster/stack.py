@@ -14,7 +14,7 @@ from lab.deploy.stack_file import read
 from lab.errors import LabError
 from lab.own_cluster.findings import full_key
 from lab.own_cluster.kubectl import Cluster
-from lab.own_cluster.programs import ProgramError, call
+from lab.own_cluster.subprocesses import ProgramError, call
 
 _ENCRYPTED = {"secure": ""}
 _SECRET_MARK = "4dabf18193072939515e22adb298388d"
@@ -74,9 +74,9 @@ class Stack:
         more = {**values, **dict.fromkeys(secrets, _ENCRYPTED)}
         return replace(self, config={**self.config, **{full_key(key): value for key, value in more.items()}})
 
-    def names(self, word: str) -> bool:
-        """Whether the files of the program have this word, such as the name of a component."""
-        return names(self.folder, word)
+    def names(self, name: str) -> bool:
+        """Whether the code of the program has this name, such as that of a component."""
+        return names(self.folder, name)
 
     @property
     def is_deployed(self) -> bool:
@@ -140,7 +140,7 @@ def load(folder: Path, name: str, file: Path | None = None) -> Stack:
         file=file,
         config=_by_full_key(content.get("config") or {}, project["name"]),
         declared=_by_full_key({key: value for key, value in declared.items() if value is not None}, project["name"]),
-        is_eco2=names(root, r"settings\.load"),
+        is_eco2=names(root, "settings.load"),
         image_key=image_key(root),
     )
     stack = _with_state(stack)

@@ -25,8 +25,8 @@ from lab.own_cluster.images.registry import (
     login_command,
     look_up,
 )
-from lab.own_cluster.programs import ProgramError, call
 from lab.own_cluster.stack import Stack
+from lab.own_cluster.subprocesses import ProgramError, call
 
 UNBUILT = f"localhost/not-built-yet:0@sha256:{'0' * 64}"
 """Stands for an image while the stack makes its registry: the program does not run without the name of one."""

@@ -13,6 +13,7 @@ from infra.config.cluster import REQUIRED, Images
 from infra.library.checks import SettingsError
 from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG
+from lab.deploy.project import calls
 from lab.errors import LabError
 from lab.own_cluster import manifests, program
 from lab.own_cluster.findings import Finding, failed, full_key, ok, warning
@@ -23,8 +24,8 @@ from lab.parallel import for_each
 
 _RELOADER = "eco2:prometheusConfigReloaderImage"
 _OF_COMPONENTS = {
-    "RabbitMQ|Broker": ("rabbitmqImage",),
-    "Redis|RedisResults": ("redisImage", "redisExporterImage"),
+    **dict.fromkeys(("RabbitMQ", "Broker"), ("rabbitmqImage",)),
+    **dict.fromkeys(("Redis", "RedisResults"), ("redisImage", "redisExporterImage")),
     "PostgreSQL": ("postgresClusterImage",),
     "Monitoring": ("prometheusImage", _RELOADER),
     "AlertReceivers": ("alertmanagerImage",),
@@ -43,7 +44,8 @@ def needed(stack: Stack) -> list[str]:
     if stack.is_eco2:
         keys = list(program.images_run(stack))
     else:
-        keys = [key for names, keys in _OF_COMPONENTS.items() if stack.names(rf"(?:{names})(?=\()") for key in keys]
+        called = dict(calls(stack.folder))
+        keys = [key for name, keys in _OF_COMPONENTS.items() if name in called for key in keys]
         keys += [key.replace("Manifest", "Image") for key in manifests.installs(stack)]
         settings = (key.name for _, key in Images.keys().values() if key.name.endswith("Image"))
         keys += [key for key in settings if stack.is_chosen(key) and stack.get(key)]

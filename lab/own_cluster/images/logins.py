@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from lab.errors import LabError
-from lab.own_cluster.programs import ProgramError, call
+from lab.own_cluster.subprocesses import ProgramError, call
 
 DOCKER_HUB = "docker.io"
 _HUB_AS_STORED = "https://index.docker.io/v1/"

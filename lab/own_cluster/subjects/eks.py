@@ -9,11 +9,11 @@ from typing import Any
 from infra.config.aws import ZONES
 from lab.own_cluster.findings import Finding, failed, ok, warning
 from lab.own_cluster.kubectl import Cluster, Object, name_of
-from lab.own_cluster.programs import ProgramError, call
 from lab.own_cluster.stack import Stack
 from lab.own_cluster.subjects.nodes import has_ebs_driver
 from lab.own_cluster.subjects.operators import deployment_of
 from lab.own_cluster.subjects.tools import server_version
+from lab.own_cluster.subprocesses import ProgramError, call
 
 _NAME, _REGION = "awsClusterName", "aws:region"
 _SUBNETS, _GROUP, _VPC = "awsSubnetIds", "awsClusterSecurityGroupId", "awsVpcId"

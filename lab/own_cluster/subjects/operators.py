@@ -91,7 +91,7 @@ def check_rabbitmq(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
 
 def _unshared(stack: Stack, cluster: Cluster, subject: str, operator: Object | None) -> Iterator[Finding]:
     """The topology operator of another stack of Eco² reaches only that stack's broker, unless it is shared."""
-    if operator is None or stack.has("rabbitmqExisting") or stack.names(r"RabbitMQ\.existing"):
+    if operator is None or stack.has("rabbitmqExisting") or stack.names("RabbitMQ.existing"):
         return
     policy = cluster.get("networkpolicies", TOPOLOGY_OPERATOR.name, namespace_of(operator))
     if policy is None or labels_of(policy).get("app.kubernetes.io/part-of") != PART_OF:

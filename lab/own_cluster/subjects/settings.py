@@ -4,15 +4,12 @@ from collections.abc import Iterator
 
 from infra.config.settings import misspelt
 from infra.library.checks import SettingsError
+from lab.deploy.stack_file import MODEL_KEY, PASSWORDS, RECEIVERS
 from lab.own_cluster import program
 from lab.own_cluster.findings import Finding, failed, ok, warning
 from lab.own_cluster.kubectl import Cluster
 from lab.own_cluster.stack import Stack
 from lab.own_cluster.subjects.nodes import REPLICAS_OF_STORES, other_nodes
-
-PASSWORDS = ("redisPassword", "postgresPassword")
-MODEL_KEY = "modelApiKey"
-RECEIVERS = {"slack": "alertSlackUrl", "webhook": "alertWebhookUrl"}
 
 _USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
 

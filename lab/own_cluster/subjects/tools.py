@@ -6,15 +6,15 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from lab.deploy.project import OLDEST_PULUMI
 from lab.deploy.stack_file import read
 from lab.own_cluster.findings import Finding, failed, ok, warning
 from lab.own_cluster.kubectl import Cluster, ClusterError
-from lab.own_cluster.programs import ProgramError, call
 from lab.own_cluster.stack import Stack
+from lab.own_cluster.subprocesses import ProgramError, call
 
 CONTEXT = "context"
 
-_OLDEST_PULUMI = (3, 187)
 _OLDEST_KUBERNETES = (1, 30)
 _CREATED = ("namespaces", "customresourcedefinitions", "clusterroles", "clusterrolebindings")
 
@@ -47,8 +47,8 @@ def check_pulumi() -> Finding:
         version = call("pulumi", "version", environment={"PULUMI_SKIP_UPDATE_CHECK": "true"}).strip()
     except ProgramError as error:
         return failed("pulumi", str(error))
-    if () < version_of(version) < _OLDEST_PULUMI:
-        return failed("pulumi", f"Pulumi is {version}. Install {_shown(_OLDEST_PULUMI)} or later.")
+    if () < version_of(version) < OLDEST_PULUMI:
+        return failed("pulumi", f"Pulumi is {version}. Install {_shown(OLDEST_PULUMI)} or later.")
     return ok("pulumi", f"Pulumi is {version}.")
 
 

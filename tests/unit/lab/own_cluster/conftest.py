@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 from lab.own_cluster import setup, stack
-from lab.own_cluster.programs import ProgramError
 from lab.own_cluster.subjects import tools
+from lab.own_cluster.subprocesses import ProgramError
 
 
 class Pulumi:

@@ -8,10 +8,10 @@ from lab.own_cluster import checks
 from lab.own_cluster.findings import Finding, State, failed
 from lab.own_cluster.manifests import check_manifests, installs
 from lab.own_cluster.plan import SHIPPED_AWS, SHIPPED_NODES, Plan
-from lab.own_cluster.programs import ProgramError
 from lab.own_cluster.setup import mend
 from lab.own_cluster.stack import Stack
 from lab.own_cluster.subjects import eks, settings, tools
+from lab.own_cluster.subprocesses import ProgramError
 from tests.unit.lab.own_cluster import clusters
 from tests.unit.lab.own_cluster.clusters import Described, daemon_set, data_nodes, in_state, node, thing
 
