@@ -232,8 +232,9 @@ def test_a_worker_that_is_told_to_end_finishes_its_tasks_and_takes_no_more(shop:
 def test_tasks_that_a_worker_finishes_while_it_ends_do_not_run_again(shop: Shop, pool: Any, tasks: int) -> None:
     """They take longer than the broker waits for a heartbeat, and end together just before the connection does."""
     worker, name = Worker(pool=pool, concurrency=tasks), f"ending-{pool}"
-    with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=2") as old:
-        shop.publish(f"[slow.delay('{name}', 12) for _ in range({tasks})]")
+    # With 2, the broker sends a frame every second, and Celery's mingle ends only after a second without one.
+    with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=3") as old:
+        shop.publish(f"[slow.delay('{name}', 15) for _ in range({tasks})]")
         wait_for("all tasks run", lambda: shop.starts(name) == tasks)
         old.process.terminate()
         assert old.process.wait(30) == 0

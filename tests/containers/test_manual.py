@@ -85,6 +85,7 @@ def test_answers_to_labelled_photos_are_counted(run: Run, checkout: Path) -> Non
 
 @pytest.mark.long
 def test_more_scans_than_the_model_can_take_wait_and_complete(run: Run, ports: dict[str, str]) -> None:
+    run("make run")
     with httpx.Client(base_url=f"http://localhost:{ports['API_PORT']}", timeout=30) as http:
         scans = Scans(http)
         sent = [scans.submit(DATA / "can.jpg") for _ in range(250)]
