@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from app import topology
+from lab.kubernetes.nodes import CONTROL
 from tests.cluster.clients import Shell, Stack
 from tests.cluster.monitoring import ALERTING, RUNBOOKS, WEBHOOK, Prometheus, Receiver
 from tests.cluster.outages import Lab
@@ -84,20 +85,35 @@ def probes(shell: Shell) -> Iterator[None]:
     shell.kubectl("delete", "--filename=-", stdin=json.dumps(manifest))
 
 
+def nodes_of(shell: Shell, component: str) -> set[str]:
+    return {pod["spec"]["nodeName"] for pod in shell.ready_pods("monitoring", component)}
+
+
+def node_with_both(shell: Shell) -> str:
+    """Moves each Alertmanager beside a Prometheus, where the scheduler need not have put it. Not the API server's."""
+    selector = {"matchLabels": {"app.kubernetes.io/component": "prometheus"}}
+    terms = [{"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}]
+    patch = {"spec": {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}}}
+    shell.kubectl("-n", "monitoring", "patch", "alertmanager/alertmanager", "--type=merge", "-p", json.dumps(patch))
+
+    def moved() -> list[str]:
+        pods = shell.ready_pods("monitoring", "alertmanager")
+        return [pod["spec"]["nodeName"] for pod in pods if "podAffinity" in pod["spec"]["affinity"]]
+
+    wait_for("both Alertmanagers to have moved", lambda: len(moved()) == 2, MESSAGE_SECONDS, every_seconds=1)
+    return min(set(moved()) - {CONTROL})
+
+
 @pytest.mark.high_availability
 def test_two_pods_send_one_message_and_one_is_enough_when_a_node_dies(
     receiver: Receiver, probes: None, with_receivers: None, lab: Lab
 ) -> None:
-    servers, senders = (
-        {pod["spec"]["nodeName"] for pod in lab.shell.ready_pods("monitoring", component)}
-        for component in ("prometheus", "alertmanager")
-    )
-    assert len(servers) == len(senders) == 2
-    node = min(servers & senders)
+    assert len(nodes_of(lab.shell, "prometheus")) == len(nodes_of(lab.shell, "alertmanager")) == 2
     wait_for("the first message", lambda: receiver.webhooks("Always", "firing"), MESSAGE_SECONDS)
     time.sleep(SECOND_POD_SECONDS)
     assert len(receiver.webhooks("Always", "firing")) == 1
     assert not receiver.webhooks("HalfGone", "firing")
+    node = node_with_both(lab.shell)
     with lab.well_afterwards():
         lab.shell(sys.executable, "-m", "lab", "node", "kill", node)
         try:
