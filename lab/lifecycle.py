@@ -11,7 +11,7 @@ from lab.builder.cache import Cache
 from lab.builder.images import ALERTMANAGER, MODEL_FOR_NODES, OLD_BROKER, PROJECT_BASE, ImageBuilder
 from lab.builder.project_image import build_project_image
 from lab.console import Phases, say
-from lab.deploy import project
+from lab.deploy import program_code, project
 from lab.deploy.needs import Needs, needs_of
 from lab.deploy.stack import API_OUTPUT, TRY_OUTPUT, Stack
 from lab.deploy.stack_file import backup_secrets, has_prometheus, kafka_values, read, uses_builtin_model, uses_kafka
@@ -52,7 +52,8 @@ def up(checkout: Checkout, options: Options) -> None:
     with_kafka, with_model = uses_kafka(own, options.settings), uses_builtin_model(own, options.settings)
     with_old_broker = options.settings.get("rabbitmqImage") == OLD_BROKER
     image_key = project.image_key(checkout.project)
-    with_prometheus = not image_key or has_prometheus(own, options.settings) or project.monitors(checkout.project)
+    monitors = program_code.names(checkout.project, "Monitoring")
+    with_prometheus = not image_key or has_prometheus(own, options.settings) or monitors
     needs = needs_of(checkout, options.stack, own, options.settings)
     phases = Phases()
     with exclusive():

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from lab.builder import images, tools
-from lab.deploy import project, stack_file
+from lab.deploy import program_code, stack_file
 from lab.deploy.workspace import secrets_file
 from lab.layout import Checkout
 
@@ -52,7 +52,7 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
     had_image = deployed.exists() and stack_file.has_labs_alertmanager(stack_file.read(deployed))
     return Needs(
         high_availability=stack_file.is_highly_available(own, settings),
-        keda=stack_file.scales_by("keda", own, settings) or project.names(checkout.project, "Scale"),
+        keda=stack_file.scales_by("keda", own, settings) or program_code.names(checkout.project, "Scale"),
         metrics_server=stack_file.scales_by("hpa", own, settings),
         alertmanager=has_receiver or had_image or settings.get("alertmanagerImage") == images.ALERTMANAGER,
         bucket=stack_file.backup_bucket(own, settings),

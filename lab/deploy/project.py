@@ -1,9 +1,8 @@
 """Pulumi projects outside of this repository, whose programs and policy packs use the installed components."""
 
-import ast
 import re
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -65,34 +64,6 @@ def image_key(folder: Path) -> str:
     project = read(file) if file.is_file() and (folder / _DOCKERFILE).is_file() else {}
     key = f"{project.get('name')}:{IMAGE}"
     return key if {IMAGE, key} & set(project.get("config") or {}) else ""
-
-
-def monitors(folder: Path) -> bool:
-    """Whether the project's program names the component ``Monitoring``."""
-    return names(folder, "Monitoring")
-
-
-def names(folder: Path, name: str) -> bool:
-    """Whether the program has a name such as ``Scale`` or ``settings.load``, outside of comments and strings."""
-    found = (node for node in _nodes(folder) if isinstance(node, ast.Name | ast.Attribute | ast.alias))
-    dotted = (node.name if isinstance(node, ast.alias) else ast.unparse(node) for node in found)
-    return any(f".{one}".endswith(f".{name}") for one in dotted)
-
-
-def calls(folder: Path) -> Iterator[tuple[str, dict[str | None, str]]]:
-    """For each call in the program, the last part of the called name, and the code of its keyword arguments."""
-    for call in (node for node in _nodes(folder) if isinstance(node, ast.Call)):
-        yield ast.unparse(call.func).rpartition(".")[2], {one.arg: ast.unparse(one.value) for one in call.keywords}
-
-
-def _nodes(folder: Path) -> Iterator[ast.AST]:
-    """Of the program's Python files, without those in folders below it. Raises ``LabError`` for a syntax error."""
-    main = folder / read(folder / "Pulumi.yaml").get("main", ".")
-    for file in [main] if main.is_file() else sorted(main.glob("[!.]*.py")):
-        try:
-            yield from ast.walk(ast.parse(file.read_bytes(), file))
-        except SyntaxError as error:
-            raise LabError(f"{file}, line {error.lineno or 1}: {error.msg}") from None
 
 
 def _copies(root: Path, example: Path) -> dict[Path, Path]:

@@ -5,7 +5,7 @@ from functools import cache
 from pathlib import Path
 
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest, read
-from lab.deploy.project import calls
+from lab.deploy.program_code import calls
 from lab.own_cluster import program
 from lab.own_cluster.findings import Finding, failed, ok
 from lab.own_cluster.stack import Stack

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from infra.config.pin import typed
+from lab.deploy.stack_file import PASSWORDS
 from lab.errors import LabError
 from lab.own_cluster.findings import Finding, full_key, printable, set_command
 from lab.own_cluster.images.building import UNBUILT
@@ -34,8 +35,7 @@ _FIXED = (
     "awsPodIdentityAgent",
     "elasticacheNodeType",
     "rdsInstanceClass",
-    "redisPassword",
-    "postgresPassword",
+    *PASSWORDS,
 )
 """On a deployed stack, another value of these can delete data or lock the services out of them."""
 

@@ -9,6 +9,7 @@ import pulumi.runtime
 
 from infra.config import settings
 from infra.library.checks import SettingsError
+from lab.deploy.stack_file import MODEL_KEY, PASSWORDS
 from lab.own_cluster.stack import Stack, as_text
 
 _SECRET = "https://secret.invalid/0123456789"
@@ -16,7 +17,7 @@ _PASSWORD = "0" * 16
 _IMAGE = "unset:0"
 _LATER = {"appImage": _IMAGE, "modelImage": _IMAGE, "imageDigests": "optional"}
 """Images have checks of their own."""
-_UNLESS_SET = {"redisPassword": _PASSWORD, "postgresPassword": _PASSWORD, "modelApiKey": ""}
+_UNLESS_SET = {**dict.fromkeys(PASSWORDS, _PASSWORD), MODEL_KEY: ""}
 """So have missing secrets."""
 _AWS = {
     "awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003",
@@ -34,7 +35,7 @@ def read(stack: Stack) -> settings.Settings:
     secrets = [key for key in filled.config if filled.is_secret(key)]
     values |= {key: _SECRET if key.endswith("Url") else _PASSWORD for key in secrets}
     # A plain password would be checked later, by a task that nobody waits for.
-    values |= {"eco2:redisPassword": _PASSWORD, "eco2:postgresPassword": _PASSWORD}
+    values |= {f"eco2:{key}": _PASSWORD for key in PASSWORDS}
     return _loaded(tuple(values.items()), tuple(secrets))
 
 

@@ -9,7 +9,8 @@ from typing import Any
 
 from infra.config.keys import defaults
 from infra.library.checks import SettingsError
-from lab.deploy.project import image_key, names
+from lab.deploy.program_code import names
+from lab.deploy.project import image_key
 from lab.deploy.stack_file import read
 from lab.errors import LabError
 from lab.own_cluster.findings import full_key

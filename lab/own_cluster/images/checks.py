@@ -13,7 +13,7 @@ from infra.config.cluster import REQUIRED, Images
 from infra.library.checks import SettingsError
 from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG
-from lab.deploy.project import calls
+from lab.deploy.program_code import calls
 from lab.errors import LabError
 from lab.own_cluster import manifests, program
 from lab.own_cluster.findings import Finding, failed, full_key, ok, warning
