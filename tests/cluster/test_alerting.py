@@ -93,7 +93,9 @@ def node_with_both(shell: Shell) -> str:
     """Moves each Alertmanager beside a Prometheus, where the scheduler need not have put it. Not the API server's."""
     selector = {"matchLabels": {"app.kubernetes.io/component": "prometheus"}}
     terms = [{"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}]
-    patch = {"spec": {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}}}
+    affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}
+    # A volume of the lab would keep its pod on the node where it is.
+    patch = {"spec": {"affinity": affinity, "storage": None}}
     shell.kubectl("-n", "monitoring", "patch", "alertmanager/alertmanager", "--type=merge", "-p", json.dumps(patch))
 
     def moved() -> list[str]:
