@@ -40,7 +40,9 @@ SLACK_TEXT = """\
 {{ range .Alerts.Firing }}• {{ .Annotations.summary }}
 {{ end }}{{ range .Alerts.Resolved }}• Resolved: {{ .Annotations.summary }}
 {{ end }}{{ if eq .Status "firing" }}{{ with .CommonAnnotations.description }}{{ . }}
-{{ end }}{{ end }}{{ with .CommonAnnotations.runbook_url }}Runbook: {{ . }}{{ end }}"""
+{{ end }}{{ end }}{{ with index (or .Alerts.Firing .Alerts.Resolved) 0 }}\
+{{ with .Annotations.runbook_url }}Runbook: {{ . }}{{ end }}{{ end }}"""
+"""The link is the first alert's: the alerts have none in common while some stem from before a change of it."""
 
 UNDELIVERED: Alert = warning(
     name="AlertsUndelivered",
