@@ -10,138 +10,103 @@ from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from types import CodeType, ModuleType
 
+
+def _moved(old: str, new: str, modules: str) -> dict[str, str]:
+    """Returns the rows of modules that have moved from one package to another under the same name."""
+    return {f"{old}.{module}".lstrip("."): f"{new}.{module}" for module in modules.split()}
+
+
 MOVED = {
     "app": {
-        "amqp_io": "messaging.amqp_io",
-        "api.avif": "api.photos.avif",
-        "api.metadata": "api.photos.jpeg api.photos.metadata",
-        "api.pictures": "api.photos.pictures",
-        "broker": "messaging.broker",
+        **_moved("", "messaging", "amqp_io broker confirms fanout messages publishing"),
+        **_moved("", "runtime", "health logs startup"),
+        **_moved("api", "photos", "avif pictures"),
+        **_moved("api.photos", "photos", "avif jpeg metadata pictures"),
+        **_moved("character", "db", "database migrate tables"),
+        **_moved("character.migrations", "db.migrations", "env"),
+        **_moved("character.migrations.versions", "db.migrations.versions", "m0001_tables m0002_events m0003_erasures"),
+        **_moved("character.migrations.versions", "db.migrations.versions", "m0004_outbox_progress"),
+        **_moved("savers", "events", "batch saving"),
+        **dict.fromkeys(("api.photos", "character.migrations", "character.migrations.versions"), ""),
+        "api.metadata": "photos.jpeg photos.metadata",
         "celery_app": "messaging.configuration celery",
-        "confirms": "messaging.confirms",
-        "fanout": "messaging.fanout",
-        "health": "runtime.health",
-        "logs": "runtime.logs",
-        "messages": "messaging.messages",
         "model": "model_client.chat",
         "model_complaint": "model_client.complaint",
         "model_content": "model_client.content",
         "model_errors": "model_client.errors",
         "model_http": "model_client.transport",
-        "publishing": "messaging.publishing",
-        "startup": "runtime.startup",
     },
     "infra": {
-        "app_job": "services.app_job",
+        **_moved("", "library.kubernetes", "credentials disruption exceptions labels operators placement probes"),
+        **_moved("", "library.kubernetes", "security"),
+        **_moved("", "library.stores", "redis store"),
+        **_moved("", "services", "app_job authz character gateway outputs platform rewards scan webhooks"),
+        **_moved("", "services.aws", "ebs elasticache iam nodes private_access rds registry"),
+        **_moved("monitoring", "library.monitoring", "objects operator prometheus rules"),
+        **_moved("monitoring.dashboards", "services.monitoring.dashboards", "broker dead_letters pipeline"),
         "app_pod": "services.app_service",
         "app_service": "library.kubernetes.workload services.app_service",
-        "authz": "services.authz",
         "autoscaling": "library.kubernetes.autoscaling services.autoscaling",
         "aws": "services.aws.cloud",
         "aws_settings": "config.aws",
         "broker_trust": "library.rabbitmq.trust",
-        "character": "services.character",
         "checks": "library.kubernetes.resources library.checks config.checks",
+        "config.pin": "_cli.pin",
         "config_keys": "library.checks config.keys",
-        "credentials": "library.kubernetes.credentials",
-        "disruption": "library.kubernetes.disruption",
-        "ebs": "services.aws.ebs",
-        "elasticache": "services.aws.elasticache",
-        "exceptions": "library.kubernetes.exceptions",
         "flows": "library.kubernetes.flows library.rabbitmq.flows services.flows",
-        "gateway": "services.gateway",
         "gateway_settings": "config.gateway",
-        "iam": "services.aws.iam",
         "kafka": "services.kafka.events",
         "kafka_clients": "services.kafka.clients",
         "kafka_connect": "services.kafka.connect",
         "kafka_settings": "config.kafka",
-        "labels": "library.kubernetes.labels",
-        "manifests": "library.kubernetes.manifests config.pin",
+        "manifests": "library.kubernetes.manifests _cli.pin",
         "monitoring": "",
         "monitoring.alerts": "library.monitoring.brokers services.monitoring.alerts",
         "monitoring.burn_rate": "services.monitoring.burn_rate",
         "monitoring.dashboards": "",
-        "monitoring.dashboards.broker": "services.monitoring.dashboards.broker",
         "monitoring.dashboards.configmaps": "library.monitoring.dashboards services.monitoring.dashboards.configmaps",
-        "monitoring.dashboards.dead_letters": "services.monitoring.dashboards.dead_letters",
         "monitoring.dashboards.panels": "library.monitoring.panels",
-        "monitoring.dashboards.pipeline": "services.monitoring.dashboards.pipeline",
-        "monitoring.objects": "library.monitoring.objects",
-        "monitoring.operator": "library.monitoring.operator",
-        "monitoring.prometheus": "library.monitoring.prometheus",
         "monitoring.queries": "library.monitoring.queries services.monitoring.queries",
-        "monitoring.rules": "library.monitoring.rules",
         "monitoring.targets": "library.monitoring.targets services.monitoring.targets",
         "monitoring_settings": "config.monitoring",
         "namespaces": "library.kubernetes.namespaces services.namespaces",
         "network": "library.kubernetes.network services.network",
         "network_settings": "library.kubernetes.flows config.network",
-        "nodes": "services.aws.nodes",
-        "operators": "library.kubernetes.operators",
-        "outputs": "services.outputs",
-        "placement": "library.kubernetes.placement",
-        "platform": "services.platform",
         "postgres": "services.postgres.server",
         "postgres_config": "services.postgres.postgres_config",
-        "private_access": "services.aws.private_access",
-        "probes": "library.kubernetes.probes",
         "rabbitmq": "services.broker library.rabbitmq.cluster",
         "rabbitmq_objects": "library.rabbitmq.objects",
-        "rds": "services.aws.rds",
-        "redis": "library.stores.redis",
-        "registry": "services.aws.registry",
         "resources": "library.kubernetes.resources config.resources",
-        "restore": "services.restore",
-        "rewards": "services.rewards",
-        "scan": "services.scan",
-        "security": "library.kubernetes.security",
+        "restore": "_cli.restore",
         "service_settings": "config.services",
+        "services.restore": "_cli.restore",
         "settings": "config.cluster config.settings",
         "settings_page": "config.page",
-        "store": "library.stores.store",
         "strimzi": "services.kafka.strimzi",
         "topology": "library.rabbitmq.topology services.topology",
         "users": "library.rabbitmq.users services.topology",
-        "webhooks": "services.webhooks",
     },
     "lab": {
-        "addons": "kubernetes.addons",
-        "archives": "builder.archives",
-        "building": "builder.building",
-        "cache": "builder.cache",
-        "cgroups": "kubernetes.cgroups",
-        "cluster": "kubernetes.cluster",
-        "conda": "builder.conda",
-        "control_plane": "kubernetes.control_plane",
-        "debian": "builder.debian",
-        "dockerfiles": "builder.dockerfiles",
-        "image_store": "kubernetes.image_store",
-        "images": "builder.images",
-        "kubectl": "kubernetes.kubectl",
-        "manifests": "builder.manifests",
-        "network": "kubernetes.network",
-        "node": "kubernetes.node",
-        "node_agents": "kubernetes.node_agents",
-        "node_faults": "kubernetes.node_faults",
-        "node_init": "kubernetes.node_init",
-        "nodes": "kubernetes.nodes",
-        "official_pulumi": "deploy.official_pulumi",
-        "pki": "kubernetes.pki",
-        "preview": "deploy.preview",
-        "probes": "kubernetes.probes",
-        "process": "kubernetes.process",
-        "project": "deploy.project",
-        "python_environments": "builder.python_environments",
-        "sbom": "builder.sbom",
-        "stack": "deploy.stack",
-        "stack_file": "deploy.stack_file",
-        "tools": "builder.tools",
-        "workspace": "deploy.workspace",
+        **_moved("", "builder", "archives building cache conda debian dockerfiles images manifests"),
+        **_moved("", "builder", "python_environments sbom tools"),
+        **_moved("", "deploy", "official_pulumi preview stack stack_file workspace"),
+        **_moved("", "kubernetes", "addons cgroups cluster control_plane image_store kubectl network node node_agents"),
+        **_moved("", "kubernetes", "node_faults node_init nodes pki probes process"),
+        **_moved("deploy", "infra._cli", "program_code project"),
+        **_moved("own_cluster", "infra._cli", "checks findings kubectl manifests program stack subprocesses"),
+        **_moved("own_cluster", "infra._cli.setup", "asking options plan policy_file questions"),
+        **_moved("own_cluster.doctor", "infra._cli.doctor", "brokers command deployed pods port_forward remedies"),
+        **_moved("own_cluster.doctor", "infra._cli.doctor", "snapshot trial"),
+        **_moved("own_cluster.images", "infra._cli.images", "building checks logins registry sources"),
+        **_moved("own_cluster.subjects", "infra._cli.subjects", "eks network nodes operators settings tools"),
+        **dict.fromkeys(("own_cluster", "own_cluster.doctor", "own_cluster.images", "own_cluster.subjects"), ""),
+        "own_cluster.setup": "infra._cli.setup.command",
+        "project": "infra._cli.project",
     },
 }
 """For each former module, those that hold its names, with blanks between them. Where two of them have the same name,
-the later one counts, and ``python -m`` runs the last. A former package has none."""
+the later one counts, and ``python -m`` runs the last. A former package has none. A name that begins with ``infra.``
+is in that package."""
 
 
 class _FormerNames:
@@ -169,14 +134,16 @@ class _FormerNames:
         return compile(f"import runpy; runpy.run_module({last!r}, None, '__main__', alter_sys=True)", name, "exec")
 
     def _parts(self, name: str) -> list[str] | None:
-        """Installed, ``infra`` is a second name of ``eco2.infra``, unless the user has a package of that name."""
+        """The package may have an alias, with or without ``eco2.`` (eco2/_top_level.py)."""
         own = self._package.__name__
         short = own.removeprefix("eco2.")
-        for called in (own, short):
+        for called in (short, f"eco2.{short}"):
             if name.startswith(f"{called}.") and sys.modules.get(called) is self._package:
                 below = name.removeprefix(f"{called}.")
                 if below in MOVED[short]:
-                    return [f"{own}.{part}" for part in MOVED[short][below].split()]
+                    return [
+                        part if part.startswith("infra.") else f"{own}.{part}" for part in MOVED[short][below].split()
+                    ]
                 if called != own and find_spec(f"{own}.{below}"):
                     return [f"{own}.{below}"]
         return None

@@ -10,13 +10,16 @@ from pathlib import Path
 import httpx
 import pytest
 
+from lab.chaos.command import HIGH_AVAILABILITY
+from lab.clients.database import instances, query
+from lab.clients.rewards import Rows
+from lab.clients.shell import Shell, read_environment
 from lab.kubernetes.nodes import CONTROL
 from lab.layout import Checkout
 from lab.records import Record
 from tests.cluster.brokers import broker_of
-from tests.cluster.clients import Shell, Stack
-from tests.cluster.database import instances, query
-from tests.cluster.environment import lab_stack, read_environment
+from tests.cluster.clients import Stack
+from tests.cluster.environment import lab_stack
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
 from tests.cluster.reader import Reader, reader_of
@@ -24,7 +27,6 @@ from tests.cluster.workloads import BEAT
 from tests.common.brokers import quick_retries
 from tests.common.clients import ROOT, Broker, Model, Scans
 from tests.common.collector import SETTINGS as TRACING
-from tests.common.rewards import Rows
 
 LAB = [sys.executable, "-m", "lab"]
 GROWTH = "test_growth.py"
@@ -33,7 +35,6 @@ ALERTING = "test_alerting.py"
 """It gives the stack receivers by an update of its own, for which the nodes need Alertmanager's image."""
 MOVE = "test_move.py"
 """It finds single stores and leaves a stack with ``HIGH_AVAILABILITY``."""
-HIGH_AVAILABILITY = {"highAvailability": "true", "backupUrl": "s3://backups/eco2"}
 FIRST = (GROWTH, MOVE, "test_recovery.py")
 """They bring up what the others find."""
 LAST = (

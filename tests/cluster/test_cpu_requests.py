@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
+from lab.clients.shell import Shell
 from lab.kubernetes import cgroups
-from tests.cluster.clients import Shell
 from tests.common.clients import Json
 
 

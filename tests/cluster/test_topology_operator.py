@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from app import topology
+from lab.clients.shell import Shell
 from lab.layout import TOPOLOGY_OPERATOR_NEXT
-from tests.cluster.clients import Shell, Stack
+from tests.cluster.clients import Stack
 from tests.cluster.conftest import LAB, settings_for
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab

@@ -13,7 +13,7 @@ import pytest
 from app import topology
 from app.character.client import CharacterClient, CharacterUnavailable
 from app.character.rewards import Classification, Reward, RewardRequest, RewardStatus
-from app.character.tables import metadata
+from app.db.tables import metadata
 from app.rules import RECYCLABLE
 from tests.common.clients import Broker, Json, wait_for
 from tests.common.processes import frozen
@@ -288,8 +288,8 @@ from multiprocessing import get_context
 from sqlalchemy import inspect
 
 from app.character import migrate
-from app.character.database import create_database
-from app.character.tables import metadata
+from app.db.database import create_database
+from app.db.tables import metadata
 from app.settings import PostgresSettings
 
 migrations = [get_context("fork").Process(target=migrate.main) for _ in range(3)]

@@ -1,6 +1,5 @@
 """The names and signatures of every release are still there."""
 
-import argparse
 import ast
 import functools
 import importlib.util
@@ -9,7 +8,6 @@ import runpy
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -44,7 +42,7 @@ IN_TEXT = {
             "app.deadletters": "app/deadletters/*.py",
             "app.events": "app/events/*.py",
             "infra": "infra/**/*.py",
-            "tests.chaos": "tests/chaos/__main__.py",
+            "tests.chaos": "tests/chaos/__main__.py infra/_cli/commands/chaos.py",
         }.items()
     },
 }
@@ -68,12 +66,13 @@ def modules(root: Path) -> griffe.ModulesCollection:
     for package in OURS:
         loader.load(package, try_relative_path=False)
     found = loader.modules_collection
-    for former, parts in moved(root).items():
+    for former, parts in sorted(moved(root).items()):
         if former.startswith(OURS):
             module = griffe.Module(former.rpartition(".")[2])
             found.set_member(former, module)
             for name, member in (member for part in parts for member in found[part].members.items()):
-                module.set_member(name, griffe.Alias(name, member.path))
+                module.set_member(name, alias := griffe.Alias(name, member.path))
+                alias.public = member.is_public  # As in a real module, what it imports is not promised.
     return found
 
 
@@ -81,7 +80,7 @@ def moved(root: Path) -> dict[str, list[str]]:
     """The modules that hold the names of each former module."""
     table = root / "app" / "_former_names.py"
     return {
-        f"{package}.{former}": [f"{package}.{part}" for part in parts.split()]
+        f"{package}.{former}": [part if part.startswith("infra.") else f"{package}.{part}" for part in parts.split()]
         for package, rows in (runpy.run_path(str(table))["MOVED"] if table.exists() else {}).items()
         for former, parts in rows.items()
     }
@@ -93,9 +92,9 @@ def used_by_programs(root: Path) -> set[str]:
     for file in (file for pattern in PROGRAMS for file in root.glob(pattern)):
         nodes = list(ast.walk(ast.parse(file.read_text())))
         imported = {
-            alias.asname or alias.name: f"{node.module}.{alias.name}"
+            alias.asname or alias.name: f"{node.module}.{alias.name}".removeprefix("eco2.")
             for node in nodes
-            if isinstance(node, ast.ImportFrom) and str(node.module).partition(".")[0] in OURS
+            if isinstance(node, ast.ImportFrom) and str(node.module).removeprefix("eco2.").partition(".")[0] in OURS
             for alias in node.names
         }
         of_modules = {own: name for own, name in imported.items() if modules(root)[name].is_module}
@@ -134,23 +133,37 @@ def breakages(release: Release, root: Path) -> list[str]:
     )
 
 
-def command_lines(parser: argparse.ArgumentParser, words: str = "eco2") -> Iterator[str]:
+COMMAND_LINES = """
+import argparse
+from lab.__main__ import parser
+
+def show(parser, words):
     for action in parser._actions:
-        yield from (f"{words} {option}" for option in action.option_strings)
+        for option in action.option_strings:
+            print(words, option)
         for choice in action.choices or ():
             if isinstance(action, argparse._SubParsersAction):
-                yield from command_lines(action.choices[choice], f"{words} {choice}")
+                show(action.choices[choice], f"{words} {choice}")
             else:
-                yield f"{words} {action.dest}={choice}"
+                print(words, f"{action.dest}={choice}")
+
+show(parser(), "eco2")
+"""
+
+
+def command_lines(root: Path) -> set[str]:
+    """Runs in a process of its own, in which a release's parser imports that release's modules."""
+    return set(subprocess.check_output([sys.executable, "-c", COMMAND_LINES], cwd=root, text=True).splitlines())
 
 
 @functools.cache
 def names(root: Path) -> set[str]:
     """What people type, and what their dashboards ask for."""
-    return set(command_lines(runpy.run_path(str(root / "lab" / "__main__.py"))["parser"]())) | {
+    return command_lines(root) | {
         f"{kind}: {name}"
         for kind, (files, pattern) in IN_TEXT.items()
-        for file in root.glob(files)
+        for glob in files.split()
+        for file in root.glob(glob)
         for name in re.findall(pattern, file.read_text())
     }
 
@@ -174,7 +187,7 @@ def test_every_module_of_a_release_is_found_by_its_name(release: Release) -> Non
 
 def test_every_released_database_schema_has_a_commit_that_writes_it() -> None:
     def schema(release: Release) -> int:
-        return len(list(release.root.glob("app/character/migrations/versions/m[0-9]*.py")))
+        return len(list(release.root.glob("app/*/migrations/versions/m[0-9]*.py")))
 
     found = {number: schema(release) for number, release in POSTGRES_FORMATS.items()}
     assert found == {number: number for number in range(1, schema(RELEASES[-1]) + 1)}
@@ -182,12 +195,14 @@ def test_every_released_database_schema_has_a_commit_that_writes_it() -> None:
 
 def test_a_former_module_has_the_very_objects_of_todays() -> None:
     for former, parts in moved(ROOT).items():
+        if former.endswith("migrations.env"):  # It runs a migration when it is imported.
+            continue
         today = {name: value for part in parts for name, value in vars(importlib.import_module(part)).items()}
         module = importlib.import_module(former)
         assert all(getattr(module, name) is today[name] for name in today if not name.startswith("__")), former
 
 
-@pytest.mark.parametrize("former", ["infra.manifests", "infra.restore"])
+@pytest.mark.parametrize("former", ["app.character.migrate", "infra.manifests", "infra.restore"])
 def test_a_former_module_runs_as_a_command(former: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", former, "--help"], cwd=ROOT, capture_output=True, text=True, check=True
@@ -228,7 +243,7 @@ def test_a_change_in_a_module_that_has_moved_is_found(tmp_path: Path) -> None:
         shutil.copytree(ROOT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
     for file, before, after in (
         ("app/runtime/health.py", "def serve(", "def serve(first, "),
-        ("app/_former_names.py", '"probes": ', '"checks_of_pods": '),
+        ("app/_former_names.py", " placement probes", " placement"),
         ("infra/library/checks.py", "def at_least(least", "def at_least(minimum"),
         ("infra/library/kubernetes/workload.py", "    surge: int\n", "    surge: int\n    pause: int\n"),
         ("infra/library/kubernetes/workload.py", "NEVER_TWO =", "RECREATE ="),

@@ -1,0 +1,134 @@
+"""Saving what was granted in PostgreSQL: one INSERT a batch, which may be repeated, and what its failures mean.
+
+The same event always makes the same row, under the same id.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from operator import attrgetter, itemgetter
+from typing import Any
+
+from prometheus_client import Counter, Histogram
+from sqlalchemy import Connection, Engine, Table
+from sqlalchemy.dialects.postgresql import Insert, insert
+from sqlalchemy.exc import DataError, DBAPIError, IntegrityError, SQLAlchemyError, StatementError
+
+from app.db.tables import character_ownerships, ownership_id, user_characters
+from app.events import RewardGranted
+from app.events.batch import Outage, Save
+from app.tracing.messages import processing_batch
+
+INSERTED = Histogram(
+    "saver_insert_rows",
+    "Rows of one INSERT, known ones included.",
+    ["table"],
+    buckets=(1, 2, 5, 10, 15, 20, 25, 30, 35, 40, 45, 50, 75, 100),
+)
+WRITTEN = Counter("saver_rows_written_total", "Rows that were new or newer than what stood there.", ["table"])
+
+Row = dict[str, Any]
+
+_COUNTED = {"preserve_rowcount": True}
+"""SQLAlchemy keeps the number of rows that an INSERT has written only if it is told to."""
+
+
+def save_ownerships(database: Engine) -> Save:
+    """Saves who owns what. A row that is there stays as it is."""
+    return partial(_save, database, character_ownerships, ownership_rows, Insert.on_conflict_do_nothing)
+
+
+def save_user_characters(database: Engine) -> Save:
+    """Saves the users' copies."""
+    return partial(_save, database, user_characters, user_character_rows, or_newer)
+
+
+def or_newer(given: Insert) -> Insert:
+    """An INSERT of users' copies that also renews those that are there. One that is as new or newer stays as it is."""
+    return given.on_conflict_do_update(
+        index_elements=["user_id", "character_code"],
+        set_={name: given.excluded[name] for name in ("name", "type_label", "dialog", "updated_at")},
+        where=user_characters.c.updated_at < given.excluded.updated_at,
+    )
+
+
+def _save(
+    database: Engine,
+    table: Table,
+    rows_of: Callable[[Sequence[RewardGranted]], list[Row]],
+    on_conflict: Callable[[Insert], Insert],
+    events: Sequence[RewardGranted],
+) -> None:
+    rows = rows_of(events)
+    with saving(database) as connection:
+        statement = on_conflict(insert(table).values(rows))
+        written = connection.execute(statement, execution_options=_COUNTED).rowcount
+    INSERTED.labels(table.name).observe(len(rows))
+    WRITTEN.labels(table.name).inc(max(0, written))
+
+
+@contextmanager
+def saving(database: Engine) -> Iterator[Connection]:
+    """A transaction. Raises ``Outage`` unless its failure is the data's fault."""
+    try:
+        with database.begin() as connection:
+            yield connection
+    except SQLAlchemyError as error:
+        if is_about_data(error):
+            raise
+        # What follows the first line of its text may quote data.
+        cause = getattr(error, "orig", None) or error
+        raise Outage(f"PostgreSQL: {type(cause).__name__}: {str(cause).partition(chr(10))[0]}") from error
+
+
+def ownership_rows(events: Sequence[RewardGranted]) -> list[Row]:
+    """Who owns which character, and by which scan. Of several rows with one id, PostgreSQL keeps the first.
+
+    The later ones are needed too: it leaves out those from before an erasure.
+    """
+    return _rows(events, lambda event: {"source": "scan", "task_id": event.task_id, "granted_at": event.granted_at})
+
+
+def user_character_rows(events: Sequence[RewardGranted]) -> list[Row]:
+    """The user's copy of each character, as it was granted last: one INSERT cannot update a row twice."""
+    rows = _rows(
+        events,
+        lambda event: {
+            "name": event.character.name,
+            "type_label": event.character.type,
+            "dialog": event.character.dialog,
+            "updated_at": event.granted_at,
+        },
+    )
+    return list({row["id"]: row for row in rows}.values())
+
+
+def _rows(events: Iterable[RewardGranted], values: Callable[[RewardGranted], Row]) -> list[Row]:
+    """A row for each event, by id and then by time.
+
+    They are in one order for all: two processes that write the same ones then wait for each other, and cannot lock
+    each other out.
+    """
+    rows = []
+    for event in sorted(events, key=attrgetter("granted_at")):
+        key = {"user_id": event.user_id, "character_code": event.character.code}
+        rows.append({"id": ownership_id(**key), **key, **values(event)})
+    return sorted(rows, key=itemgetter("id"))
+
+
+def traced(queue: str, save: Save, system: str = "rabbitmq") -> Save:
+    """Saves as ``save`` does, in a span that is linked to where each of the events was published."""
+
+    def save_in_span(events: Sequence[RewardGranted]) -> None:
+        with processing_batch(queue, len(events), (event.traceparent for event in events), system) as span:
+            save(events)
+            span.ends("saved")
+
+    return save_in_span
+
+
+def is_about_data(error: SQLAlchemyError) -> bool:
+    """Whether other data would have been saved. All else passes: even a table that is missing, once it is migrated."""
+    if isinstance(error, DBAPIError):
+        return isinstance(error, DataError | IntegrityError)
+    return isinstance(error, StatementError)

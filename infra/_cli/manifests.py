@@ -1,0 +1,63 @@
+"""Which operators a stack installs, and whether their manifests are pinned."""
+
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+from ..library.kubernetes.manifests import Manifest, ManifestError, digest, read
+from .findings import Finding, failed, ok
+from .program_code import calls
+from .stack import Stack
+from .stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY, manifests_read
+
+_INSTALLED_BY = {
+    "RabbitMQ": (CLUSTER, TOPOLOGY),
+    "cluster_operator_args": (CLUSTER,),
+    "topology_operator_args": (TOPOLOGY,),
+    "Monitoring": (PROMETHEUS,),
+    "PostgreSQL": (POSTGRES,),
+}
+"""What a program of the library calls."""
+
+
+def installs(stack: Stack) -> list[str]:
+    """The keys of the manifests that the program reads."""
+    if not stack.is_eco2:
+        return list(dict.fromkeys(key for called in _installers(stack) for key in _INSTALLED_BY.get(called, ())))
+    return manifests_read(lambda key: stack.is_secret(key) or stack.get(key))
+
+
+def _installers(stack: Stack) -> Iterator[str]:
+    """The names that the program calls without ``install_operator=False`` or ``install_operators=False``."""
+    for called, given in calls(stack.folder):
+        if "False" not in (given.get("install_operator"), given.get("install_operators")):
+            yield called
+
+
+def needed(stack: Stack) -> list[Manifest]:
+    """The manifests that the program reads, with the stack's checksums."""
+    return [Manifest(key, stack.get(key), stack.get(f"{key}Sha256"), stack.folder) for key in installs(stack)]
+
+
+def check_manifests(stack: Stack) -> Iterator[Finding]:
+    for manifest in needed(stack):
+        key = manifest.key
+        try:
+            if manifest.sha256:
+                _verify(manifest)
+                yield ok(key, f"{manifest.location} has the pinned checksum.")
+            else:
+                checksum = _checksum(manifest.location, stack.folder)
+                yield failed(key, f"{manifest.location} is not pinned.", {f"{key}Sha256": checksum})
+        except ManifestError as error:
+            yield failed(key, str(error).replace("<stack>", stack.name))
+
+
+@cache
+def _checksum(location: str, folder: Path) -> str:
+    return digest(read(location, folder))
+
+
+@cache
+def _verify(manifest: Manifest) -> None:
+    manifest.verified()

@@ -1,0 +1,258 @@
+"""The faults of `make chaos`: each breaks something of the running prod stack and ends when it is no longer broken."""
+
+import operator
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+import httpx
+import psycopg
+import redis
+
+from app import topology
+from lab.clients import database, sentinels
+from lab.clients.apis import Json
+from lab.clients.health import API, BROKER_PODS, BROKER_PROGRAM, WORKER, Lab
+from lab.clients.processes import kill_in
+from lab.clients.shell import ROOT, Shell
+from lab.clients.waiting import wait_for
+from lab.kubernetes.nodes import WORKERS
+
+APPS = tuple((service.namespace, service.name) for service in topology.SERVICES)
+ROLLOUT_SECONDS = 600
+DRAIN_SECONDS = 900
+"""EKS fails an update when a node is not empty after this time."""
+TAKEOVER_SECONDS = 240
+OF_THE_CLUSTER = "app notin (model, s3), k8s-app notin (metrics-server)"
+"""The model's stand-in and the lab's S3 stand for services outside of the cluster: no drain moves them. Nor does
+one move metrics-server, whose image a worker node may lack."""
+
+
+@dataclass(frozen=True)
+class Times:
+    """How long each fault lasts, in seconds: long as in `make chaos`, or short as in the tests."""
+
+    node_death: float
+    network_cut: float
+    disk_alarm: float
+    primary_death: float
+    """At least: the node stays dead until scans are rewarded without it."""
+
+
+LONG = Times(node_death=60, network_cut=90, disk_alarm=60, primary_death=100)
+SHORT = Times(node_death=15, network_cut=40, disk_alarm=10, primary_death=15)
+
+
+Fault = Callable[[Lab, Times], None]
+"""Returns when nothing is broken any more by its own hand; what is broken by then heals by itself."""
+
+
+def leader(lab: Lab) -> str:
+    """The pod of the broker that leads the first queue of the chain."""
+    answer = lab.broker.http.get(f"/api/queues/{topology.VHOST}/{topology.VISION.queue}")
+    answer.raise_for_status()
+    return str(answer.json()["leader"]).removeprefix("rabbit@").partition(".")[0]
+
+
+def brokers(lab: Lab) -> list[Json]:
+    return lab.shell.pods("rabbitmq", "rabbitmq")
+
+
+def node_of(lab: Lab, pod: str) -> str:
+    return str(lab.shell.get("pods", pod, namespace="rabbitmq")["spec"]["nodeName"])
+
+
+def lab_node(fault: str, name: str) -> None:
+    subprocess.run([sys.executable, "-m", "lab", "node", fault, name], cwd=ROOT, check=True)
+
+
+def till_seen(lab: Lab, pods: list[Json], kill: Callable[[], None]) -> None:
+    """Kills a program in each of the pods. Returns when Kubernetes knows: till then, they count as ready."""
+
+    def seen() -> list[Json]:
+        return [lab.shell.get("pods", about["name"], namespace=about["namespace"])["status"] for about in abouts]
+
+    abouts = [pod["metadata"] for pod in pods]
+    before = seen()
+    kill()
+    wait_for("Kubernetes to know", lambda: all(map(operator.ne, before, seen())), 60)
+
+
+def kill_programs(lab: Lab, pods: list[Json], program: str) -> None:
+    till_seen(lab, pods, lambda: kill_in(pods, program))
+
+
+def kill_one(lab: Lab, component: str) -> None:
+    kill_programs(lab, lab.shell.ready_pods("scan", component)[:1], "python")
+
+
+def kill_leader(lab: Lab, times: Times) -> None:
+    name = leader(lab)
+    kill_programs(lab, [pod for pod in brokers(lab) if pod["metadata"]["name"] == name], BROKER_PROGRAM)
+
+
+def kill_all_brokers(lab: Lab, times: Times) -> None:
+    kill_programs(lab, brokers(lab), BROKER_PROGRAM)
+
+
+def kill_redis(lab: Lab, times: Times) -> None:
+    till_seen(lab, [sentinels.primary_pod(lab.shell)], lab.kill_redis)
+
+
+def node_death(lab: Lab, times: Times) -> None:
+    node = node_of(lab, leader(lab))
+    lab_node("kill", node)
+    try:
+        time.sleep(times.node_death)
+    finally:
+        lab_node("start", node)
+
+
+def network_cut(lab: Lab, times: Times) -> None:
+    node = node_of(lab, leader(lab))
+    lab_node("cut", node)
+    try:
+        time.sleep(times.network_cut)
+    finally:
+        lab_node("heal", node)
+
+
+def primary_node_death(primary_pod: Callable[[Shell], Json], lab: Lab, times: Times) -> None:
+    """Its cable is pulled first: after a power cut no kernel is left to close the connections."""
+    node = primary_pod(lab.shell)["spec"]["nodeName"]
+    say(f"{node} dies with {', '.join(pods_on(lab, node))}")
+    lab_node("cut", node)
+    try:
+        lab_node("kill", node)
+        time.sleep(times.primary_death)
+        wait_for(f"rewards without {node}", lambda: is_rewarding(lab), TAKEOVER_SECONDS, every_seconds=2)
+    finally:
+        lab_node("heal", node)
+        lab_node("start", node)
+
+
+def is_rewarding(lab: Lab) -> bool:
+    try:
+        return bool(
+            database.query(lab.shell, "SELECT 1 FROM reward_decisions WHERE decided_at > now() - '3 s'::interval")
+        )
+    except (LookupError, psycopg.OperationalError):
+        return False
+
+
+def pods_on(lab: Lab, node: str) -> list[str]:
+    pods = [pod for pod in lab.shell.get("pods")["items"] if pod["status"]["phase"] == "Running"]
+    return sorted(pod["metadata"]["name"] for pod in pods if pod["spec"]["nodeName"] == node)
+
+
+def node_names(lab: Lab, selector: str = "") -> list[str]:
+    return [one["metadata"]["name"] for one in lab.shell.get("nodes", selector=selector)["items"]]
+
+
+def replace_node(lab: Lab, node: str) -> None:
+    """Drains the node, which then stands for its own replacement. Pods with a volume on it wait until then."""
+    begun = time.monotonic()
+    drain = ("kubectl", "drain", node, "--ignore-daemonsets", "--delete-emptydir-data")
+    options = (f"--pod-selector={OF_THE_CLUSTER}", f"--timeout={DRAIN_SECONDS}s")
+    try:
+        lab.shell(*drain, *options, timeout_seconds=DRAIN_SECONDS + 30)
+    finally:
+        lab.shell.kubectl("uncordon", node)
+    say(f"{node} was drained in {time.monotonic() - begun:.0f} s")
+
+
+def drain_nodes(lab: Lab, times: Times) -> None:
+    """Replaces one node at a time, and waits for the stack to recover after each, as a careful operator does."""
+    for node in node_names(lab):
+        replace_node(lab, node)
+        lab.wait_until_well()
+
+
+def update_node_groups(lab: Lab, times: Times) -> None:
+    """Updates the workers, then the data nodes. The worst node to drain is that of a primary or a leader."""
+    update_group(lab, [node.name for node in WORKERS], lambda: nodes_of_primaries(lab))
+    lab.wait_until_well()
+    update_group(lab, node_names(lab, "domain=data"), lambda: nodes_of_leader(lab))
+
+
+def update_group(lab: Lab, old: list[str], worst: Callable[[], Iterator[str]]) -> None:
+    """Cordons all nodes first, as EKS does. Between the drains, only the disruption budgets hold the update back."""
+    lab.shell.kubectl("cordon", *old)
+    try:
+        while old:
+            node = next((one for one in worst() if one in old), old[0])
+            replace_node(lab, node)
+            old.remove(node)
+    finally:
+        if old:
+            lab.shell.kubectl("uncordon", *old)
+    # The last drain may end during a failover, so its pods get as long as a drain.
+    wait_for("the evicted pods to be ready", lambda: not lab.unready(), DRAIN_SECONDS, every_seconds=1)
+
+
+def nodes_of_primaries(lab: Lab) -> Iterator[str]:
+    """Yields PostgreSQL's, then Redis'. A store that is failing over has none."""
+    for primary_pod in (database.primary_pod, sentinels.primary_pod):
+        with suppress(LookupError, AssertionError, redis.RedisError):
+            yield primary_pod(lab.shell)["spec"]["nodeName"]
+
+
+def nodes_of_leader(lab: Lab) -> Iterator[str]:
+    """Yields nothing while the brokers elect one."""
+    with suppress(LookupError, httpx.HTTPError):
+        yield node_of(lab, leader(lab))
+
+
+def say(line: str) -> None:
+    sys.stdout.write(f"  {line}\n")
+    sys.stdout.flush()
+
+
+def disk_alarm(lab: Lab, times: Times) -> None:
+    with lab.disk_alarm():
+        time.sleep(times.disk_alarm)
+
+
+def restart(lab: Lab, namespace: str, *workloads: str) -> None:
+    """A rolling update of all of these to pods that differ in a date."""
+    lab.shell.kubectl("rollout", "restart", *workloads, f"--namespace={namespace}")
+    wait = f"--timeout={ROLLOUT_SECONDS}s"
+    for workload in workloads:
+        command = ("kubectl", "rollout", "status", workload, f"--namespace={namespace}", wait)
+        lab.shell(*command, timeout_seconds=ROLLOUT_SECONDS + 30)
+
+
+def update_brokers(lab: Lab, times: Times) -> None:
+    restart(lab, "rabbitmq", f"statefulset/{BROKER_PODS}")
+
+
+def update_apps(lab: Lab, times: Times) -> None:
+    for namespace in dict(APPS):
+        restart(lab, namespace, *(f"deployment/{name}" for space, name in APPS if space == namespace))
+
+
+WITH_REPLICAS: dict[str, Fault] = {
+    "redis-node-death": partial(primary_node_death, sentinels.primary_pod),
+    "postgres-node-death": partial(primary_node_death, database.primary_pod),
+    "drain-nodes": drain_nodes,
+    "node-group-update": update_node_groups,
+}
+"""Those that only a stack with highAvailability outlasts."""
+
+FAULTS: dict[str, Fault] = {
+    **WITH_REPLICAS,
+    "worker-pod-kill": lambda lab, _: kill_one(lab, WORKER),
+    "api-pod-kill": lambda lab, _: kill_one(lab, API),
+    "broker-leader-kill": kill_leader,
+    "data-node-death": node_death,
+    "network-cut": network_cut,
+    "redis-kill": kill_redis,
+    "rolling-update-brokers": update_brokers,
+    "rolling-update-apps": update_apps,
+    "disk-alarm": disk_alarm,
+    "brokers-all-killed": kill_all_brokers,
+}

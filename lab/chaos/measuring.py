@@ -1,0 +1,121 @@
+"""Runs one fault under a steady load and counts what became of every scan."""
+
+import json
+import subprocess
+import sys
+import tempfile
+import time
+import uuid
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from app import topology
+from lab.chaos.clients import PATIENCE_SECONDS, Scan
+from lab.chaos.faults import FAULTS, Times
+from lab.chaos.result import Result, Rewards, summarised
+from lab.clients.apis import Model
+from lab.clients.database import query
+from lab.clients.health import Lab
+from lab.clients.rewards import FLUSH_SECONDS, Rows
+from lab.clients.shell import ROOT
+from lab.clients.waiting import wait_for
+
+BEFORE_SECONDS = 3
+AFTER_SECONDS = 5
+REWARD_SECONDS = sum(rung.delay.total_seconds() for rung in topology.REWARD_TASK.ladder) + 60
+"""A reward that keeps failing waits on every rung of its ladder. A minute is for the work on it."""
+MODEL_SECONDS = 0.5
+"""Each of the two calls: a scan takes a second of the model's time."""
+
+
+@dataclass
+class Clients:
+    """The clients' process, and after the block what they saw."""
+
+    url: str
+    """Empty: the gateway's pods, as a load balancer calls them."""
+    per_second: float
+    users: str
+
+    @contextmanager
+    def running(self) -> Iterator[list[Scan]]:
+        scans: list[Scan] = []
+        with tempfile.TemporaryDirectory() as folder:
+            output = Path(folder) / "scans"
+            command = [sys.executable, "-m", "lab.chaos.clients", *([self.url] if self.url else [])]
+            command += [f"--rate={self.per_second}", f"--users={self.users}", f"--output={output}"]
+            with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+                assert process.stdin is not None
+                assert process.stdout is not None
+                assert process.stdout.readline(), "the clients have not begun"
+                yield scans
+                process.stdin.close()
+                assert process.wait(PATIENCE_SECONDS + 60) == 0, "the clients' process has failed"
+            scans += [Scan(**json.loads(line)) for line in output.read_text().splitlines()]
+
+
+@dataclass(frozen=True)
+class Trial:
+    """A fault that is over. Its rewards may still be on their way."""
+
+    fault: str
+    scans: list[Scan]
+    rows: Rows
+    recovered_s: float
+
+    def result(self) -> Result:
+        """By what PostgreSQL has at this moment."""
+        rows, offset = self.rows, time.time() - time.monotonic()
+        kept = {user for user, _ in set(rows.granted) & set(rows.ownerships) & set(rows.copies)}
+        times = {user: at.timestamp() - offset for user, at in rows.decided.items() if user in kept}
+        decided = {n: times[rows.user(n)] for n in range(len(self.scans)) if rows.user(n) in times}
+        return summarised(self.fault, self.scans, Rewards(decided, _doubled(rows)), self.recovered_s)
+
+
+def strike(name: str, lab: Lab, model: Model, times: Times, per_second: float, url: str = "") -> Trial:
+    """Strikes when the load has run for a moment, and lets it run on until everything is well again.
+
+    Raises AssertionError when that does not come to be.
+    """
+    rows = Rows(partial(query, lab.shell), f"chaos-{uuid.uuid4().hex[:12]}")
+    seconds = {"vision_seconds": MODEL_SECONDS, "answer_seconds": MODEL_SECONDS}
+    with model.set(**seconds, fault=None), Clients(url, per_second, rows.prefix).running() as scans:
+        time.sleep(BEFORE_SECONDS)
+        begun = time.monotonic()
+        FAULTS[name](lab, times)
+        lab.wait_until_well()
+        recovered_s = time.monotonic() - begun
+        time.sleep(AFTER_SECONDS)
+    return Trial(name, scans, rows, recovered_s)
+
+
+def final_results(*trials: Trial) -> list[Result]:
+    """When every completed scan has its reward, or has had the time for it."""
+    with suppress(AssertionError):
+        wait_for("rewards", lambda: not any(one.result().unrewarded for one in trials), REWARD_SECONDS, every_seconds=2)
+    time.sleep(FLUSH_SECONDS + 1)
+    return [one.result() for one in trials]
+
+
+def duplicates(rows: Rows, completed: int) -> int:
+    """How many rewards were granted or kept more than once. Each user scanned once, so each has one row a table.
+
+    Raises AssertionError when a completed scan has not been rewarded in time: that would be a lost reward.
+    """
+    wait_for(
+        f"rewards of {completed} completed scans",
+        lambda: len(set(rows.granted)) >= completed and rows.are_whole(),
+        REWARD_SECONDS,
+        every_seconds=1,
+    )
+    time.sleep(FLUSH_SECONDS + 1)
+    return _doubled(rows)
+
+
+def _doubled(rows: Rows) -> int:
+    counted = [Counter(user for user, _ in table) for table in (rows.granted, rows.ownerships, rows.copies)]
+    return sum(count - 1 for table in counted for count in table.values())

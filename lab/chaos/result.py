@@ -1,0 +1,98 @@
+"""What a fault did, in the figures of the table."""
+
+import itertools
+import math
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, fields
+
+from lab.chaos.clients import Scan
+
+
+@dataclass(frozen=True)
+class Result:
+    """One fault. ``post_gap_s`` is the longest time without an accepted POST, ``completion_gap_s`` without a completed
+    scan, ``recovered_s`` from the fault's beginning until everything was as before."""
+
+    fault: str
+    attempted: int
+    accepted: int
+    completed: int
+    lost: int
+    duplicated: int
+    post_gap_s: float
+    completion_gap_s: float
+    recovered_s: float
+    unrewarded: int
+    """Completed scans whose reward is not in all tables of PostgreSQL."""
+    reward_gap_s: float
+    """The longest time without a reward, while the load ran."""
+    slowest_reward_s: float
+    """From a scan's POST to the decision on its reward."""
+    refusing_s: float
+    """From the first refused POST to the last one."""
+    slowest_refusal_s: float
+    refusals: dict[str, int]
+    """How many POSTs were not accepted, by the reason."""
+
+    @property
+    def has_harmed(self) -> bool:
+        return bool(self.lost or self.duplicated or self.unrewarded)
+
+
+@dataclass(frozen=True)
+class Rewards:
+    """What PostgreSQL has of the scans, each of which is known by its position."""
+
+    decided: Mapping[int, float]
+    """When, on the clients' clock. Only those that all tables have."""
+    duplicated: int
+
+
+COLUMNS = tuple(field.name for field in fields(Result) if field.name not in ("fault", "refusals"))
+
+
+def longest_gap(times: Iterable[float]) -> float:
+    """Seconds between two of them that follow each other; infinite for fewer than two."""
+    ordered = sorted(times)
+    return max((after - before for before, after in itertools.pairwise(ordered)), default=math.inf)
+
+
+def summarised(fault: str, scans: Sequence[Scan], rewards: Rewards, recovered_s: float) -> Result:
+    accepted = [scan for scan in scans if scan.task_id]
+    completed = [scan for scan in accepted if scan.state == "completed"]
+    refused = [scan for scan in scans if not scan.task_id]
+    end = max(scan.posted for scan in scans)
+    return Result(
+        fault=fault,
+        attempted=len(scans),
+        accepted=len(accepted),
+        completed=len(completed),
+        lost=len(accepted) - len(completed),
+        duplicated=rewards.duplicated,
+        post_gap_s=round(longest_gap(scan.accepted for scan in accepted), 2),
+        completion_gap_s=round(longest_gap(scan.ended for scan in completed), 2),
+        recovered_s=round(recovered_s, 1),
+        unrewarded=sum(scan.state == "completed" and n not in rewards.decided for n, scan in enumerate(scans)),
+        reward_gap_s=round(longest_gap([*(at for at in rewards.decided.values() if at < end), end]), 2),
+        slowest_reward_s=round(max((at - scans[n].posted for n, at in rewards.decided.items()), default=math.inf), 1),
+        refusing_s=round(refused[-1].posted - refused[0].posted, 1) if refused else 0,
+        slowest_refusal_s=round(max((scan.refused - scan.posted for scan in refused), default=0), 1),
+        refusals=dict(Counter(scan.fault for scan in refused).most_common()),
+    )
+
+
+def refusals(result: Result) -> str:
+    return ", ".join(f"{count} x {why}" for why, count in result.refusals.items())
+
+
+def table(results: Iterable[Result]) -> str:
+    rows = [("fault", *COLUMNS), *((one.fault, *(f"{getattr(one, name):g}" for name in COLUMNS)) for one in results)]
+    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
+    return "\n".join(
+        "  ".join(
+            cell.rjust(width) if column else cell.ljust(width)
+            for column, (cell, width) in enumerate(zip(row, widths, strict=True))
+        )
+        for row in rows
+    )

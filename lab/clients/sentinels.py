@@ -1,0 +1,101 @@
+"""Finds the primary of a Redis in the lab, with or without Sentinels."""
+
+from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import cast
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from lab.clients.apis import Json
+from lab.clients.shell import Shell
+
+PODS = 3
+SERVER_PORT, SENTINEL_PORT = 6379, 26379
+
+
+@dataclass(frozen=True)
+class RedisGroup:
+    shell: Shell
+    name: str = "redis"
+    """Also that of its namespace."""
+
+    def _services(self) -> dict[str, str]:
+        items = self.shell.get("services", namespace=self.name)["items"]
+        return {item["metadata"]["name"]: item["spec"]["clusterIP"] for item in items}
+
+    def _is_single(self) -> bool:
+        return bool(self.shell.get("statefulsets", self.name, namespace=self.name)["spec"]["replicas"] == 1)
+
+    def _client(self, address: str, port: int) -> redis.Redis:
+        return redis.Redis(
+            address,
+            port,
+            password=self.shell.secret(self.name, self.name)["password"],
+            socket_timeout=10,
+            socket_connect_timeout=2,
+            retry=Retry(NoBackoff(), 1),
+            decode_responses=True,
+        )
+
+    def servers(self) -> dict[str, redis.Redis]:
+        """A client with all rights for each, by the name of its pod."""
+        services, pods = self._services(), [f"{self.name}-{place}" for place in range(PODS)]
+        addresses = {pods[0]: services[self.name]} if self._is_single() else {pod: services[pod] for pod in pods}
+        return {pod: self._client(address, SERVER_PORT) for pod, address in addresses.items()}
+
+    def sentinels(self) -> list[redis.Redis]:
+        services, pods = self._services(), [f"{self.name}-sentinel-{place}" for place in range(PODS)]
+        return [] if self._is_single() else [self._client(services[pod], SENTINEL_PORT) for pod in pods]
+
+    def primary_name(self) -> str:
+        """Of the pod that most Sentinels name."""
+        sentinels = self.sentinels()
+        if not sentinels:
+            return f"{self.name}-0"
+        named: Counter[str] = Counter()
+        for sentinel in sentinels:
+            with sentinel, suppress(redis.RedisError):
+                named[self._primary_of(sentinel)["ip"]] += 1
+        assert named, "no Sentinel answers"
+        return next(name for name, address in self._services().items() if address == named.most_common(1)[0][0])
+
+    def _primary_of(self, sentinel: redis.Redis) -> Json:
+        return cast(Json, sentinel.sentinel_master(self.name))
+
+    def primary(self) -> redis.Redis:
+        return self.servers()[self.primary_name()]
+
+    def roles(self) -> dict[str, str]:
+        """Of the servers that answer."""
+        found = {}
+        for pod, server in self.servers().items():
+            with server, suppress(redis.RedisError):
+                found[pod] = server.info("replication")["role"]
+        return found
+
+    def is_well(self) -> bool:
+        """One primary, and every Sentinel would promote either of two synchronised replicas."""
+        roles = sorted(self.roles().values())
+        try:
+            sentinels = self.sentinels()
+            return roles == ["master"] + ["slave"] * 2 * bool(sentinels) and all(map(self._could_promote, sentinels))
+        except redis.RedisError:
+            return False
+
+    def _could_promote(self, sentinel: redis.Redis) -> bool:
+        with sentinel:
+            primary, replicas = self._primary_of(sentinel), sentinel.sentinel_slaves(self.name)
+        states = [(one["flags"], one["master-link-status"], one["slave-priority"]) for one in replicas]
+        return primary["flags"] == "master" and states == [("slave", "ok", 100)] * 2
+
+    def first_volume(self) -> str:
+        claim = f"pvc/data-{self.name}-0"
+        return self.shell.kubectl("get", claim, f"--namespace={self.name}", "--output=jsonpath={.spec.volumeName}")
+
+
+def primary_pod(shell: Shell) -> Json:
+    """Of Eco²'s Redis."""
+    return shell.get("pods", RedisGroup(shell).primary_name(), namespace="redis")

@@ -1,0 +1,302 @@
+import asyncio
+import io
+import os
+import random
+import struct
+import zlib
+from functools import partial
+
+import pillow_heif
+import pytest
+from PIL import Image, ImageDraw, ImageFilter, PngImagePlugin
+
+from app.api.problems import Problem
+from app.photos.pictures import LONGEST_SIDE, Decoders, memory_by_pixel, prepare
+from tests.common.clients import ROOT
+from tests.common.processes import memory_within
+
+# The application's own library for HEIC only decodes.
+pillow_heif.register_heif_opener()
+
+ORIENTATION = 0x0112
+GPS = 0x8825
+ALTITUDE_REFERENCE = 5
+EXIF_BYTE, EXIF_TEXT = 1, 2
+MEGABYTE = 1_000_000
+
+
+def encoded(picture: Image.Image, format: str, **options: object) -> io.BytesIO:
+    file = io.BytesIO()
+    picture.save(file, format, **options)
+    file.seek(0)
+    return file
+
+
+def decoded(jpeg: bytes) -> Image.Image:
+    picture = Image.open(io.BytesIO(jpeg))
+    picture.load()
+    return picture
+
+
+def scene(mode: str = "RGB") -> Image.Image:
+    """Something to recognise: red above, blue below, green at the left, and no area without detail."""
+    picture = Image.effect_noise((400, 300), 60).convert("RGB")
+    draw = ImageDraw.Draw(picture)
+    draw.rectangle((50, 0, 400, 140), "red")
+    draw.rectangle((50, 160, 400, 300), "blue")
+    draw.rectangle((0, 0, 50, 300), "green")
+    return picture.filter(ImageFilter.GaussianBlur(2)).convert(mode)
+
+
+def color_at(picture: Image.Image, x: float, y: float) -> str:
+    """Which of the scene's colours is at a place, given in shares of the picture's width and height."""
+    place = int(x * picture.width), int(y * picture.height)
+    red, green, blue = picture.convert("RGB").getpixel(place)  # type: ignore[misc]
+    return max((red, "red"), (green, "green"), (blue, "blue"))[1]
+
+
+def taken_by_an_odd_phone(picture: Image.Image, format: str) -> io.BytesIO:
+    """Lying on its side, and with an altitude whose reference is a text: by the standard it is a byte."""
+    exif = Image.Exif()
+    exif.endian = "<"
+    exif[ORIENTATION] = 6
+    exif.get_ifd(GPS)[ALTITUDE_REFERENCE] = b"\0"
+    file = encoded(picture, format, exif=exif.tobytes()).getvalue()
+    standard, odd = (struct.pack("<HHI", ALTITUDE_REFERENCE, type, 1) for type in (EXIF_BYTE, EXIF_TEXT))
+    assert file.count(standard) == 1
+    return io.BytesIO(file.replace(standard, odd))
+
+
+def png_of_size(width: int, height: int) -> io.BytesIO:
+    """The head of a PNG, which is all that is read before its size is checked."""
+
+    def chunk(kind: bytes, data: bytes) -> bytes:
+        return struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
+
+    head = chunk(b"IHDR", struct.pack(">IIBBBBB", width, height, 8, 2, 0, 0, 0))
+    return io.BytesIO(b"\x89PNG\r\n\x1a\n" + head + chunk(b"IDAT", zlib.compress(b"")) + chunk(b"IEND", b""))
+
+
+@pytest.mark.parametrize("format", ["JPEG", "PNG", "WEBP", "HEIF", "AVIF", "GIF", "TIFF", "BMP", "MPO"])
+def test_a_photo_becomes_a_jpeg_of_bounded_size(format: str) -> None:
+    photo = decoded(prepare(encoded(Image.new("RGB", (3000, 1500), "red"), format)))
+    assert (photo.format, photo.size) == ("JPEG", (LONGEST_SIDE, LONGEST_SIDE // 2))
+
+
+@pytest.mark.parametrize(
+    ("taken", "kept"),
+    [
+        ((1600, 1200), (800, 600)),
+        ((4032, 3024), (1008, 756)),
+        ((2048, 1), (1024, 1)),
+        ((2049, 1000), (1024, 500)),
+        ((1200, 900), (1024, 768)),
+        ((1534, 1000), (1024, 668)),
+    ],
+)
+def test_a_jpeg_is_decoded_at_a_fraction_if_that_is_enough(taken: tuple[int, int], kept: tuple[int, int]) -> None:
+    assert decoded(prepare(encoded(Image.new("RGB", taken), "JPEG"))).size == kept
+
+
+def test_a_small_photo_is_not_made_larger() -> None:
+    assert decoded(prepare(encoded(Image.new("RGB", (20, 10)), "PNG"))).size == (20, 10)
+
+
+def test_a_photo_taken_sideways_is_turned_upright_and_loses_its_metadata() -> None:
+    picture = Image.new("RGB", (400, 200), "white")
+    exif = Image.Exif()
+    exif[ORIENTATION] = 6
+    exif[GPS] = {1: "N", 2: (37.0, 33.0, 0.0)}
+    photo = decoded(prepare(encoded(picture, "JPEG", exif=exif, comment=b"at home")))
+    assert photo.size == (200, 400), "the model would see the thing lying on its side"
+    assert not photo.getexif(), "where a photo was taken is nobody's business"
+    assert "comment" not in photo.info
+
+
+@pytest.mark.parametrize("format", ["JPEG", "PNG", "WEBP", "HEIF", "AVIF", "TIFF"])
+def test_metadata_of_the_wrong_type_does_not_stop_a_photo_taken_sideways(format: str) -> None:
+    photo = decoded(prepare(taken_by_an_odd_phone(scene(), format)))
+    assert photo.size == (300, 400)
+    assert [color_at(photo, *place) for place in ((0.2, 0.5), (0.8, 0.5), (0.5, 0.05))] == ["blue", "red", "green"]
+    assert not photo.getexif()
+
+
+def test_no_metadata_is_too_large_or_too_broken_for_a_png() -> None:
+    notes = PngImagePlugin.PngInfo()
+    notes.add_text("prompt", "a" * 2 * MEGABYTE, zip=True)
+    file = encoded(scene(), "PNG", icc_profile=bytes(2 * MEGABYTE), pnginfo=notes).getvalue()
+    broken = struct.pack(">I4s4sI", 4, b"tIME", b"soon", 0)
+    end_of_head = 33
+    photo = decoded(prepare(io.BytesIO(file[:end_of_head] + broken + file[end_of_head:])))
+    assert color_at(photo, 0.5, 0.2) == "red"
+
+
+def video(seed: int = 0) -> bytes:
+    """What a phone appends to a motion photo. Compressed frames have every byte, and so every marker of JPEG."""
+    return b"MotionPhoto_Data\0\0\0\x18ftypmp42\0\0\0\0isommp42" + random.Random(seed).randbytes(50_000)
+
+
+KINDS_OF_JPEG = {"baseline": {}, "progressive": {"progressive": True}, "restarts": {"restart_marker_rows": 1}}
+
+
+@pytest.mark.parametrize("kind", KINDS_OF_JPEG)
+@pytest.mark.parametrize("mode", ["RGB", "L", "CMYK"])
+def test_a_jpeg_without_the_mark_at_its_end_is_whole(kind: str, mode: str) -> None:
+    file = encoded(scene(mode), "JPEG", **KINDS_OF_JPEG[kind]).getvalue()
+    whole = prepare(io.BytesIO(file))
+    second_picture = encoded(Image.new("L", (40, 30)), "JPEG").getvalue()
+    for trailer in (b"", b"\xff", b"SEFT\0\xff\1" * 9, second_picture, *map(video, range(10))):
+        assert prepare(io.BytesIO(file[:-2] + trailer)) == whole, trailer[:20]
+
+
+@pytest.mark.parametrize(
+    ("kind", "share"),
+    [("baseline", 0.3), ("baseline", 0.9), ("restarts", 0.3), ("restarts", 0.8), ("progressive", 0.3)],
+)
+def test_a_video_does_not_stand_in_for_missing_pixels(kind: str, share: float) -> None:
+    file = encoded(scene(), "JPEG", **KINDS_OF_JPEG[kind]).getvalue()
+    with pytest.raises(Problem) as refused:
+        prepare(io.BytesIO(file[: int(share * len(file))] + video()))
+    assert (refused.value.status, refused.value.cause) == (422, "damaged")
+
+
+@pytest.mark.parametrize("format", ["JPEG", "PNG", "WEBP", "HEIF", "AVIF", "GIF", "TIFF", "BMP"])
+def test_a_video_behind_the_picture_changes_nothing(format: str) -> None:
+    file = encoded(scene(), format).getvalue()
+    whole = prepare(io.BytesIO(file))
+    end_mark = {"PNG": 12, "GIF": 1}.get(format, 0)
+    for length in {len(file), len(file) - end_mark}:
+        assert prepare(io.BytesIO(file[:length] + video())) == whole
+
+
+@pytest.mark.parametrize("share", [0.3, 0.6, 0.9, 0.99])
+@pytest.mark.parametrize("format", ["JPEG", "progressive JPEG", "PNG", "WEBP", "HEIF", "AVIF", "GIF", "TIFF", "BMP"])
+def test_a_photo_that_was_cut_is_refused_as_damaged(format: str, share: float) -> None:
+    file = encoded(scene(), format.split()[-1], **({"progressive": True} if " " in format else {})).getvalue()
+    with pytest.raises(Problem) as refused:
+        prepare(io.BytesIO(file[: int(share * len(file))]))
+    assert (refused.value.status, refused.value.cause) == (422, "damaged")
+
+
+@pytest.mark.parametrize(
+    ("format", "mode", "white"),
+    [("PNG", "I;16", 65535), ("TIFF", "I;16", 65535), ("TIFF", "I", 2**31 - 1), ("TIFF", "F", 1)],
+)
+@pytest.mark.parametrize("width", [400, 2000])
+def test_more_than_eight_bits_of_grey_become_eight(format: str, mode: str, white: int, width: int) -> None:
+    picture = Image.new(mode, (width, 100), white * 0.4 if mode == "F" else white * 2 // 5)
+    picture.paste(white, (0, 0, width // 2, 100))
+    photo = decoded(prepare(encoded(picture, format)))
+    assert photo.getpixel((photo.width - 9, 9)) == pytest.approx((102, 102, 102), abs=1), "the model would see white"
+
+
+@pytest.mark.parametrize("format", ["GIF", "PNG", "WEBP", "AVIF", "TIFF"])
+def test_of_an_animated_picture_the_first_one_is_taken(format: str) -> None:
+    more = [Image.new("RGB", (400, 300), "white")] * 2
+    photo = decoded(prepare(encoded(scene(), format, save_all=True, append_images=more)))
+    assert (color_at(photo, 0.5, 0.2), color_at(photo, 0.5, 0.8)) == ("red", "blue")
+
+
+@pytest.mark.parametrize("mode", ["1", "P"])
+def test_drawings_and_scans_are_shrunk_without_losing_their_lines(mode: str) -> None:
+    stripes = Image.new("L", (4096, 64), "white")
+    for x in range(1, 4096, 4):
+        stripes.paste("black", (x, 0, x + 2, 64))
+    photo = decoded(prepare(encoded(stripes.convert(mode), "PNG")))
+    assert photo.getpixel((500, 5)) == pytest.approx((127, 127, 127), abs=3), "lines came out black or white by chance"
+
+
+def test_what_is_transparent_becomes_white() -> None:
+    photo = decoded(prepare(encoded(Image.new("RGBA", (10, 10), (255, 0, 0, 0)), "PNG")))
+    assert photo.getpixel((5, 5)) == (255, 255, 255), "black would be taken for a part of the thing"
+
+
+@pytest.mark.parametrize("mode", ["L", "P", "CMYK", "1"])
+def test_pictures_of_any_mode_are_taken(mode: str) -> None:
+    format = "JPEG" if mode == "CMYK" else "PNG"
+    assert decoded(prepare(encoded(Image.new(mode, (10, 10)), format))).mode == "RGB"
+
+
+@pytest.mark.parametrize(
+    ("file", "status"),
+    [
+        pytest.param(io.BytesIO(b""), 422, id="empty"),
+        pytest.param(io.BytesIO(b"I am not a photo"), 415, id="text"),
+        pytest.param(encoded(Image.new("RGB", (9, 9)), "PPM"), 415, id="ppm"),
+        pytest.param(io.BytesIO(encoded(Image.new("RGB", (900, 900)), "JPEG").read()[:2000]), 422, id="truncated"),
+        pytest.param(io.BytesIO(encoded(Image.new("RGB", (9, 9)), "JPEG").read(20)), 422, id="only its start"),
+        pytest.param(png_of_size(0, 0), 422, id="no pixels"),
+        pytest.param(png_of_size(6000, 6000), 422, id="bomb"),
+        pytest.param(png_of_size(60000, 60000), 422, id="large bomb"),
+    ],
+)
+def test_what_is_no_usable_photo_is_refused(file: io.BytesIO, status: int) -> None:
+    with pytest.raises(Problem) as refused:
+        prepare(file)
+    assert refused.value.status == status
+
+
+@pytest.mark.parametrize(
+    ("format", "mode", "options"),
+    [
+        ("JPEG", "RGB", {"progressive": True, "subsampling": 0}),
+        ("JPEG", "CMYK", {"progressive": True}),
+        ("PNG", "RGBA", {}),
+        ("PNG", "I;16", {}),
+        ("WEBP", "RGBA", {"method": 0}),
+        ("HEIF", "RGBA", {"enc_params": {"preset": "ultrafast"}}),
+        ("GIF", "P", {"transparency": 0}),
+        ("TIFF", "RGBA", {"compression": "tiff_deflate", "strip_size": 100 * MEGABYTE}),
+        ("BMP", "RGB", {}),
+    ],
+)
+def test_a_decoder_takes_no_more_memory_than_is_reckoned_with(
+    format: str, mode: str, options: dict[str, object]
+) -> None:
+    """By the pixel, so that the largest photo of a format need not be tried."""
+    pixels = 4000 * 2000
+    photo = encoded(Image.new(mode, (4000, 2000)), format, **options)
+    expected = pixels * memory_by_pixel(Image.open(photo))
+    photo.seek(0)
+    with memory_within(expected + 10 * MEGABYTE, [os.getpid()]):
+        prepare(photo)
+
+
+def test_of_large_photos_one_is_decoded_at_a_time() -> None:
+    photo = encoded(Image.new("RGB", (4000, 2500)), "WEBP", method=0).getvalue()
+    decoders = Decoders()
+
+    async def prepare_two() -> None:
+        await asyncio.gather(*(decoders.run(partial(prepare, io.BytesIO(photo))) for _ in range(2)))
+
+    try:
+        with memory_within(250 * MEGABYTE, [os.getpid()]):  # one takes 160
+            asyncio.run(prepare_two())
+    finally:
+        decoders.close()
+
+
+def test_a_refusal_holds_no_memory() -> None:
+    photo = encoded(Image.new("RGBA", (5000, 4000)), "PNG").getvalue()[:-1000]
+    refusals = []
+    with memory_within(250 * MEGABYTE, [os.getpid()]):  # a picture is 80
+        for _ in range(5):
+            with pytest.raises(Problem) as refused:
+                prepare(io.BytesIO(photo))
+            refusals.append(refused.value)
+
+
+def test_an_avif_that_hides_its_pixels_is_refused() -> None:
+    bomb = (ROOT / "tests" / "data" / "bad" / "hidden-pixels.avif").read_bytes()
+    assert Image.open(io.BytesIO(bomb)).size == (64, 64)
+    with pytest.raises(Problem) as refused:
+        prepare(io.BytesIO(bomb))
+    assert refused.value.cause == "damaged"
+
+
+def test_decoding_gives_way_to_the_event_loop() -> None:
+    decoders = Decoders()
+    try:
+        assert asyncio.run(decoders.run(lambda: os.nice(0))) > os.nice(0)
+    finally:
+        decoders.close()
