@@ -271,6 +271,8 @@ services:
       CONNECT_STATUS_STORAGE_REPLICATION_FACTOR: 1
       CONNECT_OFFSET_STORAGE_PARTITIONS: 1
       CONNECT_STATUS_STORAGE_PARTITIONS: 1
+      # By default, Kafka Connect scans the classes of every connector in the image, which takes time and memory.
+      CONNECT_PLUGIN_DISCOVERY: service_load
       CONNECT_CONFIG_PROVIDERS: env
       CONNECT_CONFIG_PROVIDERS_ENV_CLASS: org.apache.kafka.common.config.provider.EnvVarConfigProvider
       DEBEZIUM_PASSWORD: ${DEBEZIUM_PASSWORD}

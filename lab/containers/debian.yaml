@@ -28,4 +28,3 @@ services:
       # Official images have defaults for these.
       CONNECT_KEY_CONVERTER: &text org.apache.kafka.connect.storage.StringConverter
       CONNECT_VALUE_CONVERTER: *text
-      CONNECT_PLUGIN_DISCOVERY: service_load

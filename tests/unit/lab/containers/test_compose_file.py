@@ -113,3 +113,11 @@ def test_the_stores_are_set_as_in_the_stacks() -> None:
     assert own <= set(spec["additionalConfig"].splitlines())
     plugins = (ROOT / "lab" / "containers" / "enabled_plugins").read_text()
     assert re.findall(r"\w+", plugins) == sorted(spec["additionalPlugins"])
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_kafka_connect_finds_its_plugins_as_in_the_stacks(images: str) -> None:
+    deployment = run_stack("dev", eventBus="kafka").one("Deployment", "kafka-connect")
+    in_stack = {one["name"]: one.get("value") for one in deployment.spec["template"]["spec"]["containers"][0]["env"]}
+    here = project(*FILES[images])["services"]["kafka-connect"]["environment"]
+    assert here["CONNECT_PLUGIN_DISCOVERY"] == in_stack["CONNECT_PLUGIN_DISCOVERY"]
