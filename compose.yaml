@@ -4,11 +4,18 @@
 # Where .env has no name yet, the data stay under this one.
 name: eco2
 
+x-service: &service
+  restart: unless-stopped
+  # Docker does not limit a container's log by default.
+  logging:
+    driver: json-file
+    options: {max-size: 10m, max-file: "2"}
+
 x-app: &app
+  <<: *service
   # Each project builds its own, so that no checkout runs another's code.
   image: ${APP_IMAGE:-$COMPOSE_PROJECT_NAME-app}
   pull_policy: ${APP_PULL_POLICY:-never}
-  restart: unless-stopped
   # Longer than what a worker needs to end, or hand back, the scans that it holds.
   stop_grace_period: 90s
 
@@ -42,8 +49,8 @@ services:
 
   # What clients call. It believes the header X-User-ID unless it is told whose tokens are good (docs/gateway.md).
   gateway:
+    <<: *service
     image: ${ENVOY_IMAGE:-envoyproxy/envoy:distroless-v1.40.2}
-    restart: unless-stopped
     user: "10001:10001"
     command: [-c, /gateway/envoy.json, --concurrency, "2", -l, warning]
     ports: ["127.0.0.1:${API_PORT:-8000}:8080"]
@@ -176,8 +183,8 @@ services:
     volumes: ["definitions:/definitions", "gateway:/gateway"]
 
   rabbitmq:
+    <<: *service
     image: ${RABBITMQ_IMAGE:-rabbitmq:4.2.9-management}
-    restart: unless-stopped
     # Its data belong to the node rabbit@rabbitmq.
     hostname: rabbitmq
     ports: ["127.0.0.1:${MANAGEMENT_PORT:-15672}:15672"]
@@ -191,8 +198,8 @@ services:
       definitions: {condition: service_completed_successfully, restart: true}
 
   redis:
+    <<: *service
     image: ${REDIS_IMAGE:-redis:8.2.10}
-    restart: unless-stopped
     user: redis
     environment:
       REDIS_PASSWORD: ${REDIS_PASSWORD}
@@ -204,8 +211,8 @@ services:
       - redis:/data
 
   postgres:
+    <<: *service
     image: ${POSTGRES_IMAGE:-postgres:17.12}
-    restart: unless-stopped
     # Debezium reads the log. What it has not read is kept until there is so much of it.
     command: [postgres, -c, wal_level=logical, -c, max_slot_wal_keep_size=1GB]
     environment:
@@ -215,11 +222,11 @@ services:
 
   # The built-in model, or with MODEL=stand-in the stand-in for tests (docs/model.md).
   model:
+    <<: *service
     extends:
       file: lab/containers/models.yaml
       service: ${MODEL:-builtin}
     pull_policy: ${APP_PULL_POLICY:-never}
-    restart: unless-stopped
     stop_grace_period: 60s
     environment:
       MODEL_THREADS: ${MODEL_THREADS:-1}
@@ -231,9 +238,9 @@ services:
 
   # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/kafka.md).
   kafka:
+    <<: *service
     image: ${KAFKA_IMAGE:-apache/kafka:4.3.1}
     profiles: [kafka]
-    restart: unless-stopped
     environment:
       CLUSTER_ID: eco2AAAAAAAAAAAAAAAAAA
       KAFKA_NODE_ID: 1
@@ -257,9 +264,9 @@ services:
     volumes: ["kafka:/var/lib/kafka/data"]
 
   kafka-connect:
+    <<: *service
     image: ${KAFKA_CONNECT_IMAGE:-quay.io/debezium/connect:3.7.1.Final}
     profiles: [kafka]
-    restart: unless-stopped
     environment:
       BOOTSTRAP_SERVERS: kafka:9092
       GROUP_ID: connect

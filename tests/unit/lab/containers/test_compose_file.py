@@ -121,3 +121,9 @@ def test_kafka_connect_finds_its_plugins_as_in_the_stacks(images: str) -> None:
     in_stack = {one["name"]: one.get("value") for one in deployment.spec["template"]["spec"]["containers"][0]["env"]}
     here = project(*FILES[images])["services"]["kafka-connect"]["environment"]
     assert here["CONNECT_PLUGIN_DISCOVERY"] == in_stack["CONNECT_PLUGIN_DISCOVERY"]
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_every_log_has_a_size_limit(images: str) -> None:
+    services = project(*FILES[images])["services"]
+    assert not [name for name, service in services.items() if "max-size" not in service["logging"]["options"]]
