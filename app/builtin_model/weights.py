@@ -9,13 +9,14 @@ import fcntl
 import hashlib
 import os
 import sys
+import time
 from collections.abc import Callable, Iterator
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import BinaryIO
 
-from httpx2 import HTTPError
+from httpx2 import HTTPError, HTTPStatusError
 from huggingface_hub import constants, get_session, hf_hub_url
 from huggingface_hub.utils import build_hf_headers  # type: ignore[attr-defined]
 from tqdm import tqdm
@@ -28,6 +29,10 @@ _RANGES = (range(49_024), range(1_129_264_008, 1_500_800_904))
 _SHA256 = "6fe38e4e77df5f63da0f0ab0b38bacd10f13122921b8c28c7d2926ad9701c3d9"
 """Of both ranges, one after the other."""
 _CHUNK_BYTES = 1024 * 1024
+_RETRY_SECONDS = (1, 2, 4, 8)
+"""The pauses between consecutive requests that fail without any data."""
+_MAX_RETRY_AFTER_SECONDS = 60
+_TEMPORARY_STATUSES = (408, 429, 500, 502, 503, 504)
 
 Reader = Callable[[range], Iterator[bytes]]
 
@@ -91,30 +96,59 @@ def _append_rest(output: BinaryIO, read: Reader) -> None:
         begin = 0
         for whole in _RANGES:
             while rest := whole[output.tell() - begin :]:
-                _append_some(output, read(rest), progress.update)
+                _append_some(output, partial(read, rest), progress.update)
             begin += len(whole)
 
 
-def _append_some(output: BinaryIO, chunks: Iterator[bytes], count: Callable[[int], object]) -> None:
-    """A connection that breaks is no error as long as it has brought something."""
-    before = output.tell()
-    try:
-        for chunk in chunks:
-            count(output.write(chunk))
-    except HTTPError:
-        if output.tell() == before:
-            raise
-    if output.tell() == before:
-        raise WeightsMissing("the download was empty")
+def _append_some(output: BinaryIO, read: Callable[[], Iterator[bytes]], count: Callable[[int], object]) -> None:
+    """Append at least one byte, with retries. A connection that breaks after it delivered data is not an error."""
+    before, pauses = output.tell(), list(_RETRY_SECONDS)
+    while output.tell() == before:
+        try:
+            for chunk in read():
+                count(output.write(chunk))
+            if output.tell() == before:
+                raise WeightsMissing("the download was empty")
+        except HTTPError as error:
+            if output.tell() == before:
+                if not pauses:
+                    raise
+                _wait_for_retry(error, pauses.pop(0))
+
+
+def _wait_for_retry(error: HTTPError, seconds: int) -> None:
+    """The server's Retry-After overrides ``seconds``, up to a limit."""
+    asked = error.response.headers.get("Retry-After", "") if isinstance(error, HTTPStatusError) else ""
+    if asked.isdecimal():
+        seconds = min(int(asked), _MAX_RETRY_AFTER_SECONDS)
+    tqdm.write(f"the download failed ({str(error) or type(error).__name__}); retrying in {seconds} s", file=sys.stderr)
+    time.sleep(seconds)
 
 
 def _download(part: range) -> Iterator[bytes]:
     url = hf_hub_url(REPOSITORY, CHECKPOINT, revision=REVISION)
     headers = {**build_hf_headers(), "Range": f"bytes={part[0]}-{part[-1]}", "Accept-Encoding": "identity"}
     with get_session().stream("GET", url, headers=headers, timeout=constants.HF_HUB_DOWNLOAD_TIMEOUT) as response:
-        if response.status_code != HTTPStatus.PARTIAL_CONTENT:
-            raise WeightsMissing(f"{response.url.host} answers a range request with status {response.status_code}")
-        yield from response.iter_bytes()
+        answer = f"{response.url.host} answered with status {response.status_code}"
+        if response.status_code == HTTPStatus.PARTIAL_CONTENT:
+            yield from response.iter_bytes()
+        elif response.status_code == HTTPStatus.OK:
+            if part.start:
+                tqdm.write(f"{response.url.host} ignores ranges: skipping {part.start / 1e6:,.0f} MB", file=sys.stderr)
+            yield from _within(part, response.iter_bytes())
+        elif response.status_code in _TEMPORARY_STATUSES:
+            raise HTTPStatusError(answer, request=response.request, response=response)
+        else:
+            raise WeightsMissing(answer)
+
+
+def _within(part: range, whole_file: Iterator[bytes]) -> Iterator[bytes]:
+    position = 0
+    for chunk in whole_file:
+        yield chunk[max(part.start - position, 0) : part.stop - position]
+        position += len(chunk)
+        if position >= part.stop:
+            return
 
 
 def _copy(checkpoint: Path, part: range) -> Iterator[bytes]:

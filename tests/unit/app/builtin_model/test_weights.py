@@ -5,6 +5,7 @@ import random
 import re
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from types import SimpleNamespace
 
 import pytest
 
@@ -20,10 +21,18 @@ class Hub(LocalServer):
 
     def __init__(self):
         self.content, self.sent, self.at_once, self.in_all = WHOLE, 0, 1000, 10_000
+        self.ignores_ranges = False
+        self.errors = []
+        """The status and the Retry-After header of each of the next responses."""
         hub = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_GET(self):
+                if hub.errors:
+                    status, retry_after = hub.errors.pop(0)
+                    self.send_response(status)
+                    self.send_header("Retry-After", retry_after)
+                    return self.end_headers()
                 if hub.sent >= hub.in_all:
                     return self.send_error(503)
                 if self.path != "/cdn":
@@ -31,14 +40,21 @@ class Hub(LocalServer):
                     self.send_header("Location", "/cdn")
                     return self.end_headers()
                 first, last = map(int, re.findall(r"\d+", self.headers["Range"]))
-                part = hub.content[first : last + 1]
-                self.send_response(206)
+                part = hub.content if hub.ignores_ranges else hub.content[first : last + 1]
+                self.send_response(200 if hub.ignores_ranges else 206)
                 self.send_header("Content-Length", str(len(part)))
                 self.end_headers()
                 hub.sent += len(part[: hub.at_once])
                 self.wfile.write(part[: hub.at_once])
 
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+
+
+@pytest.fixture(autouse=True)
+def pauses(monkeypatch):
+    recorded = []
+    monkeypatch.setattr(weights, "time", SimpleNamespace(sleep=recorded.append))
+    return recorded
 
 
 @pytest.fixture
@@ -65,6 +81,34 @@ def test_a_failure_is_one_line_with_the_ways_out_and_the_next_try_goes_on(hub, t
     hub.in_all = 10_000
     assert weights.ensure(tmp_path).read_bytes() == KEPT
     assert hub.sent == len(KEPT)
+
+
+def test_temporary_errors_are_retried_when_the_server_says_but_within_a_minute(hub, tmp_path, pauses):
+    hub.errors = [(429, "3"), (503, "86400"), (502, "Wed, 21 Oct 2099 07:28:00 GMT")]
+    assert weights.ensure(tmp_path).read_bytes() == KEPT
+    assert pauses == [3, 60, 4]
+
+
+@pytest.mark.parametrize(("status", "retries"), [(429, 4), (403, 0), (404, 0)])
+def test_an_error_that_lasts_ends_the_download(hub, tmp_path, pauses, status, retries):
+    hub.errors = [(status, "1")] * 10
+    with pytest.raises(weights.WeightsMissing, match=f"status {status}"):
+        weights.ensure(tmp_path)
+    assert len(pauses) == retries
+
+
+def test_a_mirror_may_ignore_ranges_even_when_a_download_resumes(hub, tmp_path):
+    hub.ignores_ranges, hub.at_once = True, 700
+    with pytest.raises(weights.WeightsMissing, match="the download failed"):
+        weights.ensure(tmp_path)
+    hub.at_once = 1000
+    assert weights.ensure(tmp_path).read_bytes() == KEPT
+
+
+@pytest.mark.parametrize("size", [1, 7, 100, 1000])
+def test_a_range_is_cut_from_chunks_of_any_size(size):
+    chunks = (WHOLE[start : start + size] for start in range(0, len(WHOLE), size))
+    assert b"".join(weights._within(range(150, 600), chunks)) == WHOLE[150:600]
 
 
 def test_other_weights_are_refused_and_not_kept(hub, tmp_path):
