@@ -81,9 +81,12 @@ def _own_project(checkout: Checkout) -> Compose:
 
 def launch(compose: Compose) -> None:
     """Start all containers and wait until each service is ready. Raises ``LabError``."""
-    compose.up()
+    with compose.prepared():
+        lacks_feature_flags = broker.check_data(compose)
+        compose.create()
+    compose.read("up", "--detach")
     _wait_until_ready(compose)
-    if compose.lacks_feature_flags:
+    if lacks_feature_flags:
         broker.enable_feature_flags(compose)
 
 

@@ -2,20 +2,17 @@
 
 import re
 import sys
-from typing import TYPE_CHECKING
 
 from lab.commands import run
 from lab.console import say
+from lab.containers.compose import Compose
 from lab.errors import LabError
-
-if TYPE_CHECKING:
-    from lab.containers.compose import Compose
 
 _LOOK = 'echo "version=$RABBITMQ_VERSION"; cat /var/lib/rabbitmq/mnesia/*-feature_flags 2>/dev/null || true'
 """Prints the image's version, and the feature flags that are enabled in the data. Each series has one of its name."""
 
 
-def check_data(compose: "Compose") -> bool:
+def check_data(compose: Compose) -> bool:
     """Whether the broker's data lack feature flags of its image. Changes nothing, and a running broker goes on.
 
     Raises ``LabError`` where the image must not be started.
@@ -30,7 +27,7 @@ def check_data(compose: "Compose") -> bool:
     return bool(data) and not (image.startswith(f"{data}.") and "khepri_db" in seen)
 
 
-def enable_feature_flags(compose: "Compose") -> None:
+def enable_feature_flags(compose: Compose) -> None:
     """All stable ones, which the next series requires. The broker must be ready. Raises ``CommandError``."""
     say("enabling RabbitMQ's feature flags ...")
     compose.read("exec", "-T", "rabbitmq", "rabbitmqctl", "enable_feature_flag", "all")

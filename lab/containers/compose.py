@@ -3,11 +3,13 @@
 import os
 import subprocess
 from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Self
 
 from lab.commands import run
-from lab.containers import broker, weights
+from lab.containers import weights
 from lab.containers.variables import BUILTIN, KAFKA, NAME, PROFILES, given
 from lab.errors import LabError
 from lab.layout import Checkout
@@ -25,12 +27,14 @@ class Compose(ABC):
     """What it needs beside the caller's own variables."""
     profiles: tuple[str, ...] = ()
     """Which services run beside those that always do."""
-    lacks_feature_flags: bool = False
-    """The broker's data are of an older series than its image; ``up`` finds out."""
 
     @abstractmethod
-    def up(self) -> None:
-        """Start all containers, and new ones where something has changed. Raises ``LabError``."""
+    def prepared(self) -> AbstractContextManager[None]:
+        """Build the images and fetch the weights, so that the block can create containers. Raises ``LabError``."""
+
+    @abstractmethod
+    def create(self) -> None:
+        """Create missing containers and replace outdated ones, without starting them. Raises ``LabError``."""
 
     @property
     def variables(self) -> dict[str, str]:
@@ -85,7 +89,8 @@ class Compose(ABC):
 class DockerCompose(Compose):
     """Docker's own. It pulls and builds what is missing, and shows its progress."""
 
-    def up(self) -> None:
+    @contextmanager
+    def prepared(self) -> Iterator[None]:
         if self.given.get("APP_IMAGE"):
             self.environment["APP_PULL_POLICY"] = self.given.get("APP_PULL_POLICY") or "missing"
         else:
@@ -94,9 +99,11 @@ class DockerCompose(Compose):
             if not self.given.get("BUILTIN_MODEL_IMAGE"):
                 self._do("build", "model")
             self._fetch_weights(self.read("config", "--images", "model").strip())
-        self.lacks_feature_flags = broker.check_data(self)
+        yield
+
+    def create(self) -> None:
         self._remove_unwanted()
-        self._do("up", "--detach", "--remove-orphans")
+        self._do("up", "--no-start", "--remove-orphans")
 
     def _remove_unwanted(self) -> None:
         """To Docker, the containers of a profile that is off are no orphans."""

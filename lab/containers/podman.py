@@ -19,7 +19,7 @@ from lab.builder.images import MODEL_FOR_COMPOSE, ImageBuilder
 from lab.builder.python_environments import python_with
 from lab.commands import CommandError, run, succeeds
 from lab.console import say
-from lab.containers import broker, oci_runtime
+from lab.containers import oci_runtime
 from lab.containers.compose import Compose
 from lab.errors import LabError
 from lab.layout import Checkout, cache_root
@@ -65,11 +65,16 @@ class PodmanCompose(Compose):
         """With those of ``.env``, which podman-compose would read by other rules than Docker's."""
         return self.given
 
-    def up(self) -> None:
+    @contextmanager
+    def prepared(self) -> Iterator[None]:
         _check_disk()
         with _image_lock(fcntl.LOCK_SH):
-            self._create()
-        self.read("up", "--detach")
+            self.load_images()
+            if self.has_builtin_model:
+                self._fetch_weights(self.environment["BUILTIN_MODEL_IMAGE"])
+            if self._was_killed():
+                self.read("down")
+            yield
         with suppress(BlockingIOError), _image_lock(fcntl.LOCK_EX | fcntl.LOCK_NB):
             self._forget_old_images()
 
@@ -81,14 +86,7 @@ class PodmanCompose(Compose):
             for name in self._images:
                 self.environment[f"{name.upper().replace('-', '_')}_IMAGE"] = self._loaded(images, name)
 
-    def _create(self) -> None:
-        """The containers, without starting them."""
-        self.load_images()
-        if self.has_builtin_model:
-            self._fetch_weights(self.environment["BUILTIN_MODEL_IMAGE"])
-        if self._was_killed():
-            self.read("down")
-        self.lacks_feature_flags = broker.check_data(self)
+    def create(self) -> None:
         say("starting the containers ...")
         # A container that is made with its dependencies is not started again by itself while one of them has ended, as
         # those do that run once.

@@ -1,6 +1,5 @@
 """Starts of several checkouts share Podman's images."""
 
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -12,15 +11,13 @@ from lab.layout import Checkout
 class Start(podman.PodmanCompose):
     """One that runs no program."""
 
-    meanwhile: Callable[[], None] | None = None
     has_removed_images = False
 
     def read(self, *words: str) -> str:
         return ""
 
-    def _create(self) -> None:
-        if self.meanwhile:
-            self.meanwhile()
+    def load_images(self) -> None:
+        pass
 
     def _forget_old_images(self) -> None:
         self.has_removed_images = True
@@ -32,6 +29,6 @@ def test_no_image_is_removed_while_another_start_has_no_containers_yet(
     monkeypatch.setattr(podman, "SETTINGS", tmp_path)
     monkeypatch.setattr(podman, "_check_disk", lambda: None)
     slow, quick = (Start(engine="podman", command=(), checkout=Checkout(tmp_path)) for _ in range(2))
-    slow.meanwhile = quick.up
-    slow.up()
+    with slow.prepared(), quick.prepared():
+        pass
     assert (quick.has_removed_images, slow.has_removed_images) == (False, True)

@@ -21,7 +21,9 @@ class Engine(Compose):
     volumes: list[str] = field(default_factory=list)
     running_in: Path | None = None
 
-    def up(self) -> None: ...
+    def prepared(self): ...
+
+    def create(self) -> None: ...
 
     def ask_engine(self, *words: str, stdin: str | None = None) -> str:
         match words:
