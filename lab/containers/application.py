@@ -11,6 +11,7 @@ from lab.console import say
 from lab.containers import broker, issuer, project, variables
 from lab.containers.compose import Compose
 from lab.containers.engine import find_engine
+from lab.containers.watch import Watch, watching
 from lab.errors import LabError
 from lab.layout import Checkout
 
@@ -84,8 +85,9 @@ def launch(compose: Compose) -> None:
     with compose.prepared():
         lacks_feature_flags = broker.check_data(compose)
         compose.create()
-    compose.read("up", "--detach")
-    _wait_until_ready(compose)
+    with watching(compose) as watch:
+        watch.run("up", "--detach", quiet=not compose.shows_progress)
+        _wait_until_ready(compose, watch)
     if lacks_feature_flags:
         broker.enable_feature_flags(compose)
 
@@ -108,7 +110,7 @@ def _check_free(ports: Mapping[str, int]) -> None:
                 raise LabError(f"port {port}: {error.strerror}. Choose another by {name}={port + 1}") from error
 
 
-def _wait_until_ready(compose: Compose) -> None:
+def _wait_until_ready(compose: Compose, watch: Watch) -> None:
     program = Path(__file__).with_name("readiness.py").read_text()
     deadline = time.monotonic() + _EXEC_SECONDS
     while True:
@@ -122,9 +124,7 @@ def _wait_until_ready(compose: Compose) -> None:
     pages = [*_HEALTH_PAGES, *(page for name in compose.profiles for page in _PAGES_OF_PROFILES[name])]
     if compose.has_builtin_model:
         pages.append("http://model:9000/readyz")
-    if compose.show("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages):
-        logs = compose.checkout.command("logs")
-        raise LabError(f"the application is not ready; `{logs}` shows what its containers say")
+    watch.run("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages)
 
 
 def _tell(ports: Mapping[str, int], photo: Path, *, checks_tokens: bool) -> None:

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Self
+from typing import ClassVar, Self
 
 from lab.commands import run
 from lab.containers import weights
@@ -14,10 +14,16 @@ from lab.containers.variables import BUILTIN, KAFKA, NAME, PROFILES, given
 from lab.errors import LabError
 from lab.layout import Checkout
 
+ENGINE_SECONDS = 900
+"""The timeout of a command that shows no progress. Stopping services one after another can take minutes."""
+
 
 @dataclass(kw_only=True)
 class Compose(ABC):
     """``docker compose``, or a program that takes the same words."""
+
+    shows_progress: ClassVar[bool] = False
+    """Whether the output of its ``up`` is meant for people."""
 
     engine: str
     """The command for single containers."""
@@ -60,7 +66,7 @@ class Compose(ABC):
 
     def ask_engine(self, *words: str, stdin: str | None = None) -> str:
         """What a command of the engine itself prints. Raises ``CommandError``."""
-        return run([self.engine, *words], stdin=stdin, environment=self.variables)
+        return run([self.engine, *words], stdin=stdin, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
 
     def containers(self, project: str, service: str = "") -> list[str]:
         """Ids, also of those that do not run. Raises ``CommandError``."""
@@ -73,21 +79,24 @@ class Compose(ABC):
         self.environment["WEIGHTS_MOUNT"] = weights.fetch(self.engine, image, self.given, self.checkout.folder)
 
     @property
-    def _command(self) -> tuple[str, ...]:
+    def command_with_profiles(self) -> tuple[str, ...]:
         return (*self.command, *(f"--profile={profile}" for profile in self.profiles))
 
     def read(self, *words: str) -> str:
         """What a command prints. Raises ``CommandError``."""
-        return run([*self._command, *words], cwd=self.checkout.root, environment=self.variables)
+        command = [*self.command_with_profiles, *words]
+        return run(command, cwd=self.checkout.root, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
 
     def show(self, *words: str) -> int:
         """Run a command in this terminal; returns its exit code."""
-        command = [*self._command, *words]
+        command = [*self.command_with_profiles, *words]
         return subprocess.run(command, cwd=self.checkout.root, env=self.variables, check=False).returncode
 
 
 class DockerCompose(Compose):
     """Docker's own. It pulls and builds what is missing, and shows its progress."""
+
+    shows_progress = True
 
     @contextmanager
     def prepared(self) -> Iterator[None]:
@@ -114,4 +123,4 @@ class DockerCompose(Compose):
 
     def _do(self, *words: str) -> None:
         if self.show(*words):
-            raise LabError("the containers did not start; Docker's reason stands above")
+            raise LabError("Docker could not create the containers; see its error above")
