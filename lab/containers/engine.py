@@ -1,6 +1,6 @@
 """Which container engine runs the application on this machine.
 
-``python -m lab.containers.engine`` ends with 0 where it is Docker.
+``python -m lab.containers.engine`` checks that there is one, and builds the images if it is Podman.
 """
 
 import os
@@ -9,7 +9,8 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
-from lab.commands import CommandError, run, succeeds
+from lab.builder.building import build_application
+from lab.commands import CommandError, end_all, run, succeeds
 from lab.containers.compose import Compose, DockerCompose
 from lab.containers.podman import installed_podman
 from lab.containers.variables import NAME, model, profiles
@@ -29,29 +30,48 @@ def find_engine(checkout: Checkout) -> Compose:
 
 
 def _engine(checkout: Checkout) -> Compose:
-    silence = _why_docker_is_silent()
-    if not silence:
-        files = (f"--file={checkout.root / 'compose.yaml'}", f"--env-file={checkout.folder / NAME}")
-        return DockerCompose(engine="docker", command=("docker", "compose", *files), checkout=checkout)
-    if _is_debian() and os.geteuid() == 0:
+    if _needs_podman():
         return installed_podman(checkout)
-    raise LabError(f"no container engine answers: install Docker, or start it ({silence})")
+    files = (f"--file={checkout.root / 'compose.yaml'}", f"--env-file={checkout.folder / NAME}")
+    return DockerCompose(engine="docker", command=("docker", "compose", *files), checkout=checkout)
 
 
-def _why_docker_is_silent() -> str:
-    """In a few words; empty if it runs compose files."""
+def _needs_podman() -> bool:
+    """Raises ``LabError`` if neither engine can be used."""
+    problem = _docker_problem()
+    if problem and not (_is_debian() and os.geteuid() == 0):
+        raise LabError(f"no container engine answers: {problem}")
+    return bool(problem)
+
+
+def _docker_problem() -> str:
+    """What to do about Docker; empty if it can run Compose files."""
     try:
-        run(["docker", "info", "--format", "{{.ServerVersion}}"], timeout_seconds=_ANSWER_SECONDS)
+        # Unlike `docker info --format`, this fails without an engine in every version of the client.
+        run(["docker", "version", "--format", "{{.Server.Version}}"], timeout_seconds=_ANSWER_SECONDS)
     except FileNotFoundError:
-        return "there is no docker command"
+        return "install Docker (there is no docker command)"
     except CommandError as error:
-        return str(error).splitlines()[-1].strip()
-    return "" if succeeds(["docker", "compose", "version"]) else "docker has no compose command"
+        reason = str(error).strip().splitlines()[-1].strip()
+        if "permission denied" in reason.lower():
+            return f"join the group `docker` with `sudo usermod -aG docker $USER`, and log in again ({reason})"
+        return f"start Docker ({reason})"
+    return "" if succeeds(["docker", "compose", "version"]) else "install Docker's Compose plugin"
 
 
 def _is_debian() -> bool:
     return platform.system() == "Linux" and distribution(Path("/etc/os-release").read_text()) == "debian"
 
 
+def main() -> None:
+    try:
+        if _needs_podman():
+            build_application(Checkout.here())
+    except LabError as error:
+        sys.exit(f"error: {error}")
+    finally:
+        end_all()
+
+
 if __name__ == "__main__":
-    sys.exit(bool(_why_docker_is_silent()))
+    main()
