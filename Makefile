@@ -94,7 +94,7 @@ environment: $(VENV)/installed browser
 
 # Docker builds and pulls by itself.
 application: python
-	@$(PYTHON) -m lab.containers.engine || $(PYTHON) -m lab images --application
+	@$(PYTHON) -m lab.containers.engine
 
 unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## The unit tests alone: no container
 	@$(RUN)/pytest --durations=5 $(CHOSEN) tests/unit
