@@ -2,7 +2,8 @@ from importlib.resources import files
 from pathlib import Path
 
 import pytest
-from grpc_tools import protoc
+
+protoc = pytest.importorskip("grpc_tools.protoc", reason="grpcio-tools is not installed on Python 3.14")
 
 ROOT = Path(__file__).parents[4]
 PROTO = "app/character/character.proto"

@@ -1,0 +1,24 @@
+"""``python -m lab.wheels`` fails if requirements.lock has no wheels for this Python, before anything is installed."""
+
+import platform
+import sys
+
+NEWEST_PYTHON = (3, 14)
+
+
+def problem(version: tuple[int, int], system: str, machine: str) -> str:
+    """Why the tests cannot be installed, and what to do; empty if they can."""
+    if (system, machine) == ("Darwin", "x86_64"):
+        return "the tests need packages that have no wheels for Intel Macs. Run them on Linux; `make run` works here"
+    if version > NEWEST_PYTHON:
+        newest, found = ("{}.{}".format(*one) for one in (NEWEST_PYTHON, version))
+        return (
+            f"the tests need Python 3.11 to {newest}, but this is {found}. "
+            f"Delete .venv if it exists, and run `make test PYTHON=python{newest}`"
+        )
+    return ""
+
+
+if __name__ == "__main__":
+    if message := problem(sys.version_info[:2], platform.system(), platform.machine()):
+        sys.exit(f"error: {message}")
