@@ -53,6 +53,7 @@ render: $(VENV)/deployable ## The stack's objects as YAML: make render STACK=dev
 	@$(RUN)/python -m lab render --stack $(STACK) --out '$(OUT)' $(addprefix --set=,$(SET))
 
 test: python ## Lint, types, unit tests, and the application in containers as its users see it: minutes
+	@[ -d $(VENV) ] || $(PYTHON) -m lab.wheels
 	@$(MAKE) --no-print-directory --jobs=2 environment application
 	@$(MAKE) --no-print-directory $(SIDE_BY_SIDE) unit lint-python WHICH='$(IN_TEST)'
 	@$(MAKE) --no-print-directory containers WHICH='$(IN_TEST)'  # by itself: people, and tests of what they see, wait for seconds
@@ -151,7 +152,7 @@ lint-workflows: $(RUN)/actionlint
 	@$(RUN)/actionlint -shellcheck= -pyflakes=
 
 lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes included
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --no-strip-markers --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
@@ -176,7 +177,7 @@ settings: $(VENV)/installed ## Write docs/settings.md, the table of all settings
 vectors: $(VENV)/installed ## Write the vectors of the built-in model's prompts anew: make vectors [MODEL_WEIGHTS=dir]
 	@$(RUN)/python -m app.builtin_model.vectors
 
-proto: $(VENV)/installed ## Write the Python modules of the gRPC services anew
+proto: $(VENV)/installed ## Write the Python modules of the gRPC services anew (needs Python 3.11 to 3.13)
 	@$(RUN)/python -m grpc_tools.protoc -I. --python_out=. --pyi_out=. --grpc_python_out=. app/*/*.proto
 
 # The page's tests look at it in a real browser: Debian's, with a Korean font, where root may install it; else the
@@ -241,6 +242,7 @@ $(VENV)/deployable: infra/requirements.lock requirements.lock pyproject.toml
 	@touch $@
 
 $(VENV)/installed: $(VENV)/deployable
+	@$(RUN)/python -m lab.wheels
 	@echo "installing the application's packages and the test tools into $(VENV) ..."
 	@$(UV) install --python $(VENV) $(AS_LOCKED) requirements.lock
 	@touch $@
