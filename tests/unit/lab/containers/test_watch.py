@@ -21,7 +21,7 @@ def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def start(folder: Path, script: str, **states: Iterable[str]) -> None:
-    """Run ``script`` in place of Compose. Each poll finds the next state of each service: restarts, exit code, start."""
+    """Run ``script`` in place of Compose. Each poll finds each service's next restarts, exit code and start."""
     engine = folder / "engine"
     engine.write_text('#!/bin/sh\necho "output of $3"; echo "error of $3" >&2\n')
     engine.chmod(0o755)
