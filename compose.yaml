@@ -34,6 +34,9 @@ x-webhooks: &webhooks
   WEBHOOK_SECRET: ${WEBHOOK_PASSWORD}
   WEBHOOK_PRIVATE_CIDRS: ${WEBHOOK_PRIVATE_CIDRS:-}
 
+x-after-definitions: &after-definitions
+  definitions: {condition: service_completed_successfully}
+
 services:
   scan-api:
     <<: *app
@@ -151,6 +154,8 @@ services:
     environment: *postgres
 
   # The broker's vhost, users, exchanges, queues, bindings and policies, and what Envoy does: written anew at each start.
+  # It also copies files of this folder into the volume `files`. The other services do not run as root, so they could not
+  # read them from a clone that was made with a umask such as 027.
   definitions:
     <<: *app
     build: app
@@ -159,10 +164,14 @@ services:
     user: "0:0"
     command:
       - sh
-      - -c
+      - -ec
       - |
-        python -m app.definitions >/definitions/new && mv /definitions/new /definitions/definitions.json
-        python -m app.gateway >/gateway/new && mv /gateway/new /gateway/envoy.json
+        cp -R /sources/. /files
+        chmod -R a+rX /files
+        python -m app.definitions >/definitions/new
+        mv /definitions/new /definitions/definitions.json
+        python -m app.gateway >/gateway/new
+        mv /gateway/new /gateway/envoy.json
     environment:
       AUTH_ISSUER: ${AUTH_ISSUER:-}
       AUTH_AUDIENCE: ${AUTH_AUDIENCE:-}
@@ -180,7 +189,16 @@ services:
       RABBITMQ_PASSWORD_SCAN_WORKER: ${RABBITMQ_PASSWORD_SCAN_WORKER}
       RABBITMQ_PASSWORD_USERS_WORKER: ${RABBITMQ_PASSWORD_USERS_WORKER}
       RABBITMQ_PASSWORD_WEBHOOK_WORKER: ${RABBITMQ_PASSWORD_WEBHOOK_WORKER}
-    volumes: ["definitions:/definitions", "gateway:/gateway"]
+    volumes:
+      - definitions:/definitions
+      - gateway:/gateway
+      - files:/files
+      # `z` lets containers read a file where SELinux is enforcing.
+      - ./lab/containers/rabbitmq.conf:/sources/rabbitmq.conf:ro,z
+      - ./lab/containers/enabled_plugins:/sources/enabled_plugins:ro,z
+      - ./lab/containers/redis.sh:/sources/redis.sh:ro,z
+      - ./infra/library/stores/redis-start.sh:/sources/redis-start.sh:ro,z
+      - ./lab/model:/sources/model:ro,z
 
   rabbitmq:
     <<: *service
@@ -188,9 +206,11 @@ services:
     # Its data belong to the node rabbit@rabbitmq.
     hostname: rabbitmq
     ports: ["127.0.0.1:${MANAGEMENT_PORT:-15672}:15672"]
+    environment:
+      RABBITMQ_CONFIG_FILE: /etc/eco2/rabbitmq.conf
+      RABBITMQ_ENABLED_PLUGINS_FILE: /etc/eco2/enabled_plugins
     volumes:
-      - ./lab/containers/rabbitmq.conf:/etc/rabbitmq/conf.d/90-eco2.conf:ro
-      - ./lab/containers/enabled_plugins:/etc/rabbitmq/enabled_plugins:ro
+      - files:/etc/eco2:ro
       - definitions:/definitions:ro
       - rabbitmq:/var/lib/rabbitmq
     depends_on:
@@ -205,10 +225,8 @@ services:
       REDIS_PASSWORD: ${REDIS_PASSWORD}
     # From its standard input: whoever lists the machine's processes sees their arguments.
     entrypoint: [sh, /etc/eco2/redis.sh]
-    volumes:
-      - ./lab/containers/redis.sh:/etc/eco2/redis.sh:ro
-      - ./infra/library/stores/redis-start.sh:/etc/eco2/redis-start.sh:ro
-      - redis:/data
+    volumes: ["files:/etc/eco2:ro", "redis:/data"]
+    depends_on: *after-definitions
 
   postgres:
     <<: *service
@@ -234,7 +252,9 @@ services:
     volumes:
       # `make run` fills a folder that all checkouts share. Without it the model downloads its weights into the volume.
       - ${WEIGHTS_MOUNT:-weights:/weights}
-      - ./lab/model:/srv/lab/model:ro
+      # The stand-in's code, as the package lab.model.
+      - files:/srv/lab:ro
+    depends_on: *after-definitions
 
   # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/kafka.md).
   kafka:
@@ -311,6 +331,7 @@ services:
 
 volumes:
   definitions:
+  files:
   gateway:
   kafka:
   postgres:

@@ -30,7 +30,8 @@ ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/b
     MALLOC_MMAP_THRESHOLD_=8000000 \
     MALLOC_TRIM_THRESHOLD_=16000000
 WORKDIR /srv
-RUN python -m compileall -q app
+# COPY keeps the files' modes, which a umask such as 027 makes unreadable for the image's user.
+RUN chmod -R a+rX app && python -m compileall -q app
 ENV PYTHONDONTWRITEBYTECODE=1
 USER 10001:10001
 EXPOSE 8000 9000 50051 50052

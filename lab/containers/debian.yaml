@@ -5,7 +5,7 @@ services:
     user: postgres
     # Its fast shutdown; the one by SIGTERM waits until the last client has gone.
     stop_signal: SIGINT
-    entrypoint: [sh, -c, 'umask 077 && printf %s "$$POSTGRES_PASSWORD" >"$$AUTH_FILE" && exec sh /etc/eco2/start.sh']
+    entrypoint: [sh, -c, 'umask 077 && printf %s "$$POSTGRES_PASSWORD" >"$$AUTH_FILE" && exec sh /etc/eco2/postgres-start.sh']
     environment:
       PGDATA: /var/lib/postgresql/data/pgdata
       # By which the client programs in the container find the server.
@@ -13,10 +13,14 @@ services:
       DATABASE: character
       AUTH_FILE: /tmp/password
       CONFIG_FILE: /etc/eco2/postgresql.conf
+    volumes: ["files:/etc/eco2:ro"]
+    depends_on:
+      definitions: {condition: service_completed_successfully}
+  definitions:
     volumes:
-      - ./infra/services/postgres/postgres-start.sh:/etc/eco2/start.sh:ro
-      - ./lab/containers/postgresql.conf:/etc/eco2/postgresql.conf:ro
-      - ./lab/containers/pg_hba.conf:/etc/eco2/pg_hba.conf:ro
+      - ./infra/services/postgres/postgres-start.sh:/sources/postgres-start.sh:ro,z
+      - ./lab/containers/postgresql.conf:/sources/postgresql.conf:ro,z
+      - ./lab/containers/pg_hba.conf:/sources/pg_hba.conf:ro,z
   # One image is both.
   kafka:
     command: [broker]

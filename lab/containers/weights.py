@@ -25,10 +25,11 @@ def fetch(engine: str, image: str, variables: Mapping[str, str], folder: Path) -
     cache.chmod(0o755)
     # Root alone can write there with every engine, rootless or not.
     options = ["--rm", "--network=host", "--user=0:0", "--cap-drop=ALL", "--cap-add=DAC_OVERRIDE"]
-    options += [f"--volume={cache}:/weights", *(f"--env={name}" for name in variables if _PASSED_ON.fullmatch(name))]
+    options += [f"--volume={cache}:/weights:z"]
+    options += [f"--env={name}" for name in variables if _PASSED_ON.fullmatch(name)]
     command = ["python", "-m", "app.builtin_model.weights", "/weights"]
     if named := variables.get("MODEL_WEIGHTS"):
-        options.append(f"--volume={_checkpoint(folder / Path(named).expanduser())}:/{_CHECKPOINT}:ro")
+        options.append(f"--volume={_checkpoint(folder / Path(named).expanduser())}:/{_CHECKPOINT}:ro,z")
         command.append(f"/{_CHECKPOINT}")
     # A copy, since Docker Desktop mounts nothing of the system's folders.
     with tempfile.NamedTemporaryFile(dir=cache, suffix=".pem") as file:
@@ -38,7 +39,7 @@ def fetch(engine: str, image: str, variables: Mapping[str, str], folder: Path) -
             options.append(f"--env=SSL_CERT_FILE=/weights/{copy.name}")
         if code := subprocess.run([engine, "run", *options, image, *command], env=variables, check=False).returncode:
             raise SystemExit(code)
-    return f"{cache}:/weights:ro"
+    return f"{cache}:/weights:ro,z"
 
 
 def _checkpoint(named: Path) -> Path:

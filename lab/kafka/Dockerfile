@@ -21,6 +21,8 @@ RUN cd /opt/kafka/libs && sha256sum --check --quiet ../jars.lock \
     && [ "$(ls | wc --lines)" = "$(wc --lines <../jars.lock)" ] \
     && install --directory --owner=10001 --group=10001 /var/lib/kafka/data
 COPY start.sh /usr/local/bin/kafka
+# COPY keeps the files' modes, which a umask such as 027 makes unreadable for the image's user.
+RUN chmod a+rX /opt/kafka/log4j2.yaml /usr/local/bin/kafka
 ENV PATH=/usr/lib/jvm/default-java/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 USER 10001:10001
 ENTRYPOINT ["kafka"]

@@ -127,3 +127,20 @@ def test_kafka_connect_finds_its_plugins_as_in_the_stacks(images: str) -> None:
 def test_every_log_has_a_size_limit(images: str) -> None:
     services = project(*FILES[images])["services"]
     assert not [name for name, service in services.items() if "max-size" not in service["logging"]["options"]]
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_only_root_reads_the_checkout_and_each_such_mount_has_an_selinux_label(images: str) -> None:
+    services = project(*FILES[images])["services"].values()
+    mounts = [(one, mount) for one in services for mount in one.get("volumes", []) if mount["type"] == "bind"]
+    assert {(one.get("user"), mount["bind"].get("selinux")) for one, mount in mounts} == {("0:0", "z")}
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_a_service_that_reads_the_copied_files_waits_for_them(images: str) -> None:
+    services = project(*FILES[images])["services"]
+    readers = {
+        name for name, one in services.items() if "files" in [mount["source"] for mount in one.get("volumes", [])]
+    }
+    conditions = {services[name]["depends_on"]["definitions"]["condition"] for name in readers - {"definitions"}}
+    assert conditions == {"service_completed_successfully"}

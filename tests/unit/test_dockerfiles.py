@@ -1,0 +1,18 @@
+"""An image works whatever the umask of the clone was. tests/containers/test_docker.py builds the app's from one."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+DOCKERFILES = sorted(file for top in ("app", "examples", "lab") for file in (ROOT / top).rglob("Dockerfile"))
+COPY_FOR_THE_USER = re.compile(r"(?m)^COPY (?!--from|requirements\.txt).* (?!/tmp/)\S+$")
+"""Files in /tmp and lists of requirements are read only by root, during the build."""
+
+
+@pytest.mark.parametrize("dockerfile", DOCKERFILES, ids=lambda file: file.parent.name)
+def test_files_from_the_clone_are_made_readable_in_their_stage(dockerfile: Path) -> None:
+    for stage in dockerfile.read_text().split("\nFROM "):
+        for copy in COPY_FOR_THE_USER.finditer(stage):
+            assert re.search(r"chmod (-R )?a\+rX", stage[copy.end() :]), copy[0]
