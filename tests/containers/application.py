@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 import subprocess
 import zlib
@@ -89,10 +90,9 @@ HOST_NAME = "host.containers.internal"
 """This machine, as the containers of tests call it. Podman gives them this name, and Docker is told to."""
 _AUTHORITY = "/srv/authority.crt"
 
-_HOOKS = {"volumes": [f"{ROOT}/tests/containers/fault_hooks.py:/srv/fault_hooks.py:ro"]}
 WITH_FAULT_HOOKS = {
-    API: {"command": ["python", "-m", "fault_hooks", "app.api"], **_HOOKS},
-    WORKER: {"command": ["python", "-m", "fault_hooks", "app.worker", "scan"], **_HOOKS},
+    API: {"command": ["python", "-m", "fault_hooks", "app.api"]},
+    WORKER: {"command": ["python", "-m", "fault_hooks", "app.worker", "scan"]},
 }
 """Tests order faults by the addresses of their pictures."""
 
@@ -117,7 +117,10 @@ class Application:
         """Where all services send their traces, on ``host``. Somebody listens there while a test wants it."""
         collector = f"http://{HOST_NAME}:{self.collector_port}"
         self._environment = usual_environment(collector) if for_tests else {}
-        self._hooks = WITH_FAULT_HOOKS if for_tests else {}
+        # A copy, because the clone's umask may hide the original from the containers' user.
+        hooks = shutil.copyfile(Path(__file__).with_name("fault_hooks.py"), folder / "fault_hooks.py")
+        mount = {"volumes": [f"{hooks}:/srv/fault_hooks.py:ro,z"]}
+        self._hooks = {name: service | mount for name, service in WITH_FAULT_HOOKS.items()} if for_tests else {}
         self.second_gateway = folder / "gateway"
         """What the second gateway reads: a test writes ``envoy.json`` into it."""
         self.second_gateway.mkdir(exist_ok=True)
@@ -467,8 +470,8 @@ class Application:
             # By "extends" the second one would have the first one's ports as well.
             environment = {**origin[first].get("environment", {}), **services[second]["environment"]}
             services[second] = {**origin[first], **services[second], "environment": environment, "profiles": ["second"]}
-        services[WEBHOOKS]["volumes"] = [f"{self.authority.certificate}:{_AUTHORITY}:ro"]
-        services["gateway-2"]["volumes"] = [f"{self.second_gateway}:/gateway:ro"]
+        services[WEBHOOKS]["volumes"] = [f"{self.authority.certificate}:{_AUTHORITY}:ro,z"]
+        services["gateway-2"]["volumes"] = [f"{self.second_gateway}:/gateway:ro,z"]
         self._override.write_text(json.dumps({"services": services | self._beside}, indent=1))
 
     # Health.

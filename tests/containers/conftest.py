@@ -1,5 +1,6 @@
 """The application that these tests run in: one for each process of pytest, so that several can run side by side."""
 
+import os
 import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -18,6 +19,11 @@ from tests.containers.privileges import needs_root
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--event-bus", choices=("rabbitmq", "kafka"), default="rabbitmq", help="the way of the events")
+
+
+def pytest_configure() -> None:
+    """Containers that do not run as root read files that these tests write."""
+    os.umask(0o022)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -82,7 +82,7 @@ def _service(name: str, image: str, folder: Path) -> Json:
             "PRIMARY_NAME": _NAME,
             "PASSWORD_FILE": f"{_FOLDER}/password",
         },
-        "volumes": [f"{folder}:{_FOLDER}:ro", "/data"],
+        "volumes": [f"{folder}:{_FOLDER}:ro,z", "/data"],
     }
 
 
