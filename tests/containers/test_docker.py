@@ -1,108 +1,109 @@
-"""`make run` as a user of Docker has it: Docker's own Compose client, which talks to Podman's socket here.
-
-No registry is asked, so the images are those from Debian's packages, and none is built by the client.
-"""
+"""`make run` on a real Docker engine, as a user who is not root, from a clone with `umask 027` and `core.autocrlf`."""
 
 import json
-import os
-import subprocess
-import tempfile
-from collections.abc import Iterator
-from dataclasses import replace
-from pathlib import Path
+import shutil
+from collections.abc import Callable, Iterator
 
 import pytest
 
-from lab.containers import project, variables
-from lab.containers.podman import PodmanCompose, installed_podman
-from lab.layout import Checkout
-from tests.common import docker_compose
-from tests.common.clients import wait_for
-from tests.containers.application import free_ports, instance_name
-from tests.containers.checkouts import NO_PROXY_THERE, clone, typed
+from lab.commands import run
+from tests.common.clients import ROOT, wait_for
+from tests.common.releases import RELEASES
+from tests.containers.checkouts import NO_PROXY_THERE
+from tests.containers.docker_engine import APP_IMAGE, Docker, running_docker
 
-pytestmark = [pytest.mark.long, pytest.mark.privileged]
+pytestmark = pytest.mark.privileged
 
-DOCKER = """#!/bin/sh
-case $1 in
-compose) shift; exec {compose} "$@" ;;
-info) exec podman --url="$DOCKER_HOST" info ;;
-*) exec podman --url="$DOCKER_HOST" "$@" ;;
-esac
-"""
-WITH_DEBIANS_IMAGES = """#!/bin/sh
-case $1 in
---file=*) first=$1; shift; exec {compose} "$first" --file={debian} "$@" ;;
-*) exec {compose} "$@" ;;
-esac
-"""
+Shell = Callable[..., str]
+WITHOUT_BUILD = f"APP_IMAGE={APP_IMAGE} make run"
+CHARACTERS = "docker compose exec -T character python -m app.character.catalogue"
 
 
-@pytest.fixture
-def podman() -> PodmanCompose:
-    engine = installed_podman(Checkout.here())
-    engine = replace(engine, environment={**engine.environment, "MODEL": variables.BUILTIN})
-    engine.load_images()
-    return engine
+@pytest.fixture(scope="module")
+def docker() -> Iterator[Docker]:
+    """The user's home directory has a repository `origin` with this working tree, including uncommitted changes."""
+    with running_docker() as engine:
+        origin = engine.home / "origin"
+        run(["git", "init", "--bare", origin])
+        git = ["git", f"--git-dir={origin}", f"--work-tree={ROOT}", "-c", "user.name=test", "-c", "user.email=test"]
+        run([*git, "add", "--all"])
+        run([*git, "commit", "--no-gpg-sign", "--no-verify", "--message=test"])
+        engine.give("origin")
+        yield engine
 
 
 @pytest.fixture
-def checkout(tmp_path: Path) -> Path:
-    return clone(tmp_path / "checkout")
+def shell(docker: Docker) -> Iterator[Shell]:
+    """Runs a command line in a fresh clone."""
+    docker.typed("git clone --config core.autocrlf=true origin clone")
+    yield lambda command, **options: docker.typed(f"cd clone; export MODEL=stand-in; {command}", **options)
+    docker.typed("make -C clone stop DATA=delete; rm -rf clone")
 
 
-@pytest.fixture
-def shell(podman: PodmanCompose, checkout: Path) -> Iterator[dict[str, str]]:
-    """The variables of a shell in which `docker` answers, and is set to hand a proxy to its containers."""
-    # A socket's path has to be short.
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        debian = checkout / "lab" / "containers" / "debian.yaml"
-        scripts = {
-            "compose": WITH_DEBIANS_IMAGES.format(compose=docker_compose.pinned(), debian=debian),
-            "docker": DOCKER.format(compose=folder / "compose"),
-        }
-        for program, text in scripts.items():
-            (folder / program).write_text(text)
-            (folder / program).chmod(0o755)
-        (folder / "config.json").write_text(json.dumps({"proxies": {"default": {"httpProxy": NO_PROXY_THERE}}}))
-        free, socket = free_ports(instance_name("docker")), folder / "socket"
-        given = {name: value for name, value in podman.environment.items() if name.endswith("_IMAGE")}
-        given |= {"API_PORT": str(next(free)), "MANAGEMENT_PORT": str(next(free))}
-        free.close()  # it holds the last port
-        given |= {"PATH": f"{folder}:{os.environ['PATH']}", "DOCKER_HOST": f"unix://{socket}", "DOCKER_CONFIG": name}
-        serve = ["podman", "system", "service", "--time=0", given["DOCKER_HOST"]]
-        with subprocess.Popen(serve, env=podman.variables) as service:
-            try:
-                wait_for("Podman's socket", socket.exists)
-                yield given
-                typed("make stop DATA=delete", checkout, given)
-            finally:
-                service.terminate()
+def scan(shell: Shell, output_of_run: str) -> str:
+    """The last line of `make run` is a command that sends a photo and prints the scan's events."""
+    return shell(output_of_run.splitlines()[-1])
 
 
-def test_docker_starts_changes_and_ends_the_application(
-    podman: PodmanCompose, checkout: Path, shell: dict[str, str]
-) -> None:
-    *_, line = typed("make run", checkout, shell).splitlines()
-    assert '"status":"completed"' in typed(line, checkout, shell)
-    name = variables.read(checkout / variables.NAME)[project.NAME]
-    [worker] = podman.containers(name, "scan-worker")
-    made = json.loads(podman.ask_engine("inspect", worker))[0]["Config"]
-    assert "com.docker.compose.config-hash" in made["Labels"], "another client has made it"
-    assert f"HTTP_PROXY={NO_PROXY_THERE}" in made["Env"]
-    assert f"{name}-scan-api-1" in typed("docker compose ps", checkout, shell)
+def test_a_user_builds_runs_scans_and_stops(shell: Shell) -> None:
+    for target in ("run", "application"):
+        assert "join the group `docker`" in shell(f"make {target}", in_group=False, fails=True)
 
+    assert '"status":"completed"' in scan(shell, shell("make run"))
+    limits = shell("docker inspect --format='{{index .HostConfig.LogConfig.Config \"max-size\"}}' $(docker ps -aq)")
+    assert set(limits.splitlines()) == {"10m"}
+
+    shell("make stop")
+    assert not shell("docker ps --all --quiet")
+    assert "_postgres" in shell("docker volume ls --quiet")
+
+
+@pytest.mark.long
+def test_a_container_that_keeps_failing_ends_the_command_with_its_log(shell: Shell) -> None:
+    broken = "$(find app -path '*/migrations/versions')/m9999_broken.py"
+    shell(f"echo 'raise SystemExit(\"a broken migration\")' >{broken}")
+    _, _, error = shell("make run", fails=True).partition("error: ")
+    assert "keep failing: character-migration" in error
+    assert "a broken migration" in error
+
+    assert '"status":"completed"' in scan(shell, shell(f"rm {broken}; make run"))
+
+
+@pytest.mark.long
+def test_services_of_a_profile_come_and_go_behind_a_proxy(shell: Shell) -> None:
+    settings = json.dumps({"proxies": {"default": {"httpProxy": NO_PROXY_THERE}}})
+    shell(f"cp -R ~/.docker .docker; echo '{settings}' >.docker/config.json")
+    start = f"DOCKER_CONFIG=$PWD/.docker {WITHOUT_BUILD}"
     issuer = "AUTH_ISSUER=me AUTH_AUDIENCE=eco2 AUTH_JWKS_URI=http://localhost:9/keys"
-    said = typed(f"{issuer} make run", checkout, shell, fails=True)
+    said = shell(f"{issuer} {start}", fails=True)
     assert "authz is ready" in said
     assert "cannot fetch the issuer's keys" in said
 
-    *_, line = typed("make run", checkout, shell).splitlines()
-    assert not podman.containers(name, "authz")
-    assert '"status":"completed"' in typed(line, checkout, shell)
+    assert '"status":"completed"' in scan(shell, shell(start))
+    assert NO_PROXY_THERE in shell("docker compose exec -T scan-worker printenv HTTP_PROXY")
+    assert "authz" not in shell("docker ps --all")
 
-    typed("COMPOSE_PROFILES=authz python3 -m lab compose create authz", checkout, shell)
-    typed("make stop", checkout, shell)
-    assert not podman.containers(name)
-    assert f"{name}_postgres" in podman.ask_engine("volume", "ls", "--quiet")
+    shell(f"APP_IMAGE={APP_IMAGE} COMPOSE_PROFILES=authz python3 -m lab compose create authz; make stop")
+    assert not shell("docker ps --all --quiet")
+
+    shell(f"APP_IMAGE={APP_IMAGE} docker compose up --detach")
+    wait_for("the API", lambda: "200" == shell("curl -so /dev/null -w '%{http_code}' localhost:8000/ || true"), 300)
+
+
+@pytest.mark.long
+def test_the_volumes_of_the_last_release_keep_their_data(docker: Docker, shell: Shell) -> None:
+    shell("git rm -r --quiet .")
+    shutil.copytree(RELEASES[-1].root, docker.home / "clone", dirs_exist_ok=True)
+    docker.give("clone")
+    shell("chmod -R a+rX .")
+    shell(WITHOUT_BUILD)
+    redis = "docker compose exec -T redis sh -c 'REDISCLI_AUTH=$REDIS_PASSWORD redis-cli {}'"
+    broker = "docker compose exec -T rabbitmq rabbitmqctl"
+    shell(f"{CHARACTERS} add char-cup --name=Cup --type=cup --dialog=Hello")
+    shell(f"{redis.format('set kept yes')}; {broker} add_vhost kept")
+
+    shell("git reset --hard; git clean -d --force")
+    assert '"status":"completed"' in scan(shell, shell(WITHOUT_BUILD))
+    assert "char-cup" in shell(f"{CHARACTERS} list")
+    assert shell(redis.format("get kept")) == "yes\n"
+    assert "kept" in shell(f"{broker} list_vhosts")

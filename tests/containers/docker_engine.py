@@ -1,0 +1,213 @@
+"""Debian's Docker engine and client, unpacked and not installed, with a user who is not root. Needs root.
+
+The engine has its own network, mount and PID namespaces, socket, data root and cgroup parent. It cannot see another
+Docker on this machine, and it cannot reach a registry: the lab's images stand in for the official ones.
+"""
+
+import json
+import os
+import platform
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+
+from lab import packages
+from lab.builder.building import building_application
+from lab.builder.cache import Cache, content_hash
+from lab.commands import run
+from lab.kubernetes.cgroups import all_hierarchies
+from lab.layout import Checkout, cache_root
+from tests.common import docker_compose
+from tests.common.clients import ROOT, wait_for
+
+USER = 65534
+"""nobody"""
+SOCKET_GROUP = 65533
+APP_IMAGE = "eco2-app:prebuilt"
+
+_NEEDED = (
+    *packages.FOR_IMAGES,
+    "curl",
+    "git",
+    "iproute2",
+    "iptables",
+    "libdevmapper1.02.1",
+    "procps",
+    "python3",
+    "runc",
+)
+_COMMAND_SECONDS = 900
+_INSIDE = Path("/run/test")
+"""Where the engine's folder is mounted in its namespace. The user cannot enter the folders that really contain it."""
+_VARIABLES = {
+    "PATH": "/run/programs/usr/bin:/run/programs/usr/sbin:/usr/bin:/usr/sbin:/bin:/sbin",
+    "DOCKER_HOST": f"unix://{_INSIDE}/socket",
+    "LANG": "C.UTF-8",
+}
+# The engine writes to fixed paths in /run and /opt.
+_START = f"""
+mount -t tmpfs -o mode=755 tmpfs /run
+mkdir /run/programs {_INSIDE}
+mount --bind "$1" /run/programs
+mount --bind "$2" {_INSIDE}
+mount -t tmpfs tmpfs /opt
+ip link set lo up
+exec tini-static -- dockerd --config-file={_INSIDE}/daemon.json
+"""
+
+
+@dataclass(frozen=True)
+class Docker:
+    folder: Path
+    first_process: int
+
+    @property
+    def home(self) -> Path:
+        """The user's home directory, as this process sees it."""
+        return self.folder / "home"
+
+    def typed(self, command: str, *, fails: bool = False, in_group: bool = True) -> str:
+        """Run a command line as the user, in their home directory with `umask 027`. Returns both output streams."""
+        groups = f"--groups={SOCKET_GROUP}" if in_group else "--clear-groups"
+        user = ("setpriv", f"--reuid={USER}", f"--regid={USER}", groups, "env", f"HOME={_INSIDE}/home")
+        done = self._run(*user, "bash", "-ec", f"cd; umask 027; {command}")
+        assert bool(done.returncode) == fails, f"{command}: {done.stdout}"
+        return done.stdout
+
+    def give(self, name: str) -> None:
+        """Make the user the owner of a folder in their home directory."""
+        run(["chown", "--recursive", f"{USER}:{USER}", self.home / name])
+
+    def as_root(self, *words: str, stdin: Path = Path(os.devnull)) -> None:
+        """Run the Docker client."""
+        done = self._run("docker", f"--config={_INSIDE}", *words, stdin=stdin)
+        assert done.returncode == 0, done.stdout
+
+    def _run(self, *command: str, stdin: Path = Path(os.devnull)) -> subprocess.CompletedProcess[str]:
+        with stdin.open("rb") as source:
+            return subprocess.run(
+                ["nsenter", f"--target={self.first_process}", "--net", "--mount", "--pid", *command],
+                env=_VARIABLES,
+                stdin=source,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                text=True,
+                timeout=_COMMAND_SECONDS,
+                check=False,
+            )
+
+
+@contextmanager
+def running_docker() -> Iterator[Docker]:
+    """Leaves no process, mount, cgroup or data behind."""
+    packages.install_missing(_NEEDED)
+    cache, cgroup = Cache(cache_root()), f"eco2-docker-{os.getpid()}"
+    programs = _unpacked(cache)
+    with ExitStack() as stack:
+        folder = stack.enter_context(cache.temporary())
+        stack.callback(wait_for, "the removal of Docker's cgroups", lambda: _remove_cgroups(cgroup))
+        (folder / "daemon.json").write_text(json.dumps(_settings(programs, cgroup)))
+        docker = Docker(folder, stack.enter_context(_daemon(programs, folder)))
+        plugins = docker.home / ".docker" / "cli-plugins"
+        plugins.mkdir(parents=True)
+        shutil.copy(docker_compose.pinned(), plugins)
+        docker.give(".")
+        _load_images(docker)
+        yield docker
+
+
+def _unpacked(cache: Cache) -> Path:
+    """Installing these packages would start an engine on the default socket, and replace the machine's client."""
+    # From Debian 13 on, the client is a separate package.
+    client = [] if platform.freedesktop_os_release().get("VERSION_ID") == "12" else ["docker-cli"]
+    names = ["docker.io", "containerd", "tini", *client]
+
+    def unpack(folder: Path) -> None:
+        run([*packages.APT, "update", "--quiet"], interruptible=False)
+        with cache.temporary() as downloads:
+            run(["apt-get", "download", "--option=APT::Sandbox::User=root", *names], cwd=downloads)
+            for package in downloads.glob("*.deb"):
+                run(["dpkg-deb", "--extract", package, folder])
+
+    return cache.ensure("docker", content_hash(Path("/etc/debian_version"), *names), unpack)
+
+
+def _settings(programs: Path, cgroup: str) -> dict[str, object]:
+    is_20_10 = "version 20." in run([programs / "usr" / "sbin" / "dockerd", "--version"])
+    return {
+        "hosts": [_VARIABLES["DOCKER_HOST"]],
+        "group": str(SOCKET_GROUP),
+        "data-root": f"{_INSIDE}/data",
+        "exec-opts": ["native.cgroupdriver=cgroupfs"],
+        "cgroup-parent": f"/{cgroup}",
+        # That version would write a key to /etc/docker.
+        **({"deprecated-key-path": f"{_INSIDE}/key.json"} if is_20_10 else {}),
+    }
+
+
+@contextmanager
+def _daemon(programs: Path, folder: Path) -> Iterator[int]:
+    """Yields the first process of the namespaces. The kernel ends all containers with it."""
+    unshare = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
+    command, log = [*unshare, "sh", "-ec", _START, "sh", programs, folder], folder / "log"
+    with log.open("w") as output, subprocess.Popen(command, env=_VARIABLES, stdout=output, stderr=output) as daemon:
+        try:
+            wait_for("Docker's engine", lambda: daemon.poll() is not None or "API listen on" in log.read_text(), 120)
+            assert daemon.poll() is None, log.read_text()
+            yield int(run(["pgrep", "--parent", str(daemon.pid)]))
+        finally:
+            daemon.kill()
+
+
+def _remove_cgroups(name: str) -> bool:
+    """Whether they are gone. A cgroup cannot be removed until its processes have ended."""
+    roots = [hierarchy / name for hierarchy in all_hierarchies(Path("/proc/mounts").read_text())]
+    for root in roots:
+        for group, _, _ in os.walk(root, topdown=False):
+            with suppress(OSError):
+                os.rmdir(group)
+    return not any(root.exists() for root in roots)
+
+
+def _load_images(docker: Docker) -> None:
+    official = dict(re.findall(r"\$\{(\w+)_IMAGE:-([\w./-]+:[\w.-]+)\}", (ROOT / "compose.yaml").read_text()))
+    tags = {name: official[name.upper()] for name in ("envoy", "rabbitmq", "redis")}
+    tags |= {"python": "python:3.13-slim", "app": APP_IMAGE, "python-builder": "builder", "postgres": "postgres"}
+    with building_application(Checkout.here()) as images:
+        for name, tag in tags.items():
+            docker.as_root("load", stdin=images.archive(name))
+            docker.as_root("tag", images.reference(name), tag)
+    # The app's Dockerfile finds its packages installed, so pip needs no index.
+    _build(docker, "python:3.13", f"FROM builder\nCOPY --from={APP_IMAGE} /opt/app /opt/app\nENV PIP_NO_INDEX=1", {})
+    _build_postgres(docker, official["POSTGRES"])
+
+
+def _build_postgres(docker: Docker, tag: str) -> None:
+    """The official image creates its database by itself. This one has the start that debian.yaml adds built in."""
+    services = yaml.safe_load((ROOT / "lab" / "containers" / "debian.yaml").read_text().replace("$$", "$"))["services"]
+    postgres, mounts = services["postgres"], (mount.split(":") for mount in services["definitions"]["volumes"])
+    lines = [
+        "FROM postgres",
+        "COPY . /etc/eco2",
+        "ENV " + " ".join(f"{name}={value}" for name, value in postgres["environment"].items()),
+        f"USER {postgres['user']}",
+        f"STOPSIGNAL {postgres['stop_signal']}",
+        f"ENTRYPOINT {json.dumps(postgres['entrypoint'])}",
+    ]
+    _build(docker, tag, "\n".join(lines), {Path(to).name: (ROOT / source).read_text() for source, to, _ in mounts})
+
+
+def _build(docker: Docker, tag: str, dockerfile: str, files: Mapping[str, str]) -> None:
+    context = docker.folder / "context"
+    context.mkdir()
+    for name, text in {"Dockerfile": dockerfile, **files}.items():
+        (context / name).write_text(text)
+        (context / name).chmod(0o644)
+    docker.as_root("build", f"--tag={tag}", f"{_INSIDE}/context")
+    shutil.rmtree(context)
