@@ -50,7 +50,7 @@ NOT_HERE = {
     r"aws |pulumi .*(awskms:|Registry\*\*)": "there is no AWS account",
     r"kubectl (cordon --selector eks\.|drain NODE )": "there is no EKS; `make chaos` drains the lab's nodes",
     r"kubectl taint node NODE ": "the lab's volumes cannot move to another node",
-    r"docker compose up": "there is no Docker engine: a test runs Docker's client on the socket of Podman",
+    r"docker compose up": "it stays in the foreground; test_docker.py runs it with --detach",
     r"python -m infra\.manifests pin ": "GitHub is out of reach",
     r"(cd|pip install) ": "tests install the package with uv, from a wheel and by a local address",
     r"kubectl -n events |.* --consumer kafka$": "only a stack with Kafka has these",

@@ -24,6 +24,7 @@ SUPPORT = {
     "clusters.py",
     "database.py",
     "docker_compose.py",
+    "docker_engine.py",
     "emulator.py",
     "environment.py",
     "fault_hooks.py",
