@@ -79,7 +79,7 @@ class Watch:
 
     def _inspect(self) -> dict[str, _State]:
         lines = self._compose.ask_engine("inspect", "--type=container", f"--format={_FORMAT}", *self._containers)
-        rows = (line.split(" ", 3) for line in lines.splitlines())
+        rows = (line.split(maxsplit=3) for line in lines.splitlines() if line)
         states = (_State(service, int(restarts), int(code), started) for service, restarts, code, started in rows)
         return dict(zip(self._containers, states, strict=True))
 

@@ -87,7 +87,7 @@ def test_services_of_a_profile_come_and_go_behind_a_proxy(shell: Shell) -> None:
     assert not shell("docker ps --all --quiet")
 
     shell(f"APP_IMAGE={APP_IMAGE} docker compose up --detach")
-    wait_for("the API", lambda: "200" == shell("curl -so /dev/null -w '%{http_code}' localhost:8000/ || true"), 300)
+    wait_for("the API", lambda: shell("curl -so /dev/null -w '%{http_code}' localhost:8000/ || true") == "200", 300)
 
 
 @pytest.mark.long
