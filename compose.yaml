@@ -4,11 +4,18 @@
 # Where .env has no name yet, the data stay under this one.
 name: eco2
 
+x-service: &service
+  restart: unless-stopped
+  # Docker does not limit a container's log by default.
+  logging:
+    driver: json-file
+    options: {max-size: 10m, max-file: "2"}
+
 x-app: &app
+  <<: *service
   # Each project builds its own, so that no checkout runs another's code.
   image: ${APP_IMAGE:-$COMPOSE_PROJECT_NAME-app}
   pull_policy: ${APP_PULL_POLICY:-never}
-  restart: unless-stopped
   # Longer than what a worker needs to end, or hand back, the scans that it holds.
   stop_grace_period: 90s
 
@@ -27,6 +34,9 @@ x-webhooks: &webhooks
   WEBHOOK_SECRET: ${WEBHOOK_PASSWORD}
   WEBHOOK_PRIVATE_CIDRS: ${WEBHOOK_PRIVATE_CIDRS:-}
 
+x-after-definitions: &after-definitions
+  definitions: {condition: service_completed_successfully}
+
 services:
   scan-api:
     <<: *app
@@ -42,8 +52,8 @@ services:
 
   # What clients call. It believes the header X-User-ID unless it is told whose tokens are good (docs/gateway.md).
   gateway:
+    <<: *service
     image: ${ENVOY_IMAGE:-envoyproxy/envoy:distroless-v1.40.2}
-    restart: unless-stopped
     user: "10001:10001"
     command: [-c, /gateway/envoy.json, --concurrency, "2", -l, warning]
     ports: ["127.0.0.1:${API_PORT:-8000}:8080"]
@@ -144,6 +154,8 @@ services:
     environment: *postgres
 
   # The broker's vhost, users, exchanges, queues, bindings and policies, and what Envoy does: written anew at each start.
+  # It also copies files of this folder into the volume `files`. The other services do not run as root, so they could not
+  # read them from a clone that was made with a umask such as 027.
   definitions:
     <<: *app
     build: app
@@ -152,10 +164,14 @@ services:
     user: "0:0"
     command:
       - sh
-      - -c
+      - -ec
       - |
-        python -m app.definitions >/definitions/new && mv /definitions/new /definitions/definitions.json
-        python -m app.gateway >/gateway/new && mv /gateway/new /gateway/envoy.json
+        cp -R /sources/. /files
+        chmod -R a+rX /files
+        python -m app.definitions >/definitions/new
+        mv /definitions/new /definitions/definitions.json
+        python -m app.gateway >/gateway/new
+        mv /gateway/new /gateway/envoy.json
     environment:
       AUTH_ISSUER: ${AUTH_ISSUER:-}
       AUTH_AUDIENCE: ${AUTH_AUDIENCE:-}
@@ -173,17 +189,28 @@ services:
       RABBITMQ_PASSWORD_SCAN_WORKER: ${RABBITMQ_PASSWORD_SCAN_WORKER}
       RABBITMQ_PASSWORD_USERS_WORKER: ${RABBITMQ_PASSWORD_USERS_WORKER}
       RABBITMQ_PASSWORD_WEBHOOK_WORKER: ${RABBITMQ_PASSWORD_WEBHOOK_WORKER}
-    volumes: ["definitions:/definitions", "gateway:/gateway"]
+    volumes:
+      - definitions:/definitions
+      - gateway:/gateway
+      - files:/files
+      # `z` lets containers read a file where SELinux is enforcing.
+      - ./lab/containers/rabbitmq.conf:/sources/rabbitmq.conf:ro,z
+      - ./lab/containers/enabled_plugins:/sources/enabled_plugins:ro,z
+      - ./lab/containers/redis.sh:/sources/redis.sh:ro,z
+      - ./infra/library/stores/redis-start.sh:/sources/redis-start.sh:ro,z
+      - ./lab/model:/sources/model:ro,z
 
   rabbitmq:
+    <<: *service
     image: ${RABBITMQ_IMAGE:-rabbitmq:4.2.9-management}
-    restart: unless-stopped
     # Its data belong to the node rabbit@rabbitmq.
     hostname: rabbitmq
     ports: ["127.0.0.1:${MANAGEMENT_PORT:-15672}:15672"]
+    environment:
+      RABBITMQ_CONFIG_FILE: /etc/eco2/rabbitmq.conf
+      RABBITMQ_ENABLED_PLUGINS_FILE: /etc/eco2/enabled_plugins
     volumes:
-      - ./lab/containers/rabbitmq.conf:/etc/rabbitmq/conf.d/90-eco2.conf:ro
-      - ./lab/containers/enabled_plugins:/etc/rabbitmq/enabled_plugins:ro
+      - files:/etc/eco2:ro
       - definitions:/definitions:ro
       - rabbitmq:/var/lib/rabbitmq
     depends_on:
@@ -191,21 +218,19 @@ services:
       definitions: {condition: service_completed_successfully, restart: true}
 
   redis:
+    <<: *service
     image: ${REDIS_IMAGE:-redis:8.2.10}
-    restart: unless-stopped
     user: redis
     environment:
       REDIS_PASSWORD: ${REDIS_PASSWORD}
     # From its standard input: whoever lists the machine's processes sees their arguments.
     entrypoint: [sh, /etc/eco2/redis.sh]
-    volumes:
-      - ./lab/containers/redis.sh:/etc/eco2/redis.sh:ro
-      - ./infra/library/stores/redis-start.sh:/etc/eco2/redis-start.sh:ro
-      - redis:/data
+    volumes: ["files:/etc/eco2:ro", "redis:/data"]
+    depends_on: *after-definitions
 
   postgres:
+    <<: *service
     image: ${POSTGRES_IMAGE:-postgres:17.12}
-    restart: unless-stopped
     # Debezium reads the log. What it has not read is kept until there is so much of it.
     command: [postgres, -c, wal_level=logical, -c, max_slot_wal_keep_size=1GB]
     environment:
@@ -215,11 +240,11 @@ services:
 
   # The built-in model, or with MODEL=stand-in the stand-in for tests (docs/model.md).
   model:
+    <<: *service
     extends:
       file: lab/containers/models.yaml
       service: ${MODEL:-builtin}
     pull_policy: ${APP_PULL_POLICY:-never}
-    restart: unless-stopped
     stop_grace_period: 60s
     environment:
       MODEL_THREADS: ${MODEL_THREADS:-1}
@@ -227,13 +252,15 @@ services:
     volumes:
       # `make run` fills a folder that all checkouts share. Without it the model downloads its weights into the volume.
       - ${WEIGHTS_MOUNT:-weights:/weights}
-      - ./lab/model:/srv/lab/model:ro
+      # The stand-in's code, as the package lab.model.
+      - files:/srv/lab:ro
+    depends_on: *after-definitions
 
   # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/kafka.md).
   kafka:
+    <<: *service
     image: ${KAFKA_IMAGE:-apache/kafka:4.3.1}
     profiles: [kafka]
-    restart: unless-stopped
     environment:
       CLUSTER_ID: eco2AAAAAAAAAAAAAAAAAA
       KAFKA_NODE_ID: 1
@@ -257,9 +284,9 @@ services:
     volumes: ["kafka:/var/lib/kafka/data"]
 
   kafka-connect:
+    <<: *service
     image: ${KAFKA_CONNECT_IMAGE:-quay.io/debezium/connect:3.7.1.Final}
     profiles: [kafka]
-    restart: unless-stopped
     environment:
       BOOTSTRAP_SERVERS: kafka:9092
       GROUP_ID: connect
@@ -271,6 +298,8 @@ services:
       CONNECT_STATUS_STORAGE_REPLICATION_FACTOR: 1
       CONNECT_OFFSET_STORAGE_PARTITIONS: 1
       CONNECT_STATUS_STORAGE_PARTITIONS: 1
+      # By default, Kafka Connect scans the classes of every connector in the image, which takes time and memory.
+      CONNECT_PLUGIN_DISCOVERY: service_load
       CONNECT_CONFIG_PROVIDERS: env
       CONNECT_CONFIG_PROVIDERS_ENV_CLASS: org.apache.kafka.common.config.provider.EnvVarConfigProvider
       DEBEZIUM_PASSWORD: ${DEBEZIUM_PASSWORD}
@@ -302,6 +331,7 @@ services:
 
 volumes:
   definitions:
+  files:
   gateway:
   kafka:
   postgres:

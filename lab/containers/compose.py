@@ -3,19 +3,27 @@
 import os
 import subprocess
 from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Self
+from typing import ClassVar, Self
 
 from lab.commands import run
-from lab.containers import broker, weights
+from lab.containers import weights
 from lab.containers.variables import BUILTIN, KAFKA, NAME, PROFILES, given
 from lab.errors import LabError
 from lab.layout import Checkout
+
+ENGINE_SECONDS = 900
+"""The timeout of a command that shows no progress. Stopping services one after another can take minutes."""
 
 
 @dataclass(kw_only=True)
 class Compose(ABC):
     """``docker compose``, or a program that takes the same words."""
+
+    shows_progress: ClassVar[bool] = False
+    """Whether the output of its ``up`` is meant for people."""
 
     engine: str
     """The command for single containers."""
@@ -25,12 +33,14 @@ class Compose(ABC):
     """What it needs beside the caller's own variables."""
     profiles: tuple[str, ...] = ()
     """Which services run beside those that always do."""
-    lacks_feature_flags: bool = False
-    """The broker's data are of an older series than its image; ``up`` finds out."""
 
     @abstractmethod
-    def up(self) -> None:
-        """Start all containers, and new ones where something has changed. Raises ``LabError``."""
+    def prepared(self) -> AbstractContextManager[None]:
+        """Build the images and fetch the weights, so that the block can create containers. Raises ``LabError``."""
+
+    @abstractmethod
+    def create(self) -> None:
+        """Create missing containers and replace outdated ones, without starting them. Raises ``LabError``."""
 
     @property
     def variables(self) -> dict[str, str]:
@@ -56,7 +66,7 @@ class Compose(ABC):
 
     def ask_engine(self, *words: str, stdin: str | None = None) -> str:
         """What a command of the engine itself prints. Raises ``CommandError``."""
-        return run([self.engine, *words], stdin=stdin, environment=self.variables)
+        return run([self.engine, *words], stdin=stdin, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
 
     def containers(self, project: str, service: str = "") -> list[str]:
         """Ids, also of those that do not run. Raises ``CommandError``."""
@@ -69,23 +79,27 @@ class Compose(ABC):
         self.environment["WEIGHTS_MOUNT"] = weights.fetch(self.engine, image, self.given, self.checkout.folder)
 
     @property
-    def _command(self) -> tuple[str, ...]:
+    def command_with_profiles(self) -> tuple[str, ...]:
         return (*self.command, *(f"--profile={profile}" for profile in self.profiles))
 
     def read(self, *words: str) -> str:
         """What a command prints. Raises ``CommandError``."""
-        return run([*self._command, *words], cwd=self.checkout.root, environment=self.variables)
+        command = [*self.command_with_profiles, *words]
+        return run(command, cwd=self.checkout.root, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
 
     def show(self, *words: str) -> int:
         """Run a command in this terminal; returns its exit code."""
-        command = [*self._command, *words]
+        command = [*self.command_with_profiles, *words]
         return subprocess.run(command, cwd=self.checkout.root, env=self.variables, check=False).returncode
 
 
 class DockerCompose(Compose):
     """Docker's own. It pulls and builds what is missing, and shows its progress."""
 
-    def up(self) -> None:
+    shows_progress = True
+
+    @contextmanager
+    def prepared(self) -> Iterator[None]:
         if self.given.get("APP_IMAGE"):
             self.environment["APP_PULL_POLICY"] = self.given.get("APP_PULL_POLICY") or "missing"
         else:
@@ -94,9 +108,11 @@ class DockerCompose(Compose):
             if not self.given.get("BUILTIN_MODEL_IMAGE"):
                 self._do("build", "model")
             self._fetch_weights(self.read("config", "--images", "model").strip())
-        self.lacks_feature_flags = broker.check_data(self)
+        yield
+
+    def create(self) -> None:
         self._remove_unwanted()
-        self._do("up", "--detach", "--remove-orphans")
+        self._do("up", "--no-start", "--remove-orphans")
 
     def _remove_unwanted(self) -> None:
         """To Docker, the containers of a profile that is off are no orphans."""
@@ -107,4 +123,4 @@ class DockerCompose(Compose):
 
     def _do(self, *words: str) -> None:
         if self.show(*words):
-            raise LabError("the containers did not start; Docker's reason stands above")
+            raise LabError("Docker could not create the containers; see its error above")

@@ -25,6 +25,7 @@ SUPPORT = {
     "clients.py",
     "clusters.py",
     "docker_compose.py",
+    "docker_engine.py",
     "emulator.py",
     "environment.py",
     "fault_hooks.py",

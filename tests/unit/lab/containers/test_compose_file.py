@@ -113,3 +113,34 @@ def test_the_stores_are_set_as_in_the_stacks() -> None:
     assert own <= set(spec["additionalConfig"].splitlines())
     plugins = (ROOT / "lab" / "containers" / "enabled_plugins").read_text()
     assert re.findall(r"\w+", plugins) == sorted(spec["additionalPlugins"])
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_kafka_connect_finds_its_plugins_as_in_the_stacks(images: str) -> None:
+    deployment = run_stack("dev", eventBus="kafka").one("Deployment", "kafka-connect")
+    in_stack = {one["name"]: one.get("value") for one in deployment.spec["template"]["spec"]["containers"][0]["env"]}
+    here = project(*FILES[images])["services"]["kafka-connect"]["environment"]
+    assert here["CONNECT_PLUGIN_DISCOVERY"] == in_stack["CONNECT_PLUGIN_DISCOVERY"]
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_every_log_has_a_size_limit(images: str) -> None:
+    services = project(*FILES[images])["services"]
+    assert not [name for name, service in services.items() if "max-size" not in service["logging"]["options"]]
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_only_root_reads_the_checkout_and_each_such_mount_has_an_selinux_label(images: str) -> None:
+    services = project(*FILES[images])["services"].values()
+    mounts = [(one, mount) for one in services for mount in one.get("volumes", []) if mount["type"] == "bind"]
+    assert {(one.get("user"), mount["bind"].get("selinux")) for one, mount in mounts} == {("0:0", "z")}
+
+
+@pytest.mark.parametrize("images", FILES)
+def test_a_service_that_reads_the_copied_files_waits_for_them(images: str) -> None:
+    services = project(*FILES[images])["services"]
+    readers = {
+        name for name, one in services.items() if "files" in [mount["source"] for mount in one.get("volumes", [])]
+    }
+    conditions = {services[name]["depends_on"]["definitions"]["condition"] for name in readers - {"definitions"}}
+    assert conditions == {"service_completed_successfully"}
