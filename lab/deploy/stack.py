@@ -4,12 +4,15 @@ import json
 import os
 import shlex
 import shutil
+import subprocess
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
 from lab.builder.manifests import Manifests
+from lab.console import say
+from lab.deploy import update_log
 from lab.deploy.stack_file import lab_values, with_next_topology_operator
 from lab.deploy.workspace import Workspace
 from lab.errors import LabError
@@ -19,6 +22,7 @@ from lab.records import exists
 API_OUTPUT = "api_url"
 TRY_OUTPUT = "try_it"
 """A command that shows the stack at work, with which ``up`` ends."""
+_PROGRESS_SECONDS = 15
 _UPDATE = {
     # The state, near 3 MB, is saved at the end and not after each of 600 steps: dev's destroy took 220 s with, 120 s
     # without. An interrupted update ends by saving it as well.
@@ -103,6 +107,17 @@ class Stack:
             file.unlink()
 
     def _update(self) -> None:
-        code = self.workspace.on_terminal("up", "--yes", "--skip-preview", environment=_UPDATE)
-        if code != 0:
+        log = self.checkout.log / "pulumi-up.log"
+        say(f"  Pulumi's full output is in {log}")
+        with (
+            log.open("wb") as file,
+            self.workspace.started("up", "--yes", "--skip-preview", environment=_UPDATE, log=file) as pulumi,
+        ):
+            while pulumi.returncode is None:
+                try:
+                    pulumi.wait(_PROGRESS_SECONDS)
+                except subprocess.TimeoutExpired:
+                    say(f"  {update_log.progress(log.read_text('utf-8', 'replace'))}")
+        say(update_log.result(log.read_text("utf-8", "replace")))
+        if code := pulumi.returncode:
             raise LabError(f"pulumi up of stack {self.name} failed with code {code}; the cluster is left as it is")

@@ -6,12 +6,12 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import yaml
 
@@ -125,10 +125,15 @@ class Workspace:
         )
 
     def on_terminal(self, command: str, *options: str, environment: Mapping[str, str] | None = None) -> int:
-        """Run `pulumi up` or `preview` with its output on this terminal; returns its exit code.
+        """Run `pulumi up` or `preview` with its output on this terminal; returns its exit code."""
+        with self.started(command, *options, environment=environment) as child:
+            return child.wait()
 
-        An interruption lets it end its current steps, and is raised then.
-        """
+    @contextmanager
+    def started(
+        self, command: str, *options: str, environment: Mapping[str, str] | None = None, log: IO[bytes] | None = None
+    ) -> Iterator[subprocess.Popen[bytes]]:
+        """Start `pulumi up` or `preview`. On an interruption, Pulumi gets time to finish its current steps."""
         child = subprocess.Popen(
             [
                 *("pulumi", command, "--non-interactive", "--stack", self.stack),
@@ -136,10 +141,12 @@ class Workspace:
             ],
             cwd=self.checkout.project,
             env={**os.environ, **self._for_engine(environment)},
+            stdout=log,
+            stderr=log,
             start_new_session=True,
         )
         try:
-            return child.wait()
+            yield child
         except KeyboardInterrupt:
             child.send_signal(signal.SIGINT)
             with suppress(subprocess.TimeoutExpired):

@@ -3,7 +3,6 @@
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -15,7 +14,6 @@ from tests.common.processes import LAB as LAB_PROCESSES
 LAB = [sys.executable, "-m", "lab"]
 INTERRUPTIBLE = ["env", "--default-signal=INT"]
 """What runs in a shell's background ignores Ctrl-C, and so would all that it starts."""
-MIDDLE_OF_THE_DEPLOYMENT_SECONDS = 15
 
 
 def test_up_recovers_after_an_interruption_and_after_everything_was_killed(
@@ -25,8 +23,7 @@ def test_up_recovers_after_an_interruption_and_after_everything_was_killed(
     up, output = [*LAB, "up", "--stack=dev"], tmp_path / "output"
     with output.open("w") as file, subprocess.Popen([*INTERRUPTIBLE, *up], cwd=ROOT, stdout=file) as interrupted:
         # Before that, tools and images are built that are missing.
-        wait_for("the stack's turn", lambda: "Updating (dev)" in output.read_text(), 1800, every_seconds=1)
-        time.sleep(MIDDLE_OF_THE_DEPLOYMENT_SECONDS)
+        wait_for("the middle of the deployment", lambda: "; waiting for " in output.read_text(), 1800, every_seconds=1)
         interrupted.send_signal(signal.SIGINT)
     assert interrupted.returncode != 0, "an interrupted up must not look like a finished one"
     kill(in_control_group(LAB_PROCESSES))
