@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from infra._cli import program_code, project
+from infra._cli import project
 from infra._cli.stack_file import read
 from lab import packages
 from lab.builder.building import building_images, building_tools
@@ -15,7 +15,7 @@ from lab.builder.project_image import build_project_image
 from lab.console import Phases, say
 from lab.deploy.needs import Needs, needs_of
 from lab.deploy.stack import API_OUTPUT, TRY_OUTPUT, Stack
-from lab.deploy.stack_file import backup_secrets, has_prometheus, kafka_values, uses_builtin_model, uses_kafka
+from lab.deploy.stack_file import backup_secrets, kafka_values
 from lab.errors import LabError
 from lab.kubernetes import addons, s3
 from lab.kubernetes.cluster import Cluster
@@ -50,11 +50,7 @@ def up(checkout: Checkout, options: Options) -> None:
     check_machine(checkout)
     project.ensure(checkout)
     own = read(checkout.project / f"Pulumi.{options.stack}.yaml")
-    with_kafka, with_model = uses_kafka(own, options.settings), uses_builtin_model(own, options.settings)
-    with_old_broker = options.settings.get("rabbitmqImage") == OLD_BROKER
     image_key = project.image_key(checkout.project)
-    monitors = program_code.names(checkout.project, "Monitoring")
-    with_prometheus = not image_key or has_prometheus(own, options.settings) or monitors
     needs = needs_of(checkout, options.stack, own, options.settings)
     phases = Phases()
     with exclusive():
@@ -63,16 +59,7 @@ def up(checkout: Checkout, options: Options) -> None:
             packages.install_missing()
         with (
             building_tools(checkout, requested=needs.tools) as tools,
-            building_images(
-                checkout,
-                tools,
-                with_kafka=with_kafka,
-                with_model=with_model,
-                with_old_broker=with_old_broker,
-                for_project=bool(image_key),
-                with_prometheus=with_prometheus,
-                requested=needs.images,
-            ) as images,
+            building_images(checkout, tools, requested=needs.images) as images,
         ):
             with phases.phase("programs and images"):
                 own_images = {image_key: own_image(checkout, images)} if image_key else {}

@@ -15,11 +15,9 @@ from lab.builder.images import (
     IMAGES,
     KAFKA,
     MODEL_FOR_COMPOSE,
-    MODEL_FOR_NODES,
     OLD_BROKER,
     ON_REQUEST,
     ONLY_FOR_ECO2,
-    PROJECT_BASE,
     PROMETHEUS,
     ImageBuilder,
 )
@@ -71,28 +69,11 @@ def _built(tool: Tool) -> dict[str, Path]:
 
 @contextmanager
 def building_images(
-    checkout: Checkout,
-    tools: ToolBuilder,
-    *,
-    with_kafka: bool = False,
-    with_model: bool = False,
-    with_old_broker: bool = False,
-    for_project: bool = False,
-    with_prometheus: bool = True,
-    requested: Collection[str] = (),
+    checkout: Checkout, tools: ToolBuilder, *, requested: Collection[str] = (*ONLY_FOR_ECO2, *PROMETHEUS)
 ) -> Iterator[ImageBuilder]:
-    """Build the images that are missing, in the background. ``for_project``: it has an image of its own."""
-    optional = {
-        **dict.fromkeys(ONLY_FOR_ECO2, not for_project),
-        **dict.fromkeys(PROMETHEUS, with_prometheus),
-        PROJECT_BASE: for_project,
-        **dict.fromkeys(KAFKA, with_kafka),
-        MODEL_FOR_NODES: with_model,
-        MODEL_FOR_COMPOSE: False,
-        OLD_BROKER: with_old_broker,
-        **{name: name in requested for name in ON_REQUEST},
-    }
-    wanted = [image for image in IMAGES if optional.get(image.name, True)]
+    """Build the images that are missing, in the background. Of the optional ones, only the ``requested`` are built."""
+    left_out = {*ON_REQUEST, MODEL_FOR_COMPOSE} - {*requested}
+    wanted = [image for image in IMAGES if image.name not in left_out]
     with closing(ImageBuilder(Cache(cache_root()), checkout.root, tools, wanted)) as images:
         images.start()
         yield images

@@ -68,16 +68,10 @@ S3 = "seaweedfs"
 CLOUDNATIVE_PG = ("cloudnative-pg", "postgres-cluster")
 KEDA = ("keda-operator", "keda-metrics-apiserver", "keda-admission-webhooks")
 METRICS_SERVER = "metrics-server"
-ON_REQUEST = (ALERTMANAGER, S3, *CLOUDNATIVE_PG, *KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT)
-"""Each is built only for a stack that needs it (deploy/needs.py)."""
 
 MODEL_FOR_COMPOSE = "builtin-model"
 MODEL_FOR_NODES = "builtin-model-with-weights"
-"""Each is built only where the built-in model runs."""
-
 OLD_BROKER = "rabbitmq-before"
-"""Built only where it is asked for."""
-
 PROJECT_BASE = "python-slim"
 """What a project's own Dockerfile is built on, and built only for that."""
 
@@ -281,6 +275,12 @@ PROMETHEUS = ("prometheus", "prometheus-operator", "prometheus-config-reloader")
 
 KAFKA = ("maven", "kafka")
 """Built only where events go by Kafka. The broker and Kafka Connect are one image."""
+
+ON_REQUEST = (
+    *(*ONLY_FOR_ECO2, PROJECT_BASE, *PROMETHEUS, ALERTMANAGER, *KAFKA, MODEL_FOR_NODES, OLD_BROKER, S3),
+    *(*CLOUDNATIVE_PG, *KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT),
+)
+"""Each is built only for a stack that needs it (deploy/needs.py)."""
 
 
 class ImageBuilder:

@@ -14,13 +14,14 @@ from dataclasses import asdict
 import httpx
 
 from app import topology
-from lab.chaos.faults import FAULTS, LONG, SHORT, say
+from lab.chaos.faults import FAULTS, LONG, SHORT
 from lab.chaos.measuring import Trial, final_results, strike
 from lab.chaos.result import Result, refusals, table
 from lab.clients.apis import Broker, Model
 from lab.clients.brokers import management_api
 from lab.clients.health import Lab
 from lab.clients.shell import ROOT, Shell, read_environment
+from lab.console import say
 from lab.layout import Checkout
 
 RESULTS = Checkout.here().scratch / "chaos.json"
@@ -53,21 +54,20 @@ def chaos(only: str, rate: float, short: bool) -> int:
         lab, model = clients(closing)
         lab.wait_until_well()
         for name in names:
-            sys.stdout.write(f"{name} ...\n")
-            sys.stdout.flush()
+            say(f"{name} ...")
             try:
                 trials.append(strike(name, lab, model, SHORT if short else LONG, rate))
             except AssertionError as error:
-                say(f"failed: {error}")
+                say(f"  failed: {error}")
                 continue
             results.append(trials[-1].result())
             if refused := refusals(results[-1]):
-                say(f"POST was not accepted: {refused}")
+                say(f"  POST was not accepted: {refused}")
             write(results)
         # Late rewards have come during the later faults, and none of those may have taken an earlier reward away.
         results = final_results(*trials)
     write(results)
-    sys.stdout.write(f"\n{table(results)}\n")
+    say(f"\n{table(results)}")
     return 1 if len(results) < len(names) or any(one.has_harmed for one in results) else 0
 
 

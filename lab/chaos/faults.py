@@ -20,6 +20,7 @@ from lab.clients.health import API, BROKER_PODS, BROKER_PROGRAM, WORKER, Lab
 from lab.clients.processes import kill_in
 from lab.clients.shell import ROOT, Shell
 from lab.clients.waiting import wait_for
+from lab.console import say
 from lab.kubernetes.nodes import WORKERS
 
 APPS = tuple((service.namespace, service.name) for service in topology.SERVICES)
@@ -124,7 +125,7 @@ def network_cut(lab: Lab, times: Times) -> None:
 def primary_node_death(primary_pod: Callable[[Shell], Json], lab: Lab, times: Times) -> None:
     """Its cable is pulled first: after a power cut no kernel is left to close the connections."""
     node = primary_pod(lab.shell)["spec"]["nodeName"]
-    say(f"{node} dies with {', '.join(pods_on(lab, node))}")
+    say(f"  {node} dies with {', '.join(pods_on(lab, node))}")
     lab_node("cut", node)
     try:
         lab_node("kill", node)
@@ -162,7 +163,7 @@ def replace_node(lab: Lab, node: str) -> None:
         lab.shell(*drain, *options, timeout_seconds=DRAIN_SECONDS + 30)
     finally:
         lab.shell.kubectl("uncordon", node)
-    say(f"{node} was drained in {time.monotonic() - begun:.0f} s")
+    say(f"  {node} was drained in {time.monotonic() - begun:.0f} s")
 
 
 def drain_nodes(lab: Lab, times: Times) -> None:
@@ -205,11 +206,6 @@ def nodes_of_leader(lab: Lab) -> Iterator[str]:
     """Yields nothing while the brokers elect one."""
     with suppress(LookupError, httpx.HTTPError):
         yield node_of(lab, leader(lab))
-
-
-def say(line: str) -> None:
-    sys.stdout.write(f"  {line}\n")
-    sys.stdout.flush()
 
 
 def disk_alarm(lab: Lab, times: Times) -> None:

@@ -73,7 +73,7 @@ class Trial:
         kept = {user for user, _ in set(rows.granted) & set(rows.ownerships) & set(rows.copies)}
         times = {user: at.timestamp() - offset for user, at in rows.decided.items() if user in kept}
         decided = {n: times[rows.user(n)] for n in range(len(self.scans)) if rows.user(n) in times}
-        return summarised(self.fault, self.scans, Rewards(decided, _doubled(rows)), self.recovered_s)
+        return summarised(self.fault, self.scans, Rewards(decided, doubled(rows)), self.recovered_s)
 
 
 def strike(name: str, lab: Lab, model: Model, times: Times, per_second: float, url: str = "") -> Trial:
@@ -101,21 +101,7 @@ def final_results(*trials: Trial) -> list[Result]:
     return [one.result() for one in trials]
 
 
-def duplicates(rows: Rows, completed: int) -> int:
-    """How many rewards were granted or kept more than once. Each user scanned once, so each has one row a table.
-
-    Raises AssertionError when a completed scan has not been rewarded in time: that would be a lost reward.
-    """
-    wait_for(
-        f"rewards of {completed} completed scans",
-        lambda: len(set(rows.granted)) >= completed and rows.are_whole(),
-        REWARD_SECONDS,
-        every_seconds=1,
-    )
-    time.sleep(FLUSH_SECONDS + 1)
-    return _doubled(rows)
-
-
-def _doubled(rows: Rows) -> int:
+def doubled(rows: Rows) -> int:
+    """Counts the rewards that were granted or saved more than once. Each user scans once."""
     counted = [Counter(user for user, _ in table) for table in (rows.granted, rows.ownerships, rows.copies)]
     return sum(count - 1 for table in counted for count in table.values())

@@ -91,10 +91,6 @@ class RedisGroup:
         states = [(one["flags"], one["master-link-status"], one["slave-priority"]) for one in replicas]
         return primary["flags"] == "master" and states == [("slave", "ok", 100)] * 2
 
-    def first_volume(self) -> str:
-        claim = f"pvc/data-{self.name}-0"
-        return self.shell.kubectl("get", claim, f"--namespace={self.name}", "--output=jsonpath={.spec.volumeName}")
-
 
 def primary_pod(shell: Shell) -> Json:
     """Of Eco²'s Redis."""

@@ -1,66 +1,62 @@
-"""What a stack asks of the lab beyond the usual. None of it is built or started for a stack that does not ask."""
+"""Decides which optional programs, images and add-ons a stack needs. The lab builds and starts no others."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
-from infra._cli import program_code
+from infra._cli import program_code, project
 from infra._cli.stack_file import read
 from lab.builder import images, tools
-from lab.deploy import stack_file
+from lab.deploy.stack_file import backup_bucket, receivers, values_of
 from lab.deploy.workspace import secrets_file
 from lab.layout import TOPOLOGY_OPERATOR_NEXT, Checkout
 
 
 @dataclass(frozen=True, kw_only=True)
 class Needs:
-    """Of one stack."""
+    """The names of one stack's optional tools and images, whether it needs more nodes, and its bucket for backups."""
 
-    high_availability: bool = False
-    """More nodes, and CloudNativePG."""
-    keda: bool = False
-    metrics_server: bool = False
-    alertmanager: bool = False
-    next_topology_operator: bool = False
-    """The newest topology operator, in place of the default one."""
-    bucket: str = ""
-    """The bucket for its backups, if it has any."""
-
-    @property
-    def tools(self) -> list[str]:
-        """Names of the optional tools."""
-        wanted = {
-            tools.CLOUDNATIVE_PG: self.high_availability,
-            tools.KEDA: self.keda,
-            tools.METRICS_SERVER: self.metrics_server,
-            TOPOLOGY_OPERATOR_NEXT: self.next_topology_operator,
-        }
-        return [name for name, is_wanted in wanted.items() if is_wanted]
-
-    @property
-    def images(self) -> list[str]:
-        """Names of the images that are built on request."""
-        return [
-            *(images.CLOUDNATIVE_PG if self.high_availability else ()),
-            *(images.KEDA if self.keda else ()),
-            *([images.METRICS_SERVER] if self.metrics_server else ()),
-            *([images.ALERTMANAGER] if self.alertmanager else ()),
-            *([TOPOLOGY_OPERATOR_NEXT] if self.next_topology_operator else ()),
-            *([images.S3] if self.bucket else ()),
-        ]
+    tools: Sequence[str]
+    images: Sequence[str]
+    high_availability: bool
+    bucket: str
 
 
 def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: Mapping[str, str]) -> Needs:
-    """``own`` is the stack's file, ``settings`` are laid over it. Raises ``LabError``."""
-    secrets = secrets_file(checkout, stack)
-    has_receiver = secrets.exists() and bool(stack_file.receivers(read(secrets)))
-    deployed = checkout.stack_file(stack)
-    had_image = deployed.exists() and stack_file.has_labs_alertmanager(read(deployed))
+    """``own`` is the stack's file, and ``settings`` override it. Raises ``LabError``."""
+    values, is_eco2 = values_of(own, settings), not project.image_key(checkout.project)
+    is_high, bucket = str(values.get("highAvailability")).lower() == "true", backup_bucket(values)
+    scaling = (values.get("apiScaling"), values.get("workerScaling"))
+    monitors = is_eco2 or values.get("prometheusNamespace") or program_code.names(checkout.project, "Monitoring")
+    newest = [TOPOLOGY_OPERATOR_NEXT]
+    rows: list[tuple[object, Sequence[str], Sequence[str]]] = [
+        (True, images.ONLY_FOR_ECO2 if is_eco2 else [images.PROJECT_BASE], []),
+        (monitors, images.PROMETHEUS, []),
+        (_alerts(checkout, stack, values), [images.ALERTMANAGER], []),
+        (values.get("eventBus") == "kafka", images.KAFKA, []),
+        (values.get("model") == "builtin", [images.MODEL_FOR_NODES], []),
+        (values.get("rabbitmqImage") == images.OLD_BROKER, [images.OLD_BROKER], []),
+        (bucket, [images.S3], []),
+        (is_high, images.CLOUDNATIVE_PG, [tools.CLOUDNATIVE_PG]),
+        ("keda" in scaling or program_code.names(checkout.project, "Scale"), images.KEDA, [tools.KEDA]),
+        ("hpa" in scaling, [images.METRICS_SERVER], [tools.METRICS_SERVER]),
+        (values.get("topologyOperatorImage") == TOPOLOGY_OPERATOR_NEXT, newest, newest),
+    ]
     return Needs(
-        high_availability=stack_file.is_highly_available(own, settings),
-        keda=stack_file.scales_by("keda", own, settings) or program_code.names(checkout.project, "Scale"),
-        metrics_server=stack_file.scales_by("hpa", own, settings),
-        alertmanager=has_receiver or had_image or settings.get("alertmanagerImage") == images.ALERTMANAGER,
-        next_topology_operator=stack_file.asks_for_next_topology_operator(settings),
-        bucket=stack_file.backup_bucket(own, settings),
+        images=[name for is_needed, names, _ in rows if is_needed for name in names],
+        tools=[name for is_needed, _, names in rows if is_needed for name in names],
+        high_availability=is_high,
+        bucket=bucket,
     )
+
+
+def _alerts(checkout: Checkout, stack: str, values: Mapping[str, Any]) -> bool:
+    """Whether the stack asks for the lab's Alertmanager, has a receiver among the lab's secrets, or has run it."""
+    had_image = str(_values_in(checkout.stack_file(stack)).get("alertmanagerImage")).startswith("localhost/")
+    has_receiver = bool(receivers(_values_in(secrets_file(checkout, stack))))
+    return values.get("alertmanagerImage") == images.ALERTMANAGER or has_receiver or had_image
+
+
+def _values_in(file: Path) -> dict[str, Any]:
+    return values_of(read(file), {}) if file.exists() else {}

@@ -114,59 +114,30 @@ def _pinned(key: str, file: Path) -> dict[str, str]:
     return {key: str(file), f"{key}Sha256": hashlib.sha256(file.read_bytes()).hexdigest()}
 
 
-def asks_for_next_topology_operator(settings: Mapping[str, str]) -> bool:
-    """Whether the command line names the lab's image of the newest topology operator."""
-    return settings.get("topologyOperatorImage") == TOPOLOGY_OPERATOR_NEXT
-
-
 def with_next_topology_operator(
     settings: Mapping[str, str], image: Callable[[str], str], manifest: Callable[[str], Path]
 ) -> dict[str, str]:
     """Returns the settings with that operator's image and manifest, if they ask for it."""
-    if not asks_for_next_topology_operator(settings):
+    if settings.get("topologyOperatorImage") != TOPOLOGY_OPERATOR_NEXT:
         return dict(settings)
     pinned = _pinned("topologyOperatorManifest", manifest(TOPOLOGY_OPERATOR_NEXT))
     return {**settings, **pinned, "topologyOperatorImage": image(TOPOLOGY_OPERATOR_NEXT)}
 
 
-def uses_kafka(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
-    """Whether the stack's events go by Kafka. ``settings`` are laid over those of its own file."""
-    return _setting("eventBus", stack, settings) == "kafka"
+def values_of(stack: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str, Any]:
+    """Returns a stack file's values by key, without Eco²'s namespace. ``settings`` override them."""
+    both = {**(stack.get("config") or {}), **settings}
+    return {key.removeprefix(f"{NAMESPACE}:"): value for key, value in both.items()}
 
 
-def uses_builtin_model(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
-    """Whether the stack runs the built-in model. ``settings`` are laid over those of its own file."""
-    return _setting("model", stack, settings) == "builtin"
+def receivers(values: Mapping[str, Any]) -> list[str]:
+    """Keys of the receivers of alerts that are set."""
+    return [key for key in RECEIVERS.values() if values.get(key)]
 
 
-def has_prometheus(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
-    """Whether the stack names a Prometheus of the cluster. ``settings`` are laid over those of its own file."""
-    return bool(_setting("prometheusNamespace", stack, settings))
-
-
-def is_highly_available(stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
-    """Whether the stack asks for high availability. ``settings`` are laid over those of its own file."""
-    return str(_setting("highAvailability", stack, settings)).lower() == "true"
-
-
-def scales_by(way: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -> bool:
-    """Whether the stack scales its API or its workers in this way. ``settings`` are laid over its own file's."""
-    return any(_setting(key, stack, settings) == way for key in ("apiScaling", "workerScaling"))
-
-
-def receivers(stack: Mapping[str, Any]) -> list[str]:
-    """Keys of the receivers of alerts that a stack file has."""
-    return [key for key in RECEIVERS.values() if _setting(key, stack, {})]
-
-
-def has_labs_alertmanager(stack: Mapping[str, Any]) -> bool:
-    """Whether a stack file names the lab's own image of Alertmanager."""
-    return str(_setting("alertmanagerImage", stack, {})).startswith("localhost/")
-
-
-def backup_bucket(stack: Mapping[str, Any], settings: Mapping[str, str]) -> str:
+def backup_bucket(values: Mapping[str, Any]) -> str:
     """The bucket that the stack's backups go to, or "". Raises ``LabError`` where ``backupUrl`` names none."""
-    url = _setting("backupUrl", stack, settings)
+    url = values.get("backupUrl")
     if not url:
         return ""
     found = re.fullmatch(r"s3://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(/.*)?", str(url))
@@ -182,21 +153,15 @@ def backup_secrets(keys: s3.Keys) -> dict[str, str]:
 
 def needed_secrets(stack: Mapping[str, Any]) -> list[str]:
     """Keys of the secrets that the stack uses: the built-in model takes no key."""
-    usual = [key for key in SECRETS if key != MODEL_KEY or not uses_builtin_model(stack, {})]
+    usual = [key for key in SECRETS if key != MODEL_KEY or values_of(stack, {}).get("model") != "builtin"]
     return usual + optional_secrets(stack, {})
 
 
 def optional_secrets(stack: Mapping[str, Any], settings: Mapping[str, str]) -> list[str]:
     """Keys of the secrets for backups, alerts and webhooks. ``settings`` are laid over those of the stack's file."""
-    return [
-        *(BACKUP_SECRETS if _setting("backupUrl", stack, settings) else ()),
-        *receivers(stack),
-        *([WEBHOOK_SECRET] if _setting(WEBHOOK_SECRET, stack, {}) else ()),
-    ]
-
-
-def _setting(key: str, stack: Mapping[str, Any], settings: Mapping[str, str]) -> object:
-    return settings.get(key, (stack.get("config") or {}).get(f"{NAMESPACE}:{key}"))
+    values = values_of(stack, settings)
+    webhooks = [WEBHOOK_SECRET] if values.get(WEBHOOK_SECRET) else []
+    return [*(BACKUP_SECRETS if values.get("backupUrl") else ()), *receivers(values), *webhooks]
 
 
 def kafka_values(image: Callable[[str], str]) -> dict[str, str]:

@@ -39,15 +39,20 @@ def write_before_move(shell: Shell, name: str = "redis") -> Written:
         for key, value in values.items():
             pipeline.set(key, value, ex=3600)
         pipeline.execute()
-    return Written(group, group.first_volume(), values)
+    return Written(group, first_volume(group), values)
 
 
 def assert_moved(written: Written, *, servers: int = PODS) -> None:
     """The first volume is the same, and every server has the keys."""
     group = written.group
     wait_for("Redis to have one primary and all replicas", group.is_well, 120)
-    assert group.first_volume() == written.volume
+    assert first_volume(group) == written.volume
     assert len(group.servers()) == servers
     for pod, server in group.servers().items():
         with server:
             assert server.mget(written.values) == list(written.values.values()), pod
+
+
+def first_volume(group: RedisGroup) -> str:
+    claim = group.shell.get("persistentvolumeclaims", f"data-{group.name}-0", namespace=group.name)
+    return claim["spec"]["volumeName"]

@@ -11,6 +11,7 @@ import yaml
 from infra._cli.project import create
 from lab.builder.building import building_images, building_tools
 from lab.builder.cache import Cache
+from lab.builder.images import PROJECT_BASE
 from lab.clients.processes import kill_in
 from lab.clients.shell import Shell
 from lab.kubernetes.cluster import Cluster
@@ -64,7 +65,7 @@ def keda(shell: Shell) -> None:
 def image_on_the_nodes(folder: Path) -> str:
     """Builds the project's Dockerfile, as ``eco2 up`` does for a lab of the project's own."""
     checkout = Checkout.here()
-    with building_tools(checkout) as tools, building_images(checkout, tools, for_project=True) as images:
+    with building_tools(checkout) as tools, building_images(checkout, tools, requested=[PROJECT_BASE]) as images:
         reference, archive = own_image(Checkout(ROOT, called_in=folder), images)
         store = ImageStore(Cache(cache_root()), tools.programs["containerd"], tools.programs["ctr"])
         cluster = Cluster(checkout, "prod", tools.programs, images, store)

@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 from collections import Counter
 from collections.abc import Iterator
 from functools import partial
@@ -21,10 +22,10 @@ from lab.builder.building import building_images, building_tools
 from lab.builder.cache import Cache
 from lab.builder.images import OLD_BROKER
 from lab.chaos.clients import PATIENCE_SECONDS, PHOTO
-from lab.chaos.measuring import REWARD_SECONDS, Clients, duplicates
+from lab.chaos.measuring import REWARD_SECONDS, Clients, doubled
 from lab.clients.database import query
 from lab.clients.health import API, BROKER_PODS
-from lab.clients.rewards import Rows
+from lab.clients.rewards import FLUSH_SECONDS, Rows
 from lab.clients.shell import Shell, read_environment
 from lab.kubernetes.cluster import Cluster
 from lab.kubernetes.image_store import ImageStore
@@ -140,7 +141,12 @@ def test_an_update_under_load_replaces_no_store_loses_no_scan_and_doubles_no_rew
     assert [end for end in ends.values() if end["status"] != "completed"] == []
     granted = {position for position, end in ends.items() if reward_of(end)["status"] == "granted"}
     assert granted == accepted.keys() - range(USERS)
-    assert duplicates(rows, USERS + len(granted)) == 0
+    count = USERS + len(granted)
+    wait_for(
+        "all rewards", lambda: len(set(rows.granted)) >= count and rows.are_whole(), REWARD_SECONDS, every_seconds=1
+    )
+    time.sleep(FLUSH_SECONDS + 1)
+    assert doubled(rows) == 0
 
     assert released.messages_in(DEAD) == len(failed)
     requeue = ("python", "-m", "app.deadletters", "requeue", f"--queue={DEAD}", "--yes")

@@ -7,7 +7,7 @@ import pytest
 
 from infra._cli.project import create
 from infra._cli.stack_file import read
-from lab.builder.images import ON_REQUEST
+from lab.builder.images import KEDA, ON_REQUEST, ONLY_FOR_ECO2, PROJECT_BASE, PROMETHEUS
 from lab.builder.tools import OPTIONAL
 from lab.deploy.needs import Needs, needs_of
 from lab.deploy.stack_file import chosen, lab_values, needed_secrets, unpinned_manifests, with_next_topology_operator
@@ -24,44 +24,57 @@ def checkout(tmp_path: Path) -> Checkout:
     return Checkout(ROOT, other_scratch=tmp_path)
 
 
+def extra(needs: Needs) -> list[str]:
+    """The images beyond those of Eco²'s default stack."""
+    return [name for name in needs.images if name not in (*ONLY_FOR_ECO2, *PROMETHEUS)]
+
+
 @pytest.mark.parametrize("stack", ["dev", "prod"])
 def test_the_stacks_as_they_come_ask_for_nothing(checkout: Checkout, stack: str) -> None:
     own = read(ROOT / f"Pulumi.{stack}.yaml")
-    needs = needs_of(checkout, stack, own, {})
-    assert (needs, needs.tools, needs.images) == (Needs(), [], [])
+    usual = Needs(tools=[], images=[*ONLY_FOR_ECO2, *PROMETHEUS], high_availability=False, bucket="")
+    assert needs_of(checkout, stack, own, {}) == usual
     assert POSTGRES_MANIFEST not in unpinned_manifests(own["config"], {})
 
 
 @pytest.mark.parametrize(
-    ("key", "value", "needs"),
+    ("key", "value", "images"),
     [
-        ("highAvailability", True, Needs(high_availability=True)),
-        ("highAvailability", False, Needs()),
-        ("workerScaling", "keda", Needs(keda=True)),
-        ("apiScaling", "hpa", Needs(metrics_server=True)),
-        ("workerScaling", "none", Needs()),
-        ("backupUrl", "s3://backups/eco2", Needs(bucket="backups")),
-        ("backupUrl", "s3://my.backups", Needs(bucket="my.backups")),
-        ("alertmanagerImage", "registry.example/alertmanager:1", Needs()),
+        ("highAvailability", True, ["cloudnative-pg", "postgres-cluster"]),
+        ("highAvailability", False, []),
+        ("workerScaling", "keda", list(KEDA)),
+        ("apiScaling", "hpa", ["metrics-server"]),
+        ("workerScaling", "none", []),
+        ("backupUrl", "s3://my.backups", ["seaweedfs"]),
+        ("alertmanagerImage", "registry.example/alertmanager:1", []),
+        ("eventBus", "kafka", ["maven", "kafka"]),
+        ("model", "builtin", ["builtin-model-with-weights"]),
     ],
 )
 def test_a_setting_counts_in_the_file_and_on_the_command_line(
-    checkout: Checkout, key: str, value: Any, needs: Needs
+    checkout: Checkout, key: str, value: Any, images: list[str]
 ) -> None:
-    assert needs_of(checkout, "dev", {"config": {f"eco2:{key}": value}}, {}) == needs
-    assert needs_of(checkout, "dev", {}, {key: str(value).lower()}) == needs
+    own = {"config": {f"eco2:{key}": value}}
+    assert extra(needs_of(checkout, "dev", own, {})) == images
+    assert extra(needs_of(checkout, "dev", {"config": None}, {key: str(value).lower()})) == images
+    assert extra(needs_of(checkout, "dev", own, {key: ""})) == [], "the command line overrides the file"
 
 
-def test_everything_that_is_built_on_request_can_be_requested() -> None:
-    needs = Needs(
-        high_availability=True,
-        keda=True,
-        metrics_server=True,
-        alertmanager=True,
-        next_topology_operator=True,
-        bucket="backups",
-    )
-    assert (sorted(needs.images), sorted(needs.tools)) == (sorted(ON_REQUEST), sorted(OPTIONAL))
+def test_everything_that_is_built_on_request_can_be_requested(checkout: Checkout) -> None:
+    settings = {
+        "highAvailability": "true",
+        "workerScaling": "keda",
+        "apiScaling": "hpa",
+        "alertmanagerImage": "alertmanager",
+        "topologyOperatorImage": "topology-operator-next",
+        "rabbitmqImage": "rabbitmq-before",
+        "backupUrl": "s3://backups/eco2",
+        "eventBus": "kafka",
+        "model": "builtin",
+    }
+    needs = needs_of(checkout, "dev", {}, settings)
+    assert (sorted([*needs.images, PROJECT_BASE]), sorted(needs.tools)) == (sorted(ON_REQUEST), sorted(OPTIONAL))
+    assert (needs.high_availability, needs.bucket) == (True, "backups")
 
 
 @pytest.mark.parametrize("url", ["backups", "s3://", "s3://Backups/eco2", "s3://a b", "s3://backups\nfs.ls"])
@@ -74,21 +87,21 @@ def test_a_receiver_among_the_labs_secrets_asks_for_alertmanager(checkout: Check
     file = secrets_file(checkout, "dev")
     file.parent.mkdir(parents=True)
     file.write_text("config:\n  eco2:alertSlackUrl: {secure: abc}\n")
-    assert needs_of(checkout, "dev", {}, {}) == Needs(alertmanager=True)
-    assert needs_of(checkout, "prod", {}, {"alertmanagerImage": "alertmanager"}) == Needs(alertmanager=True)
+    assert extra(needs_of(checkout, "dev", {}, {})) == ["alertmanager"]
+    assert extra(needs_of(checkout, "prod", {}, {"alertmanagerImage": "alertmanager"})) == ["alertmanager"]
 
 
 def test_a_later_up_leaves_the_stack_its_image_of_alertmanager(checkout: Checkout) -> None:
     checkout.stack_file("dev").write_text("config:\n  eco2:alertmanagerImage: localhost/eco2/alertmanager:1\n")
-    assert needs_of(checkout, "dev", {}, {}) == Needs(alertmanager=True)
+    assert extra(needs_of(checkout, "dev", {}, {})) == ["alertmanager"]
 
 
 def test_a_project_asks_for_keda_by_naming_scale(tmp_path: Path) -> None:
     example = Checkout(ROOT, called_in=tmp_path)
     create(example, tmp_path, "celery")
-    assert needs_of(example, "dev", {}, {}) == Needs()
+    assert needs_of(example, "dev", {}, {}).images == [PROJECT_BASE]
     (tmp_path / "stacks" / "scaling.py").write_text("from eco2 import Scale\n")
-    assert needs_of(example, "dev", {}, {}) == Needs(keda=True)
+    assert needs_of(example, "dev", {}, {}).tools == ["keda"]
 
 
 @pytest.mark.parametrize("key", ["alertWebhookUrl", "alertSlackUrl", "backupAccessKeyId", "backupSecretAccessKey"])
@@ -121,7 +134,7 @@ def test_cloudnative_pgs_manifest_is_fetched_only_for_a_stack_that_reads_it() ->
 def test_the_next_topology_operator_comes_with_its_manifest(checkout: Checkout, tmp_path: Path) -> None:
     asked, file = {"topologyOperatorImage": "topology-operator-next"}, tmp_path / "topology-operator-next"
     file.write_text("kind: Deployment")
-    assert needs_of(checkout, "dev", {}, asked) == Needs(next_topology_operator=True)
+    assert needs_of(checkout, "dev", {}, asked).tools == ["topology-operator-next"]
     settings = with_next_topology_operator(asked, "localhost/{}:1".format, tmp_path.joinpath)
     assert settings["topologyOperatorImage"] == "localhost/topology-operator-next:1"
     assert settings["topologyOperatorManifest"] == str(file)

@@ -12,8 +12,6 @@ from lab.deploy.stack_file import (
     missing_secrets,
     needed_secrets,
     placeholders,
-    uses_builtin_model,
-    uses_kafka,
 )
 from lab.errors import LabError
 
@@ -74,18 +72,8 @@ def test_every_image_of_the_stack_is_the_labs_own(manifest: Path) -> None:
     assert all(value.startswith("localhost/eco2/") for value in images.values()), "it would be pulled from a registry"
 
 
-def test_the_labs_kafka_is_for_stacks_that_use_one() -> None:
-    own = {"config": {"eco2:eventBus": "kafka"}}
-    assert uses_kafka(own, {})
-    assert uses_kafka({"config": None}, {"eventBus": "kafka"})
-    assert not uses_kafka(own, {"eventBus": "rabbitmq"}), "a command line counts for more than the file"
-    assert not uses_kafka({}, {})
-
-
-def test_the_builtin_model_is_chosen_by_the_file_or_the_command_line_and_needs_no_key() -> None:
+def test_the_builtin_model_needs_no_key() -> None:
     own = {"config": {"eco2:model": "builtin"}}
-    assert uses_builtin_model({}, {"model": "builtin"})
-    assert not uses_builtin_model(own, {"model": "external"})
     assert needed_secrets(own) == ["redisPassword", "postgresPassword"]
     assert needed_secrets({}) == list(SECRETS)
 
