@@ -61,6 +61,8 @@ def tree(stack: Stack, tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_destroy_ends_without_hanging_finalizers(
     passwords: dict[str, str], backup: Reader, reader: Reader, shell: Shell
 ) -> None:
+    # Saving the state after each step would double the time.
+    reader.shell.environment.update(PULUMI_EXPERIMENTAL="true", PULUMI_SKIP_CHECKPOINTS="true")
     reader("pulumi destroy")
     left = shell.kubectl("get", "namespaces", "--output=name").split()
     assert not {f"namespace/{name}" for name in namespaces.ALL} & set(left)

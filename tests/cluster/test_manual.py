@@ -137,6 +137,7 @@ def test_a_failed_scan_goes_on_after_it_was_put_back(reader: Reader, values: dic
     assert scans.finish(values["ID"])["status"] == "completed"
 
 
+@pytest.mark.long
 def test_an_update_goes_on_after_one_that_was_killed(reader: Reader, shell: Shell) -> None:
     """An object is there that the state does not know, as if the update had been killed when it had just made it."""
     resources = json.loads(reader("pulumi stack export"))["deployment"]["resources"]

@@ -38,6 +38,7 @@ def test_a_refresh_finds_nothing_that_has_changed(stack: Stack) -> None:
     stack.pulumi("refresh", "--yes", "--skip-preview", "--expect-no-changes")
 
 
+@pytest.mark.long
 def test_an_update_puts_back_what_someone_changed_by_hand_if_it_is_told_to(
     stack: Stack, shell: Shell, reader: Reader
 ) -> None:
@@ -72,6 +73,7 @@ def test_a_changed_ttl_changes_one_policy_and_no_queue(newer: Stack) -> None:
     assert topology.REWARD_TASK.queue.replace(".", "-") in changed[0][1]
 
 
+@pytest.mark.long
 def test_the_checkout_of_the_last_release_takes_back_what_a_newer_one_has_set(
     newer: Stack, broker: Broker, reader: Reader
 ) -> None:

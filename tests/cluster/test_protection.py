@@ -17,6 +17,7 @@ SERVERS = (
 )
 
 
+@pytest.mark.long
 def test_destroy_is_refused_and_deletes_nothing_that_holds_data(stack: Stack, shell: Shell) -> None:
     """Late: pods that hold none may be gone by it, and `pulumi up` brings them back."""
     before = shell.kubectl("get", HOLD_DATA, "--all-namespaces", "--output=name")

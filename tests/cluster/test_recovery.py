@@ -16,6 +16,7 @@ INTERRUPTIBLE = ["env", "--default-signal=INT"]
 """What runs in a shell's background ignores Ctrl-C, and so would all that it starts."""
 
 
+@pytest.mark.long
 def test_up_recovers_after_an_interruption_and_after_everything_was_killed(
     lab_was_ours: bool, request: pytest.FixtureRequest, photo: Path, tmp_path: Path
 ) -> None:

@@ -2,6 +2,8 @@
 
 from base64 import b64decode
 
+import pytest
+
 from app import topology
 from lab.clients.health import BROKER
 from lab.clients.shell import Shell
@@ -14,6 +16,7 @@ QUEUE = topology.ARCHIVES[0].name
 """Nobody consumes it."""
 
 
+@pytest.mark.long
 def test_brokers_that_were_deleted_come_back_with_their_messages(reader: Reader, shell: Shell, lab: Lab) -> None:
     lab.broker.purge(QUEUE)
     for message in MESSAGES:
