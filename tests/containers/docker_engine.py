@@ -65,6 +65,7 @@ exec tini-static -- dockerd --config-file={_INSIDE}/daemon.json
 @dataclass(frozen=True)
 class Docker:
     folder: Path
+    programs: Path
     first_process: int
 
     @property
@@ -105,6 +106,18 @@ class Docker:
 
 @contextmanager
 def running_docker() -> Iterator[Docker]:
+    """An engine that has Compose, and the images of compose.yaml."""
+    with empty_docker() as docker:
+        plugins = docker.home / ".docker" / "cli-plugins"
+        plugins.mkdir(parents=True)
+        shutil.copy(docker_compose.pinned(), plugins)
+        docker.give(".")
+        _load_images(docker)
+        yield docker
+
+
+@contextmanager
+def empty_docker() -> Iterator[Docker]:
     """Leaves no process, mount, cgroup or data behind."""
     packages.install_missing(_NEEDED)
     cache, cgroup = Cache(cache_root()), f"eco2-docker-{os.getpid()}"
@@ -113,13 +126,7 @@ def running_docker() -> Iterator[Docker]:
         folder = stack.enter_context(cache.temporary())
         stack.callback(wait_for, "the removal of Docker's cgroups", lambda: _remove_cgroups(cgroup))
         (folder / "daemon.json").write_text(json.dumps(_settings(programs, cgroup)))
-        docker = Docker(folder, stack.enter_context(_daemon(programs, folder)))
-        plugins = docker.home / ".docker" / "cli-plugins"
-        plugins.mkdir(parents=True)
-        shutil.copy(docker_compose.pinned(), plugins)
-        docker.give(".")
-        _load_images(docker)
-        yield docker
+        yield Docker(folder, programs, stack.enter_context(_daemon(programs, folder)))
 
 
 def _unpacked(cache: Cache) -> Path:
