@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 from ..library.checks import SettingsError
 from .findings import Finding, State, failed, warning
-from .images.checks import check_images
+from .images import building
+from .images.checks import check_images, check_localhost, running_images
 from .kubectl import Cluster, ClusterError, Forbidden
 from .manifests import check_manifests
 from .stack import Stack
@@ -47,12 +48,21 @@ def processors_of(stack: Stack, cluster: Cluster) -> set[str]:
         return set(stack.architectures)
 
 
+def _check_images(stack: Stack, cluster: Cluster) -> Iterable[Finding]:
+    processors = processors_of(stack, cluster)
+    # Without nodes the cluster may be unreachable, and each further read would wait for its timeout.
+    running = running_images(stack, cluster) if processors else set()
+    local = building.loadable(stack, cluster, processors)
+    yield from check_images(stack, processors, running, local)
+    yield from check_localhost(stack, running)
+
+
 OF_STACK: Mapping[str, Check] = {
     "settings": lambda stack, _: settings.check_settings(stack),
     "secrets": lambda stack, _: settings.check_secrets(stack),
     "production": lambda stack, _: settings.check_production(stack),
     "manifests": lambda stack, _: check_manifests(stack),
-    "images": lambda stack, cluster: check_images(stack, processors_of(stack, cluster)),
+    "images": _check_images,
 }
 
 

@@ -167,8 +167,10 @@ def _with_state(stack: Stack) -> Stack:
             return stack
         if "PULUMI_ACCESS_TOKEN" in error.errors:
             raise LabError(
-                "Pulumi does not know where to keep the stack's state. Run `pulumi login`, or `pulumi login --local` "
-                "to keep it on this machine."
+                "Pulumi is not logged in, so it has nowhere to store the stack's state. Run one of these commands, and "
+                "then try again:\n"
+                "  pulumi login --local     stores the state in ~/.pulumi, and needs no account\n"
+                "  pulumi login             stores the state in Pulumi Cloud"
             ) from None
         raise
     return replace(stack, exists=True, resources=tuple((state.get("deployment") or {}).get("resources") or ()))

@@ -1,10 +1,14 @@
 """Runs the user's own programs, such as pulumi and kubectl, and reports a failure in one line."""
 
+import os
+import shlex
 import shutil
+import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
 from lab.commands import CommandError, run
+from lab.console import say
 from lab.errors import LabError
 
 from .findings import printable
@@ -30,8 +34,7 @@ def call(
     seconds: float = 120,
 ) -> str:
     """What the program prints on stdout. It keeps the terminal, so Ctrl-C ends it too. Raises ``ProgramError``."""
-    if (path := shutil.which(program)) is None:
-        raise ProgramError(f"{program} is not installed, or not on PATH.")
+    path = _path_of(program)
     try:
         words = [path, *arguments]
         return run(
@@ -44,6 +47,24 @@ def call(
             raise ProgramError(f"{program} has not answered within {seconds:.0f} s.") from None
         reason = _reason(error.errors) or f"exit code {error.code}"
         raise ProgramError(f"{program} says: {reason}", error.errors, error.output) from None
+
+
+def show(
+    program: str, *arguments: str, environment: Mapping[str, str] | None = None, seconds: float | None = None
+) -> bool:
+    """Runs a program with its progress on the terminal, and returns whether it succeeded. Raises ``ProgramError``."""
+    say(f"$ {shlex.join([program, *arguments])}")
+    words, variables = [_path_of(program), *arguments], {**os.environ, **(environment or {})}
+    try:
+        return subprocess.call(words, stdin=subprocess.DEVNULL, env=variables, timeout=seconds) == 0
+    except subprocess.TimeoutExpired as error:
+        raise ProgramError(f"{program} has not finished within {error.timeout:.0f} s.") from None
+
+
+def _path_of(program: str) -> str:
+    if (path := shutil.which(program)) is None:
+        raise ProgramError(f"{program} is not installed, or not on PATH.")
+    return path
 
 
 def _reason(errors: str) -> str:

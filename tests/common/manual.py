@@ -60,7 +60,9 @@ NOT_HERE = {
         "only a stack with highAvailability has these; its own tests run them"
     ),
     r"sh /etc/redis/server\.sh ": "it is typed in a server's container; test_redis_roles.py runs it there",
-    r"eco2 setup --stack \w+$": "it asks questions; test_own_cluster.py answers them with flags",
+    r"pulumi refresh$": "it follows the deletion of a whole cluster, with which the lab also deletes its state",
+    r"pulumi login --local$": "it would change the login of this machine's user; tests set PULUMI_BACKEND_URL",
+    r"eco2 setup( --stack \w+)?$": "it asks questions; test_own_cluster.py answers them with flags",
     r"python3 -m venv ": "`make` has made the environment that the tests run in",
     r"cd deploy/prod && cp ": "an editor waits for people; test_destroy.py writes the file",
 }

@@ -15,7 +15,7 @@ EXAMPLE = "--stack dev"
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("--stack", required=True, type=stack_name, metavar="NAME", help="the stack, such as dev or prod")
+    add("--stack", default="dev", type=stack_name, metavar="NAME", help="the stack (default: dev)")
     add("--no-scan", action="store_true", help="do not send a scan, which costs two calls of the model")
     add("--photo", type=Path, metavar="FILE", help="scan this photo instead of the sample")
     add("--url", help="the API's address (default: a kubectl port-forward); set TOKEN to send an access token")

@@ -1,6 +1,7 @@
 """Prepare a stack's settings and images for `pulumi up`.
 
-Setup reads the cluster of the current kube context, and asks for what it cannot find out.
+Setup reads the cluster of the current kube context, and asks for what it cannot find out. On kind, k3d, minikube and
+Docker Desktop, it uses the built-in model and loads the images into the nodes, so you need no registry.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -24,7 +25,7 @@ EXAMPLE = "--stack dev --model builtin --registry ghcr.io/NAME"
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("--stack", required=True, type=stack_name, metavar="NAME", help="the stack, such as dev; created if missing")
+    add("--stack", default="dev", type=stack_name, metavar="NAME", help="the stack, created if missing (default: dev)")
     add("--yes", "-y", action="store_true", help="do not ask before building, pushing and writing")
     add("--dry-run", action="store_true", help="only show what would be done")
     add("--force", action="store_true", help="write the settings even if a check fails")
@@ -33,7 +34,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--set", action="append", metavar="KEY=VALUE", help="set any other stack setting that is not a secret")
 
     add = parser.add_argument_group("images").add_argument
-    add("--registry", metavar="HOST/PATH", help="the registry to which setup pushes the images that it builds")
+    add("--registry", metavar="HOST/PATH", help="push the images that setup builds here; optional on a local cluster")
     add("--rebuild", action="store_true", help="rebuild the stack's own images if their files have changed")
     about = "the architecture of nodes that do not exist yet: amd64, arm64 or amd64,arm64"
     add("--architecture", choices=ARCHITECTURES, metavar="NAMES", help=about)

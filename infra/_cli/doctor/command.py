@@ -7,6 +7,7 @@ from lab.console import say
 
 from ..checks import CONTEXT, check_all
 from ..findings import Finding, State, failed, warning
+from ..images.checks import with_one_warning
 from ..kubectl import Cluster, ClusterError
 from ..stack import Stack, load
 from . import deployed, snapshot, trial
@@ -35,7 +36,7 @@ def doctor(
 
 def examine(stack: Stack, cluster: Cluster, order: trial.Order | None) -> Iterator[Finding]:
     shared = check_all(stack, cluster)
-    yield from shared
+    yield from with_one_warning(stack, shared)
     if deployed.has_failed([one for one in shared if one.subject == CONTEXT]):
         return
     if not stack.is_deployed:

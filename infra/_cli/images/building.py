@@ -1,10 +1,7 @@
-"""Builds the images of a stack's own code with the user's Docker or Podman, and pushes them."""
+"""Builds the images of a stack's own code with the user's Docker or Podman, and pushes or loads them."""
 
 import platform
 import re
-import shlex
-import shutil
-import subprocess
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,9 +11,13 @@ from lab.console import say
 from lab.errors import LabError
 from lab.layout import Checkout
 
+from ...config.cluster import REQUIRED
+from ..kubectl import Cluster
 from ..stack import Stack
-from ..subprocesses import ProgramError, call
+from ..subprocesses import ProgramError, call, show
 from . import sources
+from .engines import engine_name, running_engine
+from .local import LocalCluster, recognise
 from .registry import Denied, Image, NotFound, NotLoggedIn, Reference, RegistryError, host_in, login_command, look_up
 
 UNBUILT = f"localhost/not-built-yet:0@sha256:{'0' * 64}"
@@ -24,9 +25,10 @@ UNBUILT = f"localhost/not-built-yet:0@sha256:{'0' * 64}"
 
 _APP_REPOSITORY = "eco2-app"
 _OWN_TAG = re.compile(r"(?:app|model)-([0-9a-f]{12})(?:-[a-z0-9]+)+")
+_LOADED_HOST = "localhost"
+"""Loaded images are named with this host, so that a node which lacks one never asks Docker Hub for it."""
 USUAL_PROCESSOR = "amd64"
 _MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
-_ENGINE_SECONDS = 30
 
 
 @dataclass(frozen=True)
@@ -62,14 +64,25 @@ class Build:
         return self.source.key
 
     def __str__(self) -> str:
-        return f"build {self.source.dockerfile} for {' and '.join(self.processors)}, and push it as {self.reference}"
+        return f"{self._what}, push it as {self.reference}, and write its digest into {self.key}"
+
+    @property
+    def _what(self) -> str:
+        return f"build {self.source.dockerfile} for {' and '.join(self.processors)}"
+
+    def is_done(self, image: str) -> bool:
+        """Whether ``image`` is what this build would make, and the nodes can still get it."""
+        try:
+            return image.startswith(f"{self.reference}@") and bool(look_up(Reference.parse(image)))
+        except RegistryError:
+            return False
 
     def run(self) -> str:
         """Returns NAME:TAG@DIGEST. Builds nothing if the registry has the tag. Raises ``LabError``."""
         if image := self._pushed():
             say(f"The registry has {self.reference} already.")
         else:
-            self._build_and_push(_engine())
+            self._run_steps(running_engine())
             image = look_up(Reference.parse(self.reference))
         if lacking := sorted(set(self.processors) - image.processors):
             raise LabError(
@@ -90,16 +103,13 @@ class Build:
         except RegistryError as error:
             raise LabError(f"{self.reference} cannot be pushed. {error}") from None
 
-    def _build_and_push(self, engine: str) -> None:
+    def _run_steps(self, engine: str) -> None:
         if engine == "podman" and len(self.processors) > 1:
             # Podman would add to the list that an earlier attempt has left.
             with suppress(ProgramError):
                 call(engine, "manifest", "rm", self.reference)
         for command, advice in self.steps(engine):
-            say(f"$ {shlex.join([engine, *command])}")
-            # Its progress goes straight to the terminal.
-            code = subprocess.call([shutil.which(engine) or engine, *command], stdin=subprocess.DEVNULL)
-            if code != 0:
+            if not show(engine, *command):
                 raise LabError(f"{engine} has failed for {self.reference}, as it says above. {advice}".strip())
 
     def steps(self, engine: str) -> Iterator[tuple[list[str], str]]:
@@ -132,6 +142,31 @@ class Build:
             yield ["push", *plain, image], to_push
 
 
+@dataclass(frozen=True)
+class LocalBuild(Build):
+    """A build whose image is loaded into the nodes of a local cluster."""
+
+    cluster: LocalCluster
+
+    def __str__(self) -> str:
+        return f"{self._what}, load it into {self.cluster} as {self.reference}, and write that name into {self.key}"
+
+    def is_done(self, image: str) -> bool:
+        return image == self.reference and self.cluster.has(image)
+
+    def run(self) -> str:
+        """Returns NAME:TAG, because a loaded image has no registry digest. Raises ``LabError``."""
+        if self.cluster.has(self.reference):
+            say(f"The nodes have {self.reference} already.")
+        else:
+            self._run_steps(self.cluster.engine())
+            self.cluster.load(self.reference)
+        return self.reference
+
+    def steps(self, engine: str) -> Iterator[tuple[list[str], str]]:
+        return ((words, advice) for words, advice in super().steps(engine) if words[0] == "build")
+
+
 def own_sources(stack: Stack) -> list[Source]:
     """Of the images that nobody publishes: Eco²'s app and model, and that of the project's Dockerfile."""
     app, found = Checkout.here().root / "app", []
@@ -155,24 +190,48 @@ def awaits_registry(stack: Stack) -> bool:
     return stack.is_eco2 and stack.has("awsClusterName") and stack.has("awsRepository") and not _ecr_repository(stack)
 
 
-def needs_registry(stack: Stack, rebuild: bool = False) -> bool:
-    """There is something to build, and only the user can say where it goes."""
-    return not awaits_registry(stack) and not all(_repository(stack, one, "") for one in _wanted(stack, rebuild))
+def is_loaded(image: str) -> bool:
+    """Whether this is the name of an image that setup has loaded into a local cluster."""
+    return image.startswith(f"{_LOADED_HOST}/") and _OWN_TAG.fullmatch(image.partition(":")[2]) is not None
 
 
-def has_work(stack: Stack, registry: str, rebuild: bool) -> bool:
+def loadable(stack: Stack, cluster: Cluster, processors: Collection[str]) -> LocalCluster | None:
+    """Returns a local cluster if the stack can run loaded images, which have no digest and one architecture."""
+    return recognise(cluster) if stack.get("imageDigests") != REQUIRED and len(processors) == 1 else None
+
+
+def needs_registry(stack: Stack, rebuild: bool = False, local: LocalCluster | None = None) -> list[str]:
+    """Returns the keys of the images that must be built, and for which only the user can name a registry."""
+    if local or awaits_registry(stack):
+        return []
+    return [one.key for one in _wanted(stack, rebuild, local) if not _repository(stack, one, "")]
+
+
+def has_work(stack: Stack, registry: str, rebuild: bool, local: LocalCluster | None) -> bool:
     """Whether this run of setup has an image to build."""
-    return bool(_wanted(stack, rebuild)) and (bool(registry) or not awaits_registry(stack))
+    return bool(_wanted(stack, rebuild, local)) and (bool(registry) or not awaits_registry(stack))
 
 
-def plan(stack: Stack, processors: Collection[str], registry: str = "", rebuild: bool = False) -> list[Build]:
-    """The missing images, or with ``rebuild`` all own ones. It asks no registry and no engine. Raises ``LabError``."""
-    builds, built_for = [], tuple(sorted(set(processors))) or (USUAL_PROCESSOR,)
-    for source in _wanted(stack, rebuild):
+def plan(
+    stack: Stack,
+    processors: Collection[str],
+    registry: str = "",
+    rebuild: bool = False,
+    local: LocalCluster | None = None,
+) -> list[Build]:
+    """Returns builds for the missing images, or with ``rebuild`` for all own ones. Raises ``LabError``.
+
+    An image is loaded into the ``local`` cluster unless the user or the stack names a registry for it.
+    """
+    builds, built_for = list[Build](), tuple(sorted(set(processors))) or (USUAL_PROCESSOR,)
+    for source in _wanted(stack, rebuild, local):
         if repository := _repository(stack, source, registry):
             reference = f"{repository}:{source.tag(built_for)}"
             Reference.parse(reference)
             builds.append(Build(source, reference, built_for))
+        elif local:
+            reference = f"{_LOADED_HOST}/{source.repository}:{source.tag(built_for)}"
+            builds.append(LocalBuild(source, reference, built_for, local))
         elif not awaits_registry(stack):
             raise LabError(f"{source.key} has to be built. Say where to push it: --registry HOST/PATH")
     return builds
@@ -186,18 +245,18 @@ def check_registry(registry: str) -> str:
             return prefix
     raise LabError(
         f"{registry!r} is no registry. Give its host and your path there, in lower case and without https:// or a tag, "
-        "such as ghcr.io/NAME, docker.io/NAME or localhost:5000."
+        "such as ghcr.io/NAME, docker.io/NAME or localhost:5001."
     )
 
 
-def engine_name() -> str:
-    """For a command that the user is to run."""
-    return "podman" if shutil.which("podman") and not shutil.which("docker") else "docker"
+def _wanted(stack: Stack, rebuild: bool, local: LocalCluster | None) -> list[Source]:
+    """A loaded image is wanted again if the cluster lacks it, for example because it has been recreated."""
 
+    def is_lost(image: str) -> bool:
+        return is_loaded(image) and not (local and local.has(image))
 
-def _wanted(stack: Stack, rebuild: bool) -> list[Source]:
     unset = missing(stack)
-    return [source for source in own_sources(stack) if rebuild or source.key in unset]
+    return [one for one in own_sources(stack) if rebuild or one.key in unset or is_lost(stack.get(one.key))]
 
 
 def _repository(stack: Stack, source: Source, registry: str) -> str:
@@ -213,28 +272,10 @@ def _repository(stack: Stack, source: Source, registry: str) -> str:
 def _present(stack: Stack, source: Source) -> Reference | None:
     """A name without a host may be that of an image which was loaded into the nodes: it does not go to Docker Hub."""
     image = stack.get(source.key)
-    return Reference.parse(image) if image != UNBUILT and host_in(image) else None
+    return Reference.parse(image) if image != UNBUILT and host_in(image) and not is_loaded(image) else None
 
 
 def _ecr_repository(stack: Stack) -> str:
     """From the resource: an update with --target need not write the stack's outputs."""
     made = (one for one in stack.resources if "eco2:registry:Registry$aws:ecr/repository:" in one.get("urn", ""))
     return next((str((one.get("outputs") or {}).get("repositoryUrl", "")) for one in made), "")
-
-
-def _engine() -> str:
-    """The first one that answers. Raises ``LabError``."""
-    silences = []
-    for engine in ("docker", "podman"):
-        try:
-            if engine == "docker" and "podman" in call(engine, "--version", seconds=_ENGINE_SECONDS).lower():
-                continue
-            call(engine, "info", seconds=_ENGINE_SECONDS)
-        except ProgramError as error:
-            silences.append(str(error).rstrip("."))
-        else:
-            return engine
-    raise LabError(
-        f"Neither Docker nor Podman answers ({'; '.join(silences)}). Start one of them, or build the image elsewhere "
-        "and name it with --image SETTING=NAME:TAG."
-    )

@@ -2,9 +2,10 @@
 
 import shlex
 import threading
-from collections.abc import Collection
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 
 import yaml
@@ -17,11 +18,14 @@ from ...library.checks import SettingsError
 from ...library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from ...library.monitoring.operator import RELOADER_FLAG
 from .. import manifests, program
-from ..findings import Finding, failed, full_key, ok, warning
+from ..findings import Finding, State, failed, full_key, ok, warning
+from ..kubectl import Cluster, ClusterError
 from ..program_code import calls
 from ..stack import Stack
 from . import building
-from .registry import Denied, Image, NotFound, Reference, RegistryError, login_command, look_up
+from .engines import engine_name
+from .local import LocalCluster
+from .registry import LOCALHOST_DOMAIN, Denied, Image, NotFound, Reference, RegistryError, login_command, look_up
 
 _RELOADER = "eco2:prometheusConfigReloaderImage"
 _OF_COMPONENTS = {
@@ -53,20 +57,84 @@ def needed(stack: Stack) -> list[str]:
     return list(dict.fromkeys([*own, *map(full_key, keys)]))
 
 
-def check_images(stack: Stack, processors: Collection[str]) -> list[Finding]:
+def running_images(stack: Stack, cluster: Cluster) -> set[str]:
+    """Returns the images that nodes have pulled for pods, as the pods name them. Only a deployed stack has any."""
+    found = set()
+    with suppress(ClusterError):
+        for pod in cluster.items("pods") if stack.is_deployed else ():
+            spec, status = pod["spec"], pod["status"]
+            states = (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
+            started = {one["name"] for one in states if one.get("imageID") and "waiting" not in one["state"]}
+            containers = (*spec.get("initContainers", ()), *spec["containers"])
+            found |= {one["image"] for one in containers if one.get("name") in started}
+    return found
+
+
+def check_images(
+    stack: Stack, processors: Collection[str], running: Collection[str] = (), local: LocalCluster | None = None
+) -> list[Finding]:
     """One finding for each. Its settings only add a digest, or hold the place of an image that cannot be pushed yet."""
     try:
         keys = needed(stack)
     except SettingsError:
         return [warning("images", "They are checked once the program takes the stack's settings.")]
-    return for_each(lambda key: _Check(stack, key, frozenset(processors)).finding(), keys, at_once=_AT_ONCE)
+    checks = [_Check(stack, key, frozenset(processors), running, local) for key in keys]
+    return for_each(_Check.finding, checks, at_once=_AT_ONCE)
+
+
+def check_localhost(stack: Stack, running: Collection[str]) -> Iterator[Finding]:
+    """Warns about registries such as localhost:5001, unless a node runs one of their images."""
+    chosen = {stack.get(key) for key in stack.config if _is_image(key)}
+    if hosts := sorted(_loopback_hosts(chosen) - _loopback_hosts(running)):
+        yield warning(
+            "registry",
+            f"On a node, {' and '.join(hosts)} is the node itself, not this machine. The nodes can pull from it only "
+            "if their container runtime maps this name to your registry.",
+        )
+
+
+def _loopback_hosts(images: Collection[str]) -> set[str]:
+    hosts = set()
+    for image in images:
+        with suppress(LabError):
+            reference = Reference.parse(image)
+            # Without a port, "localhost" marks an image that is in no registry. k3d maps NAME.localhost itself.
+            is_exempt = reference.host == "localhost" or reference.hostname.endswith(LOCALHOST_DOMAIN)
+            hosts |= {reference.host} if reference.is_local and not is_exempt else set()
+    return hosts
+
+
+def with_one_warning(stack: Stack, findings: Sequence[Finding]) -> list[Finding]:
+    """Replaces several warnings about images with one, which states each cause once."""
+    warnings = [one for one in findings if one.state is State.WARNING and _is_image(one.subject)]
+    if len(warnings) < 2:
+        return list(findings)
+    subjects = defaultdict(list)
+    for one in warnings:
+        subjects[one.text].append(one.subject)
+    text = " ".join(f"{', '.join(names)}: {cause}" for cause, names in subjects.items())
+    commands = dict.fromkeys(_setup(stack) if one.settings else one.command for one in warnings)
+    merged = warning("images", text, command=" && ".join(filter(None, commands)))
+    return [*(one for one in findings if one not in warnings), merged]
+
+
+def _is_image(key: str) -> bool:
+    return key.endswith(("Image", ":image"))
+
+
+def _setup(stack: Stack) -> str:
+    return f"eco2 setup --stack {shlex.quote(stack.name)}"
 
 
 @dataclass(frozen=True)
 class _Check:
+    """Warnings leave out the image's name where they can, so that those with the same cause can be merged."""
+
     stack: Stack
     key: str
     processors: frozenset[str]
+    running: Collection[str]
+    local: LocalCluster | None
 
     @property
     def _subject(self) -> str:
@@ -74,7 +142,7 @@ class _Check:
 
     @property
     def _setup(self) -> str:
-        return f"eco2 setup --stack {shlex.quote(self.stack.name)}"
+        return _setup(self.stack)
 
     @property
     def _source(self) -> building.Source | None:
@@ -89,7 +157,7 @@ class _Check:
         if not text:
             return self._unknown(text, "Its name is not known until its operator's manifest is pinned and can be read.")
         try:
-            return self._of(text, Reference.parse(text))
+            return self._of_loaded(text) if building.is_loaded(text) else self._of(text, Reference.parse(text))
         except LabError as error:
             return failed(self._subject, str(error))
 
@@ -99,8 +167,25 @@ class _Check:
             text = "It cannot be pushed until the stack has made its repository in ECR, which an update does alone."
             place = {} if self.stack.has(self.key) else {self.key: building.UNBUILT}
             return failed(self._subject, text, place, f"{registry} && {self._setup}")
-        where = " --registry HOST/PATH" if building.needs_registry(self.stack) else ""
+        where = " --registry HOST/PATH" if building.needs_registry(self.stack, local=self.local) else ""
         return failed(self._subject, "The image has not been built yet.", command=self._setup + where)
+
+    def _of_loaded(self, text: str) -> Finding:
+        if self.stack.get("imagePullPolicy") == "Always":
+            sentence = f"{text} is in no registry, but imagePullPolicy is Always."
+            return failed(self._subject, sentence, {"imagePullPolicy": "IfNotPresent"})
+        if not self.processors:
+            return warning(self._subject, "The image cannot be checked without the cluster's nodes.")
+        if text not in self.running:
+            if not self.local:
+                sentence = f"{text} was built for a local cluster, and this cluster needs a registry."
+                return failed(self._subject, sentence, command=f"{self._setup} --registry HOST/PATH")
+            try:
+                if not self.local.has(text):
+                    return failed(self._subject, f"{text} is missing in {self.local}.", command=self._setup)
+            except LabError as error:
+                return warning(self._subject, str(error))
+        return self._outdated(Reference.parse(text)) or ok(self._subject, f"{text} is loaded into the nodes.")
 
     def _of(self, text: str, reference: Reference) -> Finding:
         policy = self.stack.get("imagePullPolicy")
@@ -110,12 +195,12 @@ class _Check:
             image = look_up(reference)
         except NotFound as error:
             if policy == "IfNotPresent":
-                return self._unknown(text, f"{text} runs only on nodes that have it already: {error}")
+                return self._unknown(text, f"Only nodes that already have the image can run it: {error}")
             rebuild = f"{self._setup} --rebuild" if self._source else ""
             return failed(self._subject, f"{text} cannot be pulled: {error}", command=rebuild)
         except RegistryError as error:
-            login = login_command(reference.host, building.engine_name()) if isinstance(error, Denied) else ""
-            return self._unknown(text, f"{text} cannot be checked. {error}", login)
+            login = login_command(reference.host, engine_name()) if isinstance(error, Denied) else ""
+            return self._unknown(text, f"The image cannot be checked. {error}", login)
         return self._of_found(text, reference, image)
 
     def _of_found(self, text: str, reference: Reference, image: Image) -> Finding:
@@ -125,26 +210,35 @@ class _Check:
             return failed(self._subject, sentence, command=f"{self._setup} --rebuild" if self._source else "")
         if not reference.digest:
             restart = " With the digest, the next update restarts its pods." if self.stack.is_deployed else ""
-            sentence = f"{text} has no digest, so its tag may get another content.{restart}"
+            sentence = f"The image has no digest, so the content of its tag may change.{restart}"
             report = failed if self._lacks_required_digest(text) else warning
-            return report(self._subject, sentence, {self.key: f"{text}@{image.digest}"})
-        name = text.partition("@")[0]
-        return self._doubt(name, reference, image) or ok(self._subject, f"{name} is in its registry, by its digest.")
-
-    def _doubt(self, name: str, reference: Reference, image: Image) -> Finding | None:
-        if self._source and self._source.has_changed_since(reference.tag):
-            sentence = f"{name} was built from other files than those in {self._source.context}."
-            return warning(self._subject, sentence, command=f"{self._setup} --rebuild")
-        if newer := self._other_release(reference):
-            remove = f"pulumi config rm --stack {shlex.quote(self.stack.name)} {self.key}"
-            sentence = f"{name} is not of the operator's manifest, which names {newer}."
-            return warning(self._subject, sentence, command=f"{remove} && {self._setup}")
+            return self._unless_running(text, report(self._subject, sentence, {self.key: f"{text}@{image.digest}"}))
+        if outdated := self._outdated(reference):
+            return outdated
         if image.is_private and not self.stack.is_deployed and not reference.host.endswith(_OF_CLOUDS):
             return warning(
                 self._subject,
-                f"{name} needs a login, and the stack gives its pods none. Make the repository public, unless the "
+                "The image needs a login, and the stack gives its pods none. Make the repository public, unless the "
                 f"nodes have a login of their own for {reference.host}.",
             )
+        return ok(self._subject, f"{text.partition('@')[0]} is in its registry, by its digest.")
+
+    def _unless_running(self, text: str, finding: Finding) -> Finding:
+        """Drops a warning about an image that a node runs. Its settings stay, so setup still pins the digest."""
+        if finding.state is State.WARNING and text in self.running:
+            more = " It is not pinned to a digest." if finding.settings else ""
+            return replace(finding, state=State.OK, text=f"A node runs {text}.{more}", command="")
+        return finding
+
+    def _outdated(self, reference: Reference) -> Finding | None:
+        """Warns if the image no longer matches its source files or its operator's manifest."""
+        if self._source and self._source.has_changed_since(reference.tag):
+            sentence = f"The files in {self._source.context} have changed since the image was built."
+            return warning(self._subject, sentence, command=f"{self._setup} --rebuild")
+        if newer := self._other_release(reference):
+            remove = f"pulumi config rm --stack {shlex.quote(self.stack.name)} {self.key}"
+            sentence = f"The image has the tag {reference.tag}, but the operator's manifest names {newer}."
+            return warning(self._subject, sentence, command=f"{remove} && {self._setup}")
         return None
 
     def _other_release(self, reference: Reference) -> str:
@@ -160,7 +254,7 @@ class _Check:
         """The nodes may reach what this machine does not."""
         if self._lacks_required_digest(text):
             return failed(self._subject, f"{sentence} imageDigests requires its digest.", command=command)
-        return warning(self._subject, sentence, command=command)
+        return self._unless_running(text, warning(self._subject, sentence, command=command))
 
     def _lacks_required_digest(self, text: str) -> bool:
         return "@" not in text and self.stack.get("imageDigests") == REQUIRED

@@ -41,6 +41,9 @@ _ANSWER_SECONDS = 20
 _AUTHORITIES = ("/etc/docker/certs.d", "~/.docker/certs.d", "/etc/containers/certs.d", "~/.config/containers/certs.d")
 """Where Docker and Podman look for HOST/*.crt."""
 
+LOCALHOST_DOMAIN = ".localhost"
+"""Names in this domain mean this machine (RFC 6761). k3d uses them for its registries."""
+
 _loading = threading.Lock()
 
 
@@ -94,7 +97,11 @@ class Reference:
     @property
     def is_local(self) -> bool:
         """Its registry is on this machine. No other one may speak plain HTTP."""
-        return _is_loopback(re.sub(r":[0-9]+$", "", self.host).strip("[]"))
+        return _is_loopback(self.hostname)
+
+    @property
+    def hostname(self) -> str:
+        return re.sub(r":[0-9]+$", "", self.host).strip("[]").lower()
 
 
 @dataclass(frozen=True)
@@ -123,7 +130,8 @@ def look_up(reference: Reference) -> Image:
     """Asks without a login first, as a node would. What is found is kept. Raises ``RegistryError``."""
     try:
         with httpx.Client(
-            verify=_trust(reference.host),
+            verify=(trust := _trust(reference.host)),
+            mounts={f"all://*{LOCALHOST_DOMAIN}": _LoopbackTransport(verify=trust)},
             timeout=httpx.Timeout(_ANSWER_SECONDS, connect=_CONNECT_SECONDS),
             # A proxy would take localhost for itself.
             trust_env=not reference.is_local,
@@ -136,6 +144,22 @@ def look_up(reference: Reference) -> Image:
         raise NotLoggedIn(str(error)) from None
     except (ValueError, LookupError, TypeError, AttributeError):
         raise RegistryError(f"{reference.host} does not answer like a registry of images.") from None
+
+
+class _LoopbackTransport(httpx.HTTPTransport):
+    """Connects to localhost for NAME.localhost, which some systems do not resolve and others pass on to DNS."""
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        url, extensions = request.url.copy_with(host="localhost"), {"sni_hostname": request.url.host}
+        return super().handle_request(
+            httpx.Request(
+                request.method,
+                url,
+                headers=request.headers,
+                stream=request.stream,
+                extensions={**request.extensions, **extensions},
+            )
+        )
 
 
 def _with_any_login(repository: "_Repository") -> Image:
@@ -169,6 +193,7 @@ class _Repository:
         self._url = httpx.URL(f"https://{host}/v2/{reference.repository}/")
         self._login: Login | None = None
         self._authorization = ""
+        self._was_challenged = False
 
     def image(self, login: Login | None) -> Image:
         self._login, self._authorization = login, ""
@@ -188,6 +213,7 @@ class _Repository:
         answer = self._get(path)
         # A server to which the registry has redirected gets no login.
         if answer.status == 401 and answer.url.netloc == self._url.netloc and not self._authorization:
+            self._was_challenged = True
             self._authorization = self._authorize(answer.challenge)
             answer = self._get(path) if self._authorization else answer
         if answer.status == 404:
@@ -220,7 +246,7 @@ class _Repository:
         else:
             headers = {"Authorization": _basic(login)} if login else {}
             answer = self._ask("GET", realm.copy_merge_params(wish), headers=headers, follow_redirects=True)
-        granted = json.loads(self._body(answer, judges_login=answer.status == 401))
+        granted = json.loads(self._body(answer, judges_login=True))
         # httpx would put a token that cannot be a header into its error.
         if not re.fullmatch(r"[!-~]+", token := granted.get("token") or granted["access_token"]):
             raise ValueError
@@ -237,10 +263,18 @@ class _Repository:
 
     def _body(self, answer: _Answer, *, judges_login: bool) -> bytes:
         host = self.reference.host
+        if answer.status == 403 and not self._was_challenged:
+            if self.reference.is_local:
+                raise RegistryError(
+                    f"{host} answers 403 without asking for a login, so it may not be a registry. On macOS, AirPlay "
+                    "uses port 5000: run the registry on another port, such as 5001."
+                )
+            raise Denied(f"{host} answers 403: it does not have this name, or refuses this machine.")
         if answer.status in (401, 403):
             if self._login is None:
                 raise NotLoggedIn(f"{host} wants a login for this name, or does not have it, and none is stored.")
-            if judges_login:
+            # Some registries answer 403 for a missing tag, so only 401 shows that a login is bad.
+            if judges_login and answer.status == 401:
                 raise NotLoggedIn(f"{host} refuses the stored login, which may have expired.")
             raise Denied(f"{host} does not have this name, or does not show it to the stored login.")
         if answer.status == 429:
@@ -269,7 +303,7 @@ def _check_encryption(reference: Reference, url: httpx.URL) -> None:
 def _is_loopback(host: str) -> bool:
     with suppress(ValueError):
         return ip_address(host).is_loopback
-    return host == "localhost"
+    return host == "localhost" or host.endswith(LOCALHOST_DOMAIN)
 
 
 def _trust(host: str) -> ssl.SSLContext:

@@ -14,8 +14,9 @@ from ...library.checks import SettingsError
 from .. import checks
 from ..findings import Finding, State, full_key, printable
 from ..images import building
-from ..images.building import Build
-from ..images.registry import Reference, RegistryError, look_up
+from ..images.building import Build, LocalBuild
+from ..images.checks import with_one_warning
+from ..images.local import recognise
 from ..kubectl import Cluster
 from ..stack import Stack, load
 from ..stack_file import read
@@ -28,6 +29,12 @@ from .policy_file import PolicyFile
 from .questions import Questions, take_settings
 
 _PASSPHRASE = "PULUMI_CONFIG_PASSPHRASE"
+_ABOUT_PASSPHRASE = (
+    "\nPulumi encrypts the stack's secrets with a passphrase, which you choose when you create the stack. Keep it: the "
+    "secrets cannot be read without it.\n"
+    f"Setup and `pulumi up` ask for it each time, unless you set {_PASSPHRASE}, or put it into a file and set "
+    f"{_PASSPHRASE}_FILE to that file's path."
+)
 
 
 def setup(folder: Path, options: Options) -> int:
@@ -49,7 +56,7 @@ def run(stack: Stack, options: Options, asker: Asker) -> int:
     plan.expect_architectures(options.architecture)
     cluster = _reached(plan.stack)
     mend(plan, cluster, checks.OF_CLUSTER)
-    Questions(plan, options, asker).ask()
+    Questions(plan, options, asker, is_local=recognise(cluster) is not None).ask()
     builds = _builds(plan, cluster, options, asker)
     asker.insist()
     say("Checking the operators' manifests and the images ...")
@@ -95,35 +102,39 @@ def mend(plan: Plan, cluster: Cluster, by_subject: Mapping[str, checks.Check]) -
 
 
 def _builds(plan: Plan, cluster: Cluster, options: Options, asker: Asker) -> list[Build]:
-    has_work = building.has_work(plan.stack, options.registry, options.rebuild)
+    local = building.loadable(plan.stack, cluster, checks.processors_of(plan.stack, cluster))
+    has_work = building.has_work(plan.stack, options.registry, options.rebuild, local)
     if has_work and not checks.processors_of(plan.stack, cluster):
         question = "No node shows its processor architecture. For which one should the images be built?"
         flag, usual = f"--architecture {'|'.join(ARCHITECTURES)}", building.USUAL_PROCESSOR
         plan.expect_architectures(asker.text(question, flag, default=usual, choices=ARCHITECTURES))
     stack, registry = plan.stack, options.registry
-    if not registry and building.needs_registry(stack, options.rebuild):
-        question = "To which registry, such as ghcr.io/NAME, shall the images be pushed? The nodes pull them from it."
-        if not (registry := asker.text(question, "--registry HOST/PATH, or --app-image")):
-            return []
-    builds = building.plan(stack, checks.processors_of(stack, cluster), registry, options.rebuild)
-    return [build for build in builds if build.key not in plan.asked_for and not _is_done(build, stack.get(build.key))]
+    unplaced = [] if registry else building.needs_registry(stack, options.rebuild, local)
+    if unplaced and not (registry := _ask_for_registry(unplaced, cluster, asker)):
+        return []
+    builds = building.plan(stack, checks.processors_of(stack, cluster), registry, options.rebuild, local)
+    builds = [build for build in builds if build.key not in plan.asked_for and not build.is_done(stack.get(build.key))]
+    if any(isinstance(build, LocalBuild) for build in builds) and stack.get("imagePullPolicy") == "Always":
+        plan.choose("imagePullPolicy", "IfNotPresent", "Loading images into the nodes")
+    return builds
 
 
-def _is_done(build: Build, image: str) -> bool:
-    """The stack names what the build would make, and the registry still has it."""
-    try:
-        return image.startswith(f"{build.reference}@") and bool(look_up(Reference.parse(image)))
-    except RegistryError:
-        return False
+def _ask_for_registry(keys: Sequence[str], cluster: Cluster, asker: Asker) -> str:
+    question = "To which registry, such as ghcr.io/NAME, should setup push the images? The nodes pull them from it."
+    if recognise(cluster):
+        question = f"Images that need a digest (eco2:imageDigests) or two architectures cannot be loaded. {question}"
+    flags = ("--model-image" if key == "eco2:modelImage" else "--app-image" for key in keys)
+    return asker.text(question, f"--registry HOST/PATH, or {' and '.join(flags)}")
 
 
 def _remaining(stack: Stack, cluster: Cluster, builds: Sequence[Build]) -> tuple[list[Finding], str]:
     """What the checks say of the planned stack, and the commands that make its registry if it waits for that."""
     built = {build.key for build in builds}
     waiting = set(building.missing(stack)) - built if building.awaits_registry(stack) else set()
-    findings = checks.check_all(stack, cluster)
+    findings = checks.check_all(stack.with_settings({build.key: build.reference for build in builds}), cluster)
     awaited = next((finding.command for finding in findings if full_key(finding.subject) in waiting), "")
-    return [finding for finding in findings if full_key(finding.subject) not in built | waiting], awaited
+    findings = [finding for finding in findings if full_key(finding.subject) not in built | waiting]
+    return with_one_warning(stack, findings), awaited
 
 
 def _steps(plan: Plan, policies: PolicyFile, builds: Sequence[Build]) -> list[str]:
@@ -133,7 +144,7 @@ def _steps(plan: Plan, policies: PolicyFile, builds: Sequence[Build]) -> list[st
         steps += [f"Setup will write into {stack.file.name}:", *settings]
     if rules := policies.lines():
         steps += [f"Setup will tell the policies that you accept this, in {policies.path}:", *rules]
-    return steps + [f"Setup will {build}, and write its digest into {build.key}." for build in builds]
+    return steps + [f"Setup will {build}." for build in builds]
 
 
 def _refusal(stack: Stack, findings: Sequence[Finding], *, has_steps: bool) -> str:
@@ -176,6 +187,7 @@ def _passphrase(stack: Stack, options: Options, asker: Asker) -> dict[str, str]:
     is_new = "encryptionsalt" not in content
     if is_new and provider != "passphrase" and _is_in_pulumi_cloud(stack):
         return {}
+    say(_ABOUT_PASSPHRASE)
     passphrase = asker.passphrase(is_new=is_new)
     asker.insist()
     return {_PASSPHRASE: passphrase}

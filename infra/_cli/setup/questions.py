@@ -85,8 +85,8 @@ def _key(stack: Stack, name: str, flag: str) -> str:
 class Questions:
     """Each method asks only what the stack has not answered. They raise ``LabError`` and ``SettingsError``."""
 
-    def __init__(self, plan: Plan, options: Options, asker: Asker) -> None:
-        self._plan, self._options, self._asker = plan, options, asker
+    def __init__(self, plan: Plan, options: Options, asker: Asker, *, is_local: bool) -> None:
+        self._plan, self._options, self._asker, self._is_local = plan, options, asker, is_local
 
     def ask(self) -> None:
         if not self._plan.before.is_eco2:
@@ -112,8 +112,8 @@ class Questions:
     def _model(self) -> None:
         plan, options = self._plan, self._options
         is_external = options.model_key_file or any(map(plan.stack.is_chosen, (MODEL_KEY, "modelBaseUrl")))
-        if options.model_image and not plan.stack.is_chosen("model") and not is_external:
-            plan.choose("model", "builtin", "--model-image")
+        if (options.model_image or self._is_local) and not plan.stack.is_chosen("model") and not is_external:
+            plan.choose("model", "builtin", "--model")
         if not plan.stack.is_chosen("model") and not is_external:
             question = "Which model answers: the built-in one on the cluster's CPUs, or an external one with a key?"
             if not (kind := self._asker.text(question, "--model builtin|external", choices=flags.MODELS)):

@@ -66,6 +66,7 @@ class Described(Cluster):
     def __init__(self, version: str, api_address: str, api_port: int, **objects: list[Object]) -> None:
         super().__init__()
         self.version, self.forbidden, self.kubeconfig = version, set[str](), {}
+        self.current_context = "mine"
         self.nameserver, self.nameserver_of = "10.96.0.10", dict[str, str]()
         api = {"clusterIP": "10.96.0.1", "ports": [{"name": "https", "port": 443, "targetPort": api_port}]}
         servers = {"endpoints": [{"addresses": [api_address]}], "ports": [{"name": "https", "port": api_port}]}
@@ -120,7 +121,7 @@ class Described(Cluster):
             case ["version"]:
                 return json.dumps({"serverVersion": {"gitVersion": self.version}})
             case ["config", "current-context"]:
-                return "mine\n"
+                return f"{self.current_context}\n"
             case ["config", "view"]:
                 return json.dumps(self.kubeconfig)
             case ["auth", "can-i", _, resource]:
@@ -160,14 +161,33 @@ def bare(*nodes: Object) -> Described:
     return Described("v1.34.0", "172.18.0.2", 6443, nodes=list(nodes or [node("one")]), storageclasses=classes)
 
 
-def kind() -> Described:
-    return bare(node("kind-control-plane", provider="kind")).with_dns()
+def provided(name: str, provider_id: str, *taints: Object) -> Object:
+    one = node(name, *taints)
+    return one | {"spec": one["spec"] | {"providerID": provider_id}}
 
 
-def minikube() -> Described:
+def kind(name: str = "kind", engine: str = "docker", workers: int = 0) -> Described:
+    roles = {"control-plane": [CONTROL_TAINT] if workers else []}
+    roles |= {f"worker{number + 1 if number else ''}": [] for number in range(workers)}
+    nodes = (provided(f"{name}-{role}", f"kind://{engine}/{name}/{name}-{role}", *roles[role]) for role in roles)
+    return bare(*nodes).with_dns()
+
+
+def k3d(name: str = "k3s-default") -> Described:
+    return bare(*(provided(one, f"k3s://{one}") for one in (f"k3d-{name}-agent-0", f"k3d-{name}-server-0"))).with_dns()
+
+
+def minikube(profile: str = "minikube", processor: str = "arm64") -> Described:
     classes = [storage_class("standard", "k8s.io/minikube-hostpath", is_default=True)]
-    nodes = [node("minikube", processor="arm64")]
-    return Described("v1.33.1", "192.168.49.2", 8443, nodes=nodes, storageclasses=classes).with_dns()
+    one = node(profile, processor=processor)
+    one["metadata"]["labels"]["minikube.k8s.io/name"] = profile
+    return Described("v1.33.1", "192.168.49.2", 8443, nodes=[one], storageclasses=classes).with_dns()
+
+
+def docker_desktop(provisioner: str) -> Described:
+    cluster = kind("desktop", workers=1) if provisioner == "kind" else bare(node("docker-desktop")).with_dns()
+    cluster.current_context = "docker-desktop"
+    return cluster
 
 
 def k3s() -> Described:

@@ -22,6 +22,7 @@ class Pulumi:
         self.commands: list[tuple[str, ...]] = []
         self.passphrases: set[str] = set()
         self.refuses = ""
+        self.is_logged_in = True
 
     def __call__(self, program: str, *words: str, stdin: str = "", **more: Any) -> str:
         self.commands.append(words)
@@ -33,6 +34,9 @@ class Pulumi:
         match words:
             case ("version", *_):
                 return "v3.250.0\n"
+            case _ if not self.is_logged_in:
+                error = "error: PULUMI_ACCESS_TOKEN must be set for login during non-interactive CLI sessions"
+                raise ProgramError("no login", error)
             case ("whoami", *_):
                 return json.dumps({"user": "me", "url": "file://~"})
             case ("stack", "init", *_):

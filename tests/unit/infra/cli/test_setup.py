@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
+from infra._cli.images import building
 from infra._cli.images import checks as image_checks
 from infra._cli.images.building import Build
 from infra._cli.images.registry import Image
@@ -74,7 +75,7 @@ def user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pulumi: Any) -> User:
     (user.folder / "operator.yaml").write_text(json.dumps(OPERATOR))
     monkeypatch.setattr(Stack, "cluster", lambda _: user.cluster)
     monkeypatch.setattr(Build, "run", lambda build: user.built.append(build.key) or f"{build.reference}@{DIGEST}")
-    for module in (image_checks, setup):
+    for module in (image_checks, building):
         monkeypatch.setattr(module, "look_up", lambda _: Image(DIGEST, frozenset({"amd64"}), is_private=False))
     monkeypatch.setattr(questions, "keys_address", lambda issuer: f"{issuer}/keys")
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO()))

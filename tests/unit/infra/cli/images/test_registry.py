@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
@@ -80,6 +81,8 @@ def test_a_challenge_gives_back_its_parameters(parameters: dict[str, str]) -> No
 
 
 def test_only_this_machine_is_local() -> None:
+    assert Reference("k3d-registry.localhost:5001", "app").is_local
+    assert not Reference("notlocalhost:5001", "app").is_local
     hosts = ("localhost", "localhost:5000", "127.0.0.1:1", "[::1]:5000", "localhost.example", "10.0.0.1:5000")
     assert [Reference(host, "app").is_local for host in hosts] == [True, True, True, True, False, False]
 
@@ -220,6 +223,35 @@ def test_a_good_login_that_sees_nothing_is_not_called_bad(serve: Serve, tmp_path
     with pytest.raises(Denied) as denial:
         found(f"{registry.host}/app:1")
     assert not isinstance(denial.value, NotLoggedIn)
+
+
+def test_a_name_below_localhost_is_this_machine_without_dns(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
+    resolve = socket.getaddrinfo
+
+    def as_on_macos(host: str, *more: Any) -> Any:
+        if host != "localhost":
+            raise socket.gaierror(socket.EAI_NONAME, "nodename nor servname provided, or not known")
+        return resolve(host, *more)
+
+    port = serve(lambda *_: (200, {}, INDEX)).server.server_port
+    monkeypatch.setattr(socket, "getaddrinfo", as_on_macos)
+    assert found(f"k3d-registry.localhost:{port}/app:1").processors == {"amd64"}
+
+
+@pytest.mark.parametrize(("status", "is_bad"), [(401, True), (403, False)])
+def test_only_401_means_that_a_login_is_bad(serve: Serve, tmp_path: Path, status: int, is_bad: bool) -> None:
+    registry = serve(lambda _, login: (status if login else 401, {"WWW-Authenticate": "Basic"}, b""))
+    store(tmp_path, registry.host)
+    with pytest.raises(Denied) as denial:
+        found(f"{registry.host}/app:missing")
+    assert isinstance(denial.value, NotLoggedIn) == ("expired" in str(denial.value)) == is_bad
+
+
+def test_airplay_is_not_taken_for_a_registry_that_wants_a_login(serve: Serve) -> None:
+    airplay = serve(lambda *_: (403, {"Server": "AirTunes/770.8.1"}, b""))
+    with pytest.raises(RegistryError, match=r"AirPlay .* 5001") as error:
+        found(f"{airplay.host}/app:1")
+    assert not isinstance(error.value, Denied)
 
 
 def test_a_redirect_takes_no_login_along(serve: Serve, tmp_path: Path) -> None:
