@@ -10,7 +10,7 @@ from pathlib import Path
 from lab.errors import LabError
 
 _STACK_FILE = re.compile(r"Pulumi\.[^/]+\.yaml")
-"""It gets the image's name, so it cannot be a part of what the name follows from."""
+_POLICY_FILE = re.compile(r"policies/[^/]+\.json")
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 
 
@@ -70,8 +70,15 @@ def _files(context: Path, ignored: list[Ignored], below: str = "") -> Iterator[s
         if (context / path).is_dir() and not (context / path).is_symlink():
             if not all(one.has_all_below(path) for one in ignored):
                 yield from _files(context, ignored, f"{path}/")
-        elif not (_STACK_FILE.fullmatch(path) or all(one.has(path) for one in ignored)):
+        elif not (_is_written_by_setup(context, path) or all(one.has(path) for one in ignored)):
             yield path
+
+
+def _is_written_by_setup(context: Path, path: str) -> bool:
+    """Setup writes the image's name into these files, so the name cannot depend on them."""
+    if _POLICY_FILE.fullmatch(path):
+        return (context / "policies" / "PulumiPolicy.yaml").is_file()
+    return _STACK_FILE.fullmatch(path) is not None
 
 
 def _content(file: Path) -> bytes:

@@ -47,6 +47,7 @@ def test_a_folder_is_passed_over_only_if_all_in_it_is_ignored(rules: list[str], 
         ("data/other", False),
         (".venv/lib/a.py", False),
         ("Pulumi.dev.yaml", False),
+        ("policies/dev.json", True),
     ],
 )
 def test_the_checksum_follows_what_the_build_sees(tmp_path: Path, path: str, counts: bool) -> None:
@@ -57,6 +58,15 @@ def test_the_checksum_follows_what_the_build_sees(tmp_path: Path, path: str, cou
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(text)
     assert (checksum(one, one / "Dockerfile") != checksum(other, other / "Dockerfile")) == counts
+
+
+def test_the_settings_of_a_policy_pack_do_not_count(tmp_path: Path) -> None:
+    (tmp_path / "policies").mkdir()
+    for name in ("Dockerfile", "policies/PulumiPolicy.yaml"):
+        (tmp_path / name).touch()
+    before = checksum(tmp_path, tmp_path / "Dockerfile")
+    (tmp_path / "policies" / "dev.json").write_text("{}")
+    assert checksum(tmp_path, tmp_path / "Dockerfile") == before
 
 
 def test_a_file_counts_if_either_engine_sees_it(tmp_path: Path) -> None:
