@@ -10,6 +10,7 @@ from pathlib import Path
 
 from lab.errors import LabError
 
+from ..findings import printable
 from ..kubectl import Cluster, ClusterError, labels_of, name_of
 from ..subprocesses import ProgramError, call, show
 from .engines import running_engine
@@ -124,7 +125,9 @@ class _Minikube(LocalCluster):
         try:
             return set(call(self.tool, "image", "ls", f"--profile={self.name}").split())
         except ProgramError as error:
-            raise ProgramError(f"{error} (`minikube profile list` shows your clusters)") from None
+            # Its last lines are a box that asks for a bug report.
+            reason = re.search(r"Exiting due to .*", error.errors)
+            raise ProgramError(f"minikube says: {printable(reason[0])}" if reason else str(error)) from None
 
     def _import(self, image: str) -> None:
         self._import_archive(image, ["image", "load", f"--profile={self.name}"])

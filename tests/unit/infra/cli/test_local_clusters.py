@@ -27,6 +27,8 @@ from tests.unit.infra.cli import clusters
 from tests.unit.infra.cli.test_setup import DIGEST, NONE_YET, OPERATOR, User
 
 APP = r"localhost/eco2-app:app-[0-9a-f]{12}-amd64"
+NO_PROFILE = 'X Exiting due to MK_USAGE: loading profile: cluster "{}" does not exist\n* \n╭───╮\n│   │\n╰───╯\n'
+"""What minikube 1.38.1 prints, with a smaller box."""
 
 
 class Laptop:
@@ -69,11 +71,11 @@ class Laptop:
             case ["k3d", "image", "import", archive]:
                 _require(options.get("--cluster", "k3s-default") == self.name, "FATA[0000] failed to get cluster")
                 self._import(archive)
+            case ["minikube", *_] if (profile := options.get("--profile", "minikube")) != self.name:
+                _require(False, NO_PROFILE.format(profile))
             case ["minikube", "image", "load", archive]:
-                _require(options.get("--profile", "minikube") == self.name, "X Exiting due to MK_USAGE")
                 self._import(archive)
             case ["minikube", "image", "ls"]:
-                _require(options.get("--profile", "minikube") == self.name, "X Exiting due to MK_USAGE")
                 return "\n".join(set.union(*self.nodes.values()))
             case _:
                 raise AssertionError(f"unknown command: {words}")
@@ -254,7 +256,7 @@ def test_a_failed_import_is_an_error_whatever_the_exit_code(start: Start, which:
     [
         ("kind", "installed", {"docker"}, "needs kind .* not on PATH"),
         ("kind", "nodes", {}, "No such container: kind-control-plane.* --registry"),
-        ("minikube", "name", "other", "minikube profile list"),
+        ("minikube", "name", "other", 'cluster "shop" does not exist'),
         ("docker desktop", "system", "Ubuntu 24.04 LTS", "docker context use desktop-linux"),
     ],
 )
