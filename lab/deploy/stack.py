@@ -83,7 +83,8 @@ class Stack:
     def _install(self) -> dict[str, str]:
         """Put Pulumi and the operators' manifests in place; returns the lab's settings, which name the manifests."""
         self._drop_dead_locks()
-        self.workspace.install(["kubernetes"])
+        # Without the stand-in, Pulumi would download the AWS plugin because its SDK is installed.
+        self.workspace.install(["kubernetes", "aws"])
         return lab_values(self.image, self._manifest)
 
     def _manifest(self, tool: str) -> Path:

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from importlib.metadata import version
+from importlib import metadata
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,7 @@ from lab.commands import run
 from lab.deploy.official_pulumi import LANGUAGE_HOST, official_pulumi
 from lab.deploy.stack_file import merged, missing_secrets
 from lab.layout import Checkout
+from lab.pulumi.toolchains import NO_GUESSING
 
 PLUGIN = "pulumi-resource-"
 _STOP_SECONDS = 60
@@ -30,6 +31,8 @@ _FOR_ENGINE = {
     "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
     # With https_proxy set, Python's gRPC would call the engine through that proxy, and wait for ever.
     "no_grpc_proxy": "127.0.0.1",
+    # Projects of earlier releases name no toolchain, and the lab has always run them inside other repositories too.
+    NO_GUESSING: "true",
 }
 
 
@@ -199,7 +202,10 @@ class Workspace:
     def _install_plugin(self, package: str) -> None:
         """Put a plugin where the engine looks for installed ones: found on PATH, each costs a warning a run."""
         provider = f"{PLUGIN}{package}"
-        plugin = self._home / "plugins" / f"resource-{package}-v{version(f'pulumi-{package}')}" / provider
+        # A project's own environment also has this command, but may lack the AWS SDK.
+        if not (sdk := next(iter(metadata.distributions(name=f"pulumi-{package}")), None)):
+            return
+        plugin = self._home / "plugins" / f"resource-{package}-v{sdk.version}" / provider
         if official_pulumi():
             # Plugins of its own home are the user's; PATH is the one way left.
             plugin = self.checkout.programs / provider

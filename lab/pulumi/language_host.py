@@ -1,38 +1,33 @@
-"""The language host: runs Python programs and policy packs for the engine.
+"""The language host: installs and runs Python programs and policy packs for the engine.
 
-The official host is a Go program that comes with the Pulumi CLI as a download. This one runs everything on its own
-interpreter, and tells a policy pack nothing of its stack's configuration.
+The official host is a Go program that comes with the Pulumi CLI as a download. This one chooses a project's
+environment by the same rules (``toolchains``). It tells a policy pack nothing about its stack's configuration.
 """
 
-import asyncio
-import logging
+import json
 import os
-import runpy
 import subprocess
 import sys
 import threading
-import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from importlib import metadata
+from pathlib import Path
 from queue import SimpleQueue
-from types import SimpleNamespace
 from typing import Any
 
 import grpc
-import pulumi
-import pulumi.runtime.settings
-import pulumi.runtime.stack
 from google.protobuf import empty_pb2
 from pulumi.runtime.proto import language_pb2 as language
 from pulumi.runtime.proto import language_pb2_grpc, plugin_pb2
 
-from lab.pulumi.plugin import end_with_engine
+from lab.errors import LabError
+from lab.pulumi import plugin, program, toolchains
 
 THREADS = 16
-CALLS_PER_PARALLEL_STEP = 4
-"""Registering a resource makes several blocking calls, each of which takes a thread."""
 CHUNK_BYTES = 65536
+_WITHOUT_PLUGIN = ("pulumi-policy", "pulumi-esc-sdk")
 
 
 class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
@@ -41,84 +36,58 @@ class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
     def __init__(self, engine: str) -> None:
         self._engine = engine
         self._answers: SimpleQueue[Any] = SimpleQueue()
-        """Of ``Run``."""
+        """The answers to ``Run``."""
 
     def GetPluginInfo(self, request: Any, context: grpc.ServicerContext) -> Any:
         return plugin_pb2.PluginInfo()
 
     def About(self, request: Any, context: grpc.ServicerContext) -> Any:
-        return language.AboutResponse(executable=sys.executable, version=sys.version.split()[0])
+        with _toolchain(request.info, context) as toolchain:
+            executable, version = toolchain.evaluate("sys.executable, sys.version.split()[0]")
+            return language.AboutResponse(executable=executable, version=version)
 
     def GetRequiredPackages(self, request: Any, context: grpc.ServicerContext) -> Any:
-        # None: the engine then looks for a plugin when it is first needed, and tries to download none for an SDK which
-        # is installed but not used.
-        return language.GetRequiredPackagesResponse()
+        """Ask for the plugin of every installed SDK, even if the program does not use it."""
+        with _toolchain(request.info, context) as toolchain:
+            toolchain.ensure()
+            return language.GetRequiredPackagesResponse(packages=filter(None, map(_plugin_of, toolchain.packages())))
 
     def GetProgramDependencies(self, request: Any, context: grpc.ServicerContext) -> Any:
-        installed = sorted((one.name, one.version) for one in metadata.distributions())
+        with _toolchain(request.info, context) as toolchain:
+            installed = sorted((one.name, one.version) for one in toolchain.packages())
         return language.GetProgramDependenciesResponse(
             dependencies=[language.DependencyInfo(name=name, version=version) for name, version in installed]
         )
 
     def InstallDependencies(self, request: Any, context: grpc.ServicerContext) -> Iterator[Any]:
-        context.abort(grpc.StatusCode.UNIMPLEMENTED, "this language host installs nothing: use pip with the lock file")
-        return iter(())
+        with _toolchain(request.info, context, is_plugin=request.is_plugin) as toolchain:
+            for output in toolchain.install():
+                yield language.InstallDependenciesResponse(stdout=output.encode())
 
     def Run(self, request: Any, context: grpc.ServicerContext) -> Any:
-        threading.Thread(target=lambda: self._answers.put(self._run(request)), daemon=True).start()
-        return self._answers.get()
+        """Run a program, whose output goes to this process's."""
+        with _toolchain(request.info, context) as toolchain:
+            child = toolchain.start(plugin.__file__, program.__file__, self._engine, stdin=subprocess.PIPE)
+        threading.Thread(target=lambda: self._answers.put(_outcome(child, request)), daemon=True).start()
+        try:
+            return self._answers.get()
+        finally:
+            child.kill()
 
     def Cancel(self, request: Any, context: grpc.ServicerContext) -> Any:
-        """Wait for no program any longer. The engine ends this process next, and the program with it."""
+        """End the program. The engine ends this process next."""
         self._answers.put(language.RunResponse(bail=True))
         return empty_pb2.Empty()
 
-    def _run(self, request: Any) -> Any:
-        """Run a program, whose output is this process's, until every resource is registered."""
-        pulumi.runtime.settings.reset_options(
-            project=request.project,
-            stack=request.stack,
-            root_directory=request.info.root_directory,
-            parallel=request.parallel,
-            engine_address=self._engine,
-            monitor_address=request.monitor_address,
-            preview=request.dryRun,
-            organization=request.organization,
-        )
-        pulumi.runtime.set_all_config(dict(request.config), list(request.configSecretKeys))
-        entry_point = os.path.join(request.info.program_directory, request.info.entry_point)
-        sys.argv = [entry_point, *request.args]
-        os.chdir(request.pwd)
-
-        def program() -> None:
-            runpy.run_path(entry_point, run_name="__main__")
-
-        loop = asyncio.new_event_loop()
-        with ThreadPoolExecutor(max(request.parallel, 1) * CALLS_PER_PARALLEL_STEP) as calls:
-            loop.set_default_executor(calls)
-            try:
-                loop.run_until_complete(pulumi.runtime.run_in_stack(program))
-            except pulumi.RunError as error:
-                pulumi.log.error(str(error))
-            except (Exception, SystemExit) as error:
-                text = program_traceback(error, request.info.root_directory)
-                pulumi.log.error(f"Program failed with an unhandled exception:\n{text}")
-            else:
-                return language.RunResponse()
-        # The user has been told why.
-        return language.RunResponse(bail=True)
-
     def RunPlugin(self, request: Any, context: grpc.ServicerContext) -> Iterator[Any]:
         """Run a policy pack until the engine drops this call. The pack's first line on stdout says its port."""
-        module = [sys.executable, "-u", "-m", "lab.pulumi.policy_pack"]
-        environment = dict(entry.split("=", 1) for entry in request.env)
-        with subprocess.Popen(
-            [*module, *request.args, request.info.program_directory],
-            env=environment,
-            cwd=request.info.program_directory,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-        ) as pack:
+        with _toolchain(request.info, context, is_plugin=True) as toolchain:
+            pack = toolchain.start(
+                *(plugin.__file__, "pulumi.policy", *request.args, request.info.program_directory),
+                variables=dict(entry.split("=", 1) for entry in request.env),
+                stdout=subprocess.PIPE,
+            )
+        with pack:
             assert pack.stdout is not None
             context.add_callback(pack.terminate)
             while chunk := os.read(pack.stdout.fileno(), CHUNK_BYTES):
@@ -126,33 +95,41 @@ class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
         yield language.RunPluginResponse(exitcode=pack.returncode)
 
 
-def program_traceback(error: BaseException, root: str) -> str:
-    """The traceback from the first frame in the project's folder on: what lies above is how we got there."""
-    frames = traceback.extract_tb(error.__traceback__)
-    first = next((i for i, frame in enumerate(frames) if frame.filename.startswith(root + os.sep)), 0)
-    return "".join(traceback.format_exception(type(error), error, error.__traceback__, limit=first - len(frames)))
+@contextmanager
+def _toolchain(info: Any, context: grpc.ServicerContext, *, is_plugin: bool = False) -> Iterator[toolchains.Toolchain]:
+    """Yield the project's toolchain, and report its errors to the engine."""
+    try:
+        folders = Path(info.root_directory), Path(info.program_directory)
+        yield toolchains.resolve(*folders, dict(info.options.items()), is_plugin=is_plugin)
+    except (LabError, OSError) as error:
+        context.abort(grpc.StatusCode.UNKNOWN, str(error))
 
 
-def wait_for_outputs_at_once() -> None:
-    """The SDK waits until the first of the program's outputs is there, and then begins anew with the thousands left.
+def _outcome(child: subprocess.Popen[bytes], request: Any) -> Any:
+    child.communicate(request.SerializeToString())
+    if child.returncode in (0, program.REPORTED):
+        return language.RunResponse(bail=child.returncode == program.REPORTED)
+    return language.RunResponse(error=f"the program exited with code {child.returncode}")
 
-    That is a quarter of all that the program does. Waiting until all are there, or one has failed, comes to the same.
-    """
-    vars(pulumi.runtime.stack)["asyncio"] = SimpleNamespace(**{**vars(asyncio), "wait": _wait_for_all})
 
-
-async def _wait_for_all(tasks: Iterable[asyncio.Task[Any]], **_: object) -> tuple[set[Any], set[Any]]:
-    return await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
+def _plugin_of(package: metadata.Distribution) -> Any:
+    """Return the resource plugin that an installed package needs, or None."""
+    name = package.name.lower().replace("_", "-")
+    file = Path(str(package.locate_file(f"{name.replace('-', '_')}/pulumi-plugin.json")))
+    declared = json.loads(file.read_text()) if file.is_file() else {"resource": name.startswith("pulumi-")}
+    if name in _WITHOUT_PLUGIN or not declared.get("resource"):
+        return None
+    return language.PackageDependency(
+        kind="resource",
+        name=declared.get("name") or name.removeprefix("pulumi-"),
+        version="v" + (declared.get("version") or package.version).removeprefix("v"),
+        server=declared.get("server", ""),
+    )
 
 
 def main() -> None:
     """Serve the engine, whose address is the last argument, until it ends this process."""
-    end_with_engine()
-    wait_for_outputs_at_once()
-    # The SDK tells the engine of several steps of each resource, by calls that it waits for and only --debug shows.
-    vars(pulumi.log)["debug"] = lambda *_, **__: None
-    # A failed resource leaves futures that nobody will ever await; asyncio would complain about each of them.
-    logging.getLogger("asyncio").setLevel(logging.CRITICAL)
+    plugin.end_with_engine()
     server = grpc.server(ThreadPoolExecutor(THREADS))
     language_pb2_grpc.add_LanguageRuntimeServicer_to_server(LanguageHost(sys.argv[-1]), server)
     port = server.add_insecure_port("127.0.0.1:0")

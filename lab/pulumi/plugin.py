@@ -1,10 +1,15 @@
 """The life of a plugin process, which the engine starts and asks to end with SIGINT.
 
 It must end at once and in silence then: the engine waits for it, and shows the user what it prints.
+
+The language host also runs this file as a script in a project's environment, so it imports only the standard library.
+The first argument is the module or the file to run.
 """
 
 import os
+import runpy
 import signal
+import sys
 import threading
 import time
 
@@ -12,7 +17,7 @@ ORPHAN_CHECK_SECONDS = 1.0
 
 
 def end_with_engine() -> None:
-    """End this process when the engine asks for it, and within a second of the engine's death."""
+    """End this process when the engine asks for it, and within a second of its parent's death."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     engine = os.getppid()
 
@@ -22,3 +27,13 @@ def end_with_engine() -> None:
         os._exit(1)
 
     threading.Thread(target=watch, name="engine", daemon=True).start()
+
+
+if __name__ == "__main__":
+    end_with_engine()
+    own_folder = os.path.dirname(os.path.realpath(sys.argv.pop(0)))
+    sys.path[:] = [folder for folder in sys.path if folder != own_folder]
+    if sys.argv[0].endswith(".py"):
+        runpy.run_path(sys.argv[0], run_name="__main__")
+    else:
+        runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -88,7 +88,7 @@ def stack(tmp_path: Path) -> Iterator[Stack]:
     (project / "__main__.py").write_text(PROGRAM)
     with scratch(Checkout(ROOT)) as place:
         workspace = Workspace(place, "prod", {**engine(place), "pulumi-resource-aws": plugin})
-        workspace.install(["aws"])
+        workspace.install(["kubernetes", "aws"])
         made = Stack(workspace, project, groups)
         made.run("pulumi stack init prod --no-select")
         made.configure()

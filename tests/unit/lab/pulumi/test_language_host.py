@@ -5,6 +5,7 @@ import inspect
 import os
 import subprocess
 import sys
+from importlib.metadata import version
 from types import ModuleType
 
 import grpc
@@ -15,7 +16,7 @@ from pulumi.runtime.proto import language_pb2 as language
 from pulumi.runtime.proto import language_pb2_grpc
 
 from lab.layout import Checkout
-from lab.pulumi.language_host import program_traceback, wait_for_outputs_at_once
+from lab.pulumi.program import program_traceback, wait_for_outputs_at_once
 
 
 @pytest.fixture(scope="module")
@@ -28,19 +29,31 @@ def host():
         process.terminate()
 
 
-def test_it_names_the_installed_packages(host):
-    answer = host.GetProgramDependencies(language.GetProgramDependenciesRequest())
+def project(folder, virtualenv=sys.prefix):
+    info = language.ProgramInfo(root_directory=str(folder), program_directory=str(folder), entry_point=".")
+    info.options.update({"toolchain": "pip", "virtualenv": virtualenv})
+    return info
+
+
+def test_it_names_the_installed_packages(host, tmp_path):
+    answer = host.GetProgramDependencies(language.GetProgramDependenciesRequest(info=project(tmp_path)))
     assert "pulumi" in [one.name for one in answer.dependencies]
 
 
-def test_it_says_what_installs_packages(host):
-    with pytest.raises(grpc.RpcError, match="use pip with the lock file"):
-        list(host.InstallDependencies(language.InstallDependenciesRequest()))
+def test_it_asks_for_the_plugin_of_every_installed_sdk(host, tmp_path):
+    answer = host.GetRequiredPackages(language.GetRequiredPackagesRequest(info=project(tmp_path)))
+    wanted = {name: f"v{version(f'pulumi-{name}')}" for name in ("aws", "kubernetes")}
+    assert {one.name: one.version for one in answer.packages} == wanted
+
+
+def test_a_program_does_not_run_without_its_environment(host, tmp_path):
+    with pytest.raises(grpc.RpcError, match="missing is not a virtual environment"):
+        host.Run(language.RunRequest(info=project(tmp_path, "missing")))
 
 
 def test_what_a_policy_pack_prints_reaches_the_engine_with_its_exit_code(host, tmp_path):
     (tmp_path / "__main__.py").write_text("print(7)\nraise SystemExit(3)\n")
-    info = language.ProgramInfo(program_directory=str(tmp_path))
+    info = project(tmp_path)
     environment = [f"{name}={value}" for name, value in os.environ.items()]
     request = language.RunPluginRequest(kind="analyzer", info=info, args=["127.0.0.1:1"], env=environment)
     answers = list(host.RunPlugin(request))
@@ -50,7 +63,7 @@ def test_what_a_policy_pack_prints_reaches_the_engine_with_its_exit_code(host, t
 
 def test_an_interrupted_program_is_waited_for_no_longer(host, tmp_path):
     (tmp_path / "__main__.py").write_text("import time\ntime.sleep(60)\n")
-    info = language.ProgramInfo(root_directory=str(tmp_path), program_directory=str(tmp_path), entry_point=".")
+    info = project(tmp_path)
     host.Cancel(empty_pb2.Empty())
     answer = host.Run(language.RunRequest(info=info, pwd=str(tmp_path), monitor_address="127.0.0.1:1"), timeout=30)
     assert answer.bail, "the engine would take what has not been registered yet for removed from the program"

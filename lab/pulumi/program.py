@@ -1,0 +1,88 @@
+"""Runs a Pulumi program for the language host, which sends the engine's request on stdin.
+
+This file runs in the project's environment, so it imports only the standard library and Pulumi's SDK.
+"""
+
+import asyncio
+import logging
+import os
+import runpy
+import sys
+import traceback
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+from typing import Any
+
+import pulumi
+import pulumi.runtime.settings
+import pulumi.runtime.stack
+from pulumi.runtime.proto import language_pb2 as language
+
+REPORTED = 32
+"""The exit code of a program that has failed and has already told the user why."""
+CALLS_PER_PARALLEL_STEP = 4
+"""Registering a resource makes several blocking calls, each of which takes a thread."""
+
+
+def run(request: Any, engine: str) -> int:
+    """Run the program until every resource is registered, and return the exit code."""
+    pulumi.runtime.settings.reset_options(
+        project=request.project,
+        stack=request.stack,
+        root_directory=request.info.root_directory,
+        parallel=request.parallel,
+        engine_address=engine,
+        monitor_address=request.monitor_address,
+        preview=request.dryRun,
+        organization=request.organization,
+    )
+    pulumi.runtime.set_all_config(dict(request.config), list(request.configSecretKeys))
+    entry_point = os.path.join(request.info.program_directory, request.info.entry_point)
+    sys.argv = [entry_point, *request.args]
+    os.chdir(request.pwd)
+
+    def program() -> None:
+        runpy.run_path(entry_point, run_name="__main__")
+
+    loop = asyncio.new_event_loop()
+    with ThreadPoolExecutor(max(request.parallel, 1) * CALLS_PER_PARALLEL_STEP) as calls:
+        loop.set_default_executor(calls)
+        try:
+            loop.run_until_complete(pulumi.runtime.run_in_stack(program))
+        except pulumi.RunError as error:
+            pulumi.log.error(str(error))
+        except (Exception, SystemExit) as error:
+            text = program_traceback(error, request.info.root_directory)
+            pulumi.log.error(f"Program failed with an unhandled exception:\n{text}")
+        else:
+            return 0
+    return REPORTED
+
+
+def program_traceback(error: BaseException, root: str) -> str:
+    """The traceback from the first frame in the project's folder on: what lies above is how we got there."""
+    frames = traceback.extract_tb(error.__traceback__)
+    first = next((i for i, frame in enumerate(frames) if frame.filename.startswith(root + os.sep)), 0)
+    return "".join(traceback.format_exception(type(error), error, error.__traceback__, limit=first - len(frames)))
+
+
+def wait_for_outputs_at_once() -> None:
+    """The SDK waits until the first of the program's outputs is there, and then begins anew with the thousands left.
+
+    That is a quarter of all that the program does. Waiting until all are there, or one has failed, comes to the same.
+    """
+    vars(pulumi.runtime.stack)["asyncio"] = SimpleNamespace(**{**vars(asyncio), "wait": _wait_for_all})
+
+
+async def _wait_for_all(tasks: Iterable[asyncio.Task[Any]], **_: object) -> tuple[set[Any], set[Any]]:
+    return await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
+
+
+if __name__ == "__main__":
+    wait_for_outputs_at_once()
+    # The SDK tells the engine of several steps of each resource, by calls that it waits for and only --debug shows.
+    vars(pulumi.log)["debug"] = lambda *_, **__: None
+    # A failed resource leaves futures that nobody will ever await; asyncio would complain about each of them.
+    logging.getLogger("asyncio").setLevel(logging.CRITICAL)
+    sys.exit(run(language.RunRequest.FromString(sys.stdin.buffer.read()), engine=sys.argv[1]))

@@ -1,0 +1,160 @@
+"""Chooses and fills a project's Python environment by the rules of Pulumi's official language host.
+
+The rules are those of ``sdk/python/toolchain`` in Pulumi 3.250. Unlike the official host, this one does not convert a
+``requirements.txt`` for uv or Poetry.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from importlib import metadata
+from pathlib import Path
+from typing import Any
+
+from lab.commands import run
+from lab.errors import LabError
+
+NO_GUESSING = "ECO2_LAB_IGNORE_LOCK_FILES"
+"""If this variable is set, lock files do not decide the toolchain of a project that names none."""
+
+
+@dataclass(frozen=True)
+class Toolchain(ABC):
+    """Every method raises ``LabError`` if the project's environment cannot be used."""
+
+    folder: Path
+    """The program's folder, which is not the project's if ``Pulumi.yaml`` has a ``main``."""
+    virtualenv: Path | None
+
+    @abstractmethod
+    def install(self) -> Iterator[str]:
+        """Install the project's requirements, and yield the output of each step."""
+
+    @abstractmethod
+    def ensure(self) -> None:
+        """Prepare the environment before a preview or an update."""
+
+    def packages(self) -> list[metadata.Distribution]:
+        """Return the packages that the program can import."""
+        return list(metadata.distributions(path=self.evaluate("[*filter(None, sys.path)]")))
+
+    def evaluate(self, expression: str) -> Any:
+        """Return the value of an expression in the environment's Python, where ``sys`` is imported."""
+        return json.loads(run([self._python(), "-c", f"import json, sys; print(json.dumps(({expression})))"]))
+
+    def start(
+        self,
+        *arguments: str,
+        variables: Mapping[str, str] = os.environ,
+        stdin: int = subprocess.DEVNULL,
+        stdout: int | None = None,
+    ) -> subprocess.Popen[bytes]:
+        """Start the environment's Python, with the environment activated."""
+        if self.virtualenv:
+            path = f"{self.virtualenv / 'bin'}:{variables.get('PATH', '')}"
+            variables = {**variables, "PATH": path, "VIRTUAL_ENV": str(self.virtualenv)}
+        command = [self._python(), "-u", *arguments]
+        return subprocess.Popen(command, cwd=self.folder, env=variables, stdin=stdin, stdout=stdout)
+
+    def _python(self) -> str:
+        if not self.virtualenv:
+            return _python_on_path()
+        if not (python := self.virtualenv / "bin" / "python").is_file():
+            raise LabError(f"{self.virtualenv} is not a virtual environment. Run `pulumi install` to create it")
+        return str(python)
+
+
+class Pip(Toolchain):
+    def install(self) -> Iterator[str]:
+        if self.virtualenv:
+            yield f"Creating the virtual environment {self.virtualenv} ...\n"
+            run([_python_on_path(), "-m", "venv", self.virtualenv], keeps_terminal=True)
+        yield self._install("--upgrade", "pip", "setuptools", "wheel")
+        if (self.folder / "requirements.txt").exists():
+            yield f"Installing {self.folder / 'requirements.txt'} ...\n"
+            yield self._install("--requirement", "requirements.txt")
+
+    def ensure(self) -> None:
+        """Install only into a missing or empty folder. An outdated environment stays as it is."""
+        if self.virtualenv and not any(self.virtualenv.glob("*")):
+            list(self.install())
+
+    def packages(self) -> list[metadata.Distribution]:
+        """The official host runs ``pip list``. This is faster, and needs pip too."""
+        packages = super().packages()
+        if not any(one.name == "pip" for one in packages):
+            raise LabError(f"{self._python()} has no pip, which the toolchain pip needs to list packages. Install pip")
+        return packages
+
+    def _install(self, *arguments: str) -> str:
+        return run([self._python(), "-m", "pip", "install", *arguments], cwd=self.folder, keeps_terminal=True)
+
+
+class Uv(Toolchain):
+    def install(self) -> Iterator[str]:
+        yield self._sync()
+
+    def ensure(self) -> None:
+        self._sync("--inexact")
+
+    def _sync(self, *options: str) -> str:
+        environment = {"UV_PROJECT_ENVIRONMENT": str(self.virtualenv)}
+        return run([_program("uv"), "sync", *options], cwd=self.folder, environment=environment, keeps_terminal=True)
+
+
+class Poetry(Toolchain):
+    def install(self) -> Iterator[str]:
+        yield run([_program("poetry"), "install", "--no-ansi"], cwd=self.folder, keeps_terminal=True)
+
+    def ensure(self) -> None:
+        try:
+            self._python()
+        except LabError:
+            list(self.install())
+
+    def _python(self) -> str:
+        return str(Path(run([_program("poetry"), "env", "info", "--path"], cwd=self.folder).strip(), "bin", "python"))
+
+
+def resolve(root: Path, folder: Path, options: Mapping[str, Any], *, is_plugin: bool = False) -> Toolchain:
+    """Return the toolchain for a project in ``root``, whose program is in ``folder``. Raises ``LabError``."""
+    named = options.get("virtualenv", "")
+    if not isinstance(named, str):
+        raise LabError(f"the runtime option virtualenv is {named!r}. It must be the path of a folder")
+    if is_plugin and options.get("toolchain") == "pip":
+        named = named or "venv"
+    virtualenv = Path(os.path.normpath(root / named)) if named else None
+    match options.get("toolchain") or _guessed(folder):
+        case "pip":
+            return Pip(folder, virtualenv)
+        case "uv":
+            project = _folder_with("uv.lock", folder) or _folder_with("pyproject.toml", folder) or folder
+            return Uv(folder, virtualenv or project / ".venv")
+        case "poetry":
+            return Poetry(folder, None)
+        case other:
+            raise LabError(f"the runtime option toolchain is {other!r}. It must be pip, poetry or uv")
+
+
+def _guessed(folder: Path) -> str:
+    """A lock file in any parent folder counts, even if it belongs to another project."""
+    locked = (name for name in ("uv", "poetry") if _folder_with(f"{name}.lock", folder))
+    return "pip" if os.environ.get(NO_GUESSING) else next(locked, "pip")
+
+
+def _folder_with(file: str, start: Path) -> Path | None:
+    return next((folder for folder in (start, *start.parents) if (folder / file).exists()), None)
+
+
+def _python_on_path() -> str:
+    return _program(os.environ.get("PULUMI_PYTHON_CMD") or ("python3" if shutil.which("python3") else "python"))
+
+
+def _program(name: str) -> str:
+    if not (found := shutil.which(name)):
+        raise LabError(f"the project's toolchain needs {name}, which is not on PATH. Install it")
+    return found

@@ -1,0 +1,53 @@
+"""The lab's language host chooses an environment as the official one does."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from lab.errors import LabError
+from lab.pulumi.toolchains import NO_GUESSING, Pip, Poetry, Uv, resolve
+
+
+def test_a_lock_file_in_a_parent_folder_decides_unless_the_project_names_a_toolchain(tmp_path, monkeypatch):
+    root, program = tmp_path / "deploy", tmp_path / "deploy" / "stacks"
+    assert resolve(root, program, {}) == Pip(program, None)
+    (tmp_path / "poetry.lock").touch()
+    assert resolve(root, program, {"virtualenv": "own"}) == Poetry(program, None)
+    (tmp_path / "uv.lock").touch()
+    assert resolve(root, program, {}) == Uv(program, tmp_path / ".venv")
+    assert resolve(root, program, {"virtualenv": "own"}) == Uv(program, root / "own")
+    assert resolve(root, program, {"toolchain": "pip", "virtualenv": "own"}) == Pip(program, root / "own")
+    monkeypatch.setenv(NO_GUESSING, "true")
+    assert resolve(root, program, {}) == Pip(program, None)
+
+
+def test_a_policy_pack_that_names_pip_does_not_get_the_python_on_path(tmp_path):
+    with pytest.raises(LabError, match="venv is not a virtual environment"):
+        resolve(tmp_path, tmp_path, {"toolchain": "pip"}, is_plugin=True).start("-c", "pass")
+
+
+@pytest.mark.parametrize("options", [{"toolchain": "conda"}, {"virtualenv": True}])
+def test_a_wrong_option_is_named(tmp_path, options):
+    with pytest.raises(LabError, match=f"option {next(iter(options))} is"):
+        resolve(tmp_path, tmp_path, options)
+
+
+def test_an_environment_without_pip_is_neither_filled_nor_listed(tmp_path):
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path / "own"], check=True)
+    toolchain = resolve(tmp_path, tmp_path, {"virtualenv": "own"})
+    toolchain.ensure()
+    with pytest.raises(LabError, match="has no pip"):
+        toolchain.packages()
+
+
+def test_uv_runs_a_project_in_the_environment_of_the_surrounding_one(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent))
+    monkeypatch.setenv("UV_OFFLINE", "true")
+    (tmp_path / "pyproject.toml").write_text('[project]\nname = "theirs"\nversion = "1"\n')
+    (tmp_path / "deploy").mkdir()
+    subprocess.run(["uv", "lock"], cwd=tmp_path, check=True)
+    toolchain = resolve(tmp_path / "deploy", tmp_path / "deploy", {})
+    toolchain.ensure()
+    assert toolchain.evaluate("sys.prefix") == str(tmp_path / ".venv")
