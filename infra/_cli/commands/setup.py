@@ -66,6 +66,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:
+    from ..requirements import install
     from ..setup.command import setup
 
+    if not arguments.dry_run:
+        install(checkout.folder)
     return setup(checkout.folder, Options.of(arguments))

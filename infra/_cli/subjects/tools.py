@@ -6,8 +6,9 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from lab.layout import OLDEST_PULUMI
+from lab.layout import OLDEST_PULUMI, Checkout
 
+from .. import requirements
 from ..findings import Finding, failed, ok, warning
 from ..kubectl import Cluster, ClusterError
 from ..stack import Stack
@@ -31,13 +32,17 @@ def _shown(version: tuple[int, ...]) -> str:
 
 def check_python(stack: Stack) -> Finding:
     """Pulumi runs the program with the project's virtualenv, or else with the Python on PATH."""
+    if problem := requirements.other_version(Checkout.here(), stack.folder):
+        return warning("python", problem)
+    if virtualenv := requirements.outdated(stack.folder):
+        return warning("python", f"{virtualenv} lacks the project's version of Eco². Run `pulumi install`.")
     runtime = read(stack.folder / "Pulumi.yaml").get("runtime")
     options = (runtime.get("options") if isinstance(runtime, dict) else None) or {}
     if (own := options.get("virtualenv")) and not (stack.folder / own).is_dir():
-        return warning("python", f"Pulumi.yaml names the virtualenv {own}, which does not exist. Install into it.")
+        return warning("python", f"Pulumi.yaml names the virtualenv {own}, which is missing. Run `pulumi install`.")
     on_path = shutil.which("python" if sys.platform == "win32" else "python3")
     if not options and (on_path is None or Path(on_path).parent != Path(sys.executable).parent):
-        text = f"Pulumi would run {on_path or 'no Python'}. Activate the environment {sys.prefix}, which has Eco²."
+        text = f"Pulumi would run {on_path or 'no Python'}. Run `eco2 init --update`, or activate {sys.prefix}."
         return warning("python", text)
     return ok("python", f"Python is {_shown(sys.version_info[:3])}.")
 
