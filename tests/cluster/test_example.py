@@ -20,7 +20,7 @@ from tests.certificates import Authority
 from tests.cluster.clients import Stack
 from tests.cluster.monitoring import Prometheus
 from tests.common.clients import ROOT, Json, wait_for
-from tests.common.package import Package, built_wheel
+from tests.common.package import Tool, built_wheel
 
 INSPECT = "kubectl -n shop exec deployment/shop-worker-default -- celery inspect ping"
 LAUNCHED = "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery inspect ping"
@@ -90,7 +90,7 @@ for name, broker in {"stock": shared, "vault": secure}.items():
 class Shop:
     """The example's project, with its lab up."""
 
-    package: Package
+    package: Tool
     said: str = ""
     """What the last ``eco2 up`` has printed."""
 
@@ -134,7 +134,7 @@ class Shop:
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Its lab takes the place of the one that the other tests had."""
     place = tmp_path_factory.mktemp("package")
-    made = Shop(Package(place, built_wheel(place)))
+    made = Shop(Tool(place, built_wheel(place)))
     made.package.typed("eco2 down")
     made.package.typed("eco2 init shop --example celery")
     try:

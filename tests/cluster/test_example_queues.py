@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.common.clients import wait_for
-from tests.common.package import Package, built_wheel
+from tests.common.package import Tool, built_wheel
 
 pytestmark = pytest.mark.long
 
@@ -18,16 +18,16 @@ LOOK = "kubectl -n shop logs deployment/orders-paid"
 
 
 @pytest.fixture
-def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Package]:
+def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Tool]:
     """Its lab takes the place of the one that the other tests had."""
     place = tmp_path_factory.mktemp("package")
-    installed = Package(place, built_wheel(place))
+    installed = Tool(place, built_wheel(place))
     installed.typed("eco2 down")
     yield installed
     installed.typed("eco2 down")
 
 
-def test_a_message_in_one_of_its_queues_reaches_its_worker(package: Package) -> None:
+def test_a_message_in_one_of_its_queues_reaches_its_worker(package: Tool) -> None:
     package.typed("eco2 init shop --example queues")
     package.typed("eco2 up", "shop")
     package.typed(f"{ENVIRONMENT} && {PUBLISH}", "shop")

@@ -52,7 +52,7 @@ NOT_HERE = {
     r"kubectl taint node NODE ": "the lab's volumes cannot move to another node",
     r"docker compose up": "it stays in the foreground; test_docker.py runs it with --detach",
     r"python -m infra\.manifests pin ": "GitHub is out of reach",
-    r"(cd|pip install) ": "tests install the package with uv, from a wheel and by a local address",
+    r"(cd|pip install|uv tool install) ": "tests install the package with uv, from a wheel and by a local address",
     r"kubectl -n events |.* --consumer kafka$": "only a stack with Kafka has these",
     r"kubectl -n shop ": "its stack is an example of its own, which tests/cluster/test_example*.py run",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",
