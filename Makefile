@@ -158,6 +158,8 @@ lint-workflows: $(RUN)/actionlint
 lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes included
 	@$(UV) compile $(LOCK_FLAGS) --no-strip-markers --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
+	@{ echo '# For `pulumi install`. Written by `make lock`, without hashes: pip refuses them beside an editable package.'; \
+	echo '--editable ..'; grep -oE '^[^ ]+==[^ ]+' infra/requirements.lock; } >stacks/requirements.txt
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/containers/requirements.in -o lab/containers/requirements.lock
