@@ -4,7 +4,8 @@ main: stacks
 runtime:
   name: python
   options:
-    # `pip install -r infra/requirements.lock && pip install -e .` fills it; the editable install lets stacks/ import infra and app.
+    toolchain: pip
+    # `pulumi install` fills it from stacks/requirements.txt, and `make` from the lock files.
     virtualenv: .venv
 
 # Every key with its default, read by infra/config/settings.py. The stack files hold what differs between stacks.

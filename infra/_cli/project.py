@@ -2,29 +2,50 @@
 
 import re
 import shutil
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from lab.console import say
 from lab.errors import LabError
 from lab.layout import EXAMPLES, Checkout
 
+from . import requirements
+from .requirements import PACK
 from .stack_file import read
+from .wheel import Wheel
 
 IMAGE = "image"
 """The project's setting that names the image of its Dockerfile."""
 
 _DOCKERFILE = "Dockerfile"
-_IGNORED = ".env\n.lab/\n"
+_IGNORED = (".env", ".lab/")
 """Passwords, and what the lab writes."""
-_PACK = "policies/PulumiPolicy.yaml"
+
+
+def init(checkout: Checkout, into: Path, example: str) -> list[Path]:
+    """Write a project that other people can restore with ``pulumi install``, and return its files."""
+    wheel = Wheel.of(checkout)
+    files = create(checkout, into, example)
+    return sorted({*files, *_pin(into, wheel, aws=example == "stack")})
+
+
+def update(checkout: Checkout, folder: Path) -> list[Path]:
+    """Make an existing project require this version of Eco², and return the written files. Raises ``LabError``."""
+    if not (folder / "Pulumi.yaml").is_file():
+        raise LabError(f"{folder} has no Pulumi.yaml. Name the project's folder, or leave out --update to create one")
+    if folder.resolve() == checkout.root:
+        raise LabError(f"{folder} is a checkout of Eco², which deploys its own code. Update it with Git")
+    return _pin(folder, Wheel.of(checkout), aws=True)
 
 
 def create(checkout: Checkout, into: Path, example: str, name: str = "") -> list[Path]:
     """Write a project, called like its folder unless ``name`` is given, and return its files.
 
+    The project has no environment of its own yet: Pulumi runs it with the Python on PATH.
     Raises ``LabError``, and writes nothing, where one of them exists.
     """
     copies = _copies(checkout.root, checkout.root / EXAMPLES[example])
@@ -33,7 +54,7 @@ def create(checkout: Checkout, into: Path, example: str, name: str = "") -> list
         project["config"][IMAGE] = {"type": "string", "description": "The image that is built from the Dockerfile"}
     texts = {
         Path("Pulumi.yaml"): _yaml(project),
-        Path(_PACK): _yaml({**_read(checkout.root / _PACK), "runtime": "python"}),
+        Path(PACK): _yaml({**_read(checkout.root / PACK), "runtime": "python"}),
     }
     # A checkout's own program and policy pack import its folders, which an installed package has below `eco2`.
     for file in [file for file in copies if file.name == "__main__.py"]:
@@ -46,17 +67,23 @@ def create(checkout: Checkout, into: Path, example: str, name: str = "") -> list
         shutil.copyfile(original, into / file)
     for file, text in texts.items():
         (into / file).write_text(text, "utf-8")
-    # A repository that has just been made has one already, which may end in the middle of a line.
-    with (into / ".gitignore").open("a") as ignored:
-        ignored.write("\n" * bool(ignored.tell()) + _IGNORED)
+    _add_lines(into / ".gitignore", *_IGNORED)
     return sorted([*texts, *copies])
 
 
 def ensure(checkout: Checkout) -> None:
-    """A folder without a project deploys the stack as it comes with this version."""
+    """Make the folder's project ready to run. Raises ``LabError``.
+
+    A folder without a project deploys the stack of this version, in the command's own environment.
+    """
     if checkout.project.parent == checkout.scratch:
         shutil.rmtree(checkout.project, ignore_errors=True)
         create(checkout, checkout.project, "stack", name="eco2")
+        if sys.prefix != sys.base_prefix:
+            requirements.declare(checkout.project, Path(sys.prefix))
+    if warning := requirements.other_version(checkout, checkout.project):
+        say(f"warning: {warning}")
+    requirements.install(checkout.project)
 
 
 def image_key(folder: Path) -> str:
@@ -65,6 +92,22 @@ def image_key(folder: Path) -> str:
     project = read(file) if file.is_file() and (folder / _DOCKERFILE).is_file() else {}
     key = f"{project.get('name')}:{IMAGE}"
     return key if {IMAGE, key} & set(project.get("config") or {}) else ""
+
+
+def _pin(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
+    """Git must take the wheel even if a parent folder ignores wheels. Neither Git nor Docker takes the environment."""
+    files = requirements.pin(folder, wheel, aws=aws)
+    _add_lines(folder / ".gitignore", ".venv/", "!eco2_async-*.whl")
+    if (folder / _DOCKERFILE).is_file():
+        _add_lines(folder / ".dockerignore", "*/.venv")
+    return [file.relative_to(folder) for file in files]
+
+
+def _add_lines(file: Path, *lines: str) -> None:
+    """Append the lines that the file lacks. It may be missing, or end in the middle of a line."""
+    content = file.read_bytes() if file.is_file() else b""
+    if missing := [line for line in map(str.encode, lines) if line not in content.splitlines()]:
+        file.write_bytes(b"\n".join([*filter(None, [content.removesuffix(b"\n")]), *missing, b""]))
 
 
 def _copies(root: Path, example: Path) -> dict[Path, Path]:
@@ -86,7 +129,6 @@ def _project(product: Mapping[str, Any], name: str) -> dict[str, Any]:
     """Its name and the provider's settings. The defaults of all others come with the components."""
     return {
         "name": re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or product["name"],
-        # The one that is found on PATH: that of the environment which has the components.
         "runtime": "python",
         "main": "stacks",
         "config": {key: value for key, value in product["config"].items() if ":" in key},

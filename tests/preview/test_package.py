@@ -3,8 +3,10 @@
 import re
 import shlex
 import shutil
+import sys
 import tarfile
 import zipfile
+from collections.abc import Iterator
 from hashlib import sha256
 from importlib.metadata import version
 from pathlib import Path
@@ -22,7 +24,8 @@ from lab.deploy.stack_file import MANIFESTS, unpinned_manifests
 from lab.deploy.workspace import hard_link
 from lab.layout import EXAMPLES, Checkout, cache_root
 from tests.common.clients import ROOT
-from tests.common.package import Package, built_wheel
+from tests.common.package import Package, Tool, built_wheel
+from tests.common.releases import RELEASES
 from tests.common.servers import Downloads
 
 
@@ -33,7 +36,56 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def package(wheel: Path) -> Package:
-    return Package(wheel.parent, wheel)
+    return Tool(wheel.parent, wheel)
+
+
+@pytest.fixture(scope="module")
+def python(package: Package) -> Path:
+    return package.environment / "bin" / "python"
+
+
+@pytest.fixture(scope="module")
+def repository(package: Package) -> Path:
+    """An application that uv and Poetry have locked, and that ignores wheels, with a Celery project in ``deploy``."""
+    folder = package.folder / "application"
+    folder.mkdir()
+    (folder / "pyproject.toml").write_text('[project]\nname = "application"\nversion = "1"\n')
+    (folder / ".gitignore").write_text("*.whl\n")
+    package.typed("git init && uv lock && touch poetry.lock && eco2 init deploy --example celery", "application")
+    return folder
+
+
+def cloned(package: Package, repository: Path, into: Path) -> Path:
+    package.typed(f"git add --all && git checkout-index --all --prefix={into}/", str(repository))
+    return into
+
+
+@pytest.fixture
+def colleague(tmp_path: Path) -> Iterator[str]:
+    """Shell commands that give a colleague Pulumi and a server with its Kubernetes plugin, but no Eco²."""
+    freshly_installed(tmp_path / "bin", tmp_path / "downloads")
+    host = tmp_path / "bin" / LANGUAGE_HOST
+    host.write_text(f"#!{sys.executable} -u\n{host.read_text()}")
+    (tmp_path / "bin" / "python3").symlink_to(Path(sys.executable).resolve())
+    with Downloads(tmp_path / "downloads") as server:
+        yield (
+            f"export PATH={tmp_path}/bin:$PATH PULUMI_HOME={tmp_path}/home PULUMI_BACKEND_URL=file://{tmp_path} "
+            f"PULUMI_PLUGIN_DOWNLOAD_URL_OVERRIDES='.*={server.url}' PULUMI_DISABLE_REGISTRY_RESOLVE=true "
+            "PULUMI_SKIP_UPDATE_CHECK=true PULUMI_CONFIG_PASSPHRASE=theirs"
+        )
+        assert not [path for path in server.asked if "aws" in path]
+
+
+def planned_by_pulumi(package: Package, colleague: str, project: Path, downloads: Path) -> str:
+    """Preview the Celery example with its policies, with Pulumi's own commands."""
+    settings = {"image": "registry.example/shop:1"}
+    for key in unpinned_manifests({}, {}):
+        digest = sha256((downloads / key).read_bytes()).hexdigest()
+        settings |= {f"eco2:{key}": str(downloads / key), f"eco2:{key}Sha256": digest}
+    given = " ".join(f"--plaintext {key}={value}" for key, value in settings.items())
+    policies = "--policy-pack policies --policy-pack-config policies/dev.json"
+    commands = f"pulumi stack init dev && pulumi config set-all {given} && pulumi preview {policies}"
+    return package.typed(f"{colleague} && {commands}", str(project)).stdout
 
 
 def freshly_installed(programs: Path, downloads: Path) -> None:
@@ -107,12 +159,81 @@ def test_the_repository_can_be_installed_by_its_address(tmp_path: Path) -> None:
     assert len(list((package.folder / "objects").rglob("*.yaml"))) > 300
 
 
-def test_a_celery_project_passes_the_policies(package: Package) -> None:
-    package.typed("eco2 init bakery --example celery")
-    plan = package.typed("eco2 preview", "bakery").stdout
+def assert_passes_the_policies(plan: str) -> None:
     assert "eco2:celery:CeleryApp shop create" in plan
     assert "eco2@v1.0.0" in plan, "nobody has held it against the policies"
     assert "[mandatory]" not in plan
+
+
+def test_a_celery_project_inside_another_repository_passes_the_policies_in_a_clone(
+    package: Package, repository: Path, colleague: str, tmp_path: Path
+) -> None:
+    """`eco2 setup` installs the requirements with uv in seconds, before it finds that there is no cluster."""
+    project = cloned(package, repository, tmp_path / "clone") / "deploy"
+    (tmp_path / "bin" / "kubectl").symlink_to(built_kubectl(Checkout(ROOT)))
+    with Downloads(tmp_path / "downloads") as no_cluster:
+        kubeconfig = f"{colleague} KUBECONFIG={tmp_path}/kubeconfig"
+        context = f"set-cluster none --server={no_cluster.url}", "set-context none --cluster=none", "use-context none"
+        package.typed(" && kubectl config ".join([kubeconfig, *context]))
+        setup = package.typed(f"{kubeconfig} && eco2 setup --stack dev", str(project), check=False)
+    assert "No cluster answers" in setup.stderr
+    assert_passes_the_policies(planned_by_pulumi(package, colleague, project, tmp_path / "downloads"))
+    assert not (project.parent / ".venv").exists()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", ["pulumi install", "true"], ids=["pulumi install", "the first preview"])
+def test_pulumi_alone_restores_a_clone_and_downloads_no_aws_plugin(
+    package: Package, repository: Path, colleague: str, tmp_path: Path, first: str
+) -> None:
+    project = cloned(package, repository, tmp_path / "clone") / "deploy"
+    package.typed(f"{colleague} && {first}", str(project))
+    assert_passes_the_policies(planned_by_pulumi(package, colleague, project, tmp_path / "downloads"))
+    assert_passes_the_policies(package.typed("stacks/.venv/bin/eco2 preview", str(project)).stdout)
+
+
+@pytest.mark.long
+def test_pulumi_install_restores_a_checkout(package: Package, colleague: str, tmp_path: Path) -> None:
+    clone = tmp_path / "clone"
+    package.typed(f"git clone --quiet {ROOT} {clone} && touch {tmp_path}/uv.lock")
+    package.typed(f"{colleague} && pulumi install --no-plugins", str(clone))
+    plan = package.typed(".venv/bin/python -m lab preview", str(clone)).stdout
+    assert "eco2:scan:Scan" in plan
+    assert "eco2@v1.0.0" in plan
+
+
+@pytest.mark.long
+def test_a_project_of_the_last_release_is_planned_before_and_after_its_update(
+    package: Package, repository: Path, tmp_path: Path
+) -> None:
+    """It names no toolchain, and lies below another project's lock files."""
+    folder = cloned(package, repository, tmp_path / "clone")
+    Package(tmp_path, RELEASES[-1].root).typed("eco2 init released --example celery", str(folder))
+    project = str(folder / "released")
+    assert_passes_the_policies(package.typed("eco2 preview", project).stdout)
+    package.typed("eco2 init --update", project)
+    assert_passes_the_policies(package.typed("eco2 preview", project).stdout)
+    assert (folder / "released" / "stacks" / ".venv").is_dir()
+
+
+@pytest.mark.long
+def test_pip_installs_the_same_wheel_for_a_project_as_uv(wheel: Path, repository: Path, tmp_path: Path) -> None:
+    """The layout is that of pipx: an environment that is not activated."""
+    run([sys.executable, "-m", "venv", tmp_path / "environment"])
+    run([tmp_path / "environment" / "bin" / "pip", "install", wheel])
+    eco2 = tmp_path / "environment" / "bin" / "eco2"
+    run([eco2, "init", "--example=celery", tmp_path / "shop"])
+    [by_pip], [by_uv] = tmp_path.glob("shop/stacks/*.whl"), repository.glob("deploy/stacks/*.whl")
+    assert by_pip.read_bytes() == by_uv.read_bytes()
+    assert_passes_the_policies(run([eco2, "preview"], cwd=tmp_path / "shop"))
+
+
+def test_a_projects_wheel_has_the_packages_files_and_nothing_of_this_machine(wheel: Path, repository: Path) -> None:
+    [own] = repository.glob("deploy/stacks/*.whl")
+    with zipfile.ZipFile(wheel) as built, zipfile.ZipFile(own) as packed:
+        assert len(packed.namelist()) == len(built.namelist())
+        assert all(packed.read(name) == built.read(name) for name in built.namelist() if ".dist-info/" not in name)
+        assert not [name for name in packed.namelist() if str(wheel.parent).encode() in packed.read(name)]
 
 
 @pytest.mark.long
@@ -127,22 +248,22 @@ def test_a_celery_project_is_rendered_with_its_image_and_without_any_password(pa
 
 @pytest.mark.parametrize("files", [("__init__.py", "mine.py"), ("mine.py",)], ids=["packages", "namespace packages"])
 def test_own_packages_of_the_same_names_and_the_library_are_both_found(
-    package: Package, tmp_path: Path, files: tuple[str, ...]
+    package: Package, python: Path, tmp_path: Path, files: tuple[str, ...]
 ) -> None:
     for name in ("app", "infra", "tests"):
         (tmp_path / name).mkdir()
         for file in files:
             (tmp_path / name / file).touch()
     both = "import app.mine, infra.mine, tests.mine, sys; from eco2 import *; import eco2.infra.library.rabbitmq.users"
-    package.typed(f"""python -c '{both}; CeleryApp; assert "pulumi_aws" not in sys.modules'""", str(tmp_path))
+    package.typed(f"""{python} -c '{both}; CeleryApp; assert "pulumi_aws" not in sys.modules'""", str(tmp_path))
 
 
-def test_the_modules_of_releases_are_found_and_are_the_librarys_own(package: Package) -> None:
+def test_the_modules_of_releases_are_found_and_are_the_librarys_own(package: Package, python: Path) -> None:
     former = "import eco2, app.topology, infra.resources as former; from infra.rabbitmq import Broker"
-    package.typed(f"python -c '{former}; assert former.Resources is eco2.Resources'")
+    package.typed(f"{python} -c '{former}; assert former.Resources is eco2.Resources'")
     same = "import app.topology, eco2.app.topology as new; assert app.topology is new"
-    package.typed(f"python -c '{same}; import app.gateway.public, policies.pack'")
-    assert package.typed("python -m lab --version").stdout == package.typed("eco2 --version").stdout
+    package.typed(f"{python} -c '{same}; import app.gateway.public, policies.pack'")
+    assert package.typed(f"{python} -m lab --version").stdout == package.typed("eco2 --version").stdout
 
 
 def test_the_wheel_has_the_sample_photos_and_no_tests(wheel: Path) -> None:
@@ -152,13 +273,13 @@ def test_the_wheel_has_the_sample_photos_and_no_tests(wheel: Path) -> None:
             assert archive.read(f"eco2/{photo.relative_to(ROOT)}") == photo.read_bytes()
 
 
-def test_every_command_finds_all_that_it_imports(package: Package) -> None:
+def test_every_command_finds_all_that_it_imports(package: Package, python: Path) -> None:
     """Commands import their modules only when they run, and most need a lab or a cluster for that."""
     sources = "".join(file.read_text() for file in ROOT.glob("infra/_cli/commands/*.py"))
     modules = {name.replace("..", "infra._cli.") for name in re.findall(r"(?m)^ +from (\S+) import", sources)}
     assert {"lab.chaos.command", "infra._cli.doctor.command"} <= modules
     first = "import eco2, sys; sys.path.insert(0, eco2._ROOT)"
-    package.typed(f"python -c '{first}; import {', '.join(modules)}'")
+    package.typed(f"{python} -c '{first}; import {', '.join(modules)}'")
 
 
 @pytest.mark.parametrize("options", ["--only none", "-- --only none"])
@@ -167,7 +288,7 @@ def test_chaos_starts_and_takes_its_options(package: Package, options: str) -> N
 
 
 def test_new_projects_need_no_import_hook_and_work_beside_packages_of_the_same_names(
-    package: Package, tmp_path: Path
+    package: Package, python: Path, tmp_path: Path
 ) -> None:
     for name in ("app", "infra", "lab", "policies"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('the user\\'s module was imported')")
@@ -178,10 +299,10 @@ def test_new_projects_need_no_import_hook_and_work_beside_packages_of_the_same_n
     assert {line.split()[1].partition(".")[0] for line in imports} == {"eco2", "pathlib", "pulumi_kubernetes"}
     without_hook = "import sys; sys.meta_path[:] = [f for f in sys.meta_path if type(f).__name__ != '_TopLevel']"
     (tmp_path / "imports.py").write_text("\n".join([without_hook, *imports]))
-    package.typed("python imports.py", str(tmp_path))
+    package.typed(f"{python} imports.py", str(tmp_path))
 
 
-def test_pin_writes_into_the_projects_stack_file(package: Package) -> None:
+def test_pin_writes_into_the_projects_stack_file(package: Package, python: Path) -> None:
     package.typed("eco2 init pinned --example celery")
     folder = package.folder / "pinned"
     (folder / "operator.yml").write_text("kind: Namespace\n")
@@ -189,14 +310,14 @@ def test_pin_writes_into_the_projects_stack_file(package: Package) -> None:
         file.writelines(
             f"  eco2:{one}OperatorManifest: operator.yml\n" for one in ("cluster", "topology", "prometheus")
         )
-    package.typed("python -m infra.manifests pin --stack dev", "pinned")
+    package.typed(f"{python} -m infra.manifests pin --stack dev", "pinned")
     assert (folder / "Pulumi.dev.yaml").read_text().count(sha256(b"kind: Namespace\n").hexdigest()) == 3
 
 
 @pytest.mark.long
-def test_mypy_sees_the_types_of_arguments(package: Package, tmp_path: Path) -> None:
+def test_mypy_sees_the_types_of_arguments(package: Package, python: Path, tmp_path: Path) -> None:
     (tmp_path / "program.py").write_text('from eco2 import RabbitMQ, Worker\n\nRabbitMQ("mq", replicas=Worker())\n')
-    mypy = f'{ROOT}/.venv/bin/mypy --strict --python-executable="$(command -v python)" program.py'
+    mypy = f"{ROOT}/.venv/bin/mypy --strict --python-executable={python} program.py"
     said = package.typed(mypy, str(tmp_path), check=False).stdout
     assert 'Argument "replicas" to "RabbitMQ" has incompatible type "Worker"; expected "int"' in said
     assert "Found 1 error" in said
@@ -208,3 +329,4 @@ def test_an_editable_install_has_the_same_names(tmp_path: Path) -> None:
     found = package.typed("python -c 'import eco2, infra.users, inspect; print(inspect.getfile(eco2.CeleryApp))'")
     assert Path(found.stdout.strip()).is_relative_to(ROOT / "infra")
     package.typed("eco2 init shop --example celery")
+    assert_passes_the_policies(package.typed("eco2 preview", "shop").stdout)

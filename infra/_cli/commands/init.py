@@ -13,15 +13,21 @@ EXAMPLE = "shop --example celery"
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("folder", nargs="?", type=Path, default=Path(), help="where to create it (default: here)")
     about = "stack: Eco²'s own stack (the default); celery: a Celery application; queues: a service with two queues"
-    parser.add_argument("--example", choices=EXAMPLES, default="stack", help=about)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--example", choices=EXAMPLES, default="stack", help=about)
+    choice.add_argument("--update", action="store_true", help="make an existing project require this version of Eco²")
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:
-    from ..project import create
+    from ..project import init, update
 
-    files = create(checkout, arguments.folder, arguments.example)
-    say("\n".join(str(arguments.folder / file) for file in files))
-    there = "" if arguments.folder.resolve() == Path.cwd() else f", in {arguments.folder}"
+    folder = arguments.folder
+    files = update(checkout, folder) if arguments.update else init(checkout, folder, arguments.example)
+    say("\n".join(str(folder / file) for file in files))
+    there = "" if folder.resolve() == Path.cwd() else f", in {folder}"
+    if arguments.update:
+        sys.stderr.write(f"\nNext{there}: run `pulumi install`, and commit the changes.\n")
+        return
     # Not on stdout, which scripts read as the list of files.
     sys.stderr.write(
         f"\nNext{there}:\n"
