@@ -116,10 +116,12 @@ def _plugin_of(package: metadata.Distribution) -> Any:
     """Return the resource plugin that an installed package needs, or None."""
     name = package.name.lower().replace("_", "-")
     file = Path(str(package.locate_file(f"{name.replace('-', '_')}/pulumi-plugin.json")))
-    declared = json.loads(file.read_text()) if file.is_file() else {"resource": name.startswith("pulumi-")}
+    declared: dict[str, Any] = {"resource": name.startswith("pulumi-")}
+    if file.is_file():
+        declared = json.loads(file.read_text())
     if name in _WITHOUT_PLUGIN or not declared.get("resource"):
         return None
-    return language.PackageDependency(
+    return plugin_pb2.PackageDependency(
         kind="resource",
         name=declared.get("name") or name.removeprefix("pulumi-"),
         version="v" + (declared.get("version") or package.version).removeprefix("v"),

@@ -168,7 +168,7 @@ def assert_passes_the_policies(plan: str) -> None:
 def test_a_celery_project_inside_another_repository_passes_the_policies_in_a_clone(
     package: Package, repository: Path, colleague: str, tmp_path: Path
 ) -> None:
-    """`eco2 setup` installs the requirements with uv in seconds, before it finds that there is no cluster."""
+    """`eco2 setup` installs the requirements with uv in seconds, before it stops at its questions."""
     project = cloned(package, repository, tmp_path / "clone") / "deploy"
     (tmp_path / "bin" / "kubectl").symlink_to(built_kubectl(Checkout(ROOT)))
     with Downloads(tmp_path / "downloads") as no_cluster:
@@ -176,7 +176,10 @@ def test_a_celery_project_inside_another_repository_passes_the_policies_in_a_clo
         context = f"set-cluster none --server={no_cluster.url}", "set-context none --cluster=none", "use-context none"
         package.typed(" && kubectl config ".join([kubeconfig, *context]))
         setup = package.typed(f"{kubeconfig} && eco2 setup --stack dev", str(project), check=False)
-    assert "No cluster answers" in setup.stderr
+        offline = f"{kubeconfig} HTTPS_PROXY={no_cluster.url} https_proxy={no_cluster.url} NO_PROXY= no_proxy="
+        doctor = package.typed(f"{offline} && eco2 doctor --stack dev", str(project), check=False)
+    assert "Reading the cluster" in setup.stdout, setup.stderr
+    assert "Python is 3." in doctor.stdout, doctor.stdout + doctor.stderr
     assert_passes_the_policies(planned_by_pulumi(package, colleague, project, tmp_path / "downloads"))
     assert not (project.parent / ".venv").exists()
 

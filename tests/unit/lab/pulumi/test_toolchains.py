@@ -45,6 +45,7 @@ def test_an_environment_without_pip_is_neither_filled_nor_listed(tmp_path):
 def test_uv_runs_a_project_in_the_environment_of_the_surrounding_one(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent))
     monkeypatch.setenv("UV_OFFLINE", "true")
+    monkeypatch.setenv("UV_PYTHON", str(Path(sys.executable).resolve()))
     (tmp_path / "pyproject.toml").write_text('[project]\nname = "theirs"\nversion = "1"\n')
     (tmp_path / "deploy").mkdir()
     subprocess.run(["uv", "lock"], cwd=tmp_path, check=True)
