@@ -102,6 +102,7 @@ MOVED = {
         **dict.fromkeys(("own_cluster", "own_cluster.doctor", "own_cluster.images", "own_cluster.subjects"), ""),
         "own_cluster.setup": "infra._cli.setup.command",
         "project": "infra._cli.project",
+        "pulumi.policy_pack": "pulumi.plugin",
     },
 }
 """For each former module, those that hold its names, with blanks between them. Where two of them have the same name,
