@@ -165,21 +165,34 @@ def assert_passes_the_policies(plan: str) -> None:
     assert "[mandatory]" not in plan
 
 
-def test_a_celery_project_inside_another_repository_passes_the_policies_in_a_clone(
-    package: Package, repository: Path, colleague: str, tmp_path: Path
-) -> None:
-    """`eco2 setup` installs the requirements with uv in seconds, before it stops at its questions."""
-    project = cloned(package, repository, tmp_path / "clone") / "deploy"
+@pytest.fixture
+def empty_cluster(package: Package, colleague: str, tmp_path: Path) -> Iterator[str]:
+    """The colleague's shell, with kubectl and a server that answers 404 to everything."""
     (tmp_path / "bin" / "kubectl").symlink_to(built_kubectl(Checkout(ROOT)))
-    with Downloads(tmp_path / "downloads") as no_cluster:
-        kubeconfig = f"{colleague} KUBECONFIG={tmp_path}/kubeconfig"
-        context = f"set-cluster none --server={no_cluster.url}", "set-context none --cluster=none", "use-context none"
-        package.typed(" && kubectl config ".join([kubeconfig, *context]))
-        setup = package.typed(f"{kubeconfig} && eco2 setup --stack dev", str(project), check=False)
-        offline = f"{kubeconfig} HTTPS_PROXY={no_cluster.url} https_proxy={no_cluster.url} NO_PROXY= no_proxy="
-        doctor = package.typed(f"{offline} && eco2 doctor --stack dev", str(project), check=False)
+    with Downloads(tmp_path / "downloads") as server:
+        shell = f"{colleague} KUBECONFIG={tmp_path}/kubeconfig"
+        context = f"set-cluster none --server={server.url}", "set-context none --cluster=none", "use-context none"
+        package.typed(" && kubectl config ".join([shell, *context]))
+        yield f"{shell} NO_CLUSTER={server.url}"
+
+
+@pytest.mark.long
+def test_doctor_says_that_a_clone_is_not_installed_yet(
+    package: Package, repository: Path, empty_cluster: str, tmp_path: Path
+) -> None:
+    project = cloned(package, repository, tmp_path / "clone") / "deploy"
+    offline = "HTTPS_PROXY=$NO_CLUSTER https_proxy=$NO_CLUSTER NO_PROXY= no_proxy="
+    doctor = package.typed(f"{empty_cluster} && {offline} eco2 doctor --stack dev", str(project), check=False)
+    assert "Run `pulumi install`" in doctor.stdout, doctor.stdout + doctor.stderr
+
+
+def test_a_celery_project_inside_another_repository_passes_the_policies_in_a_clone(
+    package: Package, repository: Path, colleague: str, empty_cluster: str, tmp_path: Path
+) -> None:
+    """`eco2 setup` installs the requirements with uv, before it stops at its questions."""
+    project = cloned(package, repository, tmp_path / "clone") / "deploy"
+    setup = package.typed(f"{empty_cluster} && eco2 setup --stack dev", str(project), check=False)
     assert "Reading the cluster" in setup.stdout, setup.stderr
-    assert "Python is 3." in doctor.stdout, doctor.stdout + doctor.stderr
     assert_passes_the_policies(planned_by_pulumi(package, colleague, project, tmp_path / "downloads"))
     assert not (project.parent / ".venv").exists()
 
