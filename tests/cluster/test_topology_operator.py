@@ -48,6 +48,7 @@ def test_a_stack_moves_to_the_newest_topology_operator_and_back(
         assert uids(shell, "users") == users
         check_new_queue(lab)
     finally:
+        stack.pulumi("refresh", "--yes", "--skip-preview")
         up(stack, usual)
     assert TOPOLOGY_OPERATOR_NEXT not in image(shell)
     check_stack("http")
