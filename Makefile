@@ -97,8 +97,9 @@ environment: $(VENV)/installed browser
 application: python
 	@$(PYTHON) -m lab.containers.engine
 
+# A file stays in one process, because its tests share recordings of stacks. Every process collects all tests first.
 unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## The unit tests alone: no container
-	@$(RUN)/pytest --durations=5 $(CHOSEN) tests/unit
+	@$(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 --dist=loadfile $(CHOSEN) tests/unit
 
 privileged-tools: $(RUN)/promtool
 	@$(PYTHON) -m lab.packages iproute2 nftables

@@ -3,7 +3,6 @@
 import json
 from types import SimpleNamespace
 from typing import Any
-from uuid import uuid4
 
 import pytest
 from redis.exceptions import ConnectionError
@@ -12,7 +11,7 @@ from app import topology
 from app.api.dead_letters import DeadLetters, FailScan
 from app.state.record import Ending, Reason, Step
 
-SCAN = str(uuid4())
+SCAN = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
 BODY = json.dumps([[SCAN], {}, {}]).encode()
 RULE = topology.RULE.queue
 

@@ -194,7 +194,7 @@ def test_ctrl_c_ends_it_before_the_next_page(command: CommandLine, broker: FakeB
         ("--error model_unavailable", 1),
         ("--newer-than 1s", 0),
         ("--older-than 90s", 2),
-        (f"--task-id {uuid4()}", 0),
+        ("--task-id 7c9e6679-7425-40de-944b-e07fc1f90ae7", 0),
     ],
 )
 def test_filters_select(words: str, found: int, command: CommandLine, broker: FakeBroker) -> None:
