@@ -94,7 +94,7 @@ def _project(product: Mapping[str, Any], name: str) -> dict[str, Any]:
 
 
 def _read(file: Path) -> dict[str, Any]:
-    content: dict[str, Any] = yaml.safe_load(file.read_text())
+    content: dict[str, Any] = yaml.load(file.read_bytes(), yaml.CSafeLoader)
     return content
 
 
