@@ -128,6 +128,14 @@ class Resource(Part):
         """``type`` is Pulumi's token, like ``kubernetes:apps/v1:Deployment``."""
         super().__init__(self, "", properties)
         self.type, self.name, self.urn, self.properties, self.protected = type, name, urn, properties, protected
+        self._found: dict[str, Any] = {}
+
+    def get(self, path: str, default: Any = None) -> Any:
+        """Remembers each path's value, because rules on the whole stack compare every resource with many others."""
+        if path not in self._found:
+            self._found[path] = super().get(path)
+        found = self._found[path]
+        return default if found is None else found
 
     @cached_property
     def kind(self) -> str:

@@ -4,6 +4,7 @@ import inspect
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import cache
 from typing import Any
 
 from pulumi_policy import EnforcementLevel
@@ -49,7 +50,7 @@ class Rule:
 
     def violations(self, subject: Resource | Stack, given: Mapping[str, Any]) -> Violations:
         """``given`` is what the stack's file says."""
-        if isinstance(subject, Stack) or is_named(subject.kind, self.kinds):
+        if isinstance(subject, Stack) or _is_of_kinds(subject.kind, self.kinds):
             chosen = {name: given.get(name, setting.default) for name, setting in self.settings.items()}
             yield from self.check(subject, **chosen)
 
@@ -75,3 +76,6 @@ def rule(
 
 def is_named(name: str, patterns: list[str] | tuple[str, ...]) -> bool:
     return any(fnmatchcase(name, pattern) for pattern in patterns)
+
+
+_is_of_kinds = cache(is_named)
