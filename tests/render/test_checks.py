@@ -22,7 +22,8 @@ def test_every_object_satisfies_the_schema_of_its_kind(tree: Path, tmp_path: Pat
     assert kubeconform(tree, f"{tmp_path}/{LOCATION}") == []
 
 
-def test_an_object_with_a_field_that_nobody_knows_would_be_seen(tree: Path, tmp_path: Path) -> None:
+def test_an_object_with_a_field_that_nobody_knows_would_be_seen(trees: dict[str, Path], tmp_path: Path) -> None:
+    tree = trees["dev"]
     write_schemas(tree, tmp_path)
     wrong = tmp_path / "wrong"
     wrong.mkdir()

@@ -13,9 +13,9 @@ def contents(directory: Path) -> dict[str, bytes]:
     return {str(file.relative_to(directory)): file.read_bytes() for file in directory.rglob("*") if file.is_file()}
 
 
-def test_rendered_again_every_byte_is_the_same(tree: Path, tmp_path: Path) -> None:
-    assert render(tree.name, tmp_path / "again").returncode == 0
-    assert contents(tmp_path / "again") == contents(tree)
+def test_rendered_again_every_byte_is_the_same(trees: dict[str, Path], tmp_path: Path) -> None:
+    assert render("prod", tmp_path / "again").returncode == 0
+    assert contents(tmp_path / "again") == contents(trees["prod"])
 
 
 def test_a_file_holds_one_object_and_stands_in_its_wave(tree: Path) -> None:
