@@ -12,15 +12,18 @@ import hashlib
 import json
 import runpy
 from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pulumi
 import pytest
 import yaml
 from google.protobuf import json_format
 from pulumi.runtime.mocks import MockMonitor, MockResourceArgs, Mocks
+from pulumi.runtime.proto import resource_pb2, source_pb2
 
 from infra.library.cluster import Cluster, Operators
 
@@ -36,6 +39,12 @@ SECRET = "1b47061264138c4ac30d75fd1eb44270"
 ENCRYPTED = ["eco2:modelApiKey", "eco2:alertWebhookUrl", "eco2:alertSlackUrl"]
 ENCRYPTED += ["eco2:backupAccessKeyId", "eco2:backupSecretAccessKey"]
 """The keys of which the engine would say that they were set with --secret."""
+
+
+def pytest_collection_finish() -> None:
+    """Keeps the garbage collector from scanning the imported modules and the cached recordings again and again."""
+    gc.freeze()
+    gc.set_threshold(50_000)
 
 
 @dataclass(frozen=True)
@@ -143,7 +152,12 @@ class _Monitor(MockMonitor):
         self.recording = recording
 
     def RegisterResource(self, request: Any) -> Any:
-        response = super().RegisterResource(request)
+        if request.type.startswith("kubernetes:"):
+            # The same answer as that of Echo, without decoding and encoding the object.
+            urn = self.make_urn(request.parent, request.type, request.name)
+            response = resource_pb2.RegisterResourceResponse(urn=urn, id=f"{request.name}-id", object=request.object)
+        else:
+            response = super().RegisterResource(request)
         secrets: set[str] = set()
         inputs = _plain(json_format.MessageToDict(request.object), "", secrets)
         self.recording.by_urn[response.urn] = Made(
@@ -191,6 +205,7 @@ def record(
     def run() -> None:
         # Pulumi takes the thread's event loop, which asyncio.run() in another test has taken away.
         loop = asyncio.new_event_loop()
+        loop.set_default_executor(engine)
         # What fails is raised below. Hundreds of futures that waited for it would each tell of it again, pages in all.
         loop.set_exception_handler(lambda _loop, _context: None)
         asyncio.set_event_loop(loop)
@@ -199,7 +214,9 @@ def record(
         pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()}, ENCRYPTED)
         pulumi.runtime.test(program_then_outputs)()
 
-    contextvars.Context().run(run)
+    # Pulumi sends a stack trace with each resource, which nothing here reads and which takes a third of the time.
+    with ThreadPoolExecutor(1) as engine, patch("pulumi.runtime.resource._get_stack_trace", source_pb2.StackTrace):
+        contextvars.Context().run(run)
     return recording
 
 
@@ -272,12 +289,20 @@ IMAGES = {
 """What the user of a stack that asks for digests has to set as well."""
 
 
-@functools.cache
 def run_stack(stack: str, mocks: type[Echo] = Echo, **overlay: Any) -> Recording:
-    """The recording of a stack, with settings laid over its file. Made once each, because tests only read it."""
-    program, config = ROOT / "stacks" / "__main__.py", stack_config(stack, **overlay)
+    """Returns the recording of a stack, with settings laid over its file. Tests share it and must not change it.
+
+    Each new combination of settings costs about a second, so prefer one that another test uses.
+    """
+    config = frozenset((key, _text(value)) for key, value in stack_config(stack, **overlay).items())
+    return _recording_of(stack, mocks, config)
+
+
+@functools.cache
+def _recording_of(stack: str, mocks: type[Echo], config: frozenset[tuple[str, str]]) -> Recording:
+    program = str(ROOT / "stacks" / "__main__.py")
     try:
-        return record(lambda: runpy.run_path(str(program), run_name="__main__"), config, stack, mocks)
+        return record(lambda: runpy.run_path(program, run_name="__main__"), dict(sorted(config)), stack, mocks)
     finally:
         # The program does without, because it ends soon.
         gc.enable()
@@ -285,7 +310,7 @@ def run_stack(stack: str, mocks: type[Echo] = Echo, **overlay: Any) -> Recording
 
 @pytest.fixture
 def variant() -> Recording:
-    """The dev stack with its options turned the other way, all in one recording because each takes half a second."""
+    """The dev stack with its options turned the other way, all in one recording to save time."""
     return run_stack(
         "dev",
         clusterOperatorImage="registry.example/cluster-operator:x",

@@ -89,9 +89,12 @@ FIXED = {
 """Of each kind that holds data or carries the brokers, the properties that cannot change while it lives."""
 
 RECORD = """
-import json, os, runpy, sys
+import gc, json, os, runpy, sys
+from pulumi.runtime import resource
 from tests.unit.conftest import record
 
+gc.disable()
+resource._get_stack_trace = resource.source_pb2.StackTrace  # The recorders of older releases do not leave it out.
 found = []
 for program, config, stack in json.load(sys.stdin):
     os.chdir(os.path.dirname(program))

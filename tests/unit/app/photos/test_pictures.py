@@ -4,7 +4,7 @@ import os
 import random
 import struct
 import zlib
-from functools import partial
+from functools import cache, partial
 
 import pillow_heif
 import pytest
@@ -79,7 +79,7 @@ def png_of_size(width: int, height: int) -> io.BytesIO:
 
 @pytest.mark.parametrize("format", ["JPEG", "PNG", "WEBP", "HEIF", "AVIF", "GIF", "TIFF", "BMP", "MPO"])
 def test_a_photo_becomes_a_jpeg_of_bounded_size(format: str) -> None:
-    photo = decoded(prepare(encoded(Image.new("RGB", (3000, 1500), "red"), format)))
+    photo = decoded(prepare(encoded(Image.new("RGB", (2100, 1050), "red"), format)))
     assert (photo.format, photo.size) == ("JPEG", (LONGEST_SIDE, LONGEST_SIDE // 2))
 
 
@@ -162,17 +162,22 @@ def test_a_video_does_not_stand_in_for_missing_pixels(kind: str, share: float) -
 
 @pytest.mark.parametrize("format", ["JPEG", "PNG", "WEBP", "HEIF", "AVIF", "GIF", "TIFF", "BMP"])
 def test_a_video_behind_the_picture_changes_nothing(format: str) -> None:
-    file = encoded(scene(), format).getvalue()
+    file = scene_as(format)
     whole = prepare(io.BytesIO(file))
     end_mark = {"PNG": 12, "GIF": 1}.get(format, 0)
     for length in {len(file), len(file) - end_mark}:
         assert prepare(io.BytesIO(file[:length] + video())) == whole
 
 
+@cache
+def scene_as(format: str) -> bytes:
+    return encoded(scene(), format.split()[-1], **({"progressive": True} if " " in format else {})).getvalue()
+
+
 @pytest.mark.parametrize("share", [0.3, 0.6, 0.9, 0.99])
 @pytest.mark.parametrize("format", ["JPEG", "progressive JPEG", "PNG", "WEBP", "HEIF", "AVIF", "GIF", "TIFF", "BMP"])
 def test_a_photo_that_was_cut_is_refused_as_damaged(format: str, share: float) -> None:
-    file = encoded(scene(), format.split()[-1], **({"progressive": True} if " " in format else {})).getvalue()
+    file = scene_as(format)
     with pytest.raises(Problem) as refused:
         prepare(io.BytesIO(file[: int(share * len(file))]))
     assert (refused.value.status, refused.value.cause) == (422, "damaged")

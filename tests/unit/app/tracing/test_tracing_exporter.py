@@ -80,10 +80,10 @@ def test_the_reason_is_logged_without_the_password_in_the_address(
 ) -> None:
     with span("root"):
         pass
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        port = gone.getsockname()[1]
-    exporter = sdk.otlp_exporter(f"http://me:hidden@127.0.0.1:{port}")
-    assert exporter.export(recorded.all()) is SpanExportResult.FAILURE
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        exporter = sdk.otlp_exporter(f"http://me:hidden@127.0.0.1:{refusing.getsockname()[1]}")
+        assert exporter.export(recorded.all()) is SpanExportResult.FAILURE
     assert "refused" in caplog.text
     assert "hidden" not in caplog.text
 

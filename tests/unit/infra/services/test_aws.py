@@ -5,8 +5,10 @@ import sys
 
 import pytest
 
+from infra.config import settings
 from infra.library.checks import SettingsError
-from tests.unit.conftest import ROOT, STORES, Made, Recording, run_stack
+from infra.services.aws.cloud import cloud
+from tests.unit.conftest import ROOT, STORES, Made, Recording, record, run_stack, stack_config
 
 CLUSTER = "eco2-prod"
 SUBNETS = ["subnet-0000000a", "subnet-0000000b", "subnet-0000000c"]
@@ -17,6 +19,11 @@ NODES_AND_PODS = "sg-0000000d"
 def stores() -> Recording:
     """Production with stores of AWS instead of those in the cluster."""
     return run_stack("prod", **STORES)
+
+
+def aws_only(**overlay: object) -> Recording:
+    """Records what prod declares for AWS, which is much quicker than the whole stack."""
+    return record(lambda: cloud(settings.load()), stack_config("prod", **overlay), "prod")
 
 
 def template(stack: Recording) -> Made:
@@ -58,7 +65,7 @@ def test_the_data_nodes_are_one_in_each_zone_and_go_away_one_at_a_time(prod: Rec
 @pytest.mark.parametrize("overlay", [{}, {"protectData": False}], ids=["prod", "without protectData"])
 def test_no_update_replaces_or_deletes_the_data_nodes(overlay: dict[str, object]) -> None:
     """tests/preview/test_data_nodes.py shows what the engine makes of these options."""
-    group = run_stack("prod", **overlay).one_of_aws("NodeGroup")
+    group = aws_only(**overlay).one_of_aws("NodeGroup")
     assert group.protected
     assert group.deleted_first is False, "an update that brings the protection is not stopped by it"
     assert group.keeps == {"nodeGroupName"}, "the name alone: a change of anything else must be made or refused"
@@ -70,7 +77,7 @@ def test_what_the_data_nodes_run_on_is_not_deleted_before_them(prod: Recording) 
 
 
 def test_a_volume_is_never_left_in_a_zone_without_a_node() -> None:
-    sizes = run_stack("prod", rabbitmqReplicas=1).one_of_aws("NodeGroup").inputs["scalingConfig"]
+    sizes = aws_only(rabbitmqReplicas=1).one_of_aws("NodeGroup").inputs["scalingConfig"]
     assert sizes["minSize"] == 3, "the only node could come back in another zone"
 
 
@@ -119,7 +126,7 @@ def test_a_data_node_may_join_pull_and_give_addresses(prod: Recording) -> None:
 
 
 def test_a_data_node_may_not_change_the_network_where_the_cni_has_its_own_role() -> None:
-    assert "AmazonEKS_CNI_Policy" not in rights(run_stack("prod", awsCniOnNodes=False), "data-node")
+    assert "AmazonEKS_CNI_Policy" not in rights(aws_only(awsCniOnNodes=False), "data-node")
 
 
 def test_only_the_ebs_driver_of_this_cluster_has_its_role(prod: Recording) -> None:
@@ -176,7 +183,7 @@ def test_a_cluster_that_has_a_driver_keeps_it() -> None:
 
 
 def test_a_cluster_that_has_the_agent_keeps_it() -> None:
-    assert [made.name for made in run_stack("prod", awsPodIdentityAgent=False).of_aws("Addon")] == ["ebs-csi"]
+    assert [made.name for made in aws_only(awsPodIdentityAgent=False).of_aws("Addon")] == ["ebs-csi"]
 
 
 def test_an_images_tag_never_changes_its_meaning_and_is_looked_into(prod: Recording) -> None:
@@ -219,7 +226,7 @@ def test_elasticache_is_encrypted_and_asks_for_the_password(stores: Recording) -
 
 @pytest.mark.parametrize("step", ["ROTATE", "SET"])
 def test_elasticache_takes_a_new_password_beside_the_old_one_and_then_alone(step: str) -> None:
-    group = run_stack("prod", **STORES, elasticacheTokenUpdate=step).one_of_aws("ReplicationGroup")
+    group = aws_only(**STORES, elasticacheTokenUpdate=step).one_of_aws("ReplicationGroup")
     assert group.inputs["authTokenUpdateStrategy"] == step
     assert not group.keeps, "the second step has no other change"
 

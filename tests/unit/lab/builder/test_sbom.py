@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
-from cyclonedx.validation.json import JsonStrictValidator
 
 from lab.builder.sbom import SCHEMA, sbom
 
@@ -74,6 +73,9 @@ def test_it_holds_what_a_container_has_of_both_kinds_and_nothing_else(archive: P
 
 
 def test_it_is_what_the_schema_of_cyclonedx_asks_for(archive: Path) -> None:
+    # The import takes seconds, which every process would spend while it collects the tests.
+    from cyclonedx.validation.json import JsonStrictValidator
+
     assert JsonStrictValidator(SCHEMA).validate_str(sbom(archive)) is None
     broken = sbom(archive).replace('"type": "container"', '"type": "box"')
     assert JsonStrictValidator(SCHEMA).validate_str(broken) is not None, "the validator looks at nothing"

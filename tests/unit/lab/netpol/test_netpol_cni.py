@@ -46,9 +46,9 @@ def test_a_new_pod_is_announced_and_its_network_handed_on(
 def test_a_pod_starts_also_while_the_enforcer_is_away(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as closed:
-        port = closed.getsockname()[1]
-    call(monkeypatch, "ADD", {cni.PORT_KEY: port, "prevResult": RESULT})
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        call(monkeypatch, "ADD", {cni.PORT_KEY: refusing.getsockname()[1], "prevResult": RESULT})
     said = capsys.readouterr()
     assert json.loads(said.out) == RESULT
     assert "refused" in said.err
