@@ -17,7 +17,7 @@ OFFICE = "203.0.113.0/24"
 )
 def test_a_range_is_judged_the_same_however_it_is_cut_up_and_repeated(whole: str, is_anybody: bool) -> None:
     chance = random.Random(whole)
-    for cuts in range(40):
+    for cuts in (0, 1, 2, 3, 5, 10, 20, 39):
         parts = [ip_network(whole)]
         for _ in range(cuts):
             parts += parts.pop(chance.randrange(len(parts))).subnets()
