@@ -44,6 +44,16 @@ def one_per_node(labels: Mapping[str, str]) -> core.PodAntiAffinityArgs:
     return core.PodAntiAffinityArgs(required_during_scheduling_ignored_during_execution=[term])
 
 
+def _beside(labels: Mapping[str, str], affinity: core.AffinityArgs | None) -> core.AffinityArgs:
+    """Adds to ``affinity`` that a pod runs on the node of the pods with these labels. The first one runs anywhere."""
+    term = core.PodAffinityTermArgs(label_selector=LabelSelectorArgs(match_labels=labels), topology_key=HOSTNAME)
+    return core.AffinityArgs(
+        node_affinity=affinity.node_affinity if affinity else None,
+        pod_anti_affinity=affinity.pod_anti_affinity if affinity else None,
+        pod_affinity=core.PodAffinityArgs(required_during_scheduling_ignored_during_execution=[term]),
+    )
+
+
 def spread(labels: Mapping[str, str]) -> list[core.TopologySpreadConstraintArgs]:
     """Over the nodes that can take them, without exception; over zones as far as there are any.
 

@@ -1,5 +1,6 @@
 """Probes of containers: by HTTP, by a connection alone, or by a shell script that must succeed; and where they ask."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,8 +17,11 @@ METRICS = Port(name="metrics", number=9000)
 """Health pages and metrics of what is not called by HTTP."""
 
 
-def by_http(path: str, port: str | int, *, every: int, failures: int) -> core.ProbeArgs:
-    return _probe(every, failures, http_get=core.HTTPGetActionArgs(path=path, port=port))
+def by_http(
+    path: str, port: str | int, *, every: int, failures: int, headers: Mapping[str, str] | None = None
+) -> core.ProbeArgs:
+    sent = [core.HTTPHeaderArgs(name=name, value=value) for name, value in (headers or {}).items()]
+    return _probe(every, failures, http_get=core.HTTPGetActionArgs(path=path, port=port, http_headers=sent or None))
 
 
 def by_connection(port: str | int, *, every: int, failures: int | None = None) -> core.ProbeArgs:

@@ -11,8 +11,8 @@ from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
 from ._dns import dns_config
 from .disruption import one_at_a_time
 from .labels import labels, metadata_of, selector
-from .placement import off_nodes, spread
-from .probes import METRICS, Port, by_http
+from .placement import _beside, off_nodes, spread
+from .probes import METRICS, Port, by_connection, by_http
 from .resources import DISK_REQUEST, Resources, requirements
 from .security import APP_UID, container_context, pod_context
 
@@ -24,6 +24,7 @@ NAMES_SETTLE_SECONDS = 35
 """The same for a client that finds the pods by DNS, and must not miss one: answers are kept for up to 30 s."""
 TMP_SIZE = "1Gi"
 """/tmp, the only place that a pod may write to. A web server may spool 64 uploads of 10 MiB there at the same time."""
+_NODE_GROUP = "eco2.dev/node-group"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,6 +73,31 @@ class Probes:
     startup_seconds: int
     readiness: str
 
+    def _apply(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
+        container.startup_probe = by_http(self.startup, port, every=1, failures=self.startup_seconds)
+        container.liveness_probe = by_http("/livez", lives_on, every=10, failures=3)
+        container.readiness_probe = by_http(self.readiness, lives_on, every=5, failures=2)
+
+
+@dataclass(frozen=True, kw_only=True)
+class _PortProbes:
+    """Probes for a server without this project's health pages. It is alive while its port accepts connections."""
+
+    startup_seconds: int
+    path: str = ""
+    """The page that decides whether the server is ready. Empty: the open port decides."""
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+    def _apply(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
+        container.startup_probe = self._probe(port, every=2, failures=self.startup_seconds // 2)
+        container.liveness_probe = by_connection(lives_on, every=10, failures=6)
+        container.readiness_probe = self._probe(lives_on, every=5, failures=3)
+
+    def _probe(self, port: str, *, every: int, failures: int) -> core.ProbeArgs:
+        if self.path:
+            return by_http(self.path, port, every=every, failures=failures, headers=self.headers)
+        return by_connection(port, every=every, failures=failures)
+
 
 SERVER = Probes(startup="/readyz", startup_seconds=600, readiness="/livez")
 """For servers: a new pod must have reached what it needs before an old one goes. Later its loss takes no pod out
@@ -118,6 +144,12 @@ class PodArgs:
     """One that exists. Empty: one of its own, without any rights."""
     service_account_annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
     """Of its own one, such as the cloud's role that it takes on."""
+    keeps_entrypoint: bool = False
+    """The image's entrypoint runs, with ``command`` as its arguments."""
+    reports_log: bool = False
+    """When the container fails, the end of its log is copied into the pod's status, where Pulumi shows it."""
+    node_group: str = ""
+    """All pods of the namespace that have this group run on one node, as a shared ReadWriteOnce volume requires."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -130,7 +162,9 @@ class WorkloadArgs(PodArgs):
     most_replicas: int | None = None
     """What an autoscaler may go up to from ``replicas``. None: there is no autoscaler."""
     rollout: Rollout | None = REPLACE_ONE
-    probes: Probes = CONSUMER
+    probes: Probes | _PortProbes = CONSUMER
+    min_ready_seconds: int = 0
+    """How long a new pod must stay ready before an update removes an old one."""
     grace_seconds: int = GRACE_SECONDS
     annotations: Mapping[str, str] = field(default_factory=dict)
     """Of the Deployment."""
@@ -163,7 +197,7 @@ class Workload(pulumi.ComponentResource):
                 spec=service_spec(args.exposure, pods),
                 opts=pulumi.ResourceOptions(parent=self, depends_on=[deployment]),
             )
-        if most_pods(args) > 1:
+        if _is_spread(args):
             metadata = metadata_of(name, args.namespace, args.application, name)
             one_at_a_time(name, metadata, pods, pulumi.ResourceOptions(parent=self))
         self.register_outputs({})
@@ -182,8 +216,17 @@ def most_pods(args: WorkloadArgs) -> int:
     return args.most_replicas or args.replicas
 
 
+def _is_spread(args: WorkloadArgs) -> bool:
+    """Pods of a node group get no disruption budget either: they can leave their node only together."""
+    return most_pods(args) > 1 and not args.node_group
+
+
+def _node_group_label(args: PodArgs) -> dict[str, str]:
+    return {_NODE_GROUP: args.node_group} if args.node_group else {}
+
+
 def deployment_spec(name: str, args: WorkloadArgs) -> apps.DeploymentSpecArgs:
-    return replicated(
+    spec = replicated(
         name,
         args.application,
         pod_spec(name, args),
@@ -191,7 +234,10 @@ def deployment_spec(name: str, args: WorkloadArgs) -> apps.DeploymentSpecArgs:
         replicas=args.replicas if args.most_replicas is None else None,
         rollout=args.rollout,
         annotations=args.pod_annotations,
+        more_labels=_node_group_label(args),
     )
+    spec.min_ready_seconds = args.min_ready_seconds or None
+    return spec
 
 
 def replicated(
@@ -202,14 +248,14 @@ def replicated(
     replicas: int | None,
     rollout: Rollout | None,
     annotations: Mapping[str, pulumi.Input[str]],
+    more_labels: Mapping[str, str] | None = None,
 ) -> apps.DeploymentSpecArgs:
+    metadata = ObjectMetaArgs(labels={**labels(application, name), **(more_labels or {})}, annotations=annotations)
     return apps.DeploymentSpecArgs(
         replicas=replicas,
         selector=LabelSelectorArgs(match_labels=selector(application, name)),
         strategy=strategy(rollout),
-        template=core.PodTemplateSpecArgs(
-            metadata=ObjectMetaArgs(labels=labels(application, name), annotations=annotations), spec=spec
-        ),
+        template=core.PodTemplateSpecArgs(metadata=metadata, spec=spec),
     )
 
 
@@ -225,7 +271,7 @@ def strategy(rollout: Rollout | None) -> apps.DeploymentStrategyArgs:
 def pod_spec(name: str, args: WorkloadArgs) -> core.PodSpecArgs:
     spec = app_pod_spec(name, args, container(name, args))
     spec.termination_grace_period_seconds = args.grace_seconds
-    if most_pods(args) > 1:
+    if _is_spread(args):
         spec.topology_spread_constraints = spread(selector(args.application, name))
     return spec
 
@@ -233,10 +279,7 @@ def pod_spec(name: str, args: WorkloadArgs) -> core.PodSpecArgs:
 def container(name: str, args: WorkloadArgs) -> core.ContainerArgs:
     own = app_container(name, args)
     own.ports = [core.ContainerPortArgs(name=port.name, container_port=port.number) for port in ports(args)]
-    own.startup_probe = by_http(args.probes.startup, args.port.name, every=1, failures=args.probes.startup_seconds)
-    lives_on = (args.lives_on or args.port).name
-    own.liveness_probe = by_http("/livez", lives_on, every=10, failures=3)
-    own.readiness_probe = by_http(args.probes.readiness, lives_on, every=5, failures=2)
+    args.probes._apply(own, args.port.name, (args.lives_on or args.port).name)
     if args.exposure is not None:
         settle = core.SleepActionArgs(seconds=args.exposure.settle_seconds)
         own.lifecycle = core.LifecycleArgs(pre_stop=core.LifecycleHandlerArgs(sleep=settle))
@@ -253,6 +296,8 @@ def app_pod_spec(name: str, args: PodArgs, container: core.ContainerArgs) -> cor
     spec.node_selector = args.node_selector or None
     spec.tolerations = list(args.tolerations) or None
     spec.affinity = args.affinity or spec.affinity
+    if args.node_group:
+        spec.affinity = _beside(_node_group_label(args), args.affinity or off_nodes(args.avoid_domain))
     return spec
 
 
@@ -281,7 +326,9 @@ def app_container(name: str, args: PodArgs) -> core.ContainerArgs:
         name=name,
         image=args.image,
         image_pull_policy=args.pull_policy,
-        command=list(args.command),
+        command=None if args.keeps_entrypoint else list(args.command),
+        args=list(args.command) if args.keeps_entrypoint else None,
+        termination_message_policy="FallbackToLogsOnError" if args.reports_log else None,
         env=list(args.env),
         env_from=list(args.env_from) or None,
         resources=requirements(args.resources, args.disk_request),

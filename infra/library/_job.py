@@ -1,0 +1,71 @@
+"""A command that runs to completion in the same kind of pod as a ``Workload``: ServiceAccount and Job."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+import pulumi
+from pulumi_kubernetes.batch import v1 as batch
+from pulumi_kubernetes.core.v1 import PodTemplateSpecArgs
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
+
+from .kubernetes.labels import labels, metadata_of
+from .kubernetes.workload import PodArgs, _node_group_label, app_container, app_pod_spec, own_account
+
+RETRIES = 4
+"""With 10 s to 80 s between them, so that a database that restarts meanwhile is there for one of them."""
+DEADLINE_SECONDS = 480
+"""For all attempts."""
+_SPARE_SECONDS = 120
+"""Pulumi waits this much longer than the deadline, so that the Job itself reports why it failed."""
+
+REPLACED_IF_FAILED = {"pulumi.com/replaceUnready": "true"}
+"""A Job that has failed stays so: the next update takes a new one instead."""
+NO_SIDECAR = {"sidecar.istio.io/inject": "false"}
+"""It would outlive the job's own container, and the Job would never end."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class JobArgs(PodArgs):
+    """A job's command may run again at any time, also beside pods of an older image."""
+
+    retries: int = RETRIES
+    deadline_seconds: int = DEADLINE_SECONDS
+    pod_annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
+
+    def _object_name(self, name: str) -> str:
+        return name
+
+
+class Job(pulumi.ComponentResource):
+    """Ready when the job has succeeded. Any change to its pod replaces the Job, which then runs again."""
+
+    _TYPE = "eco2:job:Job"
+
+    def __init__(self, name: str, args: JobArgs, opts: pulumi.ResourceOptions | None = None) -> None:
+        super().__init__(self._TYPE, name, None, opts)
+        batch.Job(
+            name,
+            metadata=metadata_of(args._object_name(name), args.namespace, args.application, name, REPLACED_IF_FAILED),
+            spec=job_spec(name, args),
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                depends_on=own_account(name, args, self),
+                custom_timeouts=pulumi.CustomTimeouts(create=f"{args.deadline_seconds + _SPARE_SECONDS}s"),
+            ),
+        )
+        self.register_outputs({})
+
+
+def job_spec(name: str, args: JobArgs) -> batch.JobSpecArgs:
+    """Without a time to live: a Job that cleans itself up would be missing at the next update, and run again."""
+    spec = app_pod_spec(name, args, app_container(name, args))
+    # Not OnFailure: each attempt's pod stays, and with it the log that says why.
+    spec.restart_policy = "Never"
+    own = {**labels(args.application, name), **_node_group_label(args), **NO_SIDECAR}
+    return batch.JobSpecArgs(
+        backoff_limit=args.retries,
+        active_deadline_seconds=args.deadline_seconds,
+        template=PodTemplateSpecArgs(
+            metadata=ObjectMetaArgs(labels=own, annotations=args.pod_annotations or None), spec=spec
+        ),
+    )
