@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ..checks import SettingsError, at_least
+from ..checks import SettingsError
 from ..cluster import Cluster
 from ..kubernetes.placement import HOSTNAME, ZONE, off_nodes
 from ..kubernetes.resources import Resources, amount, quantity, requirements
@@ -33,6 +33,8 @@ _LIVENESS = {
 }
 """With the operator's one second for an answer, a primary on a busy node takes itself for isolated and restarts. One
 that really is isolated confirms no commit meanwhile, because it reaches no standby."""
+_SYNCHRONOUS = {"synchronous": {"method": "any", "number": 1, "dataDurability": "required", "failoverQuorum": True}}
+"""A commit waits for one standby, and a standby is promoted only if it is sure to have every commit."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +61,10 @@ class Database:
     source: Restore | Import | None
 
     def __post_init__(self) -> None:
-        at_least(3)("instances", self.instances)
+        if not isinstance(self.instances, int) or self.instances < 1 or self.instances == 2:
+            raise SettingsError(
+                f"instances must be 1, or 3 or more (got {self.instances!r}): with 2, losing either stops all writes."
+            )
         quantity("storage", self.storage)
         for argument, value in vars(self.resources).items():
             quantity(f"resources.{argument}", value)
@@ -77,6 +82,10 @@ class Database:
                     f"backups would be written to {written.url}, from which restore reads. Give the new database a "
                     "path of its own."
                 )
+
+    @property
+    def has_standbys(self) -> bool:
+        return self.instances > 1
 
     @property
     def buckets(self) -> dict[str, Bucket]:
@@ -126,11 +135,7 @@ def cluster_spec(database: Database) -> Spec:
         "imagePullPolicy": cluster.images.pull_policy,
         "storage": {"size": database.storage, **storage_class},
         "resources": requirements(database.resources),
-        "postgresql": {
-            "parameters": _parameters(database),
-            # A commit waits for one standby, and a standby is promoted only if it is sure to have every commit.
-            "synchronous": {"method": "any", "number": 1, "dataDurability": "required", "failoverQuorum": True},
-        },
+        "postgresql": {"parameters": _parameters(database), **(_SYNCHRONOUS if database.has_standbys else {})},
         # An update hands over to a standby that has it already, which is quicker than a restart of the primary.
         "primaryUpdateMethod": "switchover",
         # Pools never close their connections, so waiting for clients to leave would only prolong an outage.

@@ -1,4 +1,4 @@
-"""``PostgreSQL``: a primary and its standbys with all that they need, run by CloudNativePG."""
+"""``PostgreSQL``: one instance, or a primary and its standbys, run by CloudNativePG."""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
@@ -7,10 +7,12 @@ import pulumi
 from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from .._stores import Store
 from ..checks import SettingsError, _listed, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes._hooks import Inputs, before_update
+from ..kubernetes._passwords import kept_password
 from ..kubernetes.credentials import secret
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.flows import Flow, Namespace, Pods
@@ -32,7 +34,7 @@ _COPY_TIMEOUTS = pulumi.CustomTimeouts(create="2h", update="2h", delete="10m")
 """For a database that starts with data."""
 
 
-class PostgreSQL(pulumi.ComponentResource):
+class PostgreSQL(Store):
     """A Cluster of CloudNativePG in a closed namespace of its own, with its operator, backups and monitoring.
 
     Ready when every instance is, and the log reaches the bucket if there is one. Clients have to depend on it.
@@ -48,12 +50,15 @@ class PostgreSQL(pulumi.ComponentResource):
     """PostgreSQL's port."""
     pods: Pods
     """The instances, as the server of a ``Flow``."""
+    password: pulumi.Output[str]
+    """The owner's password, as a secret."""
+    _url = "postgresql://{user}:{password}@{host}:{port}/{database}"
 
     def __init__(
         self,
         name: str,
         *,
-        password: pulumi.Input[str],
+        password: pulumi.Input[str] | None = None,
         cluster: Cluster = _ANY_CLUSTER,
         namespace: str = "",
         database: str = "app",
@@ -73,13 +78,13 @@ class PostgreSQL(pulumi.ComponentResource):
         """
         Args:
             name: Name of the Cluster. Its pods are ``NAME-1``, ``NAME-2`` and so on.
-            password: Password of ``owner``. A new one takes effect without a restart.
+            password: Password of ``owner``. A new one takes effect without a restart. None: a random one.
             cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus, and the images to use.
             namespace: Where the instances run. Empty: the namespace that is called like the Cluster.
             database: The database that is made at the first start.
             owner: The role that owns it. Only with ``postgres`` can the superuser log in over the network.
-            clients: Namespaces whose pods may connect.
-            instances: The primary and its standbys, 3 or more, each on a node of its own.
+            clients: Namespaces whose pods may connect, besides the apps that have the database in ``uses``.
+            instances: 1, or 3 or more for a primary with standbys, each on a node of its own. It can be raised later.
             storage: Volume of each instance.
             resources: CPU and memory of each instance.
             parameters: PostgreSQL's settings, such as ``{"max_connections": 200}``.
@@ -100,6 +105,8 @@ class PostgreSQL(pulumi.ComponentResource):
         _check_operator(name, cluster, install_operator, operator_namespace)
         self.host = f"{name}-rw.{self.namespace}.svc"
         self.pods = _flows.instances(name, self.namespace)
+        self._fields = {"host": self.host, "port": str(self.port), "user": owner, "database": database}
+        self._servers, self._has_policies = {self.pods: self.port}, create_namespaces
         self._own_class = _priority.own_class(cluster, self.namespace) if create_namespaces else ""
         self._database = _spec.Database(
             name=name,
@@ -117,7 +124,8 @@ class PostgreSQL(pulumi.ComponentResource):
         super().__init__("eco2:postgres:PostgreSQL", name, None, opts)
         closed = [self._closed(clients, install_operator, operator_namespace)] if create_namespaces else []
         installed = _operator.install(cluster, self, closed) if install_operator else []
-        self._declare([*closed, *installed], self._secrets(password, closed))
+        self.password = self._generated(closed) if password is None else pulumi.Output.secret(password)
+        self._declare([*closed, *installed], self._secrets(closed))
         watch_postgres(
             name,
             namespace=self.namespace,
@@ -154,14 +162,18 @@ class PostgreSQL(pulumi.ComponentResource):
         if cluster.prometheus_namespace:
             yield Flow(Namespace(cluster.prometheus_namespace), self.pods, (POSTGRES_METRICS_PORT,))
 
-    def _secrets(self, password: pulumi.Input[str], needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
+    def _generated(self, needed: Sequence[pulumi.Resource]) -> pulumi.Output[str]:
+        name = f"{self.name}-password"
+        return kept_password(name, metadata_of(name, self.namespace, self.name, _COMPONENT), self._after(needed))
+
+    def _secrets(self, needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
         database = self._database
         contents: dict[str, Mapping[str, pulumi.Input[str]]] = {
             name: {_spec.KEY_ID: bucket.access_key_id, _spec.SECRET_KEY: bucket.secret_access_key}
             for name, bucket in database.buckets.items()
             if bucket._has_keys
         }
-        contents[database.secret_name] = {"username": database.owner, "password": password}
+        contents[database.secret_name] = {"username": database.owner, "password": self.password}
         # By this label the operator notices a change.
         watched = {**labels(self.name, _COMPONENT), "cnpg.io/reload": "true"}
         return [
@@ -182,10 +194,11 @@ class PostgreSQL(pulumi.ComponentResource):
             hooks=before_update(f"postgres-restore-{self.namespace}-{self.name}", _check_restore),
         )
         made = self._object("Cluster", _spec.cluster_spec(database), opts, {"pulumi.com/waitFor": _ready(database)})
-        # The operator would delete a budget that has the Cluster's own name.
-        budget = f"{self.name}-instances"
-        metadata = metadata_of(budget, self.namespace, self.name, _COMPONENT)
-        one_at_a_time(budget, metadata, _spec.instance_labels(database), self._after([catalog]), quorum=True)
+        if database.has_standbys:
+            # The operator would delete a budget that has the Cluster's own name.
+            budget = f"{self.name}-instances"
+            metadata = metadata_of(budget, self.namespace, self.name, _COMPONENT)
+            one_at_a_time(budget, metadata, _spec.instance_labels(database), self._after([catalog]), quorum=True)
         if database.backups:
             self._object("ScheduledBackup", _spec.schedule_spec(self.name, database.backups), self._after([made]))
 

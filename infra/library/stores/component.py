@@ -4,10 +4,13 @@ from collections.abc import Iterator, Sequence
 
 import pulumi
 
+from .._stores import Store, Variable
 from ..checks import _PASSWORD, SettingsError, _listed, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
+from ..kubernetes._passwords import kept_password
 from ..kubernetes.flows import Flow, Namespace
+from ..kubernetes.labels import metadata_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import Network, NetworkArgs
 from ..kubernetes.probes import METRICS
@@ -19,7 +22,7 @@ _ANY_CLUSTER = Cluster()
 _LEAST_MEMORY = "64Mi"
 
 
-class Redis(pulumi.ComponentResource):
+class Redis(Store):
     """A Redis that keeps its data, in a closed namespace of its own. docs/redis.md says what it survives.
 
     Ready when every server is. What uses it has to depend on this component.
@@ -35,13 +38,16 @@ class Redis(pulumi.ComponentResource):
     """Each as ``host:port``. They take the servers' password. Empty without ``high_availability``."""
     primary_name: str
     """The name by which clients ask the Sentinels for the primary."""
+    password: pulumi.Output[str]
+    """The password of servers and Sentinels, as a secret."""
+    _url = "redis://:{password}@{host}:{port}/0"
 
     def __init__(
         self,
         name: str,
         *,
-        password: pulumi.Input[str],
-        clients: Sequence[str],
+        password: pulumi.Input[str] | None = None,
+        clients: Sequence[str] = (),
         high_availability: bool = False,
         cluster: Cluster = _ANY_CLUSTER,
         namespace: str = "",
@@ -52,8 +58,8 @@ class Redis(pulumi.ComponentResource):
         """
         Args:
             name: Name of the servers' StatefulSet, and of the Secret that has the ``password``.
-            password: At least 16 of the characters ``A-Z a-z 0-9 . _ ~ + / = -``.
-            clients: Namespaces whose pods may connect.
+            password: At least 16 of the characters ``A-Z a-z 0-9 . _ ~ + / = -``. None: a random one.
+            clients: Namespaces whose pods may connect, besides the apps that have this Redis in ``uses``.
             high_availability: Three servers and three Sentinels on three nodes, with monitors and alerts if the
                 cluster has a Prometheus. Switching it on or off keeps the data.
             cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus, and the images to use.
@@ -64,26 +70,46 @@ class Redis(pulumi.ComponentResource):
         """
         self.namespace, self.port = namespace or name, redis.PORT
         _check_names(name, self.namespace, clients)
+        _check_sizes(memory, storage)
+        if isinstance(password, str):
+            _checked(password)
         own_class = _priority.own_class(cluster, self.namespace)
+        super().__init__("eco2:redis:Installation", name, None, opts)
+        space = NamespacesArgs(names=[self.namespace], protect=cluster.protect_data, priority_class=own_class)
+        made = Namespaces(name, space, self._after())
+        given = self._generated(name, made) if password is None else password
+        self.password = pulumi.Output.secret(given).apply(_checked)
         args = redis.RedisArgs(
             namespace=self.namespace,
             images=cluster.images,
             storage=_priority.with_class(cluster, own_class),
             avoid_domain=cluster.node_domain,
-            settings=_settings(password, memory, storage),
+            settings=_settings(self.password, memory, storage),
         )
-        super().__init__("eco2:redis:Installation", name, None, opts)
-        space = NamespacesArgs(names=[self.namespace], protect=cluster.protect_data, priority_class=own_class)
-        made = Namespaces(name, space, self._after())
         servers, sentinels = replicated.servers_of(name, self.namespace), replicated.sentinels_of(name, self.namespace)
         flows = [flow for flow in self._flows(name, clients, cluster) if high_availability or flow.server != sentinels]
         network = Network(name, NetworkArgs(flows=flows, names=[self.namespace], dns=cluster.dns), self._after(made))
         store = (replicated.RedisWithSentinels if high_availability else redis.Redis)(name, args, self._after(network))
         self.host, self.sentinels, self.primary_name = str(store.host), store.sentinels, store.primary_name
+        self._servers, self._fields = {servers: self.port}, {"host": self.host, "port": str(self.port)}
         if high_availability:
+            self._servers = {servers: self.port, sentinels: replicated.SENTINEL_PORT}
+            self._fields = {"sentinels": ",".join(self.sentinels), "primary_name": self.primary_name}
             after = self._after(made)
             watch_redis(name, servers=servers, sentinels=sentinels, pods=replicated.PODS, cluster=cluster, opts=after)
         self.register_outputs({"host": self.host})
+
+    def _as_variable(self) -> Variable:
+        if self.sentinels:
+            raise SettingsError(
+                f"The Redis {self.primary_name} has high_availability, so no single URL leads to its primary: give "
+                'uses its format("{sentinels}"), format("{primary_name}") and format("{password}").'
+            )
+        return super()._as_variable()
+
+    def _generated(self, name: str, namespaces: pulumi.Resource) -> pulumi.Output[str]:
+        metadata = metadata_of(f"{name}-password", self.namespace, name, redis.COMPONENT)
+        return kept_password(f"{name}-password", metadata, self._after(namespaces))
 
     def _flows(self, name: str, clients: Sequence[str], cluster: Cluster) -> Iterator[Flow]:
         yield from replicated.client_flows(name, self.namespace, map(Namespace, clients))
@@ -98,13 +124,11 @@ class Redis(pulumi.ComponentResource):
 def _check_names(name: str, namespace: str, clients: Sequence[str]) -> None:
     check_name("The name of a Redis", name, replicated.LONGEST_NAME)
     check_name("namespace", namespace)
-    if not _listed("clients", clients):
-        raise SettingsError(f"clients must list the namespaces that may connect, such as ['shop'] (got {clients!r}).")
-    for client in clients:
+    for client in _listed("clients", clients):
         check_name("Each of clients", client)
 
 
-def _settings(password: pulumi.Input[str], memory: str, storage: str) -> redis.RedisSettings:
+def _check_sizes(memory: str, storage: str) -> None:
     limit = quantity("memory", memory)
     if limit < quantity("memory", _LEAST_MEMORY):
         raise SettingsError(f"memory must be {_LEAST_MEMORY} or more (got {memory}).")
@@ -113,12 +137,13 @@ def _settings(password: pulumi.Input[str], memory: str, storage: str) -> redis.R
             f"storage ({storage}) must be twice memory ({memory}) or more: a server keeps up to three copies of its "
             "data while it synchronises."
         )
-    if isinstance(password, str):
-        _checked(password)
+
+
+def _settings(password: pulumi.Output[str], memory: str, storage: str) -> redis.RedisSettings:
     return redis.RedisSettings(
-        password=pulumi.Output.secret(password).apply(_checked),
+        password=password,
         storage=storage,
-        max_memory=str(int(limit / 2)),
+        max_memory=str(int(quantity("memory", memory) / 2)),
         cpu_request="50m",
         cpu_limit="1",
         memory_request=memory,

@@ -129,7 +129,6 @@ def test_only_clients_and_prometheus_are_let_in_from_outside(single: Recording) 
         ({"name": "r" * 44}, "at most 43"),
         ({"namespace": "Cache"}, "namespace must be"),
         ({"clients": "shop"}, "clients must be a list"),
-        ({"clients": []}, "clients must list"),
         ({"clients": [""]}, "Each of clients"),
         ({"password": "short"}, "16 or more"),
         ({"password": "with a blank in the middle"}, "16 or more"),

@@ -1,0 +1,80 @@
+"""What ``PostgreSQL`` and ``Redis`` offer to the apps that use them: variables, and a way in."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from string import Formatter
+from urllib.parse import quote
+
+import pulumi
+from pulumi_kubernetes.networking.v1 import NetworkPolicy
+
+from .checks import SettingsError
+from .kubernetes.flows import Flow, Peer, Pods
+from .kubernetes.labels import metadata_of
+from .kubernetes.network import COMPONENT, policy_spec
+from .rabbitmq._names import readable, unique
+
+
+class Store(pulumi.ComponentResource):
+    """A server that apps reach with a password."""
+
+    namespace: str
+    password: pulumi.Output[str]
+    _url: str
+    """The template of its URL."""
+    _fields: Mapping[str, str]
+    """The fields of templates, except the password."""
+    _servers: Mapping[Pods, int]
+    """The pods that clients connect to, and their ports."""
+    _has_policies: bool = True
+    """False where NetworkPolicies are left to the namespace's owner: a pod's first policy shuts out all others."""
+
+    def format(self, template: str) -> "Variable":
+        """Returns a value for ``CeleryApp``'s ``uses``, in which fields such as ``{host}`` are filled in."""
+        known = [*self._fields, "password"]
+        if unknown := [name for name in _fields_in(template) if name not in known]:
+            listed = ", ".join(f"{{{name}}}" for name in known)
+            raise SettingsError(f"The template has the unknown field {{{unknown[0]}}}: use {listed}.")
+        return Variable(self, template)
+
+    def _as_variable(self) -> "Variable":
+        return self.format(self._url)
+
+    def _flows_from(self, client: Peer) -> list[Flow]:
+        return [Flow(client, pods, (port,)) for pods, port in self._servers.items()]
+
+    def _admit(
+        self, name: str, namespace: str, flows: Sequence[Flow], opts: pulumi.ResourceOptions
+    ) -> list[pulumi.Resource]:
+        """Lets in the app ``name`` of ``namespace``. Returns what its pods have to wait for."""
+        after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[self]))
+        needed: list[pulumi.Resource] = [self]
+        for pods in self._servers if self._has_policies else ():
+            called = unique(pods.name, namespace, name)
+            metadata = metadata_of(called, self.namespace, readable(name), COMPONENT)
+            spec = policy_spec(pods, flows)
+            needed.append(NetworkPolicy(f"{self.namespace}-{called}", after, metadata=metadata, spec=spec))
+        return needed
+
+
+@dataclass(frozen=True)
+class Variable:
+    """The value of a variable that leads to a store."""
+
+    store: Store
+    template: str
+
+    def value(self) -> pulumi.Output[str]:
+        return self.store.password.apply(self._filled)
+
+    def _filled(self, password: str) -> str:
+        is_url = "://" in self.template
+        return self.template.format(**self.store._fields, password=quote(password, safe="") if is_url else password)
+
+
+def _fields_in(template: str) -> list[str]:
+    """The error does not quote the template, which may hold a password."""
+    try:
+        return [name for _, name, _, _ in Formatter().parse(template) if name is not None]
+    except (TypeError, ValueError):
+        raise SettingsError('A template must be a string such as "{host}:{port}", with other braces doubled.') from None
