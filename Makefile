@@ -146,6 +146,7 @@ lint-python: $(VENV)/installed
 	@mkdir -p $(INSTALLED)/eco2 && ln -sf $(addprefix $(CURDIR)/,$(wildcard eco2/*.py) app infra) $(INSTALLED)/eco2
 	@$(MYPY_INSTALLED) examples/queues/stacks
 	@$(MYPY_INSTALLED) examples/celery/stacks/__main__.py
+	@$(MYPY_INSTALLED) examples/django/stacks/__main__.py
 	@cd examples/celery && $(CURDIR)/$(RUN)/mypy --config-file=$(CURDIR)/pyproject.toml --cache-dir=/dev/null --allow-untyped-decorators app
 	@$(RUN)/lint-imports
 # The examples import `eco2.infra`, so mypy gets links in the layout of the installed package.
@@ -167,10 +168,12 @@ lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes i
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/aws/requirements.in -o tests/aws/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/bench/requirements.in -o tests/bench/requirements.lock
 	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
+	@printf '%s\n' $(OF_DJANGO) | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/django/requirements.txt
 	@$(PYTHON) -m lab.packages maven
 	@jars=$$(mktemp -d) && \
 	mvn --batch-mode --quiet --file lab/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=$$jars && \
 	(cd $$jars && sha256sum *.jar) >lab/kafka/jars.lock && rm -r $$jars
+OF_DJANGO := celery dj-database-url 'django<6' django-celery-beat flower gunicorn 'psycopg[binary]'
 # With its extra alone: an image runs none of the package's own dependencies.
 EXTRA := import sys, tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"][sys.argv[1]], sep="\n")
 LOCK_FLAGS := --generate-hashes --no-header --no-emit-index-url --no-emit-find-links

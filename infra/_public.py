@@ -2,7 +2,18 @@
 
 from .config.cluster import cluster_from_config
 from .library.celery.app import CeleryApp, Publisher
-from .library.celery.arguments import Beat, Egress, Pod, RedisResults, ResultsFromSecret, Scale, Worker
+from .library.celery.arguments import (
+    Beat,
+    Egress,
+    Migration,
+    Pod,
+    RedisResults,
+    ResultsFromSecret,
+    Scale,
+    SharedVolume,
+    Worker,
+)
+from .library.celery.web import Flower, HTTPRoute, Ingress, Web
 from .library.cluster import Cluster, Images, Operators
 from .library.kubernetes.resources import Resources
 from .library.monitoring.installation import Monitoring
@@ -20,7 +31,11 @@ __all__ = [
     "CeleryApp",
     "Cluster",
     "Egress",
+    "Flower",
+    "HTTPRoute",
     "Images",
+    "Ingress",
+    "Migration",
     "Monitoring",
     "Operators",
     "Pod",
@@ -33,6 +48,8 @@ __all__ = [
     "Restore",
     "ResultsFromSecret",
     "Scale",
+    "SharedVolume",
+    "Web",
     "Worker",
     "cluster_from_config",
 ]

@@ -10,6 +10,10 @@ TASKS = "celery.tasks"
 """The exchange of its tasks."""
 LONGEST_TASK = "eco2.dev/longest-task-seconds"
 """Annotation of its workers' Deployments."""
+NODE_GROUP = "eco2.dev/node-group"
+"""Label of pods that share a ReadWriteOnce volume, and therefore a node."""
+ACME_SOLVER = "acme.cert-manager.io/http01-solver"
+"""Label of the pods that cert-manager starts in its namespace, to get a certificate for its Ingress."""
 APP, COMPONENT = "app.kubernetes.io/name", "app.kubernetes.io/component"
 
 
@@ -18,6 +22,7 @@ def is_celery_vhost(stack: Stack, vhost: Any) -> bool:
 
 
 def celery_process(labels: Mapping[str, str]) -> str:
-    """``worker`` or ``beat`` for the labels of such pods, else nothing."""
-    found = re.fullmatch(rf"{re.escape(str(labels.get(APP)))}-(?:(worker)-.+|(beat))", str(labels.get(COMPONENT)))
+    """``worker``, ``beat``, ``web``, ``flower`` or ``migrate`` for the labels of such pods, else nothing."""
+    app = re.escape(str(labels.get(APP)))
+    found = re.fullmatch(rf"{app}-(?:(worker)-.+|(beat|web|flower|migrate))", str(labels.get(COMPONENT)))
     return str(found[1] or found[2]) if found else ""

@@ -1,6 +1,6 @@
 """What keeps a service up while nodes are drained, pods are replaced and programs hang."""
 
-from ..celery_apps import COMPONENT, LONGEST_TASK, celery_process
+from ..celery_apps import COMPONENT, LONGEST_TASK, NODE_GROUP, celery_process
 from ..resources import UNKNOWN, Part, Resource, Stack
 from ..rule import Setting, Violations, is_named, rule
 from ..workloads import MONITORING, POSTGRES, Pods, all_pods, pod_rule
@@ -8,14 +8,20 @@ from .clients import CONSUMES, named
 
 SERVERS = ("Deployment", "StatefulSet", "DaemonSet")
 HOSTNAME = "kubernetes.io/hostname"
+AFFINITY = "affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution"
 ANTI_AFFINITY = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"
 APART = {"podAntiAffinityType": ("required",), "topologyKey": (HOSTNAME, None), "enablePodAntiAffinity": (True, None)}
 """By which CloudNativePG gives each instance a node of its own."""
 
 
-def spreads(term: Part, pods: Pods) -> bool:
-    """Whether a term of an affinity, or a spread constraint, keeps the pods on different nodes."""
+def is_by_node(term: Part, pods: Pods) -> bool:
+    """Whether a term of an affinity, or a spread constraint, is about these pods and their nodes."""
     return term.get("topologyKey") == HOSTNAME and pods.selected_by(term.get("labelSelector"))
+
+
+def share_a_node(pods: Pods) -> bool:
+    """Whether they are a node group that an affinity keeps together. A budget would block every drain of that node."""
+    return NODE_GROUP in pods.labels and any(is_by_node(term, pods) for term in pods.each(AFFINITY))
 
 
 @pod_rule(remedy="Give it a probe; infra/library/kubernetes/workload.py has the pages")
@@ -32,17 +38,17 @@ def require_probes(pods: Pods) -> Violations:
 
 @pod_rule(remedy="Use spread of infra/library/kubernetes/placement.py")
 def spread_replicas(pods: Pods) -> Violations:
-    """The replicas of a workload run on different nodes."""
+    """The replicas of a workload run on different nodes, unless a `SharedVolume` ties them to one."""
     kind, constraints = pods.resource.kind, pods.each("topologySpreadConstraints")
-    if not isinstance(pods.replicas, int) or pods.replicas < 2 or not pods.has_known_labels:
+    if not isinstance(pods.replicas, int) or pods.replicas < 2 or not pods.has_known_labels or share_a_node(pods):
         return
     if kind == POSTGRES:
         yield from pods.part("affinity").must_have(APART)
     elif kind in MONITORING:
-        if not any(spreads(one, pods) for one in pods.each(ANTI_AFFINITY)):
+        if not any(is_by_node(one, pods) for one in pods.each(ANTI_AFFINITY)):
             yield pods.violation(ANTI_AFFINITY, f"a term by {HOSTNAME} for the {pods.replicas} pods' own labels")
     elif kind in SERVERS and not any(
-        one.get("whenUnsatisfiable") == "DoNotSchedule" and spreads(one, pods) for one in constraints
+        one.get("whenUnsatisfiable") == "DoNotSchedule" and is_by_node(one, pods) for one in constraints
     ):
         yield pods.violation("topologySpreadConstraints", f"one by {HOSTNAME} for the {pods.replicas} pods' own labels")
 
@@ -119,7 +125,7 @@ def require_disruption_budgets(stack: Stack) -> Violations:
             # The operator makes budgets of its own.
             if has_budget:
                 yield pods.violation("enablePDB", "false: a pod with two budgets cannot be evicted")
-        elif has_several and not has_budget:
+        elif has_several and not has_budget and not share_a_node(pods):
             yield pods.resource.violation(
                 "spec.replicas", "a PodDisruptionBudget as well", f"{pods.replicas} without a PodDisruptionBudget"
             )

@@ -7,7 +7,7 @@ from typing import Any
 from pulumi_policy import EnforcementLevel
 
 from ..addresses import PRIVATE, admit_anybody, networks
-from ..celery_apps import celery_process
+from ..celery_apps import ACME_SOLVER, celery_process
 from ..envoy import asks_for_tokens
 from ..resources import UNKNOWN, Part, Resource, Stack, at, has_unknown, mapping, sequence
 from ..rule import Setting, Violations, is_named, rule
@@ -86,6 +86,12 @@ def is_egress_of_app(policy: Resource, entry: Part) -> bool:
     return is_public and bool(celery_process(mapping(policy.get("spec.podSelector.matchLabels"))))
 
 
+def is_for_hostname_of_app(policy: Resource) -> bool:
+    """Whether it is for a Celery app's server, or for the pods that get its certificate. A proxy may be anywhere."""
+    labels = mapping(policy.get("spec.podSelector.matchLabels"))
+    return celery_process(labels) in ("web", "flower") or ACME_SOLVER in labels
+
+
 def is_for_postgres(policy: Resource) -> bool:
     return "cnpg.io/cluster" in mapping(policy.get("spec.podSelector.matchLabels"))
 
@@ -121,7 +127,8 @@ def is_for_postgres(policy: Resource) -> bool:
             "scan/gateway",
             "scan/scan-api",
         ],
-        "policies of pods that everybody may call, or the Kubernetes API for its webhooks",
+        "policies of pods that everybody may call, or the Kubernetes API for its webhooks; a `CeleryApp` needs no "
+        "entry for the `host` of its `Web` or `Flower`",
     ),
 )
 def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
@@ -129,7 +136,7 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
     for direction, peers in PEERS.items():
         for one in rules(policy, direction):
             may_be_open = is_named(policy.full_name, named[direction]) or is_egress_of_app(policy, one)
-            may_be_open |= direction == "egress" and is_for_postgres(policy)
+            may_be_open |= is_for_postgres(policy) if direction == "egress" else is_for_hostname_of_app(policy)
             if is_open(one, peers) and not may_be_open:
                 yield one.violation(peers, "peers that are named", one.get(peers) or "everybody")
             elif not one.get("ports"):

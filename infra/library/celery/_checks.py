@@ -1,7 +1,7 @@
 """Checks of the arguments of a Celery app. Each raises ``SettingsError`` with one sentence."""
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import permutations
 from pathlib import PurePosixPath
 
@@ -13,6 +13,8 @@ from ..kubernetes.resources import amount
 LAUNCHER_FOLDER = "/etc/eco2-celery"
 SCHEDULE_FOLDER = "/var/lib/celery-beat"
 SCHEDULE_VOLUME = "beat-schedule"
+SHARED_VOLUME, WRITABLE_VOLUME = "eco2-shared", "eco2-writable"
+RESULT_BACKEND = "CELERY_RESULT_BACKEND"
 
 _DURATION = re.compile(r"(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,6})s)?")
 _LONGEST_SECONDS = 24 * 3600
@@ -20,7 +22,7 @@ _QUEUE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_:-]*(\.[A-Za-z0-9_:-]+)*")
 _QUEUE_LENGTH = 128
 """A delayed task's routing key has 56 characters more, and AMQP allows 255."""
 _TAKEN = re.compile(r"(amq\.|dlq\.|celery_delayed_|celeryev).*|.*\.pidbox|unrouted|dlx|celery\.tasks")
-_OWN_VARIABLES = re.compile(r"CELERY_(APP|BROKER_(READ_|WRITE_)?URL|RESULT_BACKEND)|ECO2_CELERY_SETTINGS")
+_OWN_VARIABLES = re.compile(r"CELERY_(APP|BROKER_(READ_|WRITE_)?URL|RESULT_BACKEND)|ECO2_(CELERY_SETTINGS|BROKER_URL)")
 _OWN_OPTIONS = {
     "queues": ("-Q", "--queues", "-X", "--exclude-queues"),
     "concurrency": ("-c", "--concurrency", "--autoscale"),
@@ -106,13 +108,14 @@ def distinct_parts(names: Collection[str]) -> None:
             raise SettingsError(f"Rename {long!r}: an object of {short!r} has the same name.")
 
 
-def environment(name: str, variables: object) -> None:
+def environment(name: str, variables: object, allowed: Collection[str] = ()) -> None:
+    """``allowed`` are those of our own variables that this app leaves unset."""
     if not isinstance(variables, Mapping):
         raise SettingsError(f'{name} must be a dict, such as {{"LANG": "C.UTF-8"}}.')
     for key, value in variables.items():
         if not isinstance(key, str) or not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]*", key):
             raise SettingsError(f"{name} has the key {key!r}, which is no name of a variable.")
-        if _OWN_VARIABLES.fullmatch(key):
+        if _OWN_VARIABLES.fullmatch(key) and key not in allowed:
             raise SettingsError(f"{name} cannot set {key}, which follows from the arguments app, broker and results.")
         if value is None or isinstance(value, int | float | bytes | list | dict):
             raise SettingsError(f"{name} needs a string for {key}, not a value of the type {type(value).__name__}.")
@@ -127,19 +130,36 @@ def options(name: str, words: Sequence[str]) -> None:
                 raise SettingsError(f"{name} cannot have {option}: use the argument {argument}.")
 
 
+def command(name: str, words: object) -> None:
+    """The error does not quote the words, which may hold a password."""
+    if isinstance(words, str) or not isinstance(words, Sequence) or not all(isinstance(one, str) for one in words):
+        raise SettingsError(f'{name} must be a list of words, such as ["python", "manage.py", "migrate"].')
+    if words and not re.fullmatch(r"\S+", words[0]):
+        raise SettingsError(f'{name} must have each word as a string of its own, or be ["sh", "-c", "..."].')
+
+
+def folders(name: str, paths: Sequence[str], taken: Iterable[str] = ()) -> None:
+    """``taken`` are the folders of other volumes."""
+    texts(name, paths)
+    seen = set(map(PurePosixPath, ("/", "/tmp", LAUNCHER_FOLDER, SCHEDULE_FOLDER, *taken)))
+    for folder in paths:
+        path = PurePosixPath(folder)
+        if not path.is_absolute() or ".." in path.parts or path in seen:
+            raise SettingsError(
+                f"Each of {name} must be an absolute folder that the pods do not have yet (got {folder!r})."
+            )
+        seen.add(path)
+
+
 def volumes(by_folder: object) -> None:
     if not isinstance(by_folder, Mapping) or not all(isinstance(one, core.VolumeArgs) for one in by_folder.values()):
         raise SettingsError(
             'Pod\'s volumes must be a dict from folders to VolumeArgs, such as {"/data": VolumeArgs(...)}.'
         )
-    for folder, volume in by_folder.items():
-        if volume.name in ("tmp", SCHEDULE_VOLUME):
+    for volume in by_folder.values():
+        if volume.name in ("tmp", SCHEDULE_VOLUME, SHARED_VOLUME, WRITABLE_VOLUME):
             raise SettingsError(f"The pods have a volume called {volume.name!r} already: give yours another name.")
-        path = PurePosixPath(str(folder))
-        if not path.is_absolute() or str(path) in ("/", "/tmp", LAUNCHER_FOLDER, SCHEDULE_FOLDER):
-            raise SettingsError(
-                f"Pod's volumes need an absolute folder that the pods do not have yet (got {folder!r})."
-            )
+    folders("Pod's volumes", [str(folder) for folder in by_folder])
 
 
 def labels(name: str, given: object) -> None:

@@ -9,7 +9,9 @@ from ..kubernetes.network import Network, NetworkArgs, may_ask_dns, policy_spec
 from ..kubernetes.probes import METRICS
 from ..rabbitmq.cluster import MANAGEMENT_PORT
 from ..stores import redis, replicated
+from . import _routes
 from ._plan import Plan
+from ._processes import FLOWER_PORT
 from .arguments import RedisResults, Scale
 
 
@@ -23,7 +25,7 @@ def _sentinel_pods(plan: Plan) -> Pods | None:
 
 
 class AppNetwork:
-    """Declares the app's NetworkPolicies, on its own side and on the broker's."""
+    """Declares the app's NetworkPolicies, on its own side and on those of the broker and the stores."""
 
     policies: list[pulumi.Resource]
     """What the app's pods wait for, so that none is open or shut out for a moment."""
@@ -31,14 +33,15 @@ class AppNetwork:
     def __init__(self, plan: Plan, opts: pulumi.ResourceOptions) -> None:
         self._plan, self._opts = plan, opts
         self._redis, self._sentinels = redis_pods(plan), _sentinel_pods(plan)
-        names = [*plan.named_workers, *([plan.beat_name] if plan.beat else [])]
-        self._processes = [pods_of(plan.namespace, plan.name, name) for name in names]
+        self._processes = [self._pods(name) for name in plan.processes]
         flows = list(self._flows())
         closed = [plan.namespace] if plan.create_namespace else []
         self._network = Network(plan.name, NetworkArgs(flows=flows, names=closed, dns=plan.cluster.dns), opts)
         if not closed:
             self._close_own_pods(flows)
         self.policies = [self._network, *plan.broker.admit(plan.name, plan.namespace, flows, opts)]
+        for store in plan.stores:
+            self.policies += store._admit(plan.name, plan.namespace, flows, opts)
 
     def admit(self, name: str, client: Pods | Namespace) -> list[pulumi.Resource]:
         """A publisher's way out is opened only where the app has closed it: a pod's first policy shuts all others."""
@@ -65,11 +68,28 @@ class AppNetwork:
         for pods in self._processes:
             yield from self._flows_of_client(pods)
             yield from (Flow(pods, way.server, way.ports) for way in plan.egress)
+            yield from (flow for store in plan.stores for flow in store._flows_from(pods))
+        yield from self._flows_of_servers()
         if any(isinstance(worker.replicas, Scale) for worker in plan.workers.values()):
             yield Flow(Namespace(cluster.keda_namespace), plan.broker.pods, (MANAGEMENT_PORT,))
         if cluster.prometheus_namespace:
             for store in filter(None, (self._redis, self._sentinels)):
                 yield Flow(Namespace(cluster.prometheus_namespace), store, (METRICS.number,))
+
+    def _flows_of_servers(self) -> Iterator[Flow]:
+        plan = self._plan
+        if plan.web:
+            # Tasks may call the app's own pages.
+            for client in (*map(self._pods, plan.named_workers), *_routes.clients_of(plan.web)):
+                yield Flow(client, self._pods(plan.web_name), (plan.web.port,))
+        if plan.flower:
+            flower = self._pods(plan.flower_name)
+            yield Flow(flower, plan.broker.pods, (MANAGEMENT_PORT,))
+            yield from (Flow(client, flower, (FLOWER_PORT,)) for client in _routes.clients_of(plan.flower))
+        yield from _routes.solver_flows(plan)
+
+    def _pods(self, name: str) -> Pods:
+        return pods_of(self._plan.namespace, self._plan.name, name)
 
     def _flows_of_client(self, client: Peer) -> list[Flow]:
         broker = self._plan.broker

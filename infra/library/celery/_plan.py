@@ -1,19 +1,23 @@
 """The checked arguments of a ``CeleryApp``, and the names that follow from them."""
 
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from .._stores import Store, Variable
 from ..checks import SettingsError, check_image, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes.labels import metadata_of
+from ..rabbitmq._names import readable
 from ..rabbitmq.component import RabbitMQ
 from . import _checks, _vhost
-from .arguments import Beat, Egress, Pod, RedisResults, ResultsFromSecret, Scale, Worker
+from .arguments import Beat, Egress, Migration, Pod, RedisResults, ResultsFromSecret, Scale, SharedVolume, Worker
+from .web import Flower, Web
 
 _LONGEST_NAME, LONGEST_PART = 26, 20
 """KEDA adds 9 characters to ``NAME-worker-PART``, and Kubernetes allows 63."""
@@ -38,6 +42,13 @@ class Plan:
     egress: Sequence[Egress]
     pod: Pod
     alert_backlog: int
+    web: Web | None
+    migration: Migration | None
+    flower: Flower | None
+    uses: Mapping[str, Store | Variable]
+    generated_secrets: Sequence[str]
+    entrypoint: bool | Sequence[str]
+    shared: SharedVolume | None
 
     def __post_init__(self) -> None:
         check_name("A CeleryApp's name", self.name, _LONGEST_NAME)
@@ -50,15 +61,51 @@ class Plan:
         _checks.kind("beat", self.beat, Beat, None)
         _checks.kind("results", self.results, RedisResults, ResultsFromSecret, None)
         _checks.kind("pod", self.pod, Pod)
-        _checks.environment("env", self.env)
-        _checks.environment("secret_env", self.secret_env)
+        _checks.kind("web", self.web, Web, None)
+        _checks.kind("flower", self.flower, Flower, None)
+        self._check_variables()
+        self._check_stores()
+        self._check_shared()
         _checks.texts("env_from_secrets", self.env_from_secrets)
         _checks.texts("env_from_config_maps", self.env_from_config_maps)
         if not isinstance(self.egress, Sequence) or not all(isinstance(one, Egress) for one in self.egress):
             raise SettingsError("egress must be a list such as [Egress.internet(443)].")
         _checks.whole("alert_backlog", self.alert_backlog, 1)
 
+    def _check_variables(self) -> None:
+        _checks.texts("generated_secrets", self.generated_secrets)
+        generated = dict.fromkeys(self.generated_secrets, "")
+        sources = {"env": self.env, "secret_env": self.secret_env, "uses": self.uses, "generated_secrets": generated}
+        for argument, variables in sources.items():
+            _checks.environment(argument, variables, allowed=() if self.results else (_checks.RESULT_BACKEND,))
+        given = Counter([*{*self.env, *self.secret_env}, *self.uses, *generated])
+        if twice := [variable for variable, count in given.items() if count > 1]:
+            raise SettingsError(f"Set {twice[0]} in only one of {', '.join(sources)}.")
+        if len(set(self.generated_names.values())) < len(generated):
+            raise SettingsError(f"generated_secrets must differ in more than case and _ (got {list(generated)}).")
+
+    def _check_stores(self) -> None:
+        for variable, used in self.uses.items():
+            if not isinstance(used, Store | Variable):
+                raise SettingsError(
+                    f"uses[{variable!r}] must be a PostgreSQL, a Redis or the result of their format(): put the URL "
+                    "of another server into secret_env, and its address into egress."
+                )
+        if self.create_namespace and any(store.namespace == self.namespace for store in self.stores):
+            raise SettingsError(f"The stores in uses need another namespace than the app's, {self.namespace}.")
+
+    def _check_shared(self) -> None:
+        _checks.kind("shared", self.shared, SharedVolume, None)
+        if self.shared is None:
+            return
+        for pod in (process.pod or self.pod for process in self.processes.values()):
+            _checks.folders("SharedVolume's folders", self.shared.folders, taken=(*pod.volumes, *pod.writable))
+            if pod.affinity and pod.affinity.pod_affinity and not self.shared.read_write_many:
+                raise SettingsError("A Pod's affinity can have a pod_affinity only if shared has read_write_many.")
+
     def _check_program(self) -> None:
+        if not isinstance(self.entrypoint, bool):
+            _checks.command("entrypoint", self.entrypoint)
         if not isinstance(self.app, str) or not _APP.fullmatch(self.app):
             raise SettingsError(f'app must be what celery --app takes, such as "shop.tasks:app" (got {self.app!r}).')
         if isinstance(self.image, pulumi.Output):
@@ -97,6 +144,47 @@ class Plan:
         return {f"{self.name}-worker-{part}": worker for part, worker in self.workers.items()}
 
     @property
+    def servers(self) -> dict[str, Web | Flower]:
+        """By the names of their Deployments and Services."""
+        named = {self.web_name: self.web, self.flower_name: self.flower}
+        return {name: server for name, server in named.items() if server}
+
+    @property
+    def processes(self) -> dict[str, Worker | Beat | Migration | Web | Flower]:
+        """All that runs in the app's image, by name."""
+        single = {self.beat_name: self.beat, self.migration_name: self.migration}
+        return {**self.named_workers, **{name: one for name, one in single.items() if one}, **self.servers}
+
+    @property
+    def store_variables(self) -> dict[str, Variable]:
+        return {name: used._as_variable() if isinstance(used, Store) else used for name, used in self.uses.items()}
+
+    @property
+    def stores(self) -> list[Store]:
+        return list(dict.fromkeys(variable.store for variable in self.store_variables.values()))
+
+    @property
+    def generated_names(self) -> dict[str, str]:
+        """The name of the Secret that keeps each generated variable."""
+        return {variable: f"{self.name}-secret-{readable(variable)}" for variable in self.generated_secrets}
+
+    @property
+    def web_name(self) -> str:
+        return f"{self.name}-web"
+
+    @property
+    def flower_name(self) -> str:
+        return f"{self.name}-flower"
+
+    @property
+    def migration_name(self) -> str:
+        return f"{self.name}-migrate"
+
+    @property
+    def shared_name(self) -> str:
+        return f"{self.name}-shared"
+
+    @property
     def beat_name(self) -> str:
         return f"{self.name}-beat"
 
@@ -114,5 +202,5 @@ class Plan:
     def launcher_name(self) -> str:
         return f"{self.name}-launcher"
 
-    def metadata(self, name: str, annotations: Mapping[str, str] | None = None) -> ObjectMetaArgs:
+    def metadata(self, name: str, annotations: Mapping[str, pulumi.Input[str]] | None = None) -> ObjectMetaArgs:
         return metadata_of(name, self.namespace, self.name, name, annotations)

@@ -1,81 +1,173 @@
-"""The workloads of a Celery app's workers and beat. Each is named like its Secret and its RabbitMQ user."""
+"""The pods of a Celery app. Each workload is named like its Secret and its RabbitMQ user."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from pathlib import PurePosixPath
+from typing import Any
 
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
+from .._job import JobArgs
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
-from ..kubernetes.workload import CONSUMER, NEVER_TWO, WorkloadArgs
-from . import _checks, _processes, _vhost
+from ..kubernetes.probes import Port
+from ..kubernetes.workload import CONSUMER, KEEP_ALL, NEVER_TWO, Exposure, WorkloadArgs, _PortProbes
+from . import _checks, _processes, _routes, _vhost
+from ._hook import hook
 from ._plan import Plan
-from .arguments import Beat, ResultsFromSecret, Scale, Worker
+from .arguments import Beat, Migration, Pod, ResultsFromSecret, Scale, Worker
+from .web import Flower, Web
 
-RESULT_BACKEND = "CELERY_RESULT_BACKEND"
-_PROBES = replace(CONSUMER, startup_seconds=300)
+WEB_ADDRESS = "eco2.dev/web-address"
+"""Annotation of the web process' Service: the hostname and path that `eco2 doctor` requests."""
+
+_START_SECONDS = 300
 """An app may take long to import."""
+_PROBES = replace(CONSUMER, startup_seconds=_START_SECONDS)
+_DRAIN_SECONDS = 10
+"""A web pod keeps serving this long after it was told to end, while nodes and proxies stop sending it requests."""
+_PROVEN_SECONDS = 10
+"""Servers such as gunicorn open their port before they import the app, and exit if that fails."""
+_MIGRATION_RETRIES = 2
+"""After 10 s and 20 s. Some clusters apply NetworkPolicies to a new pod only seconds after it has started."""
 
 Variables = Mapping[str, pulumi.Input[str]]
+_Process = Worker | Beat | Migration | Web | Flower
+_Mounted = tuple[core.VolumeArgs, core.VolumeMountArgs]
 
 
 def of_workers(plan: Plan, name: str, worker: Worker, secrets: Variables) -> WorkloadArgs:
-    args, scale = _of_process(plan, name, worker, secrets), worker.replicas
+    args = _with_replicas(_of_celery(plan, name, worker, secrets), worker.replicas)
     for_policies = {
         "eco2.dev/consumes": ",".join(worker.queues),
         "eco2.dev/longest-task-seconds": str(worker.longest_task_seconds),
     }
-    least, most = (scale.minimum, scale.maximum) if isinstance(scale, Scale) else (scale, None)
-    return replace(args, replicas=least, most_replicas=most, annotations={**args.annotations, **for_policies})
+    return replace(args, annotations={**args.annotations, **for_policies})
 
 
 def of_beat(plan: Plan, beat: Beat, secrets: Variables) -> WorkloadArgs:
-    args, name = _of_process(plan, plan.beat_name, beat, secrets), _checks.SCHEDULE_VOLUME
+    args, name = _of_celery(plan, plan.beat_name, beat, secrets), _checks.SCHEDULE_VOLUME
     if beat.storage is None:
         volume = core.VolumeArgs(name=name, empty_dir=core.EmptyDirVolumeSourceArgs(size_limit="64Mi"))
     else:
-        claim = core.PersistentVolumeClaimVolumeSourceArgs(claim_name=plan.beat_name)
-        volume = core.VolumeArgs(name=name, persistent_volume_claim=claim)
+        volume = _claimed(name, plan.beat_name)
     mount = core.VolumeMountArgs(name=name, mount_path=_checks.SCHEDULE_FOLDER)
     return replace(args, rollout=NEVER_TWO, volumes=[*args.volumes, volume], volume_mounts=[*args.volume_mounts, mount])
 
 
-def _of_process(plan: Plan, name: str, process: Worker | Beat, secrets: Variables) -> WorkloadArgs:
-    pod = process.pod or plan.pod
-    read_at_start = fingerprint(*secrets, *secrets.values(), *_processes.launcher_files().values())
+def of_web(plan: Plan, web: Web, secrets: Variables) -> WorkloadArgs:
+    port, host = Port(name="http", number=web.port), web.host or "localhost"
+    # Django refuses a pod's address as the host, and may redirect what has not come by HTTPS.
+    headers = {"Host": host, "X-Forwarded-Proto": "https"}
+    for_doctor = {WEB_ADDRESS: f"{host}{web.health_path or '/'}"}
+    args = WorkloadArgs(
+        **_pod(plan, plan.web_name, web, secrets, web.command, _processes.UNBUFFERED),
+        reports_log=True,
+        port=port,
+        probes=_PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers),
+        rollout=KEEP_ALL,
+        min_ready_seconds=_PROVEN_SECONDS,
+        exposure=Exposure(
+            port=_routes.SERVICE_PORT, target=port, settle_seconds=_DRAIN_SECONDS, annotations=for_doctor
+        ),
+        annotations={"eco2.dev/publishes": _vhost.TASKS},
+    )
+    return _with_replicas(args, web.replicas)
+
+
+def of_flower(plan: Plan, flower: Flower, secrets: Variables) -> WorkloadArgs:
+    port = Port(name="http", number=_processes.FLOWER_PORT)
+    variables = _processes.flower_variables(plan.app, plan.broker.management_url)
     return WorkloadArgs(
-        namespace=plan.namespace,
-        application=plan.name,
-        image=plan.image,
-        pull_policy=plan.cluster.images.pull_policy,
-        pull_secrets=pod.pull_secrets,
-        command=_processes.command(process),
-        resources=process.resources,
-        env=_variables(plan, process),
-        env_from=_sources(plan, name),
-        config_maps={plan.launcher_name: _checks.LAUNCHER_FOLDER},
-        volumes=list({volume.name: volume for volume in pod.volumes.values()}.values()),
-        volume_mounts=[core.VolumeMountArgs(name=one.name, mount_path=at) for at, one in pod.volumes.items()],
-        uid=pod.uid,
-        fs_group=pod.uid,
-        avoid_domain=plan.cluster.node_domain,
-        node_selector=pod.node_selector,
-        tolerations=pod.tolerations,
-        affinity=pod.affinity,
-        service_account=pod.service_account,
-        service_account_annotations=pod.service_account_annotations,
+        **_pod(plan, plan.flower_name, flower, secrets, _processes.flower_command(flower), variables),
+        reports_log=True,
+        port=port,
+        probes=_PortProbes(startup_seconds=_START_SECONDS),
+        exposure=Exposure(port=_routes.SERVICE_PORT, target=port),
+    )
+
+
+def of_migration(plan: Plan, migration: Migration, secrets: Variables) -> JobArgs:
+    return JobArgs(
+        **_pod(plan, plan.migration_name, migration, secrets, migration.command, _processes.UNBUFFERED),
+        reports_log=True,
+        retries=_MIGRATION_RETRIES,
+        deadline_seconds=_checks.seconds("Migration's timeout", migration.timeout),
+    )
+
+
+def _of_celery(plan: Plan, name: str, process: Worker | Beat, secrets: Variables) -> WorkloadArgs:
+    return WorkloadArgs(
+        **_pod(plan, name, process, secrets, _processes.command(process), _processes.variables(plan.app, process)),
         port=_processes.PROBES,
         probes=_PROBES,
         grace_seconds=_processes.grace_seconds(process),
         annotations={"eco2.dev/publishes": _vhost.TASKS},
-        pod_annotations={**pod.annotations, FINGERPRINT: read_at_start},
     )
 
 
-def _variables(plan: Plan, process: Worker | Beat) -> list[core.EnvVarArgs]:
-    plain = plain_env({**_processes.variables(plan.app, process), **plan.env, **process.env})
+def _with_replicas(args: WorkloadArgs, replicas: int | Scale) -> WorkloadArgs:
+    least, most = (replicas.minimum, replicas.maximum) if isinstance(replicas, Scale) else (replicas, None)
+    return replace(args, replicas=least, most_replicas=most)
+
+
+def _pod(
+    plan: Plan, name: str, process: _Process, secrets: Variables, command: Sequence[str], variables: Variables
+) -> dict[str, Any]:
+    """Returns the arguments that a Workload and a Job have in common."""
+    pod, hooked = process.pod or plan.pod, hook(plan.launcher_name)
+    read_at_start = fingerprint(*secrets, *secrets.values(), *_processes.launcher_files().values())
+    mounted = list(_volumes(plan, pod))
+    before = () if isinstance(plan.entrypoint, bool) or not command else plan.entrypoint
+    return {
+        "namespace": plan.namespace,
+        "application": plan.name,
+        "image": plan.image,
+        "pull_policy": plan.cluster.images.pull_policy,
+        "pull_secrets": pod.pull_secrets,
+        "command": [*before, *command],
+        "keeps_entrypoint": plan.entrypoint is True,
+        "resources": process.resources,
+        "env": [*_variables(plan, variables, process), *hooked.env],
+        "env_from": _sources(plan, name),
+        "volumes": [hooked.volume, *{volume.name: volume for volume, _ in mounted}.values()],
+        "volume_mounts": [*hooked.mounts, *(mount for _, mount in mounted)],
+        "uid": pod.uid,
+        "fs_group": pod.uid,
+        "avoid_domain": plan.cluster.node_domain,
+        "node_group": plan.name if plan.shared and not plan.shared.read_write_many else "",
+        "node_selector": pod.node_selector,
+        "tolerations": pod.tolerations,
+        "affinity": pod.affinity,
+        "service_account": pod.service_account,
+        "service_account_annotations": pod.service_account_annotations,
+        "pod_annotations": {**pod.annotations, FINGERPRINT: read_at_start},
+    }
+
+
+def _volumes(plan: Plan, pod: Pod) -> Iterator[_Mounted]:
+    for folder, volume in pod.volumes.items():
+        yield volume, core.VolumeMountArgs(name=volume.name, mount_path=folder)
+    empty = core.VolumeArgs(name=_checks.WRITABLE_VOLUME, empty_dir=core.EmptyDirVolumeSourceArgs())
+    yield from _parts(empty, pod.writable)
+    yield from _parts(_claimed(_checks.SHARED_VOLUME, plan.shared_name), plan.shared.folders if plan.shared else ())
+
+
+def _parts(volume: core.VolumeArgs, folders: Sequence[str]) -> Iterator[_Mounted]:
+    """Each folder has the same path within the volume. That also hides a disk's lost+found, which only root reads."""
+    for path in map(PurePosixPath, folders):
+        yield volume, core.VolumeMountArgs(name=volume.name, mount_path=str(path), sub_path=str(path).lstrip("/"))
+
+
+def _claimed(name: str, claim: str) -> core.VolumeArgs:
+    source = core.PersistentVolumeClaimVolumeSourceArgs(claim_name=claim)
+    return core.VolumeArgs(name=name, persistent_volume_claim=source)
+
+
+def _variables(plan: Plan, own: Variables, process: _Process) -> list[core.EnvVarArgs]:
+    plain = plain_env({**own, **plan.env, **process.env})
     if isinstance(plan.results, ResultsFromSecret):
-        return [*plain, secret_env(RESULT_BACKEND, plan.results.name, plan.results.key)]
+        return [*plain, secret_env(_checks.RESULT_BACKEND, plan.results.name, plan.results.key)]
     return plain
 
 

@@ -1,15 +1,19 @@
-"""What runs in the pods of a Celery app: the command lines and variables of its workers and of its beat."""
+"""What runs in the pods of a Celery app: the command lines and variables of its workers, beat and Flower."""
 
 from pathlib import Path
 
 from ..kubernetes.probes import Port
 from ._checks import LAUNCHER_FOLDER, SCHEDULE_FOLDER
 from .arguments import Beat, Worker
+from .web import Flower
 
 LAUNCHER = Path(__file__).with_name("_launcher")
 _DNS = Path(__file__).parents[3] / "app" / "runtime" / "_dns.py"
 """The launcher shares this file with the application, whose image holds only the folder ``app``."""
 PROBES = Port(name="probes", number=9001)
+UNBUFFERED = {"PYTHONUNBUFFERED": "1"}
+FLOWER_PORT = 5555
+FLOWER_USER = "admin"
 _STOP_SECONDS = 30
 """What a worker may need to end, after its last task has."""
 
@@ -35,10 +39,21 @@ def command(process: Worker | Beat) -> list[str]:
     return ["python", LAUNCHER_FOLDER, *own, "--loglevel=INFO", *process.options]
 
 
+def flower_command(flower: Flower) -> list[str]:
+    """Flower keeps tasks in memory, and would list every worker pod that has ever run."""
+    own = [f"--port={FLOWER_PORT}", "--max-tasks=10000", "--purge-offline-workers=600"]
+    return ["python", LAUNCHER_FOLDER, "flower", *own, *flower.options]
+
+
+def flower_variables(app: str, management_url: str) -> dict[str, str]:
+    """Flower logs in to the management API as the user of its broker URL."""
+    return {"CELERY_APP": app, "FLOWER_BROKER_API": f"{management_url}api/", **UNBUFFERED}
+
+
 def variables(app: str, process: Worker | Beat) -> dict[str, str]:
     """Those that are no secret."""
     limit = {"ECO2_LONGEST_TASK_SECONDS": str(process.longest_task_seconds)} if isinstance(process, Worker) else {}
-    return {"CELERY_APP": app, "ECO2_PROBES_PORT": str(PROBES.number), "PYTHONUNBUFFERED": "1", **limit}
+    return {"CELERY_APP": app, "ECO2_PROBES_PORT": str(PROBES.number), **UNBUFFERED, **limit}
 
 
 def grace_seconds(process: Worker | Beat) -> int:

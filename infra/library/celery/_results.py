@@ -9,8 +9,8 @@ from ..kubernetes import _priority
 from ..kubernetes.resources import amount
 from ..monitoring._stores import watch_redis
 from ..stores import redis, replicated
+from ._checks import RESULT_BACKEND
 from ._plan import Plan
-from ._pods import RESULT_BACKEND
 from .arguments import RedisResults
 
 _SENTINEL_SECONDS, _SERVER_SECONDS = 1, 5

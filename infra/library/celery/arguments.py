@@ -4,7 +4,7 @@ import ipaddress
 import math
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from typing import Literal, Self
 
 import pulumi
@@ -19,7 +19,7 @@ from . import _checks
 
 @dataclass(frozen=True)
 class Scale:
-    """A number of pods that follows the length of the workers' queues. It needs KEDA in the cluster."""
+    """A number of pods that follows the load: the queues of workers by KEDA, the CPU of ``Web`` by metrics-server."""
 
     minimum: int
     maximum: int
@@ -41,6 +41,8 @@ class Pod:
     pull_secrets: Sequence[str] = ()
     volumes: Mapping[str, core.VolumeArgs] = field(default_factory=dict)
     """By the folders at which they are mounted."""
+    writable: Sequence[str] = ()
+    """Folders besides /tmp that each pod can write to. They start empty, and are deleted with the pod."""
     node_selector: Mapping[str, str] = field(default_factory=dict)
     tolerations: Sequence[core.TolerationArgs] = ()
     affinity: core.AffinityArgs | None = None
@@ -54,6 +56,7 @@ class Pod:
         _checks.whole("Pod's uid", self.uid, 1)
         _checks.texts("Pod's pull_secrets", self.pull_secrets)
         _checks.volumes(self.volumes)
+        _checks.folders("Pod's writable", self.writable, taken=self.volumes)
         if self.service_account and self.service_account_annotations:
             raise SettingsError(
                 f"Pod's service_account_annotations cannot be set on {self.service_account!r}, which is not made here."
@@ -61,15 +64,13 @@ class Pod:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Process:
-    """What workers and beat have in common."""
+class _Container:
+    """What all processes of an app have in common."""
 
     cpu: str
     memory: str
     env: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
     """Beside the app's own, over which it wins."""
-    options: Sequence[str] = ()
-    """More words for Celery's command line."""
     pod: Pod | None = None
     """In place of the app's."""
 
@@ -78,12 +79,23 @@ class _Process:
         _checks.cpu(f"{own}'s cpu", self.cpu)
         _checks.size(f"{own}'s memory", self.memory)
         _checks.environment(f"{own}'s env", self.env)
-        _checks.options(f"{own}'s options", self.options)
         _checks.kind(f"{own}'s pod", self.pod, Pod, None)
 
     def _resources(self, cores: int) -> Resources:
         limit = str(max(cores, math.ceil(amount(self.cpu))))
         return Resources(cpu_request=self.cpu, cpu_limit=limit, memory_request=self.memory, memory_limit=self.memory)
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Process(_Container):
+    """What workers and beat have in common."""
+
+    options: Sequence[str] = ()
+    """More words for Celery's command line."""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        _checks.options(f"{type(self).__name__}'s options", self.options)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,7 +105,8 @@ class Worker(_Process):
     queues: Sequence[str] = ("celery",)
     replicas: int | Scale = 1
     concurrency: int = 2
-    pool: Literal["prefork", "threads", "gevent"] = "prefork"
+    pool: Literal["prefork", "threads", "gevent", "solo"] = "prefork"
+    """``solo`` runs one task at a time, whatever ``concurrency`` says."""
     prefetch: int = 1
     """Celery's prefetch multiplier."""
     longest_task: str = "10m"
@@ -108,7 +121,9 @@ class Worker(_Process):
             _checks.whole("Worker's replicas", self.replicas, 0)
         _checks.whole("Worker's concurrency", self.concurrency, 1)
         _checks.whole("Worker's prefetch", self.prefetch, 1)
-        one_of("prefork", "threads", "gevent")("Worker's pool", self.pool)
+        one_of("prefork", "threads", "gevent", "solo")("Worker's pool", self.pool)
+        if self.pool == "solo":
+            object.__setattr__(self, "concurrency", 1)
         _checks.seconds("Worker's longest_task", self.longest_task)
 
     @property
@@ -137,6 +152,51 @@ class Beat(_Process):
     @property
     def resources(self) -> Resources:
         return self._resources(1)
+
+
+@dataclass(frozen=True)
+class Migration(_Container):
+    """A command that must succeed before pods of a new version start."""
+
+    command: Sequence[str]
+    _: KW_ONLY
+    timeout: str = "30m"
+    """For all attempts together."""
+    cpu: str = "100m"
+    memory: str = "1Gi"
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        _checks.command("The migration's command", self.command)
+        if not self.command:
+            raise SettingsError('The migration needs a command, such as ["python", "manage.py", "migrate"].')
+        _checks.seconds("Migration's timeout", self.timeout)
+
+    @property
+    def resources(self) -> Resources:
+        return self._resources(2)
+
+
+@dataclass(frozen=True)
+class SharedVolume:
+    """One volume that all pods of an app read and write."""
+
+    folders: Sequence[str]
+    """Where it is mounted. Each folder has its own part of the volume."""
+    _: KW_ONLY
+    storage: str = "10Gi"
+    storage_class: str = ""
+    """Empty: that of the cluster."""
+    read_write_many: bool = False
+    """The class can mount a volume on several nodes. False: all pods of the app run on one node."""
+
+    def __post_init__(self) -> None:
+        _checks.folders("SharedVolume's folders", self.folders)
+        if not self.folders:
+            raise SettingsError('SharedVolume needs at least one folder, such as ["/app/media"].')
+        _checks.size("SharedVolume's storage", self.storage)
+        if not isinstance(self.read_write_many, bool):
+            raise SettingsError("SharedVolume's read_write_many must be True or False.")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -322,12 +322,13 @@ def volume(config_map: str) -> core.VolumeArgs:
 
 
 def app_container(name: str, args: PodArgs) -> core.ContainerArgs:
+    words = list(args.command) or None
     return core.ContainerArgs(
         name=name,
         image=args.image,
         image_pull_policy=args.pull_policy,
-        command=None if args.keeps_entrypoint else list(args.command),
-        args=list(args.command) if args.keeps_entrypoint else None,
+        command=None if args.keeps_entrypoint else words,
+        args=words if args.keeps_entrypoint else None,
         termination_message_policy="FallbackToLogsOnError" if args.reports_log else None,
         env=list(args.env),
         env_from=list(args.env_from) or None,

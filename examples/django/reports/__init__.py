@@ -1,0 +1,1 @@
+"""Counts the words of a text in the background."""

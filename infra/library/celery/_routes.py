@@ -1,0 +1,62 @@
+"""The Ingress or HTTPRoute that leads a hostname to one of a Celery app's servers."""
+
+from collections.abc import Iterator
+
+import pulumi
+from pulumi_kubernetes.apiextensions import CustomResource
+from pulumi_kubernetes.networking import v1 as networking
+
+from ..kubernetes.flows import ANYWHERE, EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
+from ._plan import Plan
+from .web import HTTPRoute, Ingress, _Server
+
+SERVICE_PORT = 80
+_EVERYBODY = (EVERY_NAMESPACE, Addresses((ANYWHERE, "::/0")))
+"""A proxy may be a pod, a node or a cloud's load balancer. Some network plugins match no pod by its address."""
+_SOLVER_LABELS, _SOLVER_PORT = (("acme.cert-manager.io/http01-solver", "true"),), 8089
+"""cert-manager answers HTTP-01 challenges from pods that it starts in the Ingress' namespace."""
+
+
+def clients_of(server: _Server) -> tuple[Peer, ...]:
+    if server.clients is not None:
+        return tuple(map(Namespace, server.clients))
+    return _EVERYBODY if server.host else ()
+
+
+def solver_flows(plan: Plan) -> Iterator[Flow]:
+    """Needed only in a namespace that the app closes."""
+    routes = [server.route for server in plan.servers.values()]
+    if plan.create_namespace and any(isinstance(route, Ingress) and route.issuer for route in routes):
+        solvers = Pods(plan.namespace, f"{plan.name}-acme-solver", _SOLVER_LABELS)
+        yield from (Flow(client, solvers, (_SOLVER_PORT,)) for client in _EVERYBODY)
+
+
+def declare(plan: Plan, service: str, server: _Server, opts: pulumi.ResourceOptions) -> None:
+    if isinstance(server.route, HTTPRoute):
+        _http_route(plan, service, server.host, server.route, opts)
+    elif server.host:
+        _ingress(plan, service, server.host, server.route or Ingress(), opts)
+
+
+def _ingress(plan: Plan, service: str, host: str, route: Ingress, opts: pulumi.ResourceOptions) -> None:
+    port = networking.ServiceBackendPortArgs(number=SERVICE_PORT)
+    backend = networking.IngressBackendArgs(service=networking.IngressServiceBackendArgs(name=service, port=port))
+    paths = [networking.HTTPIngressPathArgs(path="/", path_type="Prefix", backend=backend)]
+    spec = networking.IngressSpecArgs(
+        ingress_class_name=route.class_name or None,
+        tls=[networking.IngressTLSArgs(hosts=[host], secret_name=route.tls_secret or f"{service}-tls")],
+        rules=[networking.IngressRuleArgs(host=host, http=networking.HTTPIngressRuleValueArgs(paths=paths))],
+    )
+    issuer = {"cert-manager.io/cluster-issuer": route.issuer} if route.issuer else {}
+    # Pulumi would wait ten minutes for an address, which some controllers never report. `eco2 doctor` checks it.
+    metadata = plan.metadata(service, {"pulumi.com/skipAwait": "true", **issuer, **route.annotations})
+    networking.Ingress(service, opts, metadata=metadata, spec=spec)
+
+
+def _http_route(plan: Plan, service: str, host: str, route: HTTPRoute, opts: pulumi.ResourceOptions) -> None:
+    namespace, gateway = route.gateway.split("/")
+    parent = {"namespace": namespace, "name": gateway, **({"sectionName": route.listener} if route.listener else {})}
+    rule = {"backendRefs": [{"name": service, "port": SERVICE_PORT}]}
+    spec = {"parentRefs": [parent], "hostnames": [host], "rules": [rule]}
+    metadata = plan.metadata(service)
+    CustomResource(service, "gateway.networking.k8s.io/v1", "HTTPRoute", spec=spec, metadata=metadata, opts=opts)
