@@ -26,11 +26,13 @@ _SPARE_SECONDS = 5 * 60
 _FIRST_DELAY = "celery_delayed_27"
 _DELAYS = ("celery_delayed_([0-9]+|delivery)",)
 _UUID = "[0-9a-f-]{36}"
+_EVENTS = ("celeryev",)
+"""The exchange of events. Celery declares it before it sends one."""
 _CONTROL = (
     r"celery\.pidbox",
     r"reply\.celery\.pidbox",
     rf"{_UUID}\.reply\.celery\.pidbox",
-    "celeryev",
+    *_EVENTS,
     rf"celeryev\.{_UUID}",
 )
 """What ``celery inspect``, ``revoke`` and events take."""
@@ -108,13 +110,14 @@ def worker_rights(name: str, namespace: str, own: Sequence[str], queues: Sequenc
 
 
 def publisher_rights(name: str, namespace: str, *, control: bool = False) -> Rights:
-    commands = _CONTROL if control else ()
+    """Every publisher may send events, as ``task_send_sent_event`` does. Only one with ``control`` may read them."""
+    commands = _CONTROL if control else _EVENTS
     return Rights(
         name=name,
         namespace=namespace,
         configure=any_of((), commands),
         write=any_of((TASKS, _FIRST_DELAY), commands),
-        read=any_of((), commands),
+        read=any_of((), _CONTROL if control else ()),
     )
 
 
@@ -130,4 +133,5 @@ def celery_settings(queues: Sequence[str], ca_certificate: str) -> str:
         # Without a name of its own, kombu checks the certificate against the host of the URL.
         trusted = {"cadata": ca_certificate, "check_hostname": True}
         settings["broker_use_ssl"] = {"context": trusted, "server_hostname": None}
-    return json.dumps(settings)
+    # In an app with Django's namespace, Celery before 5.7 prefers a name with that prefix, wherever it was set.
+    return json.dumps(settings | {f"CELERY_{key.upper()}": value for key, value in settings.items()})

@@ -16,6 +16,8 @@ from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Protocol
 
+import eco2_worker  # type: ignore[import-not-found]
+from amqp.exceptions import ChannelError
 from celery import bootsteps, signals
 from celery.worker import state
 
@@ -48,7 +50,7 @@ def install(app: Any) -> None:
             worker.disconnected()
 
     app.steps["consumer"].add(Probes)
-    signals.worker_init.connect(lambda **_: _serve(app, worker), weak=False)
+    signals.worker_init.connect(lambda sender, **_: _serve(app, worker.started(sender)), weak=False)
     signals.beat_init.connect(lambda sender, **_: _serve(app, _Beat(sender.scheduler)), weak=False)
 
 
@@ -59,6 +61,14 @@ class _Worker:
         self._timer: Any = None
         self._ticked = time.monotonic()
         self._taken = 0
+        self._queues: list[str] = []
+        self._is_solo = False
+
+    def started(self, controller: Any) -> _Worker:
+        """Notes the queues now, because ``cancel_consumer`` removes a queue from Celery's own list."""
+        self._queues = list(self._app.amqp.queues.consume_from)
+        self._is_solo = eco2_worker.is_solo(controller)
+        return self
 
     def connected(self, consumer: Any) -> None:
         self._tick()
@@ -75,17 +85,24 @@ class _Worker:
 
     def is_ready(self) -> bool:
         """Whether its event loop turns, and it has subscribed to all of its queues."""
+        return self._is_turning() and self._is_subscribed()
+
+    def _is_turning(self) -> bool:
+        """The pool ``solo`` runs its tasks in the event loop, which stands still meanwhile."""
+        if self._is_solo and self._runs_a_task():
+            self._tick()
+        return self._consumer is not None and time.monotonic() - self._ticked <= 3 * _LOOK_SECONDS
+
+    def _is_subscribed(self) -> bool:
         tasks = getattr(self._consumer, "task_consumer", None)
-        if tasks is None or time.monotonic() - self._ticked > 3 * _LOOK_SECONDS:
-            return False
-        queues = list(self._app.amqp.queues.consume_from)
-        return bool(queues) and all(tasks.consuming_from(queue) for queue in queues)
+        return tasks is not None and all(tasks.consuming_from(queue) for queue in self._queues)
 
     def trouble(self, channel: Any) -> str:
-        if self._is_busy():
+        # Tasks of one queue do not excuse a missing subscription to another.
+        is_cancelled = self._is_turning() and not self._is_subscribed()
+        if self._is_busy() and not is_cancelled:
             return ""
-        queues = list(self._app.amqp.queues.consume_from)
-        waiting = sum(channel.queue_declare(queue, passive=True).message_count for queue in queues)
+        waiting = sum(channel.queue_declare(queue, passive=True).message_count for queue in self._queues)
         if not self.is_ready():
             return "it does not consume from its queues"
         return "it takes none of the tasks that wait" if waiting or state.reserved_requests else ""
@@ -94,11 +111,10 @@ class _Worker:
         """Whether it has taken a task since the last look, runs one within its time, or waits for a rate limit."""
         before, self._taken = self._taken, state.all_total_count[0]
         limited = list(self._consumer.task_buckets.values()) if self.is_ready() else []
-        return (
-            self._taken != before
-            or any(self._is_in_time(request) for request in list(state.active_requests))
-            or any(bucket and bucket.contents for bucket in limited)
-        )
+        return self._taken != before or self._runs_a_task() or any(bucket and bucket.contents for bucket in limited)
+
+    def _runs_a_task(self) -> bool:
+        return any(self._is_in_time(request) for request in list(state.active_requests))
 
     def _is_in_time(self, request: Any) -> bool:
         limit = request.time_limits[0] or request.task.time_limit or self._app.conf.task_time_limit
@@ -154,12 +170,14 @@ class _Watch(threading.Thread):
                 self._connection = self._app.connection_for_read(heartbeat=0, transport_options=limits)
                 self._connection.connect()
             return self._process.trouble(self._connection.default_channel)
-        except Exception as error:  # A restart would not bring the broker back, whatever is wrong with it.
-            log.debug("The broker does not answer: %r", error)
+        except Exception as error:
+            log.debug("The probe's request to the broker has failed: %r", error)
             connection, self._connection = self._connection, None
             with suppress(Exception):
                 connection.collect()
-            return ""
+            # A refusal is an answer. All else counts as an outage, which a restart would not end.
+            is_refused = isinstance(error, ChannelError) and not self._process.is_ready()
+            return f"it refuses this process: {error}" if is_refused else ""
 
 
 def _serve(app: Any, process: _Process) -> None:

@@ -1,113 +1,79 @@
-"""Loads the user's app, and makes it fit quorum queues that it may not declare."""
+"""Makes every Celery app of this process fit the vhost, whose quorum queues it may not declare.
+
+The settings are overridden where Celery reads them. So it does not matter when or how the app sets its own: with a
+namespace, by the names of Celery 3, by ``config_from_object``, by ``conf.update`` or in the environment.
+"""
 
 from __future__ import annotations
 
 import json
 import os
-import re
-import sys
 from typing import Any
 
-from celery import bootsteps, signals
-from celery.app import base, defaults
-from celery.app.utils import find_app
-from kombu.transport import native_delayed_delivery as delays
+import eco2_sending  # type: ignore[import-not-found]
+from celery.app import defaults
+from celery.app.utils import Settings
 
-DEFAULTS = {
-    "task_acks_late": True,
-    "task_reject_on_worker_lost": True,
-    "broker_connection_retry_on_startup": True,
-    "broker_connection_max_retries": None,
-    # While a broker starts, it refuses consumers of the queues that have no leader yet.
-    "broker_channel_error_retry": True,
-    # A task that sends the next one outlasts a broker's restart, instead of failing after three quick tries.
-    "task_publish_retry_policy": {"max_retries": 60, "interval_start": 0, "interval_step": 0.5, "interval_max": 2},
-    "result_backend_always_retry": True,
-    # RabbitMQ 4.3 refuses queues that are neither durable nor exclusive.
-    "control_queue_exclusive": True,
-    "event_queue_exclusive": True,
+_GIVEN = json.loads(os.environ["ECO2_CELERY_SETTINGS"])
+QUEUES: dict[str, dict[str, Any]] = _GIVEN.pop("task_queues")
+
+OVERRIDES: dict[str, Any] = {
+    # The URL says all about the broker.
+    "broker_transport": None,
+    "broker_login_method": None,
+    "broker_use_ssl": False,
+    # The vhost has quorum queues only, and its users have no permissions for other names than these.
+    "broker_native_delayed_delivery_queue_type": "quorum",
+    "worker_detect_quorum_queues": True,
+    "worker_direct": False,
+    "control_exchange": "celery",
+    "event_exchange": "celeryev",
+    "event_queue_prefix": "celeryev",
+    # Upper-case keys are copies, for programs that pass the variable to ``conf.update``.
+    **{key: value for key, value in _GIVEN.items() if key.islower()},
 }
-"""They take the place of Celery's defaults, so the app's own settings win."""
-
-_DELAY = re.compile(rf"^([01]\.){{{delays.MAX_NUMBER_OF_BITS_TO_USE}}}")
-"""The routing key of a delayed task begins with the binary digits of its seconds."""
-
-
-def load(name: str) -> Any:
-    """The app that ``celery --app`` finds by this name."""
-    # Before the import: a task that is used while its module loads keeps the settings of that moment.
-    limit = os.environ.get("ECO2_LONGEST_TASK_SECONDS")
-    _change_defaults({**DEFAULTS, "task_time_limit": int(limit) if limit else None})
-    sys.path.insert(0, os.getcwd())
-    app = find_app(name)
-    _impose(app, json.loads(os.environ["ECO2_CELERY_SETTINGS"]))
-    if os.environ.get("CELERY_RESULT_BACKEND", "").startswith("sentinel://"):
-        _retry_during_failover()
-    app.steps["consumer"].add(_Delays)
-    base.calculate_routing_key = _delayed_routing_key
-    signals.task_received.connect(_forget_the_way)
-    return app
+OPTION_DEFAULTS: dict[str, dict[str, Any]] = {
+    # Well below the 30 s after which gunicorn kills a process.
+    "broker_transport_options": {"confirm_timeout": 10},
+    "result_backend_transport_options": {},
+}
+"""These two settings are merged with the app's own."""
 
 
-def _change_defaults(changed: dict[str, Any]) -> None:
+def install() -> None:
+    # RabbitMQ 4.3 refuses queues that are neither durable nor exclusive.
+    change_defaults({"control_queue_exclusive": True, "event_queue_exclusive": True})
+    _override_settings()
+    _override_broker(os.environ.get("ECO2_BROKER_URL") or os.environ["CELERY_BROKER_URL"])
+    eco2_sending.install(QUEUES)
+
+
+def change_defaults(changed: dict[str, Any]) -> None:
+    """Replaces Celery's defaults, so the app's own settings win."""
     defaults.DEFAULTS.update(changed)
     # For apps that use the names of Celery 3.
     old_names = defaults._TO_OLD_KEY
     defaults._OLD_DEFAULTS.update({old_names.get(key, key): value for key, value in changed.items()})
 
 
-def _impose(app: Any, settings: dict[str, Any]) -> None:
-    """``settings`` say what the broker has, so they win over the app's own."""
-    for options in {"broker_transport_options", "result_backend_transport_options"} & settings.keys():
-        settings[options] = {**app.conf[options], **settings[options]}
-    app.conf.update(settings)
-    if app.namespace:
-        app.conf.update({f"{app.namespace}_{key}".upper(): value for key, value in settings.items()})
-    # It may have been made of the former settings already.
-    vars(app).pop("amqp", None)
-    for queue in app.amqp.queues.values():
-        # Older versions of kombu do not read this from the settings.
-        queue.no_declare = True
+def _override_settings() -> None:
+    read = Settings.__getitem__
+
+    def overridden(settings: Any, key: str) -> Any:
+        if key not in OVERRIDES:
+            return read(settings, key)
+        if key not in OPTION_DEFAULTS:
+            return OVERRIDES[key]
+        own = read(settings, key)
+        # In place, because apps also write ``app.conf.broker_transport_options["name"] = value``.
+        options = own if isinstance(own, dict) else dict(own or {})
+        options.update({**OPTION_DEFAULTS[key], **options, **OVERRIDES[key]})
+        return options
+
+    Settings.__getitem__ = overridden
 
 
-def _retry_during_failover() -> None:
-    """A primary without replicas refuses writes, and a replica without a primary refuses reads.
-
-    Celery would give the result up. After an error of the connection it asks the Sentinels and tries again.
-    """
-    from redis import connection, exceptions
-
-    refusals = dict.fromkeys(("NOREPLICAS", "MASTERDOWN"), exceptions.ConnectionError)
-    connection.DefaultParser.EXCEPTION_CLASSES.update(refusals)
-
-
-class _Delays(bootsteps.StartStopStep):  # type: ignore[misc]
-    """Declares the queues in which delayed tasks wait, before the worker consumes.
-
-    Celery does the same, but only logs a failure. A task with a countdown would then be confirmed and dropped.
-    """
-
-    requires = ("celery.worker.consumer.tasks:Tasks",)
-
-    def start(self, consumer: Any) -> None:
-        app = consumer.app
-        with app.connection_for_write() as connection:
-            connection.connect()
-            delays.declare_native_delayed_delivery_exchanges_and_queues(connection, "quorum")
-            for queue in app.amqp.queues.values():
-                delays.bind_queue_to_native_delayed_delivery_exchange(connection, queue)
-
-
-def _delayed_routing_key(countdown: int, routing_key: str) -> str:
-    """The broker delays by whole seconds, and kombu refuses less than one: ``retry(countdown=0.5)`` would fail."""
-    return str(delays.calculate_routing_key(max(countdown, 1), routing_key))
-
-
-def _forget_the_way(request: Any, **_: Any) -> None:
-    """Makes a task look as if it had been sent straight to its queue, which is where its retries then go.
-
-    Otherwise Celery sends a delayed retry to the default queue, and the broker drops one that has been delayed before.
-    """
-    way = request.delivery_info
-    way.update(exchange="", routing_key=_DELAY.sub("", way["routing_key"]))
-    request.request_dict.pop("x-death", None)
+def _override_broker(url: str) -> None:
+    """Celery reads these three from the environment first, which the app or its entrypoint may have changed."""
+    for name in ("broker_url", "broker_read_url", "broker_write_url"):
+        setattr(Settings, name, property(lambda _: url))

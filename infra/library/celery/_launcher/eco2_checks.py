@@ -1,0 +1,132 @@
+"""Reports each setting that cannot work when a worker or beat starts, in one sentence.
+
+They are warnings, because the rest of the app works, and a send that cannot work raises an error.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterator
+from typing import Any
+
+import eco2_sending  # type: ignore[import-not-found]
+import eco2_settings  # type: ignore[import-not-found]
+from celery import bootsteps, signals
+from celery.app.routes import MapRoute
+from kombu import serialization
+
+log = logging.getLogger("eco2.settings")
+
+
+def install(app: Any, python_loads_hook: bool) -> None:
+    own: set[str] = set()
+
+    class Checks(bootsteps.StartStopStep):  # type: ignore[misc]
+        """Starts after the logging is set up and the app's signal handlers have run, and before the consumer."""
+
+        def start(self, _: Any) -> None:
+            _report(_drop_added_queues(app, own), _time_limits(app), _routes(app), _settings(app))
+            if not python_loads_hook:
+                _report(_missing_hook())
+
+    app.steps["worker"].add(Checks)
+    signals.worker_init.connect(lambda **_: own.update(app.amqp.queues.consume_from), weak=False)
+    signals.beat_init.connect(lambda sender, **_: _report(_schedule(sender.scheduler.schedule)), weak=False)
+
+
+def _report(*problems: Iterator[str]) -> None:
+    for found in problems:
+        for sentence in found:
+            log.warning("%s", sentence)
+
+
+def _drop_added_queues(app: Any, own: set[str]) -> Iterator[str]:
+    """The app's signal handlers may add queues, for which the broker would refuse the whole worker."""
+    queues = app.amqp.queues
+    for name in sorted(queues.consume_from.keys() - own):
+        queues.deselect(name)
+        yield f"This worker does not consume the queue {name!r}, which the app has added: add it to a Worker's queues."
+    for name in queues.keys() - eco2_settings.QUEUES.keys():
+        del queues[name]
+
+
+def _time_limits(app: Any) -> Iterator[str]:
+    longest = int(os.environ["ECO2_LONGEST_TASK_SECONDS"])
+    general = app.conf.task_time_limit
+    limits = {"task_time_limit": general, "task_soft_time_limit": app.conf.task_soft_time_limit}
+    for name, task in _own_tasks(app).items():
+        runs_here = _queue_of(app, name, task) in (None, *app.amqp.queues.consume_from)
+        if runs_here and task.time_limit != general:
+            limits[f"The time_limit of {name}"] = task.time_limit
+    for what, seconds in limits.items():
+        if seconds and seconds > longest:
+            yield (
+                f"{what} is {seconds:g} s, but this Worker's longest_task is {longest} s: raise longest_task, "
+                "or a longer task can be killed by an update or start again while it runs."
+            )
+
+
+def _routes(app: Any) -> Iterator[str]:
+    named = {"task_default_queue": app.conf.task_default_queue}
+    for route in _fixed_routes(app):
+        for pattern, options in (*route.map.items(), *route.patterns.items()):
+            queue = options if isinstance(options, str) else eco2_sending.queue_of(options, app.conf)
+            if queue != app.conf.task_default_queue:
+                named[f"task_routes[{getattr(pattern, 'pattern', pattern)!r}]"] = queue
+    named.update({f"The task {name}": queue for name, task in _own_tasks(app).items() if (queue := _attribute(task))})
+    return _without_workers(named)
+
+
+def _schedule(entries: dict[str, Any]) -> Iterator[str]:
+    named = {f"The periodic task {name!r}": entry.options.get("queue") for name, entry in entries.items()}
+    return _without_workers({what: getattr(queue, "name", queue) for what, queue in named.items() if queue})
+
+
+def _without_workers(named: dict[str, str]) -> Iterator[str]:
+    for what, queue in named.items():
+        if queue not in eco2_settings.QUEUES:
+            yield f"{what} names the queue {queue!r}, which has no workers: add it to a Worker, or sends to it fail."
+
+
+def _settings(app: Any) -> Iterator[str]:
+    conf = app.conf
+    if conf.task_always_eager:
+        yield "task_always_eager is on, so tasks run in the process that sends them: turn it off to use the workers."
+    if str(conf.result_backend).startswith("rpc"):
+        yield "The result backend rpc:// does not work, because it declares queues: use RedisResults or a database."
+    wanted = serialization.registry.name_to_type.get(conf.task_serializer, conf.task_serializer)
+    if not {conf.task_serializer, wanted} & set(conf.accept_content):
+        yield f"accept_content lacks the serializer {conf.task_serializer!r}, so tasks become dead letters: add it."
+
+
+def _missing_hook() -> Iterator[str]:
+    # Only pods that mount the hook have this variable.
+    if "ECO2_BROKER_URL" in os.environ:
+        yield (
+            "This image's Python does not load the hook by itself, so only workers and beat can send tasks: "
+            f"add {os.path.dirname(__file__)} to PYTHONPATH in the app's env."
+        )
+
+
+def _own_tasks(app: Any) -> dict[str, Any]:
+    return {name: task for name, task in app.tasks.items() if not name.startswith("celery.")}
+
+
+def _fixed_routes(app: Any) -> list[Any]:
+    return [route for route in app.amqp.routes if isinstance(route, MapRoute)]
+
+
+def _attribute(task: Any) -> str | None:
+    queue = getattr(task, "queue", None)
+    return getattr(queue, "name", queue)
+
+
+def _queue_of(app: Any, name: str, task: Any) -> str | None:
+    """Returns None if a router function decides, which is not called without a task's arguments."""
+    if queue := _attribute(task):
+        return queue
+    if len(_fixed_routes(app)) < len(app.amqp.routes):
+        return None
+    found = next(filter(None, (route(name) for route in app.amqp.routes)), {})
+    return str(eco2_sending.queue_of(found, app.conf))
