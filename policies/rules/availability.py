@@ -14,14 +14,14 @@ APART = {"podAntiAffinityType": ("required",), "topologyKey": (HOSTNAME, None), 
 """By which CloudNativePG gives each instance a node of its own."""
 
 
-def is_by_node(term: Part, pods: Pods) -> bool:
+def spreads(term: Part, pods: Pods) -> bool:
     """Whether a term of an affinity, or a spread constraint, is about these pods and their nodes."""
     return term.get("topologyKey") == HOSTNAME and pods.selected_by(term.get("labelSelector"))
 
 
 def share_a_node(pods: Pods) -> bool:
     """Whether they are a node group that an affinity keeps together. A budget would block every drain of that node."""
-    return NODE_GROUP in pods.labels and any(is_by_node(term, pods) for term in pods.each(AFFINITY))
+    return NODE_GROUP in pods.labels and any(spreads(term, pods) for term in pods.each(AFFINITY))
 
 
 @pod_rule(remedy="Give it a probe; infra/library/kubernetes/workload.py has the pages")
@@ -45,10 +45,10 @@ def spread_replicas(pods: Pods) -> Violations:
     if kind == POSTGRES:
         yield from pods.part("affinity").must_have(APART)
     elif kind in MONITORING:
-        if not any(is_by_node(one, pods) for one in pods.each(ANTI_AFFINITY)):
+        if not any(spreads(one, pods) for one in pods.each(ANTI_AFFINITY)):
             yield pods.violation(ANTI_AFFINITY, f"a term by {HOSTNAME} for the {pods.replicas} pods' own labels")
     elif kind in SERVERS and not any(
-        one.get("whenUnsatisfiable") == "DoNotSchedule" and is_by_node(one, pods) for one in constraints
+        one.get("whenUnsatisfiable") == "DoNotSchedule" and spreads(one, pods) for one in constraints
     ):
         yield pods.violation("topologySpreadConstraints", f"one by {HOSTNAME} for the {pods.replicas} pods' own labels")
 

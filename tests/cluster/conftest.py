@@ -48,6 +48,7 @@ LAST = (
     "test_destroy.py",
     "test_lab.py",
     "test_example.py",
+    "test_example_django.py",
     "test_example_queues.py",
     "test_own_cluster.py",
     "test_upgrade.py",

@@ -40,6 +40,7 @@ SUPPORT = {
     "package.py",
     "pages.py",
     "podman.py",
+    "pods.py",
     "manual.py",
     "privileges.py",
     "processes.py",
@@ -64,6 +65,7 @@ SUPPORT = {
     "translation.py",
     "usability.py",
     "wire.py",
+    "word_count.py",
 }
 PROGRAMS = {ROOT / "tests" / "bench"}
 """Folders of what is not run by pytest; what they are made of is tested in `unit`."""

@@ -145,9 +145,7 @@ def folders(name: str, paths: Sequence[str], taken: Iterable[str] = ()) -> None:
     for folder in paths:
         path = PurePosixPath(folder)
         if not path.is_absolute() or ".." in path.parts or path in seen:
-            raise SettingsError(
-                f"Each of {name} must be an absolute folder that the pods do not have yet (got {folder!r})."
-            )
+            raise SettingsError(f"Each of {name} must be an absolute folder that is not in use (got {folder!r}).")
         seen.add(path)
 
 

@@ -17,12 +17,17 @@ from infra import (
     CeleryApp,
     Cluster,
     Egress,
+    Flower,
+    HTTPRoute,
+    Ingress,
     Monitoring,
     PostgreSQL,
     RabbitMQ,
     Redis,
     RedisResults,
     Scale,
+    SharedVolume,
+    Web,
     Worker,
     cluster_from_config,
 )
@@ -87,6 +92,28 @@ def with_stores() -> None:
     PostgreSQL("db", password=password, clients=["shop"], backups=backups, cluster=cluster)
 
 
+def whole_apps() -> None:
+    cluster = Monitoring("metrics", cluster=cluster_from_config()).cluster
+    broker = RabbitMQ("mq", cluster=cluster, replicas=3)
+    uses = {
+        "DATABASE_URL": PostgreSQL("db", cluster=cluster, instances=1),
+        "REDIS_URL": Redis("cache", cluster=cluster),
+    }
+    common: dict[str, Any] = {"broker": broker, "image": IMAGE, "uses": uses, "migrate": ["./manage.py", "migrate"]}
+    CeleryApp(
+        "shop",
+        app="shop",
+        web=Web(["gunicorn", "shop"], replicas=2, host="shop.example", route=Ingress(issuer="letsencrypt"), cpu="50m"),
+        flower=Flower(host="flower.example", route=HTTPRoute("gateways/main")),
+        generated_secrets=["SECRET_KEY"],
+        env={"POSTGRES_DB": "shop"},
+        egress=[Egress.internet(443)],
+        **common,
+    )
+    web, shared = Web(replicas=2, health_path="/health", cpu="50m"), SharedVolume(["/media"])
+    CeleryApp("blog", app="blog", web=web, shared=shared, entrypoint=True, env={"POSTGRES_DB": "blog"}, **common)
+
+
 def as_a_guest() -> None:
     cluster = replace(cluster_from_config(), prometheus_namespace="theirs")
     apps(RabbitMQ.existing("mq", namespace="messages", cluster=cluster, tls_ca=authority(), network_policies=True))
@@ -106,13 +133,13 @@ def told(against: dict[str, Any]) -> str:
     return "\n".join(f"{rule}: {report.message}" for rule, reports in against.items() for report in reports)
 
 
-@pytest.mark.parametrize("program", [with_defaults, with_stores, in_a_namespace_of_others])
+@pytest.mark.parametrize("program", [with_defaults, with_stores, whole_apps, in_a_namespace_of_others])
 def test_a_first_stack_passes_with_the_settings_for_the_librarys_defaults(program: Callable[[], None]) -> None:
     against = stopped_by(library(program, is_production=False), "library")
     assert not against, told(against)
 
 
-@pytest.mark.parametrize("program", [for_production, with_stores, as_a_guest])
+@pytest.mark.parametrize("program", [for_production, with_stores, whole_apps, as_a_guest])
 def test_a_stack_for_production_passes_once_its_owner_vouches_for_the_volumes(program: Callable[[], None]) -> None:
     stack = library(program)
     against = stopped_by(stack, "prod")
@@ -181,6 +208,21 @@ def test_what_is_broken_in_an_app_is_found(kind: str, name: str, path: str, valu
     found = messages(rule, *rest, *([changed(own, path, value)] if path else []))
     assert found
     assert not any("itself failed" in message for message in found)
+
+
+def test_replicas_may_share_a_node_only_if_an_affinity_keeps_them_together() -> None:
+    everything = library(whole_apps).resources
+    [web] = (one for one in everything if (one.kind, one.object_name) == ("Deployment", "blog-web"))
+    loose = changed(web, "spec.template.spec.affinity.podAffinity", ...)
+    for rule in ("spread-replicas", "require-disruption-budgets"):
+        assert messages(rule, *(loose if one is web else one for one in everything))
+
+
+def test_of_an_apps_pods_only_its_servers_may_be_open_to_everybody() -> None:
+    [web] = (one for one in library(whole_apps).of("NetworkPolicy") if one.object_name == "shop-web")
+    workers = {"app.kubernetes.io/name": "shop", "app.kubernetes.io/component": "shop-worker-default"}
+    assert messages("limit-open-rules", changed(web, "spec.podSelector.matchLabels", workers))
+    assert messages("limit-open-rules", changed(web, "spec.ingress.2.ports", ...))
 
 
 def test_the_owner_names_the_repositories_of_apps_beside_those_of_the_components() -> None:

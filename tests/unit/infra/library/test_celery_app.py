@@ -155,6 +155,15 @@ def test_only_what_was_asked_for_is_open() -> None:
     assert not ways(shop(), "web", "egress")
 
 
+def test_a_publisher_gets_the_hook_in_its_own_namespace() -> None:
+    made = []
+    stack = record(lambda: made.append(app().publisher("web", namespace="web")))
+    [volume] = made[0].volumes
+    assert stack.one("ConfigMap", volume.config_map.name, "web").inputs["data"] == _processes.launcher_files()
+    assert {mount.name for mount in made[0].volume_mounts} == {volume.name}
+    assert [variable.name for variable in made[0].env] == ["ECO2_BROKER_URL"]
+
+
 @pytest.mark.parametrize("create_namespace", [True, False])
 def test_workers_and_publishers_find_highly_available_results_by_the_sentinels(create_namespace: bool) -> None:
     results = RedisResults(high_availability=True)
@@ -317,7 +326,7 @@ WRONG: dict[str, Callable[[], object]] = {
     "uses this one itself": lambda: Worker(queues=["celery_delayed_3"]),
     "replicas must be a whole number": lambda: Worker(replicas=-1),
     "concurrency must be a whole number": lambda: Worker(concurrency=0),
-    "pool must be one of": lambda: Worker(pool="solo"),
+    "pool must be one of": lambda: Worker(pool="eventlet"),
     r"longest_task must be a time .*got 600": lambda: Worker(longest_task=600),
     r"longest_task must be a time .*got '25h'": lambda: Worker(longest_task="25h"),
     "memory must be a size": lambda: Worker(memory="512m"),

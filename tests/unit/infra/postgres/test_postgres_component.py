@@ -24,6 +24,15 @@ def database(**arguments: Any) -> Recording:
     return record(lambda: PostgreSQL("db", **{"password": "not-a-real-password", "cluster": PINNED, **arguments}))
 
 
+def test_one_instance_waits_for_no_standby_blocks_no_drain_and_grows_in_place() -> None:
+    one, three = database(instances=1), database()
+    small, large = one.one("Cluster", "db"), three.one("Cluster", "db")
+    assert "synchronous" not in small.spec["postgresql"]
+    assert not [made for made in one.of_kind("PodDisruptionBudget") if made.metadata["namespace"] == "db"]
+    assert small.urn == large.urn
+    assert {key for key in large.spec if small.spec[key] != large.spec[key]} == {"instances", "postgresql"}
+
+
 def test_three_instances_on_three_nodes_lose_no_commit() -> None:
     spec = database().one("Cluster", "db").spec
     assert (spec["instances"], spec["affinity"]["podAntiAffinityType"]) == (3, "required")

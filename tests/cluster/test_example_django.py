@@ -1,0 +1,242 @@
+"""The installed package deploys the Django example in the lab, and updates it while it serves.
+
+The tests build on each other: each changes the project and runs ``eco2 up``.
+"""
+
+import re
+import subprocess
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from itertools import count
+
+import httpx
+import pytest
+
+from tests.cluster.test_example import Shop
+from tests.common.clients import wait_for
+from tests.common.package import Package, built_wheel
+from tests.common.word_count import counted, submit, visitor
+
+pytestmark = pytest.mark.long
+
+DEPLOYMENTS = ("shop-web", "shop-worker-default", "shop-beat", "shop-flower")
+DOCTOR = 'eval "$(eco2 env)" && eco2 doctor --stack dev --config-file .lab/Pulumi.dev.yaml'
+PAUSE_SECONDS, MOST_FORMS = 0.5, 3000
+"""Between two forms of the steady load, and its bound."""
+
+NEW_FIELD = "    letters = models.PositiveIntegerField(null=True, editable=False)\n"
+NEW_COLUMN = """
+from django.db import migrations, models
+
+
+class Migration(migrations.Migration):
+    dependencies = [("reports", "0001_initial")]
+    operations = [migrations.AddField("report", "letters", models.PositiveIntegerField(editable=False, null=True))]
+"""
+BROKEN_FILE = "reports/migrations/0003_broken.py"
+BROKEN = """
+from django.db import migrations
+
+
+class Migration(migrations.Migration):
+    dependencies = [("reports", "0002_letters")]
+    operations = [migrations.RunSQL("ALTER TABLE no_such_table ADD COLUMN size integer")]
+"""
+CAUSE = 'relation "no_such_table" does not exist'
+PAGE = "reports/templates/reports/base.html"
+
+MORE_PARTS = {
+    "from eco2 import ": "from eco2 import Redis, SharedVolume, ",
+    'uses={"DATABASE_URL"': 'uses={"REDIS_URL": Redis("cache", cluster=cluster), "DATABASE_URL"',
+    'Worker(cpu="100m")': 'Worker(cpu="100m", pool="solo")',
+    "    flower=": '    shared=SharedVolume(["/srv/media"], storage="1Gi"),\n    entrypoint=True,\n    flower=',
+    "replicas=2,": 'replicas=2, host="shop.example", env={"DJANGO_ALLOWED_HOSTS": "shop.example,localhost"},',
+}
+ENTRYPOINT = 'ENTRYPOINT ["sh", "-c", "touch /tmp/entered && exec \\"$@\\"", "entrypoint"]\n'
+PING_REDIS = """
+import os, socket, urllib.parse
+url = urllib.parse.urlsplit(os.environ["REDIS_URL"])
+connection = socket.create_connection((url.hostname, url.port), 10)
+connection.sendall(f"AUTH {url.password}\\r\\n".encode())
+print(connection.recv(100).decode())
+"""
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+    """Its lab takes the place of the one that the other tests had."""
+    place = tmp_path_factory.mktemp("package")
+    made = Shop(Package(place, built_wheel(place)))
+    made.package.typed("eco2 down")
+    made.package.typed("eco2 init shop --example django")
+    try:
+        made.up()
+        yield made
+    finally:
+        made.package.typed("eco2 down")
+
+
+def web(shop: Shop) -> httpx.Client:
+    return visitor(f"http://{shop.shell.cluster_ip('shop', 'shop-web')}")
+
+
+def title(shop: Shop) -> str:
+    with web(shop) as http:
+        return re.findall(r"<h1>(.*)</h1>", http.get("/").raise_for_status().text)[0]
+
+
+def pods(shop: Shop) -> set[str]:
+    """Those on their way out included."""
+    return {pod["metadata"]["uid"] for name in DEPLOYMENTS for pod in shop.shell.all_pods("shop", name)}
+
+
+def wait_until_settled(shop: Shop) -> None:
+    def is_settled() -> bool:
+        return all(
+            len(shop.shell.all_pods("shop", one)) == len(shop.shell.ready_pods("shop", one)) for one in DEPLOYMENTS
+        )
+
+    wait_for("the old pods to end", is_settled, 300, every_seconds=1)
+
+
+def inside(shop: Shop, deployment: str, *command: str) -> str:
+    """Not by the Deployment's name: kubectl might choose a pod that is ending."""
+    pod = shop.shell.ready_pods("shop", deployment)[0]
+    return shop.shell.kubectl("exec", "-n=shop", pod["metadata"]["name"], "--", *command)
+
+
+def sql(shop: Shop, statement: str) -> str:
+    psql = ("psql", "--dbname=app", "--tuples-only", "--no-align", f"--command={statement}")
+    return shop.shell.kubectl("exec", "-n=db", "db-1", "--container=postgres", "--", *psql).strip()
+
+
+def doctor(shop: Shop) -> subprocess.CompletedProcess[str]:
+    return shop.package.typed(DOCTOR, "shop", check=False)
+
+
+@contextmanager
+def nothing_is_lost(shop: Shop) -> Iterator[None]:
+    """Forms are sent throughout the block. No request may fail, and each form must get its own result."""
+    stop, reports = threading.Event(), dict[int, str]()
+
+    def send() -> None:
+        with web(shop) as http:
+            for words in count(1):
+                reports[words] = submit(http, words % 100 + 1)
+                if stop.wait(PAUSE_SECONDS) or words == MOST_FORMS:
+                    return
+
+    with ThreadPoolExecutor(1) as pool:
+        sending = pool.submit(send)
+        try:
+            wait_for("the first form", lambda: reports or sending.done())
+            yield
+            wait_until_settled(shop)
+        finally:
+            stop.set()
+        sending.result()
+    assert len(reports) < MOST_FORMS, "the load ended before the update did"
+    with web(shop) as http:
+        assert [words for words, report in reports.items() if counted(http, report) != words % 100 + 1] == []
+
+
+def test_the_address_that_up_prints_leads_to_a_form_whose_result_is_stored_and_shown(shop: Shop) -> None:
+    printed = shop.said.rpartition("Try it:\n")[2]
+    assert "http://localhost:8000" in printed
+    # On a free port, because another program of this machine may have 8000.
+    command = printed.splitlines()[1].partition("#")[0].replace(" 8000:", " :")
+    environment = {"PATH": "/usr/bin:/bin"} | shop.shell.environment
+    with subprocess.Popen(command.split(), env=environment, stdout=subprocess.PIPE, text=True) as forward:
+        try:
+            [address] = re.findall(r"127\.0\.0\.1:\d+", forward.stdout.readline())
+            with visitor(f"http://{address}") as http:
+                report = submit(http, 7)
+                assert counted(http, report) == 7
+        finally:
+            forward.kill()
+    assert sql(shop, f"SELECT words FROM reports_report WHERE id = '{report.split('/')[2]}'") == "7"
+
+
+def test_beat_sends_what_the_database_schedules(shop: Shop) -> None:
+    [worker] = shop.workers("default")
+    wait_for("the periodic task", lambda: re.search(r"delete_old_reports\S+ succeeded", shop.log(worker)), 180, 2)
+    assert "reports.tasks.delete_old_reports" in sql(shop, "SELECT task FROM django_celery_beat_periodictask")
+
+
+def test_flower_asks_for_its_password_and_shows_queue_lengths(shop: Shop) -> None:
+    login = ("admin", shop.shell.secret("shop", "shop-flower-login-password")["password"])
+    with visitor(f"http://{shop.shell.cluster_ip('shop', 'shop-flower')}") as flower:
+        assert flower.get("/").status_code == 401
+
+        def measured() -> list[str]:
+            queues = flower.get("/api/queues/length", auth=login).raise_for_status().json()["active_queues"]
+            return [one["name"] for one in queues if "messages" in one]
+
+        assert wait_for("the length of a queue", measured, 120, every_seconds=2) == ["celery"]
+
+
+def test_doctor_checks_the_web_process_and_the_migration(shop: Shop) -> None:
+    done = doctor(shop)
+    assert re.search(r"(?m)^ok +migration: shop/shop-migrate has succeeded", done.stdout), done.stdout + done.stderr
+    assert re.search(r"(?m)^ok +web: shop/shop-web answers .* 200", done.stdout), done.stdout
+
+
+def test_a_second_up_changes_nothing(shop: Shop) -> None:
+    shop.up()
+    assert re.search(r"Resources:\n +\d+ unchanged\n", shop.said), shop.said
+
+
+def test_an_update_with_a_schema_change_loses_no_request_and_no_task(shop: Shop) -> None:
+    """The new pods read and write the new column, so they would fail if they started before the migration."""
+    before = pods(shop)
+    (shop.folder / "reports/migrations/0002_letters.py").write_text(NEW_COLUMN)
+    shop.edit("reports/models.py", lambda text: text + NEW_FIELD)
+    shop.edit(PAGE, lambda text: text.replace("<h1>Word count", "<h1>Second version"))
+    with nothing_is_lost(shop):
+        shop.up()
+    assert title(shop) == "Second version"
+    assert not before & pods(shop)
+    assert sql(shop, "SELECT count(letters) FROM reports_report") == "0"
+
+
+def test_a_broken_migration_stops_the_update_with_its_log_and_the_old_version_serves(shop: Shop) -> None:
+    before = pods(shop)
+    (shop.folder / BROKEN_FILE).write_text(BROKEN)
+    shop.edit(PAGE, lambda text: text.replace("Second version", "Third version"))
+    with nothing_is_lost(shop):
+        failed = shop.package.typed("eco2 up", "shop", check=False)
+    assert failed.returncode != 0
+    assert CAUSE in failed.stdout + failed.stderr, failed.stdout + failed.stderr
+    assert (title(shop), pods(shop)) == ("Second version", before)
+    found = doctor(shop)
+    assert found.returncode == 1
+    assert re.search(r"(?m)^failed +migration: ", found.stdout), found.stdout
+    assert CAUSE in found.stdout, found.stdout
+    assert re.search(r"(?m)^ok +web: ", found.stdout), found.stdout
+
+
+def test_the_next_update_succeeds_without_the_broken_migration(shop: Shop) -> None:
+    (shop.folder / BROKEN_FILE).unlink()
+    with nothing_is_lost(shop):
+        shop.up()
+    assert title(shop) == "Third version"
+
+
+def test_the_app_gets_redis_a_shared_folder_its_entrypoint_a_solo_worker_and_an_ingress(shop: Shop) -> None:
+    for old, new in MORE_PARTS.items():
+        assert old in (shop.folder / "stacks/__main__.py").read_text()
+        shop.edit("stacks/__main__.py", lambda text, old=old, new=new: text.replace(old, new))
+    shop.edit("Dockerfile", lambda text: text + ENTRYPOINT)
+    with nothing_is_lost(shop):
+        shop.up()
+    for name in DEPLOYMENTS:
+        inside(shop, name, "test", "-e", "/tmp/entered")
+    inside(shop, "shop-web", "sh", "-c", "echo uploaded >/srv/media/file")
+    assert inside(shop, "shop-worker-default", "cat", "/srv/media/file") == "uploaded\n"
+    assert inside(shop, "shop-web", "python", "-c", PING_REDIS).strip() == "+OK"
+    assert "solo" in shop.log(shop.workers("default")[0])
+    # The lab has no ingress controller, so only the API server judges the object.
+    host = shop.shell.kubectl("get", "ingress", "shop-web", "-n=shop", "--output=jsonpath={.spec.tls[0].hosts[0]}")
+    assert host == "shop.example"

@@ -1,0 +1,33 @@
+"""A visitor of the Django example's pages."""
+
+import re
+
+import httpx
+
+from tests.common.clients import wait_for
+
+RESULT_SECONDS = 180
+
+
+def visitor(url: str) -> httpx.Client:
+    """Opens a connection for each request, and repeats none. The example accepts the host ``localhost``."""
+    limits = httpx.Limits(max_keepalive_connections=0)
+    return httpx.Client(base_url=url, headers={"Host": "localhost"}, timeout=30, limits=limits, trust_env=False)
+
+
+def submit(http: httpx.Client, words: int) -> str:
+    """Fills in the form with a text of so many words, and returns the path of its report."""
+    form = http.get("/").raise_for_status()
+    [token] = re.findall(r'name="csrfmiddlewaretoken" value="(\w+)"', form.text)
+    answer = http.post("/", data={"csrfmiddlewaretoken": token, "text": " ".join(["word"] * words)})
+    assert answer.status_code == 302, f"{answer.status_code}: {answer.text}"
+    return answer.headers["Location"]
+
+
+def counted(http: httpx.Client, report: str) -> int:
+    """Waits until the report's page shows its result."""
+
+    def shown() -> re.Match[str] | None:
+        return re.search(r"This text has (\d+) word", http.get(report).raise_for_status().text)
+
+    return int(wait_for(f"the result on {report}", shown, RESULT_SECONDS)[1])

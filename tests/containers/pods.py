@@ -1,0 +1,223 @@
+"""Runs the pods of a recorded stack with Podman: their commands, variables, mounts, user and read-only root.
+
+RabbitMQ and PostgreSQL get what their operators would make of the stack's objects. NetworkPolicies are not applied.
+"""
+
+import base64
+import json
+import os
+import re
+import secrets
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from lab.builder.cache import Cache
+from lab.builder.images import IMAGES, PROJECT_BASE, ImageBuilder
+from lab.builder.project_image import build_project_image
+from lab.builder.tools import ToolBuilder
+from lab.containers.podman import installed_podman
+from lab.layout import Checkout, cache_root
+from tests.common.clients import ROOT, wait_for
+from tests.unit.conftest import Made, Recording
+
+START_SECONDS = 300
+_POSTGRES = """
+initdb --pgdata=/tmp/data --username=postgres --auth-local=trust --auth-host=scram-sha-256 --encoding=UTF8
+echo 'host all all all scram-sha-256' >>/tmp/data/pg_hba.conf
+postgres --single -D /tmp/data postgres </files/setup.sql
+exec postgres -D /tmp/data -c listen_addresses='*' -c unix_socket_directories=/tmp
+"""
+
+
+class Pods:
+    """Removes its containers, its network and the project's image when ``cleanup`` closes."""
+
+    def __init__(self, stack: Recording, folder: Path, cleanup: ExitStack) -> None:
+        self._stack, self._folder, self._cleanup = stack, folder, cleanup
+        self._environment = os.environ | installed_podman(Checkout.here()).environment
+        self._network = f"eco2-pods-{secrets.token_hex(4)}"
+        self._images: dict[str, str] = {}
+        self.podman("network", "create", self._network)
+        cleanup.callback(self.podman, "network", "rm", self._network)
+
+    def podman(self, *words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+        done = subprocess.run(["podman", *words], env=self._environment, capture_output=True, text=True, check=False)
+        assert not check or done.returncode == 0, done.stdout + done.stderr
+        return done
+
+    def load_images(self, project: Path) -> None:
+        cache, wanted = (
+            Cache(cache_root()),
+            [one for one in IMAGES if one.name in ("rabbitmq", "postgres", PROJECT_BASE)],
+        )
+        with closing(ToolBuilder(cache, [])) as tools, closing(ImageBuilder(cache, ROOT, tools, wanted)) as images:
+            with ExitStack() as building:
+                if not images.is_complete:
+                    building.enter_context(cache.locked())
+                images.start()
+                found = {one.name: (images.reference(one.name), images.archive(one.name)) for one in wanted}
+            found["project"] = build_project_image(Cache(self._folder / "cache"), project, *found.pop(PROJECT_BASE))
+        for name, (reference, archive) in found.items():
+            if self.podman("image", "exists", reference, check=False).returncode:
+                self.podman("load", "--quiet", f"--input={archive}")
+                if name == "project":
+                    self._cleanup.callback(self.podman, "rmi", reference)
+            self._images[name] = reference
+
+    def start_broker(self) -> None:
+        [broker] = self._stack.of_kind("RabbitmqCluster")
+        files = {
+            "definitions.json": json.dumps(self._definitions()),
+            "rabbitmq.conf": "load_definitions = /etc/rabbitmq/definitions.json\n",
+            "enabled_plugins": "[rabbitmq_management].\n",
+        }
+        alias = "--network-alias={name}.{namespace}.svc".format(**broker.metadata)
+        self._run(
+            "broker", alias, f"--volume={self._written('broker', files)}:/etc/rabbitmq:ro", self._images["rabbitmq"]
+        )
+        self.wait_for_log("broker", "Server startup complete")
+
+    def start_database(self) -> None:
+        """The owner is no superuser, as with CloudNativePG."""
+        [cluster] = self._stack.of_kind("Cluster")
+        wanted = cluster.spec["bootstrap"]["initdb"]
+        password = self.secret(wanted["secret"]["name"])["password"]
+        sql = "CREATE ROLE {owner} LOGIN PASSWORD '{password}'\nCREATE DATABASE {database} OWNER {owner}\n"
+        files = self._written("database", {"setup.sql": sql.format(**wanted, password=password)})
+        alias = "--network-alias={name}-rw.{namespace}.svc".format(**cluster.metadata)
+        options = (alias, "--user=postgres", f"--volume={files}:/files:ro", "--entrypoint=sh")
+        self._run("database", *options, self._images["postgres"], "-ec", _POSTGRES)
+        self.wait_for_log("database", "ready to accept connections")
+
+    def start(self, name: str) -> None:
+        """Starts one pod of a Deployment or Job."""
+        pod = self._pod(name)
+        [container], context = pod["containers"], pod["securityContext"]
+        assert container["securityContext"]["readOnlyRootFilesystem"]
+        variables = "".join(f"{key}={value}\n" for key, value in self._variables(container).items())
+        self._run(
+            name,
+            *("--read-only", "--read-only-tmpfs=false", "--cap-drop=all", "--security-opt=no-new-privileges"),
+            # Kubernetes adds no line to /etc/passwd.
+            *(f"--user={context['runAsUser']}:{context['runAsGroup']}", "--passwd=false", "--tmpfs=/dev/shm"),
+            f"--env-file={self._written(name, {'env': variables}) / 'env'}",
+            *(self._mount(name, pod, mount) for mount in container["volumeMounts"]),
+            *(f"--publish=127.0.0.1::{port['containerPort']}" for port in container.get("ports", ())),
+            *([f"--entrypoint={json.dumps(container['command'])}"] if "command" in container else []),
+            self._images["project"],
+            *container.get("args", ()),
+        )
+
+    def finish(self, name: str) -> int:
+        """Waits for the pod's end, and returns its exit code."""
+        return int(self.podman("wait", self.container(name)).stdout)
+
+    def wait_until_ready(self, name: str) -> None:
+        """Asks as the readiness probe does. For a TCP probe any HTTP answer counts, since Podman accepts for the pod."""
+        page = self._pod(name)["containers"][0]["readinessProbe"].get("httpGet", {})
+        headers = {one["name"]: one["value"] for one in page.get("httpHeaders", ())}
+
+        def is_ready() -> bool:
+            state = self.podman("inspect", "--format={{.State.Status}}", self.container(name)).stdout.strip()
+            assert state == "running", self.log(name)
+            answer = httpx.get(self.url(name) + page.get("path", "/"), headers=headers, trust_env=False)
+            return not page or answer.status_code < 400
+
+        wait_for(f"{name} to be ready", is_ready, START_SECONDS, every_seconds=1)
+
+    def wait_for_log(self, name: str, pattern: str) -> None:
+        wait_for(f"{name} to log {pattern}", lambda: re.search(pattern, self.log(name)), START_SECONDS, 1)
+
+    def container(self, name: str) -> str:
+        return f"{self._network}-{name}"
+
+    def url(self, name: str) -> str:
+        return f"http://{self.podman('port', self.container(name)).stdout.split()[-1]}"
+
+    def log(self, name: str) -> str:
+        done = self.podman("logs", self.container(name))
+        return done.stdout + done.stderr
+
+    def secret(self, name: str) -> dict[str, str]:
+        data = self._stack.one("Secret", name).inputs["data"]
+        return {key: base64.b64decode(value).decode() for key, value in data.items()}
+
+    def _run(self, name: str, *words: str) -> None:
+        self._cleanup.callback(self.podman, "rm", "--force", "--ignore", "--time=0", self.container(name))
+        options = ("--detach", "--replace", "--pull=never", "--http-proxy=false", f"--network={self._network}")
+        self.podman("run", *options, f"--name={self.container(name)}", *words)
+
+    def _pod(self, name: str) -> dict[str, Any]:
+        workloads = (*self._stack.of_kind("Deployment"), *self._stack.of_kind("Job"))
+        [found] = (one for one in workloads if one.metadata["name"] == name)
+        return dict(found.spec["template"]["spec"])
+
+    def _variables(self, container: dict[str, Any]) -> dict[str, str]:
+        found: dict[str, str] = {}
+        for source in container["envFrom"]:
+            found |= self.secret(source["secretRef"]["name"])
+        for one in container["env"]:
+            found[one["name"]] = re.sub(r"\$\((\w+)\)", lambda name: found.get(name[1], name[0]), one["value"])
+        return found
+
+    def _mount(self, name: str, pod: dict[str, Any], mount: dict[str, Any]) -> str:
+        [volume] = (one for one in pod["volumes"] if one["name"] == mount["name"])
+        if source := volume.get("configMap"):
+            folder = self._written(source["name"], self._stack.one("ConfigMap", source["name"]).inputs["data"])
+            return f"--volume={folder}:{mount['mountPath']}:ro"
+        owner = volume.get("persistentVolumeClaim", {}).get("claimName", name)
+        folder = self._folder / "volumes" / owner / volume["name"] / mount.get("subPath", "")
+        folder.mkdir(parents=True, exist_ok=True)
+        os.chown(folder, 0, pod["securityContext"]["fsGroup"])
+        folder.chmod(0o2775)
+        return f"--volume={folder}:{mount['mountPath']}"
+
+    def _written(self, name: str, files: dict[str, str]) -> Path:
+        folder = self._folder / "files" / name
+        if not folder.exists():
+            folder.mkdir(parents=True)
+            for file, text in files.items():
+                (folder / file).write_text(text, encoding="utf-8")
+        return folder
+
+    def _definitions(self) -> dict[str, list[dict[str, Any]]]:
+        def specs(kind: str) -> list[dict[str, Any]]:
+            return [one.spec for one in self._stack.of_kind(kind)]
+
+        users = {one.metadata["name"]: self._user(one) for one in self._stack.of_kind("User")}
+        plain = {"auto_delete": False, "arguments": {}}
+        return {
+            "vhosts": [{"name": one["name"]} for one in specs("Vhost")],
+            "users": list(users.values()),
+            "permissions": [
+                {"user": users[one["userReference"]["name"]]["name"], "vhost": one["vhost"], **one["permissions"]}
+                for one in specs("Permission")
+            ],
+            "exchanges": [one | plain for one in specs("Exchange")],
+            "queues": [one | plain | {"arguments": {"x-queue-type": one["type"]}} for one in specs("Queue")],
+            "policies": [one | {"apply-to": one["applyTo"], "priority": 0} for one in specs("Policy")],
+            "bindings": [
+                one | plain | {"destination_type": "queue", "routing_key": one.get("routingKey", "")}
+                for one in specs("Binding")
+            ],
+        }
+
+    def _user(self, user: Made) -> dict[str, Any]:
+        login = self.secret(user.spec["importCredentialsSecret"]["name"])
+        return {"name": login["username"], "password": login["password"], "tags": user.spec.get("tags", [])}
+
+
+@contextmanager
+def pods_of(stack: Recording, project: Path, folder: Path) -> Iterator[Pods]:
+    """The broker and the database run, and the image of the project's Dockerfile is built. Needs root."""
+    with ExitStack() as cleanup:
+        pods = Pods(stack, folder, cleanup)
+        pods.load_images(project)
+        pods.start_broker()
+        pods.start_database()
+        yield pods

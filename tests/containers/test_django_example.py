@@ -1,0 +1,66 @@
+"""The Django example runs in the pods that its program declares, on a real broker and database."""
+
+import re
+import runpy
+from collections.abc import Iterator
+
+import httpx
+import pytest
+
+from tests.common.clients import ROOT, wait_for
+from tests.common.word_count import counted, submit, visitor
+from tests.containers.pods import Pods, pods_of
+from tests.unit.conftest import UNSET, record
+
+pytestmark = [pytest.mark.long, pytest.mark.privileged]
+
+EXAMPLE = ROOT / "examples" / "django"
+CONFIG = {f"eco2:{key}": value for key, value in UNSET.items() if "Manifest" in key} | {"eco2:image": "shop:1"}
+WORKER, WEB, BEAT, FLOWER, MIGRATION = (
+    f"shop-{part}" for part in ("worker-default", "web", "beat", "flower", "migrate")
+)
+
+
+@pytest.fixture(scope="module")
+def pods(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pods]:
+    stack = record(lambda: runpy.run_path(str(EXAMPLE / "stacks" / "__main__.py")), CONFIG)
+    with pods_of(stack, EXAMPLE, tmp_path_factory.mktemp("django")) as made:
+        made.start(MIGRATION)
+        assert made.finish(MIGRATION) == 0, made.log(MIGRATION)
+        for name in (WORKER, WEB, BEAT, FLOWER):
+            made.start(name)
+            made.wait_until_ready(name)
+        yield made
+
+
+def test_a_form_starts_a_task_whose_result_a_page_shows(pods: Pods) -> None:
+    with visitor(pods.url(WEB)) as http:
+        assert counted(http, submit(http, 7)) == 7
+    assert not re.findall(r".*(?:ERROR|Traceback).*", pods.log(WEB) + pods.log(WORKER))
+
+
+def test_beat_sends_what_the_database_schedules(pods: Pods) -> None:
+    pods.wait_for_log(WORKER, r"delete_old_reports\S+ succeeded")
+    assert "DatabaseScheduler" in pods.log(BEAT)
+
+
+def test_the_migrations_match_the_models(pods: Pods) -> None:
+    checked = pods.podman("exec", pods.container(WEB), "python", "manage.py", "makemigrations", "--check", "reports")
+    assert "No changes detected" in checked.stdout
+
+
+def test_flower_asks_for_its_password_and_shows_workers_and_queue_lengths(pods: Pods) -> None:
+    login = ("admin", pods.secret("shop-flower-login-password")["password"])
+    with httpx.Client(base_url=pods.url(FLOWER), timeout=30, trust_env=False) as flower, visitor(pods.url(WEB)) as http:
+        assert flower.get("/").status_code == flower.get("/api/workers", auth=("admin", "")).status_code == 401
+        wait_for("the worker", lambda: flower.get("/api/workers?refresh=1", auth=login).raise_for_status().json())
+
+        def waiting() -> int:
+            queues = flower.get("/api/queues/length", auth=login).raise_for_status().json()["active_queues"]
+            return sum(one.get("messages", 0) for one in queues if one["name"] == "celery")
+
+        pods.podman("stop", "--time=120", pods.container(WORKER))
+        reports = [submit(http, words) for words in (1, 2, 3)]
+        wait_for("three tasks to wait", lambda: waiting() >= 3, 120, every_seconds=1)
+        pods.start(WORKER)
+        assert [counted(http, report) for report in reports] == [1, 2, 3]
