@@ -18,7 +18,7 @@ FOLDER = "ECO2_FOLDER"
 OLDEST_PULUMI = (3, 187)
 """Older ones refuse a Pulumi.yaml that declares settings of the type ``object``."""
 
-EXAMPLES = {"stack": ".", "celery": "examples/celery", "queues": "examples/queues"}
+EXAMPLES = {"stack": ".", "celery": "examples/celery", "django": "examples/django", "queues": "examples/queues"}
 """Where among the product's files the files of each example for users' own projects lie."""
 
 TOPOLOGY_OPERATOR_NEXT = "topology-operator-next"

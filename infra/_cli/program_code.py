@@ -22,6 +22,16 @@ def calls(folder: Path) -> Iterator[tuple[str, dict[str | None, str]]]:
         yield ast.unparse(call.func).rpartition(".")[2], {one.arg: ast.unparse(one.value) for one in call.keywords}
 
 
+def scalers(folder: Path) -> set[str]:
+    """Returns ``hpa`` if a ``Web`` may have a ``Scale``, and ``keda`` if a ``Worker`` may."""
+    if not names(folder, "Scale"):
+        return set()
+    found = list(calls(folder))
+    of_web = [given.get("replicas", "1") for called, given in found if called == "Web"]
+    is_only_for_web = 0 < sum("Scale(" in code for code in of_web) == sum(called == "Scale" for called, _ in found)
+    return ({"hpa"} if not all(map(str.isdecimal, of_web)) else set()) | (set() if is_only_for_web else {"keda"})
+
+
 def _nodes(folder: Path) -> list[ast.AST]:
     """Of the program's Python files, without those in folders below it.
 

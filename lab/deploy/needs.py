@@ -18,6 +18,8 @@ class Needs:
 
     high_availability: bool = False
     """More nodes, and CloudNativePG."""
+    postgres: bool = False
+    """CloudNativePG, for a program of the library."""
     keda: bool = False
     metrics_server: bool = False
     alertmanager: bool = False
@@ -30,7 +32,7 @@ class Needs:
     def tools(self) -> list[str]:
         """Names of the optional tools."""
         wanted = {
-            tools.CLOUDNATIVE_PG: self.high_availability,
+            tools.CLOUDNATIVE_PG: self.high_availability or self.postgres,
             tools.KEDA: self.keda,
             tools.METRICS_SERVER: self.metrics_server,
             TOPOLOGY_OPERATOR_NEXT: self.next_topology_operator,
@@ -41,7 +43,7 @@ class Needs:
     def images(self) -> list[str]:
         """Names of the images that are built on request."""
         return [
-            *(images.CLOUDNATIVE_PG if self.high_availability else ()),
+            *(images.CLOUDNATIVE_PG if self.high_availability or self.postgres else ()),
             *(images.KEDA if self.keda else ()),
             *([images.METRICS_SERVER] if self.metrics_server else ()),
             *([images.ALERTMANAGER] if self.alertmanager else ()),
@@ -56,10 +58,12 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
     has_receiver = secrets.exists() and bool(stack_file.receivers(read(secrets)))
     deployed = checkout.stack_file(stack)
     had_image = deployed.exists() and stack_file.has_labs_alertmanager(read(deployed))
+    scalers = program_code.scalers(checkout.project)
     return Needs(
         high_availability=stack_file.is_highly_available(own, settings),
-        keda=stack_file.scales_by("keda", own, settings) or program_code.names(checkout.project, "Scale"),
-        metrics_server=stack_file.scales_by("hpa", own, settings),
+        postgres=program_code.names(checkout.project, "PostgreSQL"),
+        keda=stack_file.scales_by("keda", own, settings) or "keda" in scalers,
+        metrics_server=stack_file.scales_by("hpa", own, settings) or "hpa" in scalers,
         alertmanager=has_receiver or had_image or settings.get("alertmanagerImage") == images.ALERTMANAGER,
         next_topology_operator=stack_file.asks_for_next_topology_operator(settings),
         bucket=stack_file.backup_bucket(own, settings),

@@ -50,7 +50,7 @@ _REQUESTED_IMAGE_KEYS = {
 """Of images that only some stacks run."""
 
 _POSTGRES_MANIFEST = {"postgresOperatorManifest": "cloudnative-pg"}
-"""Only a stack with high availability reads it."""
+"""Only a stack with high availability, or with the library's PostgreSQL, reads it."""
 
 _MANIFEST_KEYS = {
     "clusterOperatorManifest": "cluster-operator",

@@ -9,7 +9,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from infra._cli.stack_file import read
+from infra._cli import program_code
+from infra._cli.stack_file import NAMESPACE, POSTGRES, read
 from lab.builder.building import built_kubectl
 from lab.builder.cache import Cache
 from lab.builder.manifests import Manifests
@@ -29,6 +30,8 @@ def manifest_values(place: Checkout, own: Mapping[str, Any], settings: Mapping[s
     place.manifests.mkdir(parents=True, exist_ok=True)
     values: dict[str, str] = {}
     sources = None
+    if program_code.names(place.project, "PostgreSQL"):
+        own = {f"{NAMESPACE}:{POSTGRES}Sha256": "", **own}
     for key, location in unpinned_manifests(own, settings).items():
         file = place.manifests / f"{MANIFESTS[key]}.yml"
         if location or official_pulumi():

@@ -118,7 +118,7 @@ class Pods:
         return int(self.podman("wait", self.container(name)).stdout)
 
     def wait_until_ready(self, name: str) -> None:
-        """Asks as the readiness probe does. For a TCP probe any HTTP answer counts, since Podman accepts for the pod."""
+        """Asks like the readiness probe. A TCP probe needs an HTTP answer here, because Podman itself accepts."""
         page = self._pod(name)["containers"][0]["readinessProbe"].get("httpGet", {})
         headers = {one["name"]: one["value"] for one in page.get("httpHeaders", ())}
 

@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from infra._cli.program_code import names
+from infra._cli.program_code import names, scalers
 from infra._cli.project import create
 from lab.errors import LabError
 from lab.layout import Checkout
@@ -40,6 +40,22 @@ def test_a_syntax_error_in_an_imported_file_is_named_with_its_line(tmp_path: Pat
     (tmp_path / "stacks" / "more.py").write_text("import eco2\nScale(\n")
     with pytest.raises(LabError, match=r"more\.py, line 2: "):
         names(tmp_path, "Scale")
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        ("Web(replicas=2); Worker(replicas=size)", set()),
+        ("Web(replicas=2); Worker(replicas=Scale(1, 2))", {"keda"}),
+        ("Web(replicas=Scale(1, 2)); Worker()", {"hpa"}),
+        ("Web(replicas=Scale(1, 2)); Worker(replicas=Scale(1, 2))", {"hpa", "keda"}),
+        ("size = Scale(1, 2); Web(replicas=size)", {"hpa", "keda"}),
+    ],
+)
+def test_the_autoscalers_follow_from_what_may_have_a_scale(tmp_path: Path, code: str, expected: set[str]) -> None:
+    create(Checkout.here(), tmp_path, "django")
+    (tmp_path / "stacks" / "__main__.py").write_text(code)
+    assert scalers(tmp_path) == expected
 
 
 def test_a_draft_that_nothing_imports_stops_nothing(tmp_path: Path) -> None:

@@ -126,3 +126,10 @@ def test_the_next_topology_operator_comes_with_its_manifest(checkout: Checkout, 
     assert settings["topologyOperatorImage"] == "localhost/topology-operator-next:1"
     assert settings["topologyOperatorManifest"] == str(file)
     assert with_next_topology_operator({}, "localhost/{}:1".format, tmp_path.joinpath) == {}
+
+
+def test_a_program_with_postgresql_gets_its_operator_and_no_more_nodes(tmp_path: Path) -> None:
+    create(Checkout.here(), tmp_path, "django")
+    needs = needs_of(Checkout(Checkout.here().root, called_in=tmp_path), "dev", {}, {})
+    assert (needs, needs.tools) == (Needs(postgres=True), ["cloudnative-pg"])
+    assert needs.images == ["cloudnative-pg", "postgres-cluster"]
