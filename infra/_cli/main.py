@@ -15,7 +15,7 @@ from lab.layout import Checkout
 
 GROUPS = {
     "Run the application in containers": ("run", "stop", "logs", "compose", "accuracy"),
-    "Deploy to your own cluster": ("init", "setup", "doctor", "preview", "render", "sbom"),
+    "Deploy to your own cluster": ("init", "setup", "doctor", "dead-letters", "preview", "render", "sbom"),
     "Run Kubernetes on this machine (the lab)": ("up", "down", "status", "env", "node", "chaos", "images", "tools"),
 }
 _INTERRUPTED = 130
@@ -39,13 +39,13 @@ def parser() -> argparse.ArgumentParser:
     for title, names in GROUPS.items():
         lines = []
         for name in names:
-            module = import_module(f".commands.{name}", __package__)
+            module = import_module(f".commands.{name.replace('-', '_')}", __package__)
             example = f"example: {program} {name} {getattr(module, 'EXAMPLE', '')}"
             command = commands.add_parser(name, description=module.__doc__, epilog=example)
             command.set_defaults(run=module.run)
             if hasattr(module, "add_arguments"):
                 module.add_arguments(command)
-            lines.append(f"{name:<10}" + str(module.__doc__).partition("\n")[0])
+            lines.append(f"{name:<14}" + str(module.__doc__).partition("\n")[0])
         top.add_argument_group(title, "\n".join(lines))
     return top
 

@@ -164,6 +164,19 @@ def test_every_worker_answers_celery_inspect(shop: Shop, command: str) -> None:
     assert all(f"celery@{name}: OK" in answer for name in names), answer
 
 
+def test_a_dead_letter_is_listed_shown_and_retried(shop: Shop) -> None:
+    """It expires while four other tasks occupy the two workers."""
+    assert shop.typed("eco2 dead-letters list") == ""
+    busy = "[report.apply_async([5], queue='celery').id for _ in range(4)]"
+    *_, expired = shop.value(f"{busy} + [add.apply_async((20, 22), expires=1).id]")
+    wait_for("the dead letter", lambda: expired in shop.typed("eco2 dead-letters list"))
+    assert json.loads(shop.typed("eco2 dead-letters show --queue celery"))["body"][0] == [20, 22]
+    assert "Would send again: 1." in shop.typed("eco2 dead-letters retry --queue celery")
+    assert "Sent again: 1." in shop.typed("eco2 dead-letters retry --queue celery --yes")
+    wait_for("its result", lambda: shop.value(f"{{'is': str(app.AsyncResult('{expired}').result)}}") == {"is": "42"})
+    assert shop.typed("eco2 dead-letters list") == ""
+
+
 def test_workers_run_what_beat_sends(shop: Shop) -> None:
     def ticks() -> int:
         return sum(len(re.findall(r"app\.tasks\.tick\S+ succeeded", shop.log(pod))) for pod in shop.workers("default"))

@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -130,10 +131,14 @@ def test_each_setting_that_is_set_exists(reader: Reader) -> None:
 
 @pytest.mark.every_stack
 def test_a_failed_scan_goes_on_after_it_was_put_back(reader: Reader, values: dict[str, str], scans: Scans) -> None:
-    reader(
-        "kubectl -n scan exec deploy/reward-worker -- python -m app.deadletters requeue --task-id ID --yes",
-        **values,
-    )
+    def eco2(printed: str) -> str:
+        words = manual.filled_in(printed, values).split()[1:]
+        return reader.shell(sys.executable, "-m", "lab", *words, cwd=ROOT).stdout
+
+    assert values["ID"] in eco2("eco2 dead-letters list --error model_unavailable")
+    assert json.loads(eco2("eco2 dead-letters show --task-id ID"))["queue"] == QUEUE
+    assert "would requeue 1 " in eco2("eco2 dead-letters retry --task-id ID")
+    assert "1 letters requeued" in eco2("eco2 dead-letters retry --task-id ID --yes")
     assert scans.finish(values["ID"])["status"] == "completed"
 
 

@@ -222,6 +222,12 @@ def test_doctor_finds_nothing_wrong_and_sends_a_scan(user: Newcomer) -> None:
 
 
 @pytest.mark.usefixtures("deployed")
+def test_dead_letters_finds_the_stacks_worker(user: Newcomer) -> None:
+    said = user.typed("eco2 dead-letters list --stack dev --task-id none").stderr
+    assert "The app eco2 has no dead letters that match." in said
+
+
+@pytest.mark.usefixtures("deployed")
 def test_setup_of_another_project_finds_the_operators_and_refuses_the_namespaces(user: Newcomer) -> None:
     user.typed("eco2 init second")
     before = user.stack_file("dev", "second").read_text()

@@ -317,6 +317,10 @@ class Application:
         assert done.returncode == 0 or not check, f"{' '.join(command)}: {done.stdout}{done.stderr}"
         return done
 
+    def run_image(self, service: str, options: list[str], *command: str) -> str:
+        """Runs a command in a new container of a service's image, without a network, and returns its output."""
+        return self._engine("run", "--rm", "--network=none", *options, self._inspect(service)["Image"], *command)
+
     def rabbitmqctl(self, *words: str) -> str:
         return self.exec("rabbitmq", "rabbitmqctl", "--quiet", *words).stdout
 

@@ -4,9 +4,7 @@ Its workers and beat are processes of this machine. tests/cluster has the same i
 """
 
 import importlib.util
-import json
 import os
-import secrets
 import select
 import signal
 import socket
@@ -14,172 +12,32 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-import httpx
 import pytest
 from kombu import Connection
 
-from infra.library.celery import _checks, _processes, _vhost
+from infra.library.celery import _vhost
 from infra.library.celery.arguments import Beat, Worker
-from infra.library.rabbitmq.definitions import Rights
 from tests.certificates import Authority, Certificate
-from tests.common.clients import ROOT, Broker, wait_for
+from tests.common.clients import wait_for
 from tests.containers.application import Application
+from tests.containers.celery_shop import (
+    DEFAULT,
+    IMPATIENT,
+    PATIENCE_SECONDS,
+    QUEUES,
+    REPORTS,
+    VHOST,
+    Shop,
+    before_the_path,
+    mounted_launcher,
+)
 
 pytestmark = pytest.mark.long
-
-VHOST = "shop"
-DEFAULT = Worker(concurrency=2, options=["--hostname=default@here"])
-REPORTS = Worker(queues=["reports"], concurrency=1, longest_task="20s", options=["--hostname=reports@here"])
-QUEUES = _vhost.queues_of([DEFAULT, REPORTS])
-PATIENCE_SECONDS = 6
-IMPATIENT = {"ECO2_PATIENCE_SECONDS": str(PATIENCE_SECONDS)}
-RESULTS_DATABASE = 9
-
-
-class Running:
-    """A worker or beat, with the pages that kubelet would ask."""
-
-    def __init__(self, command: list[str], env: dict[str, str], log: Path) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self._port = free.getsockname()[1]
-        self.log = log
-        env = env | {"ECO2_PROBES_PORT": str(self._port)}
-        with log.open("ab") as output:
-            self.process = subprocess.Popen(
-                command, cwd=Shop.FOLDER, env=env, stdout=output, stderr=output, start_new_session=True
-            )
-
-    def says(self, page: str) -> bool:
-        return httpx.get(f"http://127.0.0.1:{self._port}/{page}", verify=False).is_success
-
-    def stays_alive(self, seconds: float) -> None:
-        end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            assert self.says("livez"), self.log.read_text()
-            time.sleep(0.3)
-
-    def kill(self) -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
-
-
-def mounted_launcher(folder: Path) -> Path:
-    """Writes the files of the launcher's ConfigMap below ``folder``, once, and returns their folder."""
-    launcher = folder / "launcher"
-    if not launcher.exists():
-        launcher.mkdir()
-        for name, text in _processes.launcher_files().items():
-            (launcher / name).write_text(text, encoding="utf-8")
-    return launcher
-
-
-class Shop:
-    """The app of tests/data/celery, in a vhost of its own. It does by the management API what the operator does."""
-
-    FOLDER = ROOT / "tests" / "data" / "celery"
-
-    def __init__(self, application: Application, folder: Path) -> None:
-        self.broker = Broker(application.broker.http, VHOST)
-        self.port = application.port("rabbitmq", 5672)
-        self._folder, self._password, self._users = folder, secrets.token_hex(24), set[str]()
-        given = application.redis().get_connection_kwargs()
-        self._backend = f"redis://:{given['password']}@127.0.0.1:{given['port']}/{RESULTS_DATABASE}"
-        self.redis = application.redis().from_url(self._backend)
-
-    def declare(self) -> None:
-        wanted = _vhost.definitions(VHOST, [DEFAULT, REPORTS])
-        self._put(f"vhosts/{VHOST}", default_queue_type="quorum")
-        for exchange in wanted.exchanges:
-            self._put(f"exchanges/{VHOST}/{exchange.name}", type=exchange.type, durable=True)
-        for queue in wanted.queues:
-            self._put(f"queues/{VHOST}/{queue.name}", durable=True, arguments={"x-queue-type": "quorum"})
-        for policy in wanted.policies:
-            fields = {"pattern": policy.pattern, "apply-to": policy.apply_to, "definition": policy.definition}
-            self._put(f"policies/{VHOST}/{policy.name}", **fields)
-        for binding in wanted.bindings:
-            path = f"/api/bindings/{VHOST}/e/{binding.exchange}/q/{binding.queue}"
-            self.broker.http.post(path, json={"routing_key": binding.routing_key}).raise_for_status()
-
-    def delete(self) -> None:
-        for path in (f"vhosts/{VHOST}", *(f"users/{user}" for user in self._users)):
-            self.broker.http.delete(f"/api/{path}").raise_for_status()
-        self.redis.flushdb()
-
-    def _put(self, path: str, **fields: Any) -> None:
-        self.broker.http.put(f"/api/{path}", json=fields).raise_for_status()
-
-    def login(self, rights: Rights) -> dict[str, str]:
-        if rights.name not in self._users:
-            self._users.add(rights.name)
-            self._put(f"users/{rights.name}", password=self._password, tags="")
-            granted = {"configure": rights.configure, "write": rights.write, "read": rights.read}
-            self._put(f"permissions/{VHOST}/{rights.name}", **granted)
-        return {
-            **{name: os.environ[name] for name in ("PATH", "PYTHONPATH") if name in os.environ},
-            "CELERY_BROKER_URL": f"amqp://{rights.name}:{self._password}@127.0.0.1:{self.port}/{VHOST}",
-            "CELERY_RESULT_BACKEND": self._backend,
-            "ECO2_CELERY_SETTINGS": _vhost.celery_settings(QUEUES, ""),
-        }
-
-    def env(self, process: Worker | Beat) -> dict[str, str]:
-        if isinstance(process, Beat):
-            rights = _vhost.publisher_rights("shop-beat", "shop", control=True)
-        else:
-            rights = _vhost.worker_rights(f"shop-{process.queues[0]}", "shop", process.queues, QUEUES)
-        return self.login(rights) | _processes.variables("shop", process)
-
-    @contextmanager
-    def running(self, process: Worker | Beat, **env: str) -> Iterator[Running]:
-        words = [word.replace(_checks.SCHEDULE_FOLDER, str(self._folder)) for word in _processes.command(process)[2:]]
-        log = self._folder / f"{words[0]}-{secrets.token_hex(3)}.log"
-        started = Running([sys.executable, str(mounted_launcher(self._folder)), *words], self.env(process) | env, log)
-        try:
-            wait_for(f"{words[0]} is ready ({log})", lambda: started.says("readyz") and started.says("livez"))
-            yield started
-        finally:
-            started.kill()
-
-    def publish(self, statement: str, *, control: bool = False, **env: str) -> Any:
-        """Runs it in a publisher's process; what it leaves in ``answer``. Raises with what the process said."""
-        own = self.login(_vhost.publisher_rights(f"shop-web-{control}", "shop", control=control))
-        program = f"from celery import *; from shop import *; answer = None\n{statement}\nprint(json.dumps(answer))"
-        return json.loads(self._run(["-c", program], own | {"SHOP_IS_PUBLISHER": "1"} | env))
-
-    def result(self, task_id: str, seconds: float = 90) -> Any:
-        def stored() -> dict[str, Any] | None:
-            found = json.loads(self.redis.get(f"celery-task-meta-{task_id}") or "{}")
-            return found if found.get("status") == "SUCCESS" else None
-
-        return wait_for(f"the result of {task_id}", stored, seconds)["result"]
-
-    def starts(self, name: str) -> int:
-        return int(self.redis.get(name) or 0)
-
-    def launcher(self, *words: str) -> str:
-        """A command in a pod of the default workers."""
-        return self._run([str(mounted_launcher(self._folder)), *words], self.env(DEFAULT))
-
-    def celery(self, *words: str) -> str:
-        return self._run(["-m", "celery", *words], self.env(DEFAULT))
-
-    def _run(self, words: list[str], env: dict[str, str]) -> str:
-        done = subprocess.run(
-            [sys.executable, *words], cwd=self.FOLDER, env=env, capture_output=True, text=True, timeout=120, check=False
-        )
-        if done.returncode:
-            raise RuntimeError(done.stdout + done.stderr)
-        return done.stdout
-
-
-def before_the_path(folder: Path) -> str:
-    return os.pathsep.join(filter(None, (str(folder), os.environ.get("PYTHONPATH"))))
 
 
 @pytest.fixture(scope="module")
@@ -188,27 +46,6 @@ def shop(application: Application, tmp_path_factory: pytest.TempPathFactory) -> 
     made.declare()
     yield made
     made.delete()
-
-
-def test_an_ordinary_app_has_each_feature_of_celery(shop: Shop) -> None:
-    with shop.running(DEFAULT) as default, shop.running(REPORTS) as reports, shop.running(Beat()) as beat:
-        assert shop.publish("answer = add.delay(1, 2).get(30)") == 3
-        assert shop.publish("answer = report.delay().get(30)") == "reports@here"
-        assert shop.publish("answer = chain(add.s(1, 2), add.s(3).set(countdown=1), add.s(4))().get(30)") == 10
-        assert shop.publish("answer = chord(add.s(n, n) for n in range(5))(total.s()).get(30)") == 20
-        assert shop.publish("sent = time.time(); answer = now.apply_async(countdown=3).get(30) - sent") >= 3
-        assert shop.celery("inspect", "ping", "--timeout=3").count("pong") == 2
-        assert len(shop.publish("answer = app.control.ping(timeout=3, limit=2)", control=True)) == 2
-        wait_for("beat has sent tasks", lambda: shop.starts("beats") >= 3)
-        assert beat.says("livez")
-        for process in (default, reports, beat):
-            assert not [line for line in process.log.read_text().splitlines() if "ERROR" in line or "CRITICAL" in line]
-
-
-def test_retries_stay_in_their_queue_however_many_and_short_they_are(shop: Shop) -> None:
-    with shop.running(DEFAULT), shop.running(REPORTS):
-        sending = "answer = [flaky.apply_async((6, pause), queue='reports').id for pause in (0, 0.5, 1, 2)]"
-        assert [shop.result(task) for task in shop.publish(sending)] == [[6, "reports@here"]] * 4
 
 
 def test_tasks_with_a_long_countdown_block_no_worker(shop: Shop) -> None:
@@ -262,9 +99,9 @@ def test_a_worker_that_is_told_to_end_while_it_imports_its_app_handles_the_signa
     assert done.returncode == 128 + signal.SIGTERM
 
 
-def test_the_dns_fallback_is_installed_before_the_app_is_imported(tmp_path: Path) -> None:
+def test_the_dns_fallback_is_installed_before_the_app_is_imported(shop: Shop, tmp_path: Path) -> None:
     (tmp_path / "asking.py").write_text("import socket; raise SystemExit(type(socket.getaddrinfo).__module__)")
-    command, env = [sys.executable, mounted_launcher(tmp_path), "worker"], os.environ | {"CELERY_APP": "asking"}
+    command, env = [sys.executable, mounted_launcher(tmp_path), "worker"], shop.env(DEFAULT) | {"CELERY_APP": "asking"}
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert done.stderr == "eco2_dns\n"
 
@@ -382,6 +219,7 @@ def test_users_may_do_their_own_work_only(shop: Shop) -> None:
         (publisher, "basic_get", "celery"),
         (publisher, "queue_purge", "celery"),
         (publisher, "queue_delete", "celery"),
+        (publisher, "basic_get", _vhost.dead_letters("celery")),
         (worker, "basic_get", "reports"),
         (worker, "queue_delete", "celery"),
         (worker, "exchange_delete", _vhost.TASKS),

@@ -95,8 +95,9 @@ def _held_seconds(worker: Worker) -> int:
 
 
 def worker_rights(name: str, namespace: str, own: Sequence[str], queues: Sequence[str]) -> Rights:
-    """It may take tasks and dead letters from its ``own`` queues only, and delete none of the app's.
+    """It may take tasks from its ``own`` queues only, and delete none of the app's.
 
+    It may take all dead letters, so that they can be retried while their own workers are scaled to zero.
     It binds all ``queues`` to the delays, which takes the right to write to a queue and to read from the exchange.
     """
     celerys = (*_DELAYS, *_CONTROL, *_OWN_CONTROL)
@@ -105,7 +106,7 @@ def worker_rights(name: str, namespace: str, own: Sequence[str], queues: Sequenc
         namespace=namespace,
         configure=any_of((), celerys),
         write=any_of((TASKS, *queues), celerys),
-        read=any_of((TASKS, *own, *map(dead_letters, (*own, UNROUTED))), celerys),
+        read=any_of((TASKS, *own, *map(dead_letters, (*queues, UNROUTED))), celerys),
     )
 
 

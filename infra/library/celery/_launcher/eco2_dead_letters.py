@@ -1,48 +1,195 @@
-"""The command ``dead-letters``: shows the tasks that a queue has given up on, and sends them again."""
+"""The commands that show dead letters and send them again. They need Celery, but do not import the user's app.
+
+``eco2 dead-letters`` runs ``letters`` in a worker's pod. ``dead-letters`` is the command of earlier releases.
+"""
 
 from __future__ import annotations
 
+import json
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
 from typing import Any
 
 import click
+import eco2_settings  # type: ignore[import-not-found]
+from celery import Celery
 
+_UNROUTED = "unrouted"
 _OF_THE_BROKER = ("x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count")
 """How the headers begin by which the broker counts a message's deliveries and deaths."""
+_LIMIT = click.IntRange(1, 10_000)
+_ROW = "{:<16}  {:<36}  {:<14}  {:<20}  {}"
+
+
+@dataclass(frozen=True)
+class _Letter:
+    queue: str
+    message: Any
+
+    def header(self, name: str) -> Any:
+        return (self.message.headers or {}).get(name)
+
+    @property
+    def facts(self) -> dict[str, str]:
+        deaths = self.header("x-death")
+        facts = {
+            "queue": self.queue,
+            "task_id": self.header("id"),
+            "reason": _UNROUTED if self.queue == _UNROUTED else self.header("x-last-death-reason"),
+            "died_at": deaths and f"{deaths[0]['time']:%Y-%m-%dT%H:%M:%SZ}",
+            "task": self.header("task"),
+        }
+        # A message must not be able to send control codes to a terminal.
+        return {
+            name: "".join(one if one.isprintable() else "?" for one in str(value or "-"))
+            for name, value in facts.items()
+        }
+
+    @property
+    def row(self) -> str:
+        return _ROW.format(*self.facts.values())
+
+    @property
+    def body(self) -> Any:
+        """Only JSON is decoded, because loading a pickle would run its code."""
+        body = self.message.body
+        with suppress(ValueError):
+            return json.loads(body)
+        return {"base64": b64encode(body.encode() if isinstance(body, str) else body).decode()}
+
+    def move(self, queue: str) -> None:
+        """Removes the letter only after the broker has confirmed its copy."""
+        message, target = self.message, eco2_settings.QUEUES[queue]
+        headers = {key: value for key, value in (message.headers or {}).items() if not key.startswith(_OF_THE_BROKER)}
+        # A worker would discard a task that has expired.
+        message.properties["application_headers"] = {**headers, "expires": None}
+        message.properties.pop("expiration", None)
+        try:
+            message.channel.basic_publish(message, exchange=target["exchange"], routing_key=target["routing_key"])
+        except Exception as error:
+            raise click.ClickException(f"The queue {queue} has not taken the task, which stays: {error!r}") from None
+        message.channel.basic_ack(message.delivery_tag)
+
+
+def _read(queues: list[str]) -> Iterator[_Letter]:
+    """Yields the oldest letters first. Those that are not moved return to their queue when the command ends."""
+    connection = Celery().connection_for_write()
+    context = click.get_current_context()
+    for queue in queues:
+        source = f"dlq.{queue}"
+        try:
+            channel = connection.connect().channel()
+            context.call_on_close(channel.close)
+            # Counted first: a task that dies again is not taken a second time.
+            for _ in range(channel.queue_declare(source, passive=True).message_count):
+                if (message := channel.basic_get(source)) is None:
+                    break
+                yield _Letter(queue, message)
+        except connection.connection_errors + connection.channel_errors as error:
+            raise click.ClickException(f"{source} cannot be read: {error}") from None
+
+
+def _select(queue: str | None, **wanted: str | None) -> Iterator[_Letter]:
+    queues = [*eco2_settings.QUEUES, _UNROUTED]
+    if queue is not None:
+        queues = [_known(queue.removeprefix("dlq."), queues)]
+    for letter in _read(queues):
+        if all(value in (None, letter.facts[name]) for name, value in wanted.items()):
+            yield letter
+
+
+def _known(queue: str, queues: list[str]) -> str:
+    if queue not in queues:
+        raise click.ClickException(f"The app has no queue {queue}; it has {', '.join(queues)}.")
+    return queue
+
+
+def _filters(command: Callable[..., None]) -> Callable[..., None]:
+    for name in ("--queue", "--task-id", "--task", "--reason"):
+        command = click.option(name)(command)
+    return command
+
+
+@click.group()
+def letters() -> None:
+    """The part of `eco2 dead-letters` that runs in a pod."""
+
+
+@letters.command("list")
+@_filters
+@click.option("--limit", type=_LIMIT, default=100)
+def _list(limit: int, **filters: Any) -> None:
+    count = 0
+    for count, letter in enumerate(islice(_select(**filters), limit), start=1):
+        if count == 1:
+            click.echo(_ROW.format("QUEUE", "TASK ID", "REASON", "DIED AT", "TASK"))
+        click.echo(letter.row)
+    if count == limit:
+        click.echo(f"These are the first {limit}. Use --limit to see more.", err=True)
+    _exit_if_none(count)
+
+
+@letters.command("show")
+@_filters
+@click.option("--limit", type=_LIMIT, default=1)
+def _show(limit: int, **filters: Any) -> None:
+    count = 0
+    for letter in islice(_select(**filters), limit):
+        count += 1
+        parts = {"headers": letter.message.headers, "body": letter.body}
+        click.echo(json.dumps({**letter.facts, **parts}, indent=2, default=str))
+    _exit_if_none(count)
+
+
+@letters.command("retry")
+@_filters
+@click.option("--limit", type=_LIMIT)
+@click.option("--to")
+@click.option("--all", "everything", is_flag=True)
+@click.option("--yes", is_flag=True)
+def _retry(limit: int | None, to: str | None, everything: bool, yes: bool, **filters: Any) -> None:
+    if not everything and not any(filters.values()):
+        raise click.UsageError("Choose dead letters with a filter such as --task-id, or with --all.")
+    if to is not None:
+        _known(to, list(eco2_settings.QUEUES))
+    moved = left = 0
+    for letter in islice(_select(**filters), limit):
+        target = to or letter.queue
+        if target == _UNROUTED:
+            left += 1
+            click.echo(f"{letter.row}  stays: choose its queue with --to")
+            continue
+        if yes:
+            letter.move(target)
+        moved += 1
+        click.echo(f"{letter.row}  -> {target}")
+    _exit_if_none(moved + left)
+    click.echo(f"Sent again: {moved}." if yes else f"Would send again: {moved}. Add --yes to do it.")
+    if left:
+        click.get_current_context().exit(2)
+
+
+def _exit_if_none(count: int) -> None:
+    """The exit code 1 without a message means that nothing matches, as in Eco²'s own command."""
+    if not count:
+        click.get_current_context().exit(1)
 
 
 @click.command("dead-letters")
 @click.argument("queue")
 @click.option("--send-to", metavar="QUEUE", help="Move the tasks to this queue, where they run again.")
-@click.option("--limit", type=click.IntRange(1, 10_000), default=100, show_default=True, help="The most tasks to take.")
-@click.pass_context
-def dead_letters(context: click.Context, queue: str, send_to: str | None, limit: int) -> None:
+@click.option("--limit", type=_LIMIT, default=100, show_default=True, help="The most tasks to take.")
+def dead_letters(queue: str, send_to: str | None, limit: int) -> None:
     """List the oldest dead letters of QUEUE, one a line: id, task and reason."""
-    app = context.obj.app
-    if send_to is not None and send_to not in app.amqp.queues:
-        raise click.ClickException(f"The app has no queue {send_to}; it has {', '.join(app.amqp.queues)}.")
-    source = f"dlq.{queue}"
-    with app.connection_for_write() as connection:
-        try:
-            channel = connection.connect().channel()
-            # Counted first: a task that dies again is not taken a second time.
-            for _ in range(min(limit, channel.queue_declare(source, passive=True).message_count)):
-                if (message := channel.basic_get(source)) is None:
-                    break
-                click.echo(_line(message))
-                if send_to is not None:
-                    _move(channel, message, app.amqp.queues[send_to])
-        except connection.connection_errors + connection.channel_errors as error:
-            raise click.ClickException(f"{source} cannot be read: {error}") from None
+    if send_to is not None:
+        _known(send_to, list(eco2_settings.QUEUES))
+    for letter in islice(_read([queue]), limit):
+        click.echo("{task_id} {task} {reason}".format(**letter.facts))
+        if send_to is not None:
+            letter.move(send_to)
 
 
-def _line(message: Any) -> str:
-    headers = message.headers or {}
-    return f"{headers.get('id', '-')} {headers.get('task', '-')} {headers.get('x-last-death-reason', 'unrouted')}"
-
-
-def _move(channel: Any, message: Any, queue: Any) -> None:
-    """It leaves the dead letters only when the broker has confirmed its copy."""
-    headers = {key: value for key, value in (message.headers or {}).items() if not key.startswith(_OF_THE_BROKER)}
-    message.properties["application_headers"] = headers
-    channel.basic_publish(message, exchange=queue.exchange.name, routing_key=queue.routing_key)
-    channel.basic_ack(message.delivery_tag)
+COMMANDS = {command.name: command for command in (letters, dead_letters)}

@@ -25,7 +25,8 @@ def test_what_is_no_setting_is_refused(text: str) -> None:
 
 
 def test_every_module_is_a_command_in_one_group() -> None:
-    assert sorted(COMMANDS) == sorted(file.stem for file in Path(commands.__file__).parent.glob("[a-z]*.py"))
+    modules = Path(commands.__file__).parent.glob("[a-z]*.py")
+    assert sorted(COMMANDS) == sorted(file.stem.replace("_", "-") for file in modules)
 
 
 @pytest.mark.parametrize("command", COMMANDS)

@@ -1,0 +1,207 @@
+"""An ordinary Celery app on a real broker, with the vhost, rights, settings and commands of ``CeleryApp``."""
+
+import json
+import os
+import secrets
+import signal
+import socket
+import subprocess
+import sys
+import sysconfig
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from infra.library.celery import _checks, _processes, _vhost
+from infra.library.celery.arguments import Beat, Worker
+from infra.library.rabbitmq.definitions import Rights
+from tests.common.clients import ROOT, Broker, wait_for
+from tests.common.package import UV
+from tests.containers.application import Application
+
+VHOST = "shop"
+DEFAULT = Worker(concurrency=2, options=["--hostname=default@here"])
+REPORTS = Worker(queues=["reports"], concurrency=1, longest_task="20s", options=["--hostname=reports@here"])
+QUEUES = _vhost.queues_of([DEFAULT, REPORTS])
+PATIENCE_SECONDS = 6
+IMPATIENT = {"ECO2_PATIENCE_SECONDS": str(PATIENCE_SECONDS)}
+RESULTS_DATABASE = 9
+
+
+class Running:
+    """A worker or beat, with the pages that kubelet would ask."""
+
+    def __init__(self, command: list[str], env: dict[str, str], log: Path) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self._port = free.getsockname()[1]
+        self.log = log
+        env = env | {"ECO2_PROBES_PORT": str(self._port)}
+        with log.open("ab") as output:
+            self.process = subprocess.Popen(
+                command, cwd=Shop.FOLDER, env=env, stdout=output, stderr=output, start_new_session=True
+            )
+
+    def says(self, page: str) -> bool:
+        return httpx.get(f"http://127.0.0.1:{self._port}/{page}", verify=False).is_success
+
+    def stays_alive(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            assert self.says("livez"), self.log.read_text()
+            time.sleep(0.3)
+
+    def kill(self) -> None:
+        with suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+
+def mounted_launcher(folder: Path) -> Path:
+    """Writes the files of the launcher's ConfigMap below ``folder``, once, and returns their folder."""
+    launcher = folder / "launcher"
+    if not launcher.exists():
+        launcher.mkdir()
+        for name, text in _processes.launcher_files().items():
+            (launcher / name).write_text(text, encoding="utf-8")
+    return launcher
+
+
+def installed(series: str, folder: Path) -> Path:
+    """Installs an older Celery and its dependencies below ``folder``, and returns the entry for PYTHONPATH."""
+    lock, target = Shop.FOLDER / f"celery-{series}.lock", folder / f"celery-{series}"
+    options = ("--quiet", "--require-hashes", "--no-deps", f"--python={sys.executable}", f"--target={target}")
+    subprocess.run([UV, "--system-certs", "pip", "install", *options, "--requirement", lock], check=True)
+    return target
+
+
+def hooked(folder: Path) -> dict[str, str]:
+    """Returns the variable that gives this Python a prefix with the launcher's files where a pod has them."""
+    library, version = folder / "prefix" / "lib", sys.version_info
+    if not library.exists():
+        library.mkdir(parents=True)
+        (library / f"python3.{version.minor}").symlink_to(sysconfig.get_path("stdlib"))
+        (library / f"python3{version.minor}.zip").symlink_to(mounted_launcher(folder))
+    return {"PYTHONHOME": str(library.parent)}
+
+
+class Shop:
+    """The app of tests/data/celery, in a vhost of its own. It does by the management API what the operator does."""
+
+    FOLDER = ROOT / "tests" / "data" / "celery"
+
+    def __init__(self, application: Application, folder: Path, celery: str = "") -> None:
+        """``celery`` is an older series than the project's own, such as "5.6"."""
+        self._path = before_the_path(installed(celery, folder)) if celery else os.environ.get("PYTHONPATH", "")
+        self.broker = Broker(application.broker.http, VHOST)
+        self.port = application.port("rabbitmq", 5672)
+        self._folder, self._password, self._users = folder, secrets.token_hex(24), set[str]()
+        given = application.redis().get_connection_kwargs()
+        self._backend = f"redis://:{given['password']}@127.0.0.1:{given['port']}/{RESULTS_DATABASE}"
+        self.redis = application.redis().from_url(self._backend)
+
+    def declare(self) -> None:
+        wanted = _vhost.definitions(VHOST, [DEFAULT, REPORTS])
+        self._put(f"vhosts/{VHOST}", default_queue_type="quorum")
+        for exchange in wanted.exchanges:
+            self._put(f"exchanges/{VHOST}/{exchange.name}", type=exchange.type, durable=True)
+        for queue in wanted.queues:
+            self._put(f"queues/{VHOST}/{queue.name}", durable=True, arguments={"x-queue-type": "quorum"})
+        for policy in wanted.policies:
+            fields = {"pattern": policy.pattern, "apply-to": policy.apply_to, "definition": policy.definition}
+            self._put(f"policies/{VHOST}/{policy.name}", **fields)
+        for binding in wanted.bindings:
+            path = f"/api/bindings/{VHOST}/e/{binding.exchange}/q/{binding.queue}"
+            self.broker.http.post(path, json={"routing_key": binding.routing_key}).raise_for_status()
+
+    def delete(self) -> None:
+        for path in (f"vhosts/{VHOST}", *(f"users/{user}" for user in self._users)):
+            self.broker.http.delete(f"/api/{path}").raise_for_status()
+        self.redis.flushdb()
+
+    def _put(self, path: str, **fields: Any) -> None:
+        self.broker.http.put(f"/api/{path}", json=fields).raise_for_status()
+
+    def login(self, rights: Rights) -> dict[str, str]:
+        if rights.name not in self._users:
+            self._users.add(rights.name)
+            self._put(f"users/{rights.name}", password=self._password, tags="")
+            granted = {"configure": rights.configure, "write": rights.write, "read": rights.read}
+            self._put(f"permissions/{VHOST}/{rights.name}", **granted)
+        return {
+            "PATH": os.environ["PATH"],
+            "PYTHONPATH": self._path,
+            "CELERY_BROKER_URL": f"amqp://{rights.name}:{self._password}@127.0.0.1:{self.port}/{VHOST}",
+            "CELERY_RESULT_BACKEND": self._backend,
+            "ECO2_CELERY_SETTINGS": _vhost.celery_settings(QUEUES, ""),
+        }
+
+    def env(self, process: Worker | Beat) -> dict[str, str]:
+        if isinstance(process, Beat):
+            rights = _vhost.publisher_rights("shop-beat", "shop", control=True)
+        else:
+            rights = _vhost.worker_rights(f"shop-{process.queues[0]}", "shop", process.queues, QUEUES)
+        return self.login(rights) | _processes.variables("shop", process)
+
+    @contextmanager
+    def running(self, process: Worker | Beat, *options: str, **env: str) -> Iterator[Running]:
+        words = [word.replace(_checks.SCHEDULE_FOLDER, str(self._folder)) for word in _processes.command(process)[2:]]
+        log = self._folder / f"{words[0]}-{secrets.token_hex(3)}.log"
+        command = [sys.executable, str(mounted_launcher(self._folder)), *words, *options]
+        started = Running(command, self.env(process) | env, log)
+        try:
+            wait_for(f"{words[0]} is ready ({log})", lambda: started.says("readyz") and started.says("livez"))
+            yield started
+        finally:
+            started.kill()
+
+    def publish(self, statement: str, *, control: bool = False, **env: str) -> Any:
+        """Runs it in a publisher's process; what it leaves in ``answer``. Raises with what the process said."""
+        own = self.login(_vhost.publisher_rights(f"shop-web-{control}", "shop", control=control))
+        program = f"from celery import *; from shop import *; answer = None\n{statement}\nprint(json.dumps(answer))"
+        return json.loads(self._run(["-c", program], own | {"SHOP_IS_PUBLISHER": "1"} | env))
+
+    def web(self, program: str, *, hook: bool = True, control: bool = False, **env: str) -> Any:
+        """Runs a whole program as a publisher, and returns what it leaves in ``answer``."""
+        own = self.login(_vhost.publisher_rights(f"shop-web-{control}", "shop", control=control))
+        if hook:
+            own |= {**hooked(self._folder), "ECO2_BROKER_URL": own["CELERY_BROKER_URL"]}
+        lines = ("import json, os; from celery import Celery; answer = None", program, "print(json.dumps(answer))")
+        return json.loads(self._run(["-c", "\n".join(lines)], own | env))
+
+    def module(self, name: str, text: str) -> dict[str, str]:
+        """Writes an app that extends the shop, and returns the variables by which a worker runs it."""
+        (self._folder / f"{name}.py").write_text(f"from shop import *\n{text}")
+        return {"CELERY_APP": f"{name}:app", "PYTHONPATH": os.pathsep.join((str(self._folder), self._path))}
+
+    def result(self, task_id: str, seconds: float = 90) -> Any:
+        def stored() -> dict[str, Any] | None:
+            found = json.loads(self.redis.get(f"celery-task-meta-{task_id}") or "{}")
+            return found if found.get("status") == "SUCCESS" else None
+
+        return wait_for(f"the result of {task_id}", stored, seconds)["result"]
+
+    def starts(self, name: str) -> int:
+        return int(self.redis.get(name) or 0)
+
+    def launcher(self, *words: str) -> str:
+        """A command in a pod of the default workers."""
+        return self._run([str(mounted_launcher(self._folder)), *words], self.env(DEFAULT))
+
+    def celery(self, *words: str) -> str:
+        return self._run(["-m", "celery", *words], self.env(DEFAULT))
+
+    def _run(self, words: list[str], env: dict[str, str]) -> str:
+        done = subprocess.run(
+            [sys.executable, *words], cwd=self.FOLDER, env=env, capture_output=True, text=True, timeout=120, check=False
+        )
+        if done.returncode:
+            raise RuntimeError(done.stdout + done.stderr)
+        return done.stdout
+
+
+def before_the_path(folder: Path) -> str:
+    return os.pathsep.join(filter(None, (str(folder), os.environ.get("PYTHONPATH"))))

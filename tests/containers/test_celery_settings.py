@@ -1,0 +1,399 @@
+"""Whatever an app's settings say, a send is stored or raises, and a worker works or says why not.
+
+Each test runs on the project's own Celery. Its runs on the older supported series are ``long``.
+"""
+
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from infra.library.celery import _hook, _vhost
+from infra.library.celery.arguments import Beat, Worker
+from tests.common.clients import wait_for
+from tests.containers.application import API, Application
+from tests.containers.celery_shop import (
+    DEFAULT,
+    IMPATIENT,
+    PATIENCE_SECONDS,
+    QUEUES,
+    REPORTS,
+    VHOST,
+    Shop,
+    hooked,
+    installed,
+    mounted_launcher,
+)
+
+OLDER = [pytest.param(series, marks=pytest.mark.long, id=series) for series in ("5.5", "5.6")]
+OWN = """
+own = {
+    "broker_transport_options": {"confirm_publish": False, "max_retries": 7},
+    "broker_url": "memory://",
+    "broker_write_url": "memory://",
+    "broker_transport": "memory",
+    "broker_use_ssl": True,
+    "task_queues": {"reports": {"exchange": "own", "routing_key": "own"}},
+    "task_create_missing_queues": True,
+}
+prefixed = {f"CELERY_{key.upper()}": value for key, value in own.items()}
+"""
+SPELLINGS = {
+    "namespace": "app = Celery(); app.config_from_object(type('Settings', (), prefixed), namespace='CELERY')",
+    "another namespace": "app = Celery(namespace='JOBS'); "
+    "app.config_from_object({f'JOBS_{key.upper()}': value for key, value in own.items()})",
+    "names of Celery 3": "from celery.app.defaults import _TO_OLD_KEY as old; app = Celery(); "
+    "app.config_from_object({old[key]: value for key, value in own.items()})",
+    "update after the first use": "app = Celery(); app.conf.timezone; app.conf.update(own)",
+    "second configuration": "app = Celery(); app.conf.timezone; app.config_from_object(own, force=True)",
+    "changed in place": "app = Celery(); app.conf.broker_transport_options.update(own['broker_transport_options'])",
+    "environment": "os.environ.update(CELERY_BROKER_URL='memory://', CELERY_BROKER_WRITE_URL='memory://'); "
+    "app = Celery(broker='memory://', broker_transport_options=own['broker_transport_options'])",
+}
+PASTED_LINES = """
+app = Celery()
+app.config_from_object({"CELERY_BROKER_TRANSPORT_OPTIONS": {"max_retries": 7}}, namespace="CELERY")
+app.conf.update(json.loads(os.environ.get("ECO2_CELERY_SETTINGS", "{}")))
+for queue in app.amqp.queues.values():
+    queue.no_declare = True
+"""
+UNTIL_REFUSED = """
+from kombu.exceptions import OperationalError
+for sent in range(20):
+    try:
+        app.send_task("shop.now", queue="reports", retry=False, ignore_result=True)
+    except OperationalError:
+        break
+answer = [sent, app.connection_for_write().transport_options.get("max_retries")]
+"""
+
+
+@pytest.fixture(scope="module", params=[pytest.param("", id="own"), *OLDER])
+def declared(
+    request: pytest.FixtureRequest, application: Application, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Shop]:
+    made = Shop(application, tmp_path_factory.mktemp("shop"), request.param)
+    made.declare()
+    assert made.web("import celery; answer = celery.__version__").startswith(request.param)
+    yield made
+    made.delete()
+
+
+@pytest.fixture
+def shop(declared: Shop) -> Iterator[Shop]:
+    yield declared
+    for queue in (*QUEUES, *map(_vhost.dead_letters, (*QUEUES, _vhost.UNROUTED))):
+        declared.broker.purge(queue)
+
+
+def stored(shop: Shop, queue: str) -> list[str]:
+    return [message["properties"]["headers"]["task"] for message in shop.broker.messages(queue)]
+
+
+def warnings_of(log: Path) -> list[str]:
+    return re.findall(r"WARNING/MainProcess\] (.+)", log.read_text())
+
+
+@contextmanager
+def short_queue(shop: Shop) -> Iterator[None]:
+    path = f"/api/policies/{VHOST}/short"
+    policy = {"pattern": "^reports$", "priority": 9, "definition": {"max-length": 3, "overflow": "reject-publish"}}
+    shop.broker.http.put(path, json=policy).raise_for_status()
+    try:
+        yield
+    finally:
+        shop.broker.http.delete(path).raise_for_status()
+
+
+# Sending.
+
+
+@pytest.mark.parametrize("spelling", SPELLINGS)
+def test_each_send_to_a_full_queue_is_stored_or_raises(shop: Shop, spelling: str) -> None:
+    with short_queue(shop):
+        sent, own_option = shop.web(OWN + SPELLINGS[spelling] + UNTIL_REFUSED)
+    assert 3 <= sent == len(stored(shop, "reports")) < 19
+    assert own_option == 7
+
+
+def test_the_pasted_lines_get_confirms_in_an_app_with_djangos_namespace(shop: Shop) -> None:
+    with short_queue(shop):
+        sent, _ = shop.web(PASTED_LINES + UNTIL_REFUSED, hook=False)
+    assert 3 <= sent == len(stored(shop, "reports")) < 19
+
+
+def test_the_pasted_lines_do_no_harm_beside_the_hook(shop: Shop) -> None:
+    shop.web(PASTED_LINES + "app.send_task('shop.now')")
+    assert stored(shop, "celery") == ["shop.now"]
+
+
+def test_a_task_goes_to_the_queue_that_its_route_means_or_raises(shop: Shop) -> None:
+    program = """
+from celery.exceptions import QueueNotFound
+from kombu import Exchange, Queue
+app = Celery(task_default_exchange="own", task_default_routing_key="own.default")
+app.conf.task_routes = [{
+    "with key": {"queue": "reports", "routing_key": "reports.welcome"},
+    "with exchange": {"queue": "reports", "exchange": "own", "exchange_type": "direct"},
+    "object": {"queue": Queue("reports", Exchange("own"), "own")},
+    "key alone": {"routing_key": "reports"},
+    "default key": {"routing_key": "own.default"},
+    "unknown key": {"routing_key": "mail.welcome"},
+    "unknown queue": {"queue": "mail"},
+    "unknown object": {"queue": Queue("mail")},
+}, lambda name, *_, **__: "reports" if name == "function" else None]
+answer = []
+for name in (*app.conf.task_routes[0], "function", "no route"):
+    try:
+        app.send_task(name)
+    except QueueNotFound as error:
+        answer.append(error.args[0])
+"""
+    errors = shop.web(program)
+    assert stored(shop, "reports") == ["with key", "with exchange", "object", "key alone", "function"]
+    assert stored(shop, "celery") == ["default key", "no route"]
+    assert [re.findall(r"The task (.+) cannot be sent to '(.+)', which no", error) for error in errors] == [
+        [("unknown key", "mail.welcome")],
+        [("unknown queue", "mail")],
+        [("unknown object", "mail")],
+    ]
+
+
+def test_a_publisher_sends_events_but_cannot_read_them(shop: Shop) -> None:
+    http, queue = shop.broker.http, f"/api/queues/{VHOST}/heard"
+    sending = "app = Celery(task_send_sent_event=True, event_exchange='own'); app.send_task('shop.now')"
+    shop.web(sending)
+    http.put(queue, json={"durable": True}).raise_for_status()
+    http.post(f"/api/bindings/{VHOST}/e/celeryev/q/heard", json={"routing_key": "#"}).raise_for_status()
+    shop.web(sending)
+    assert [event["routing_key"] for event in shop.broker.messages("heard")] == ["task.sent"]
+    http.delete(queue).raise_for_status()
+    with pytest.raises(RuntimeError, match="ACCESS_REFUSED"):
+        shop.web("app = Celery(); app.events.Receiver(app.connection()).capture(timeout=1, wakeup=False)")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size", [1, 20_000_000], ids=["small", "larger than the socket's buffers"])
+def test_a_send_raises_during_a_memory_alarm_and_works_after_it(
+    shop: Shop, application: Application, size: int
+) -> None:
+    program = f"""
+from kombu.exceptions import OperationalError
+app = Celery(broker_transport_options={{"confirm_timeout": 2}})
+try:
+    app.send_task("blocked", ["x" * {size}])
+except OperationalError as error:
+    answer = str(error)
+app.backend.client.set("alarm", 1)
+while app.backend.client.exists("alarm"):
+    __import__("time").sleep(0.2)
+app.send_task("after", queue="reports")
+"""
+    share = application.rabbitmqctl("eval", "vm_memory_monitor:get_vm_memory_high_watermark().").strip()
+    with ThreadPoolExecutor() as pool:
+        application.rabbitmqctl("set_vm_memory_high_watermark", "absolute", "1MB")
+        try:
+            sending = pool.submit(shop.web, program)
+            wait_for("the send has ended", lambda: shop.redis.exists("alarm") or sending.done())
+        finally:
+            application.rabbitmqctl("set_vm_memory_high_watermark", share)
+            shop.redis.delete("alarm")
+    assert "has not confirmed the message within 2 s" in sending.result()
+    assert stored(shop, "reports") == ["after"]
+    assert len(stored(shop, "celery")) <= 1
+
+
+# The hook.
+
+
+def test_the_hook_works_in_an_image_whose_entrypoint_overwrites_pythonpath(
+    application: Application, tmp_path: Path
+) -> None:
+    """The image has a virtual environment. It gets the mounts of a pod."""
+    launcher = mounted_launcher(tmp_path)
+    options = [f"--volume={launcher}:{mount.mount_path}:ro,z" for mount in _hook.hook("launcher").mounts]
+    settings = _vhost.celery_settings(QUEUES, "")
+    options += ["--read-only", f"--env=ECO2_CELERY_SETTINGS={settings}", "--env=ECO2_BROKER_URL=amqp://ours"]
+    script = 'export PYTHONPATH=/srv CELERY_BROKER_URL=memory://; exec "$@"'
+    program = "import celery; app = celery.Celery(); print(app.conf.broker_url, *app.amqp.queues)"
+    said = application.run_image(API, options, "sh", "-c", script, "entrypoint", "python", "-c", program)
+    assert said.split() == ["amqp://ours", *QUEUES]
+
+
+@pytest.mark.long
+def test_an_older_celery_exits_with_one_sentence(tmp_path: Path) -> None:
+    env = {"PYTHONPATH": str(installed("5.4", tmp_path)), "ECO2_CELERY_SETTINGS": "{}", **hooked(tmp_path)}
+    for words in ([mounted_launcher(tmp_path), "worker", "--pool=prefork"], ["-c", "from celery import Celery"]):
+        done = subprocess.run([sys.executable, *words], env=env, capture_output=True, text=True, check=False)
+        assert done.returncode == 1
+        assert done.stderr == "The image has Celery 5.4.0: install Celery 5.5 or later in it.\n"
+
+
+# Workers.
+
+
+@pytest.mark.long
+def test_an_ordinary_app_has_each_feature_of_celery(shop: Shop) -> None:
+    with shop.running(DEFAULT) as default, shop.running(REPORTS) as reports, shop.running(Beat()) as beat:
+        assert shop.publish("answer = add.delay(1, 2).get(30)") == 3
+        assert shop.publish("answer = report.delay().get(30)") == "reports@here"
+        assert shop.publish("answer = chain(add.s(1, 2), add.s(3).set(countdown=1), add.s(4))().get(30)") == 10
+        assert shop.publish("answer = chord(add.s(n, n) for n in range(5))(total.s()).get(30)") == 20
+        assert shop.publish("sent = time.time(); answer = now.apply_async(countdown=3).get(30) - sent") >= 3
+        assert shop.celery("inspect", "ping", "--timeout=3").count("pong") == 2
+        assert len(shop.publish("answer = app.control.ping(timeout=3, limit=2)", control=True)) == 2
+        wait_for("beat has sent tasks", lambda: shop.starts("beats") >= 3)
+        assert beat.says("livez")
+        for process in (default, reports, beat):
+            assert not [line for line in process.log.read_text().splitlines() if "ERROR" in line or "CRITICAL" in line]
+
+
+@pytest.mark.long
+def test_retries_stay_in_their_queue_however_many_and_short_they_are(shop: Shop) -> None:
+    with shop.running(DEFAULT), shop.running(REPORTS):
+        sending = "answer = [flaky.apply_async((6, pause), queue='reports').id for pause in (0, 0.5, 1, 2)]"
+        assert [shop.result(task) for task in shop.publish(sending)] == [[6, "reports@here"]] * 4
+
+
+def test_a_worker_reports_each_setting_that_cannot_work_and_runs_the_rest(shop: Shop) -> None:
+    """It also has settings that the broker would refuse, and a group without a name, as in most images."""
+    app = """
+from celery import signals
+app.conf.update(
+    task_default_queue="default", task_time_limit=12 * 3600, accept_content=["json", "pickle"], worker_direct=True,
+    task_routes={"mail.*": "mail"}, control_exchange="own", event_exchange="own", worker_detect_quorum_queues=False,
+    broker_native_delayed_delivery_queue_type="classic",
+)
+app.task(name="export", queue="reports", time_limit=900)(lambda: None)
+app.task(name="elsewhere", queue="celery", time_limit=900)(lambda: None)
+signals.celeryd_after_setup.connect(lambda **_: app.amqp.queues.select_add("extra"), weak=False)
+os.getuid = os.geteuid = os.getgid = os.getegid = lambda: 2**31 - 2
+"""
+    with shop.running(REPORTS, **shop.module("unfit", app), ECO2_BROKER_URL="") as worker:
+        assert shop.web("answer = Celery().send_task('shop.add', (1, 2), queue='reports', countdown=0.5).get(60)") == 3
+    starts = (
+        "This worker does not consume the queue 'extra'",
+        "task_time_limit is 43200 s, but this Worker's longest_task is 20 s",
+        "The time_limit of export is 900 s",
+        "task_default_queue names the queue 'default', which has no workers",
+        r"task_routes\[.*mail.* names the queue 'mail'",
+        "This image's Python does not load the hook",
+    )
+    said = warnings_of(worker.log)
+    assert len(said) == len(starts), said
+    assert all(map(re.match, starts, said)), said
+
+
+@pytest.mark.long
+def test_beat_reports_a_periodic_task_whose_queue_has_no_workers(shop: Shop) -> None:
+    app = "app.conf.beat_schedule = {'nightly': {'task': 'shop.now', 'schedule': 900, 'options': {'queue': 'night'}}}"
+    with shop.running(Beat(), **shop.module("nightly", app)) as beat:
+        assert "The periodic task 'nightly' names the queue 'night'" in beat.log.read_text()
+
+
+@pytest.mark.long
+def test_a_worker_refuses_to_consume_another_queue_and_goes_on(shop: Shop) -> None:
+    def command(words: str) -> dict[str, str]:
+        [reply] = shop.web(f"answer = Celery().control.{words}, reply=True, timeout=20, limit=1)", control=True)
+        return next(iter(reply.values()))
+
+    with shop.running(DEFAULT) as worker:
+        for queue in ("extra", "reports"):
+            assert "may consume only celery" in command(f"add_consumer({queue!r}")["error"]
+        assert "ok" in command("cancel_consumer('celery'")
+        assert "ok" in command("add_consumer('celery'")
+        assert shop.publish("answer = add.delay(1, 2).get(60)") == 3
+        assert worker.says("readyz")
+        assert not warnings_of(worker.log)
+
+
+@pytest.mark.long
+def test_a_busy_worker_that_has_dropped_one_of_its_queues_is_not_alive(shop: Shop) -> None:
+    with shop.running(Worker(queues=QUEUES), **IMPATIENT) as worker:
+        shop.publish("slow.delay('busy', 300); app.control.cancel_consumer('reports')", control=True)
+        wait_for("the worker is not alive", lambda: not worker.says("livez"))
+        assert not worker.says("readyz")
+
+
+@pytest.mark.long
+def test_a_worker_that_the_broker_refuses_is_not_alive(shop: Shop) -> None:
+    with shop.running(REPORTS, **IMPATIENT) as worker:
+        shop.broker.http.delete(f"/api/queues/{VHOST}/reports").raise_for_status()
+        try:
+            wait_for("the worker is not alive", lambda: not worker.says("livez"))
+        finally:
+            shop.declare()
+        assert "it refuses this process" in worker.log.read_text()
+
+
+@pytest.mark.long
+def test_the_pool_solo_is_probed_and_runs_a_long_task_once(shop: Shop) -> None:
+    """The task takes longer than the probe's patience, and than the broker would wait for the app's heartbeat."""
+    seconds, env = 2 * PATIENCE_SECONDS, shop.module("beating", "app.conf.broker_heartbeat = 3")
+    worker = Worker(concurrency=1, longest_task=f"{seconds + 4}s")
+    with shop.running(worker, "--pool=solo", **env, **IMPATIENT) as solo:
+        task = shop.publish(f"answer = slow.delay('solo', {seconds}).id")
+        solo.stays_alive(seconds - 2)
+        assert solo.says("readyz")
+        assert shop.result(task) == "solo"
+        shop.publish("slow.delay('ending', 5)")
+        wait_for("the next task runs", lambda: shop.starts("ending"))
+        solo.process.terminate()
+        assert solo.process.wait(60) == 0
+    with shop.running(worker, "--pool=solo", **IMPATIENT) as solo:
+        shop.publish("slow.delay('endless', 600)")
+        wait_for("the worker is not alive", lambda: not solo.says("livez"))
+    assert [shop.starts(name) for name in ("solo", "ending", "endless")] == [1, 1, 1]
+
+
+# Dead letters.
+
+
+def test_dead_letters_are_listed_shown_and_retried(shop: Shop) -> None:
+    sending = """answer = [
+        add.apply_async((1, 2), queue='reports', expires=0.1).id,
+        add.apply_async((3, 4), queue='reports', expires=0.1).id,
+        add.apply_async((5, 6), routing_key='nowhere').id,
+    ]"""
+    first, second, astray = shop.publish(sending)
+    wait_for("two have expired", lambda: len(shop.broker.messages("dlq.reports")) == 2)
+
+    rows = [line.split() for line in shop.launcher("letters", "list").splitlines()[1:]]
+    assert [row[:3] for row in rows] == [
+        ["reports", first, "expired"],
+        ["reports", second, "expired"],
+        ["unrouted", astray, "unrouted"],
+    ]
+    assert json.loads(shop.launcher("letters", "show", f"--task-id={second}"))["body"][0] == [3, 4]
+    assert "Would send again: 2." in shop.launcher("letters", "retry", "--queue=reports")
+    assert not stored(shop, "reports")
+
+    assert "Sent again: 1." in shop.launcher("letters", "retry", f"--task-id={second}", "--yes")
+    with pytest.raises(RuntimeError, match="stays: choose its queue with --to"):
+        shop.launcher("letters", "retry", "--reason=unrouted", "--yes")
+    shop.launcher("letters", "retry", "--queue=dlq.unrouted", "--to=reports", "--yes")
+    with shop.running(REPORTS):
+        assert [shop.result(second), shop.result(astray)] == [7, 11]
+    assert [message["properties"]["headers"]["id"] for message in shop.broker.messages("dlq.reports")] == [first]
+    assert not stored(shop, "dlq.unrouted")
+
+
+@pytest.mark.long
+def test_a_message_that_cannot_be_decoded_is_a_dead_letter_and_stays_one_while_its_queue_is_full(shop: Shop) -> None:
+    headers = {"id": "\x1b[2J", "task": "shop.add"}
+    with shop.running(REPORTS):
+        shop.broker.publish(_vhost.TASKS, "reports", "{", headers=headers, content_type="application/json")
+        wait_for("it is a dead letter", lambda: stored(shop, "dlq.reports"))
+    shown = json.loads(shop.launcher("letters", "show"))
+    assert (shown["task_id"], shown["reason"], shown["body"]) == ("?[2J", "rejected", {"base64": "ew=="})
+    with short_queue(shop):
+        shop.web("app = Celery()" + UNTIL_REFUSED)
+        with pytest.raises(RuntimeError, match="The queue reports has not taken the task"):
+            shop.launcher("letters", "retry", "--all", "--yes")
+    wait_for("it is back", lambda: stored(shop, "dlq.reports") == ["shop.add"])

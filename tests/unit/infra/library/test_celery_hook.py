@@ -1,0 +1,57 @@
+"""The hook in a real Python, without a broker. tests/containers/test_celery_settings.py sends tasks through it."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from infra.library.celery import _hook, _processes, _vhost
+
+SETTINGS = {"ECO2_CELERY_SETTINGS": _vhost.celery_settings(["mail"], ""), "CELERY_BROKER_URL": "amqp://ours"}
+QUEUES = "import celery; print(*celery.Celery().amqp.queues)"
+
+
+@pytest.fixture
+def launcher(tmp_path: Path) -> Path:
+    folder = tmp_path / "launcher"
+    folder.mkdir()
+    for name, text in _processes.launcher_files().items():
+        (folder / name).write_text(text, encoding="utf-8")
+    return folder
+
+
+def python(program: str, *path: Path, **env: str) -> str:
+    env["PYTHONPATH"] = ":".join(map(str, path))
+    return subprocess.check_output([sys.executable, "-c", program], env=env, text=True, stderr=subprocess.STDOUT)
+
+
+def test_the_images_own_sitecustomize_runs_once_and_keeps_its_name(launcher: Path, tmp_path: Path) -> None:
+    (tmp_path / "sitecustomize.py").write_text("print('own'); mark = 7")
+    twice = tmp_path / "twice"
+    twice.symlink_to(launcher)
+    said = python(f"import sitecustomize; print(sitecustomize.mark); {QUEUES}", launcher, twice, tmp_path, **SETTINGS)
+    assert said.split() == ["own", "7", "mail"]
+
+
+def test_usercustomize_installs_the_hook_behind_another_sitecustomize(launcher: Path, tmp_path: Path) -> None:
+    (tmp_path / "sitecustomize.py").write_text("print('own')")
+    # Python imports it by itself, except in a virtual environment such as this one.
+    assert python(f"import usercustomize; {QUEUES}", tmp_path, launcher, **SETTINGS).split() == ["own", "mail"]
+
+
+def test_the_hook_imports_nothing_that_gevent_must_patch_first(launcher: Path) -> None:
+    program = "import sys; print(*sys.modules)"
+    added = set(python(program, launcher, **SETTINGS).split()) - set(python(program).split())
+    assert "eco2_hook" in added
+    assert not added & {"celery", "select", "socket", "ssl", "threading"}
+
+
+def test_the_hook_does_nothing_without_the_apps_secret(launcher: Path) -> None:
+    assert python(QUEUES, launcher) == "celery\n"
+
+
+def test_the_mounts_cover_the_path_entry_of_this_python_in_both_usual_prefixes() -> None:
+    [entry] = [Path(one).name for one in sys.path if one.endswith(".zip")]
+    mounts = {mount.mount_path for mount in _hook.hook("launcher").mounts}
+    assert {f"/usr/lib/{entry}", f"/usr/local/lib/{entry}"} <= mounts
