@@ -18,7 +18,6 @@ CONSUMES = "eco2.dev/consumes"
 _DEAD, _ARCHIVED = "dlq.", "archive."
 """How the names of the queues begin that are only read on demand."""
 _ALARM = re.compile(r"(?P<resource>Memory|Free disk space) alarm on node rabbit@(?P<pod>[^.\s]+)")
-_DEAD_LETTERS_COMMAND = "kubectl -n scan exec deploy/reward-worker -- python -m app.deadletters list"
 
 
 @dataclass(frozen=True)
@@ -114,7 +113,9 @@ class Brokers:
         dead = {name: _count(one, "messages") for name, one in queues.items() if name.startswith(_DEAD)}
         if held := [f"{name} ({count})" for name, count in dead.items() if count]:
             text = f"The vhost {vhost} has dead letters in {listed(held)}."
-            yield warning("queues", text, command=_DEAD_LETTERS_COMMAND if self.stack.is_eco2 else "")
+            app = "" if self.stack.is_eco2 else f" --app {vhost}"
+            command = f"eco2 dead-letters list --stack {self.stack.name}{app}"
+            yield warning("queues", text, command=command if not app or self.stack.names("CeleryApp") else "")
 
     def _consumers(self, broker: str, vhost: str) -> dict[str, list[Object]]:
         """The Deployments of each work queue. A Deployment's Permission has its name, and tells its vhost."""
