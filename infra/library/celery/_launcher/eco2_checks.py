@@ -32,13 +32,16 @@ def install(app: Any, python_loads_hook: bool) -> None:
 
     app.steps["worker"].add(Checks)
     signals.worker_init.connect(lambda **_: own.update(app.amqp.queues.consume_from), weak=False)
-    signals.beat_init.connect(lambda sender, **_: _report(_schedule(sender.scheduler.schedule)), weak=False)
+    signals.beat_init.connect(lambda sender, **_: _report(_schedule(sender.scheduler)), weak=False)
 
 
 def _report(*problems: Iterator[str]) -> None:
     for found in problems:
-        for sentence in found:
-            log.warning("%s", sentence)
+        try:
+            for sentence in found:
+                log.warning("%s", sentence)
+        except Exception as error:  # An unusual value must not stop an app that Celery itself would run.
+            log.warning("Some of the app's settings could not be checked: %r", error)
 
 
 def _drop_added_queues(app: Any, own: set[str]) -> Iterator[str]:
@@ -75,12 +78,13 @@ def _routes(app: Any) -> Iterator[str]:
             if queue != app.conf.task_default_queue:
                 named[f"task_routes[{getattr(pattern, 'pattern', pattern)!r}]"] = queue
     named.update({f"The task {name}": queue for name, task in _own_tasks(app).items() if (queue := _attribute(task))})
-    return _without_workers(named)
+    yield from _without_workers(named)
 
 
-def _schedule(entries: dict[str, Any]) -> Iterator[str]:
+def _schedule(scheduler: Any) -> Iterator[str]:
+    entries = scheduler.schedule
     named = {f"The periodic task {name!r}": entry.options.get("queue") for name, entry in entries.items()}
-    return _without_workers({what: getattr(queue, "name", queue) for what, queue in named.items() if queue})
+    yield from _without_workers({what: getattr(queue, "name", queue) for what, queue in named.items() if queue})
 
 
 def _without_workers(named: dict[str, str]) -> Iterator[str]:
