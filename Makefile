@@ -97,8 +97,9 @@ environment: $(VENV)/installed browser
 application: python
 	@$(PYTHON) -m lab.containers.engine
 
+# A file stays in one process, because its tests share recordings of stacks. Every process collects all tests first.
 unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## The unit tests alone: no container
-	@$(RUN)/pytest --durations=5 $(CHOSEN) tests/unit
+	@$(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 --dist=loadfile $(CHOSEN) tests/unit
 
 privileged-tools: $(RUN)/promtool
 	@$(PYTHON) -m lab.packages iproute2 nftables
@@ -159,6 +160,8 @@ lint-workflows: $(RUN)/actionlint
 lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes included
 	@$(UV) compile $(LOCK_FLAGS) --no-strip-markers --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
+	@{ echo '# For `pulumi install`. Written by `make lock`, without hashes: pip refuses them beside an editable package.'; \
+	echo '--editable ..'; grep -oE '^[^ ]+==[^ ]+' infra/requirements.lock; } >stacks/requirements.txt
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/containers/requirements.in -o lab/containers/requirements.lock

@@ -6,12 +6,12 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from importlib.metadata import version
+from importlib import metadata
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import yaml
 
@@ -20,6 +20,7 @@ from lab.commands import run
 from lab.deploy.official_pulumi import LANGUAGE_HOST, official_pulumi
 from lab.deploy.stack_file import merged, missing_secrets
 from lab.layout import Checkout
+from lab.pulumi.toolchains import NO_GUESSING
 
 PLUGIN = "pulumi-resource-"
 _STOP_SECONDS = 60
@@ -30,6 +31,8 @@ _FOR_ENGINE = {
     "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
     # With https_proxy set, Python's gRPC would call the engine through that proxy, and wait for ever.
     "no_grpc_proxy": "127.0.0.1",
+    # Projects of earlier releases name no toolchain, and the lab has always run them inside other repositories too.
+    NO_GUESSING: "true",
 }
 
 
@@ -125,10 +128,15 @@ class Workspace:
         )
 
     def on_terminal(self, command: str, *options: str, environment: Mapping[str, str] | None = None) -> int:
-        """Run `pulumi up` or `preview` with its output on this terminal; returns its exit code.
+        """Run `pulumi up` or `preview` with its output on this terminal; returns its exit code."""
+        with self.started(command, *options, environment=environment) as child:
+            return child.wait()
 
-        An interruption lets it end its current steps, and is raised then.
-        """
+    @contextmanager
+    def started(
+        self, command: str, *options: str, environment: Mapping[str, str] | None = None, log: IO[bytes] | None = None
+    ) -> Iterator[subprocess.Popen[bytes]]:
+        """Start `pulumi up` or `preview`. On an interruption, Pulumi gets time to finish its current steps."""
         child = subprocess.Popen(
             [
                 *("pulumi", command, "--non-interactive", "--stack", self.stack),
@@ -136,10 +144,12 @@ class Workspace:
             ],
             cwd=self.checkout.project,
             env={**os.environ, **self._for_engine(environment)},
+            stdout=log,
+            stderr=log,
             start_new_session=True,
         )
         try:
-            return child.wait()
+            yield child
         except KeyboardInterrupt:
             child.send_signal(signal.SIGINT)
             with suppress(subprocess.TimeoutExpired):
@@ -199,7 +209,10 @@ class Workspace:
     def _install_plugin(self, package: str) -> None:
         """Put a plugin where the engine looks for installed ones: found on PATH, each costs a warning a run."""
         provider = f"{PLUGIN}{package}"
-        plugin = self._home / "plugins" / f"resource-{package}-v{version(f'pulumi-{package}')}" / provider
+        # A project's own environment also has this command, but may lack the AWS SDK.
+        if not (sdk := next(iter(metadata.distributions(name=f"pulumi-{package}")), None)):
+            return
+        plugin = self._home / "plugins" / f"resource-{package}-v{sdk.version}" / provider
         if official_pulumi():
             # Plugins of its own home are the user's; PATH is the one way left.
             plugin = self.checkout.programs / provider
