@@ -16,7 +16,7 @@ import pytest
 
 from tests.cluster.test_example import Shop
 from tests.common.clients import wait_for
-from tests.common.package import Package, built_wheel
+from tests.common.package import Tool, built_wheel
 from tests.common.word_count import counted, submit, visitor
 
 pytestmark = pytest.mark.long
@@ -68,7 +68,7 @@ print(connection.recv(100).decode())
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Its lab takes the place of the one that the other tests had."""
     place = tmp_path_factory.mktemp("package")
-    made = Shop(Package(place, built_wheel(place)))
+    made = Shop(Tool(place, built_wheel(place)))
     made.package.typed("eco2 down")
     made.package.typed("eco2 init shop --example django")
     try:

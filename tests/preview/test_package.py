@@ -253,6 +253,19 @@ def test_a_projects_wheel_has_the_packages_files_and_nothing_of_this_machine(whe
 
 
 @pytest.mark.long
+def test_a_django_project_passes_the_policies_and_is_rendered_without_any_password(package: Package) -> None:
+    package.typed("eco2 init site --example django")
+    plan = package.typed("eco2 preview", "site").stdout
+    assert "eco2:job:Job shop-migrate create" in plan
+    assert "eco2@v1.0.0" in plan
+    assert "[mandatory]" not in plan
+    package.typed("eco2 render --set image=registry.example/site:7 --out objects", "site")
+    script = (package.folder / "site" / "objects" / "create-secrets.sh").read_text()
+    assert 'postgresql://app:"$GENERATED_DB_DB_PASSWORD"@db-rw.db.svc' in script
+    assert not re.search("[0-9a-f]{32}|from-secrets-env", script)
+
+
+@pytest.mark.long
 def test_a_celery_project_is_rendered_with_its_image_and_without_any_password(package: Package) -> None:
     package.typed("eco2 init mill --example celery")
     package.typed("eco2 render --set image=registry.example/mill:7 --out objects", "mill")

@@ -12,7 +12,10 @@ EXAMPLE = "shop --example celery"
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("folder", nargs="?", type=Path, default=Path(), help="where to create it (default: here)")
-    about = "stack: Eco²'s own stack (the default); celery: a Celery application; queues: a service with two queues"
+    about = (
+        "stack: Eco²'s own stack (the default); celery: a Celery application; django: a Django project with Celery "
+        "and PostgreSQL; queues: a service with two queues"
+    )
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--example", choices=EXAMPLES, default="stack", help=about)
     choice.add_argument("--update", action="store_true", help="make an existing project require this version of Eco²")

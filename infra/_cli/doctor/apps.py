@@ -23,9 +23,10 @@ def findings(stack: Stack, cluster: Cluster, snapshot: Snapshot) -> Iterator[Fin
     for service in snapshot.of("Service"):
         if WEB_ADDRESS in service["metadata"].get("annotations", {}) and _has_ready_pod(snapshot, service):
             yield _web(cluster, service)
-    for ingress in snapshot.of("Ingress"):
-        yield _ingress(cluster, snapshot, ingress)
-    yield from (_http_route(snapshot, route) for route in snapshot.of("HTTPRoute"))
+    for route in snapshot.of("Ingress", "HTTPRoute"):
+        # cert-manager creates routes of its own in the app's namespace.
+        if path_of(route) in stack.objects(route["kind"]):
+            yield _ingress(cluster, snapshot, route) if route["kind"] == "Ingress" else _http_route(snapshot, route)
 
 
 def _is_migration(job: Object) -> bool:

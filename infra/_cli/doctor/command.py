@@ -10,7 +10,7 @@ from ..findings import Finding, State, failed, warning
 from ..images.checks import with_one_warning
 from ..kubectl import Cluster, ClusterError
 from ..stack import Stack, load
-from . import deployed, snapshot, trial
+from . import apps, deployed, snapshot, trial
 from .remedies import update
 
 
@@ -50,6 +50,7 @@ def examine(stack: Stack, cluster: Cluster, order: trial.Order | None) -> Iterat
     obstacles = deployed.obstacles(stack, cluster, objects)
     balancers = list(deployed.load_balancers(objects))
     yield from (*obstacles, *balancers)
+    yield from apps.findings(stack, cluster, objects)
     if deployed.has_failed(obstacles):
         if order:
             yield warning(trial.SUBJECT, "None was sent. Mend what has failed first.")

@@ -16,6 +16,7 @@ _NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "Invalid
 _NOT_CREATED = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
 _NOT_PREPARED = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _MISSING = re.compile(r'(?P<kind>secret|configmap) "(?P<name>[^"]+)" not found')
+_EXCEPTION = re.compile(r"[\w.]+(Error|Exception): ")
 _RECENT_SECONDS = 300
 """A container that has ended twice, the last time within so long, and is not ready again, counts as crashing."""
 
@@ -168,8 +169,8 @@ class Examiner:
             remedy = f"Raise the memory limit in {resources_setting(self.stack, workload_of(pod))}."
             return Fault("A container crashes for lack of memory.", remedy)
         previous = "running" in container["state"]
-        if end.get("message"):
-            last_words = f" It says: {quoted(end['message'])}"
+        if lines := end.get("message", "").strip().splitlines():
+            last_words = f" It says: {quoted(_last_error(lines))}"
         else:
             last_words = self._log_end(pod, container, previous=previous)
         is_killed = any("probe" in one for one in self.snapshot.events(pod, "Killing")[:1])
@@ -184,6 +185,12 @@ class Examiner:
             if lines := self.cluster.run(*words, "--tail=5", "--limit-bytes=100000").strip().splitlines():
                 return f" Its log ends: {quoted(log_message(lines[-1]))}"
         return ""
+
+
+def _last_error(lines: list[str]) -> str:
+    """Returns the last exception of a Python traceback, whose message may span lines, or else the last line."""
+    starts = [index for index, line in enumerate(lines) if _EXCEPTION.match(line)]
+    return " ".join(lines[starts[-1] if starts else -1 :])
 
 
 def _containers(pod: Object) -> list[Object]:

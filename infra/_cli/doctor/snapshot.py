@@ -31,6 +31,8 @@ _OF_OPERATORS = (
     "clusters.postgresql.cnpg.io",
     "kafkas.kafka.strimzi.io",
 )
+_ROUTES = {"Ingress": "ingresses.networking.k8s.io", "HTTPRoute": "httproutes.gateway.networking.k8s.io"}
+"""Read only for a stack that has them."""
 _READS_AT_A_TIME = 4
 
 
@@ -69,7 +71,8 @@ def take(stack: Stack, cluster: Cluster) -> Snapshot:
     ids = (one.get("id", "") for one in stack.resources if one["type"].startswith("kubernetes:"))
     namespaces = sorted(own | {one.partition("/")[0] for one in ids if "/" in one})
     known = cluster.run("get", "customresourcedefinitions", "--output=name").replace("/", " ").split()
-    resources = ",".join((*_BUILT_IN, *(one for one in _OF_OPERATORS if one in known)))
+    routes = (resource for kind, resource in _ROUTES.items() if stack.objects(kind))
+    resources = ",".join((*_BUILT_IN, *routes, *(one for one in _OF_OPERATORS if one in known)))
     with ThreadPoolExecutor(_READS_AT_A_TIME) as pool:
         found = [one for items in pool.map(partial(cluster.items, resources), namespaces) for one in items]
     ours = [one for one in found if namespace_of(one) in own or one["kind"] == "Event" or _is_labelled(one)]

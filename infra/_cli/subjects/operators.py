@@ -18,6 +18,7 @@ from .. import program
 from ..findings import Finding, failed, ok, warning
 from ..kubectl import Cluster, Object, is_true, labels_of, name_of, namespace_of
 from ..manifests import installs
+from ..program_code import scalers
 from ..stack import Stack
 from ..stack_file import CLUSTER, POSTGRES, PROMETHEUS
 from .tools import version_of
@@ -241,7 +242,9 @@ def _of_cluster(stack: Stack, servers: list[Object]) -> Finding:
 def check_add_ons(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     """Those that some settings need, and that the stack never installs."""
     scaling = {stack.get("workerScaling"), stack.get("apiScaling")}
-    if "keda" in scaling or (not stack.is_eco2 and stack.names("Scale")):
+    if not stack.is_eco2:
+        scaling |= scalers(stack.folder)
+    if "keda" in scaling:
         keda = deployment_of(cluster, "keda-operator")
         version = labels_of(keda).get("app.kubernetes.io/version", "") if keda else ""
         if () < version_of(version) < _OLDEST_KEDA:

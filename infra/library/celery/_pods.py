@@ -61,7 +61,7 @@ def of_web(plan: Plan, web: Web, secrets: Variables) -> WorkloadArgs:
     headers = {"Host": host, "X-Forwarded-Proto": "https"}
     for_doctor = {WEB_ADDRESS: f"{host}{web.health_path or '/'}"}
     args = WorkloadArgs(
-        **_pod(plan, plan.web_name, web, secrets, web.command, _processes.UNBUFFERED),
+        **_pod(plan, plan.web_name, web, secrets, web.command, _processes.WEB_VARIABLES),
         reports_log=True,
         port=port,
         probes=_PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers),

@@ -12,6 +12,8 @@ _DNS = Path(__file__).parents[3] / "app" / "runtime" / "_dns.py"
 """The launcher shares this file with the application, whose image holds only the folder ``app``."""
 PROBES = Port(name="probes", number=9001)
 UNBUFFERED = {"PYTHONUNBUFFERED": "1"}
+WEB_VARIABLES = {**UNBUFFERED, "XDG_RUNTIME_DIR": "/tmp"}
+"""gunicorn would otherwise put its control socket into the home directory, which is read-only."""
 FLOWER_PORT = 5555
 FLOWER_USER = "admin"
 _STOP_SECONDS = 30

@@ -272,7 +272,7 @@ class CeleryApp(pulumi.ComponentResource):
 
     def _migrate(self, migration: Migration) -> Job:
         name = self._plan.migration_name
-        secrets, needed = self._prepare(_vhost.publisher_rights(name, self.namespace, control=True))
+        secrets, needed = self._prepare(_vhost.publisher_rights(name, self.namespace))
         return Job(name, _pods.of_migration(self._plan, migration, secrets), self._after(*needed))
 
     def _run_workers(self, name: str, worker: Worker) -> Workload:

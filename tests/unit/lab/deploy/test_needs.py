@@ -144,5 +144,5 @@ def test_the_next_topology_operator_comes_with_its_manifest(checkout: Checkout, 
 def test_a_program_with_postgresql_gets_its_operator_and_no_more_nodes(tmp_path: Path) -> None:
     create(Checkout.here(), tmp_path, "django")
     needs = needs_of(Checkout(Checkout.here().root, called_in=tmp_path), "dev", {}, {})
-    assert (needs, needs.tools) == (Needs(postgres=True), ["cloudnative-pg"])
-    assert needs.images == ["cloudnative-pg", "postgres-cluster"]
+    assert (needs.high_availability, needs.tools) == (False, ["cloudnative-pg"])
+    assert needs.images == [PROJECT_BASE, "cloudnative-pg", "postgres-cluster"]

@@ -81,7 +81,9 @@ def test_a_web_process_without_a_ready_pod_is_reported_once(world: World, site: 
 def test_a_failed_migration_is_named_with_the_last_line_of_its_log(world: World) -> None:
     world.find("Job", "shop-migrate")["status"] = {"failed": 3, "conditions": [{"type": "Failed", "status": "True"}]}
     world.pod("shop/shop-migrate-a", "shop-migrate", labels("shop", "shop-migrate"))
-    end = {"terminated": ended(1)["terminated"] | {"message": f"{TRACEBACK}{CAUSE}\n"}}
+    end = {
+        "terminated": ended(1)["terminated"] | {"message": f"{TRACEBACK}{CAUSE}\nLINE 1: SELECT * FROM orders\n    ^\n"}
+    }
     world.stop("shop-migrate", end)["status"]["phase"] = "Failed"
     cause, consequence = world.complaints()
     assert CAUSE in cause
@@ -95,6 +97,8 @@ def test_a_migration_that_runs_is_a_warning(world: World) -> None:
 
 
 def test_an_ingress_needs_an_address_and_its_certificate(world: World) -> None:
+    world.add("Ingress", "shop/cm-acme-http-solver-x")
+    world.declare("networking.k8s.io/v1:Ingress", "shop/shop-web")
     ingress = world.add("Ingress", "shop/shop-web", {"tls": [{"secretName": "shop-web-tls"}]}, {"loadBalancer": {}})
     world.failure("has no address", "ingress controller")
     ingress["metadata"]["creationTimestamp"] = ago(5)
@@ -107,6 +111,7 @@ def test_an_ingress_needs_an_address_and_its_certificate(world: World) -> None:
 
 
 def test_a_route_needs_a_gateway_that_accepts_it(world: World) -> None:
+    world.declare("gateway.networking.k8s.io/v1:HTTPRoute", "shop/shop-web")
     route = world.add("HTTPRoute", "shop/shop-web")
     world.failure("No Gateway has accepted shop/shop-web")
     accepted: Object = {"type": "Accepted", "status": "False", "reason": "NotAllowedByListeners"}
