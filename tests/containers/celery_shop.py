@@ -143,7 +143,7 @@ class Shop:
         if isinstance(process, Beat):
             rights = _vhost.publisher_rights("shop-beat", "shop", control=True)
         else:
-            rights = _vhost.worker_rights(f"shop-{process.queues[0]}", "shop", process.queues, QUEUES)
+            rights = _vhost.worker_rights("-".join(("shop", *process.queues)), "shop", process.queues, QUEUES)
         return self.login(rights) | _processes.variables("shop", process)
 
     @contextmanager

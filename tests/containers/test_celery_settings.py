@@ -270,8 +270,8 @@ app.conf.update(
     task_routes={"mail.*": "mail"}, control_exchange="own", event_exchange="own", worker_detect_quorum_queues=False,
     broker_native_delayed_delivery_queue_type="classic",
 )
-app.task(name="export", queue="reports", time_limit=900)(lambda: None)
-app.task(name="elsewhere", queue="celery", time_limit=900)(lambda: None)
+app.task(name="export", queue="reports", time_limit=900)(now.run)
+app.task(name="elsewhere", queue="celery", time_limit=900)(now.run)
 signals.celeryd_after_setup.connect(lambda **_: app.amqp.queues.select_add("extra"), weak=False)
 os.getuid = os.geteuid = os.getgid = os.getegid = lambda: 2**31 - 2
 """
