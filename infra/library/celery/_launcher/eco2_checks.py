@@ -132,5 +132,5 @@ def _queue_of(app: Any, name: str, task: Any) -> str | None:
         return queue
     if len(_fixed_routes(app)) < len(app.amqp.routes):
         return None
-    found = next(filter(None, (route(name) for route in app.amqp.routes)), {})
+    found: dict[str, Any] = next(filter(None, (route(name) for route in app.amqp.routes)), {})
     return str(eco2_sending.queue_of(found, app.conf))
