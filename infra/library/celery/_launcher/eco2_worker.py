@@ -47,6 +47,9 @@ def load(name: str) -> Any:
     app = find_app(name)
     if os.environ.get("CELERY_RESULT_BACKEND", "").startswith("sentinel://"):
         _retry_during_failover()
+    if os.geteuid() != 0:
+        # Celery takes a group without a name for root's, and then refuses to start if the app accepts pickle.
+        worker_command.check_privileges = lambda *_, **__: None
     app.steps["consumer"].add(_Delays)
     signals.task_received.connect(_forget_the_way)
     signals.worker_init.connect(_prepare_worker)
@@ -60,9 +63,6 @@ def is_solo(worker: Any) -> bool:
 def _prepare_worker(sender: Any, **_: Any) -> None:
     _refuse_other_queues(list(sender.app.amqp.queues.consume_from))
     Consumer.on_decode_error = _reject_undecodable
-    if os.geteuid() != 0:
-        # Celery takes a group without a name for root's, and then refuses to start if the app accepts pickle.
-        worker_command.check_privileges = lambda *_, **__: None
     if is_solo(sender):
         # No heartbeat is sent while a task runs. The broker would close the connection and deliver the task again.
         eco2_settings.OVERRIDES["broker_heartbeat"] = 0
