@@ -17,7 +17,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Protocol
 
 import eco2_worker  # type: ignore[import-not-found]
-from amqp.exceptions import ChannelError
+from amqp.exceptions import ChannelError, NotFound
 from celery import bootsteps, signals
 from celery.worker import state
 
@@ -176,7 +176,9 @@ class _Watch(threading.Thread):
             with suppress(Exception):
                 connection.collect()
             # A refusal is an answer. All else counts as an outage, which a restart would not end.
-            is_refused = isinstance(error, ChannelError) and not self._process.is_ready()
+            # Before 5.7, a worker whose queue was deleted still considers itself subscribed.
+            is_missing = isinstance(error, NotFound)
+            is_refused = is_missing or (isinstance(error, ChannelError) and not self._process.is_ready())
             return f"it refuses this process: {error}" if is_refused else ""
 
 

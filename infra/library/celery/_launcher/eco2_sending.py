@@ -31,7 +31,7 @@ def _replace_queues(queues: dict[str, dict[str, Any]]) -> None:
     """Leaves ``task_queues`` as the app has set it, because the app's own code may read it."""
 
     def of_the_vhost(amqp: Any, *_: Any, **__: Any) -> Any:
-        made = amqp.queues_cls(queues, create_missing=False)
+        made = amqp.queues_cls(queues, default_exchange=amqp.default_exchange, create_missing=False)
         for queue in made.values():
             # Before 5.7, kombu does not read this from a dict.
             queue.no_declare = True
