@@ -66,7 +66,8 @@ class Pods:
             if self.podman("image", "exists", reference, check=False).returncode:
                 self.podman("load", "--quiet", f"--input={archive}")
                 if name == "project":
-                    self._cleanup.callback(self.podman, "rmi", reference)
+                    # By its ID, which is its tag: the archive gives it a second name.
+                    self._cleanup.callback(self.podman, "rmi", "--force", reference.rpartition(":")[2])
             self._images[name] = reference
 
     def start_broker(self) -> None:
