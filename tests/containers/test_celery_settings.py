@@ -362,7 +362,7 @@ def test_dead_letters_are_listed_shown_and_retried(shop: Shop) -> None:
         add.apply_async((5, 6), routing_key='nowhere').id,
     ]"""
     first, second, astray = shop.publish(sending)
-    wait_for("two have expired", lambda: len(shop.broker.messages("dlq.reports")) == 2)
+    wait_for("two have expired", lambda: len(shop.broker.messages(_vhost.dead_letters("reports"))) == 2)
 
     rows = [line.split() for line in shop.launcher("letters", "list").splitlines()[1:]]
     assert [row[:3] for row in rows] == [
@@ -380,8 +380,10 @@ def test_dead_letters_are_listed_shown_and_retried(shop: Shop) -> None:
     shop.launcher("letters", "retry", "--queue=dlq.unrouted", "--to=reports", "--yes")
     with shop.running(REPORTS):
         assert [shop.result(second), shop.result(astray)] == [7, 11]
-    assert [message["properties"]["headers"]["id"] for message in shop.broker.messages("dlq.reports")] == [first]
-    assert not stored(shop, "dlq.unrouted")
+    assert [
+        message["properties"]["headers"]["id"] for message in shop.broker.messages(_vhost.dead_letters("reports"))
+    ] == [first]
+    assert not stored(shop, _vhost.dead_letters(_vhost.UNROUTED))
 
 
 @pytest.mark.long
@@ -389,11 +391,11 @@ def test_a_message_that_cannot_be_decoded_is_a_dead_letter_and_stays_one_while_i
     headers = {"id": "\x1b[2J", "task": "shop.add"}
     with shop.running(REPORTS):
         shop.broker.publish(_vhost.TASKS, "reports", "{", headers=headers, content_type="application/json")
-        wait_for("it is a dead letter", lambda: stored(shop, "dlq.reports"))
+        wait_for("it is a dead letter", lambda: stored(shop, _vhost.dead_letters("reports")))
     shown = json.loads(shop.launcher("letters", "show"))
     assert (shown["task_id"], shown["reason"], shown["body"]) == ("?[2J", "rejected", {"base64": "ew=="})
     with short_queue(shop):
         shop.web("app = Celery()" + UNTIL_REFUSED)
         with pytest.raises(RuntimeError, match="The queue reports has not taken the task"):
             shop.launcher("letters", "retry", "--all", "--yes")
-    wait_for("it is back", lambda: stored(shop, "dlq.reports") == ["shop.add"])
+    wait_for("it is back", lambda: stored(shop, _vhost.dead_letters("reports")) == ["shop.add"])

@@ -16,6 +16,7 @@ SUPPORT = {
     "draw.py",
     "spoil.py",
     "brokers.py",
+    "celery_shop.py",
     "certificates.py",
     "changes.py",
     "chaos.py",
