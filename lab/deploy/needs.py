@@ -27,7 +27,7 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
     """``own`` is the stack's file, and ``settings`` override it. Raises ``LabError``."""
     values, is_eco2 = values_of(own, settings), not project.image_key(checkout.project)
     is_high, bucket = str(values.get("highAvailability")).lower() == "true", backup_bucket(values)
-    scaling = (values.get("apiScaling"), values.get("workerScaling"))
+    scaling = (values.get("apiScaling"), values.get("workerScaling"), *program_code.scalers(checkout.project))
     monitors = is_eco2 or values.get("prometheusNamespace") or program_code.names(checkout.project, "Monitoring")
     newest = [TOPOLOGY_OPERATOR_NEXT]
     rows: list[tuple[object, Sequence[str], Sequence[str]]] = [
@@ -38,8 +38,8 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
         (values.get("model") == "builtin", [images.MODEL_FOR_NODES], []),
         (values.get("rabbitmqImage") == images.OLD_BROKER, [images.OLD_BROKER], []),
         (bucket, [images.S3], []),
-        (is_high, images.CLOUDNATIVE_PG, [tools.CLOUDNATIVE_PG]),
-        ("keda" in scaling or program_code.names(checkout.project, "Scale"), images.KEDA, [tools.KEDA]),
+        (is_high or program_code.names(checkout.project, "PostgreSQL"), images.CLOUDNATIVE_PG, [tools.CLOUDNATIVE_PG]),
+        ("keda" in scaling, images.KEDA, [tools.KEDA]),
         ("hpa" in scaling, [images.METRICS_SERVER], [tools.METRICS_SERVER]),
         (values.get("topologyOperatorImage") == TOPOLOGY_OPERATOR_NEXT, newest, newest),
     ]

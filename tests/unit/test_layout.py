@@ -16,6 +16,7 @@ SUPPORT = {
     "draw.py",
     "spoil.py",
     "brokers.py",
+    "celery_shop.py",
     "certificates.py",
     "changes.py",
     "chaos.py",
@@ -40,6 +41,7 @@ SUPPORT = {
     "package.py",
     "pages.py",
     "podman.py",
+    "pods.py",
     "manual.py",
     "privileges.py",
     "processes.py",
@@ -64,6 +66,7 @@ SUPPORT = {
     "translation.py",
     "usability.py",
     "wire.py",
+    "word_count.py",
 }
 PROGRAMS = {ROOT / "tests" / "bench"}
 """Folders of what is not run by pytest; what they are made of is tested in `unit`."""
