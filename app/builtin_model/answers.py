@@ -5,39 +5,52 @@ from typing import Any
 from pydantic import BaseModel
 
 from app import rules
-from app.builtin_model.items import ITEMS, RULES, categories, steps
 from app.builtin_model.recognition import Recognition
 from app.character.rewards import Classification
+from app.rules.advice import Guess, advice_for_scan
+from app.rules.catalogue import DEFAULT_LANGUAGE, ITEMS, RULES, Language, Text
 
-_STATE_NOT_JUDGED = "오염이나 라벨 상태는 판단하지 않았으니 버리는 순서를 보며 직접 확인해 주세요."
-_QUESTION_NOT_READ = "적어 주신 질문에는 언어 모델이 연결되어 있어야 답할 수 있어요."
+_ITEM = Text("사진 속 물건은 ‘{}’ 같아요.", "This looks like {}.")
+_CATEGORY = Text("사진 속 물건은 ‘{}’ 같아요.", "This seems to belong with {}.")
+_NOT_JUDGED = Text(
+    "물건 하나만 보았고 오염이나 라벨 상태는 판단하지 않았으니, 여러 개라면 하나씩 찍고 상태는 직접 확인해 주세요.",
+    "I judged only one thing, and not its dirt or labels, so check those yourself and scan other things separately.",
+)
+_QUESTION_NOT_READ = Text(
+    "적어 주신 질문에는 언어 모델이 연결되어 있어야 답할 수 있어요.",
+    "I cannot answer your question, because no language model is connected.",
+)
 
 
 class Question(BaseModel):
     """What is used of the document that scan-worker sends with its second call."""
 
     classification: Classification
+    guesses: list[Guess] = []
     user_input: str | None = None
+    language: Language = DEFAULT_LANGUAGE
 
 
 def classification(seen: Recognition) -> dict[str, Any]:
-    major, middle = categories(seen.rule or rules.UNKNOWN)
+    major, middle = rules.categories(seen.rule or rules.UNKNOWN)
     return {
         "major_category": major,
         "middle_category": middle,
-        "minor_category": seen.item,
+        "minor_category": ITEMS[seen.item].name.ko if seen.item else None,
         "situation_tags": {None: [rules.UNSURE_TAG], rules.UNKNOWN: [rules.NO_WASTE_TAG]}.get(seen.rule, []),
+        "guesses": [guess.model_dump() for guess in seen.guesses],
     }
 
 
 def disposal(question: Question) -> dict[str, Any]:
     """Raises ``ValueError`` for a category without a rule."""
-    seen = question.classification
+    seen, language = question.classification, question.language
     rule = rules.rule_name(seen.major_category, seen.middle_category)
     if rule not in RULES:
         raise ValueError("the category has no rule")
-    item = ITEMS.get((rule, seen.minor_category or ""))
-    sentences = [f"사진 속 물건은 ‘{item.name if item else RULES[rule].name}’ 같아요.", _STATE_NOT_JUDGED]
+    advice = advice_for_scan(rule, seen.minor_category, guesses=question.guesses, language=language)
+    opening, name = (_ITEM, ITEMS[advice.item].name) if advice.item else (_CATEGORY, RULES[rule].name)
+    sentences = [opening.to(language).format(name.to(language)), _NOT_JUDGED.to(language)]
     if question.user_input:
-        sentences.append(_QUESTION_NOT_READ)
-    return {"disposal_steps": steps(rule, item), "insufficiencies": [], "user_answer": " ".join(sentences)}
+        sentences.append(_QUESTION_NOT_READ.to(language))
+    return {"disposal_steps": advice.disposal_steps, "insufficiencies": [], "user_answer": " ".join(sentences)}

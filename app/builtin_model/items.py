@@ -1,47 +1,27 @@
-"""The items that the model recognises (items.toml), and what their rules say about them."""
+"""The prompts with which photos are compared: the descriptions of the rules' items, and of what is not waste."""
 
-import tomllib
-from pathlib import Path
+from app.rules.catalogue import ITEMS, Item
 
-from pydantic import BaseModel, ConfigDict
+NO_WASTE_PROMPTS = (
+    *("a person", "a selfie", "a child", "a group of people", "an empty hand"),
+    *("an animal", "a cat", "a dog", "a bird", "an insect", "a fish swimming", "a wild animal", "a farm animal"),
+    *("a plant growing outdoors", "a flower growing in a garden", "a tree"),
+    *("a landscape", "the sky", "outer space", "a city skyline", "a street", "an empty room"),
+    *("a screenshot", "a chart"),
+    *("a blank wall", "a bare floor", "darkness", "a solid color", "blur and noise"),
+)
+"""Living things, scenery and pictures without a thing. No man-made object belongs here."""
 
-from app import rules
+UNKNOWN_PROMPTS = ("an aircraft, ship or train", "a building", "industrial machinery", "a logo or symbol")
+"""Man-made things that a household does not dispose of. The model answers that it is unsure."""
 
+ITEM_PROMPTS: dict[str, Item] = {prompt: item for item in ITEMS.values() for prompt in item.looks or [item.name.en]}
 
-class Item(BaseModel):
-    model_config = ConfigDict(extra="forbid", frozen=True)
+CANDIDATES = (*ITEM_PROMPTS, *NO_WASTE_PROMPTS, *UNKNOWN_PROMPTS)
+"""The prompts that compete for a photo."""
 
-    rule: str
-    """The name of its rule; ``rules.UNKNOWN`` for what is no waste."""
-    name: str
-    prompts: tuple[str, ...]
-    rare: bool = False
-    notes: tuple[str, ...] = ()
-    only: tuple[str, str] | None = None
+TEXT_PROMPT = "a single word typed on a plain background"
+THING_PROMPTS = ("an object", "a thing")
+"""The model reads, so the typed word "battery" is nearest to a battery. Text is therefore compared with these alone."""
 
-
-def categories(rule: str) -> tuple[str, str | None]:
-    """The major and the middle category of a rule's name."""
-    major, _, middle = rule.partition("_")
-    return major, middle or None
-
-
-RULES = {name: rules.Rule.model_validate(rules.find(*categories(name))) for name in rules.RULE_NAMES}
-ITEMS = {
-    (rule, name): Item(rule=rule, name=name, **fields)
-    for rule, items in tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")).items()
-    for name, fields in items.items()
-}
-PROMPTS = {prompt: item for item in ITEMS.values() for prompt in item.prompts}
-
-
-def steps(rule: str, item: Item | None) -> list[str]:
-    """How to throw it away, in the rule's own words. Without an item all details are told, for any of them may hold."""
-    if item and item.only:
-        return _note(*item.only)
-    keys = item.notes if item else RULES[rule].steps_by_item
-    return [*RULES[rule].steps, *(f"{key}: {' '.join(_note(rule, key))}" for key in keys)]
-
-
-def _note(rule: str, key: str) -> list[str]:
-    return RULES[rule].steps_by_item.get(key) or [RULES[rule].not_these[key]]
+PROMPTS = (*CANDIDATES, TEXT_PROMPT, *THING_PROMPTS)

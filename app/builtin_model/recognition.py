@@ -5,34 +5,48 @@ from dataclasses import dataclass
 from functools import cache
 from io import BytesIO
 from pathlib import Path
+from statistics import fmean
 
 import numpy as np
 from PIL import Image
 from prometheus_client import Histogram
 
 from app import rules
-from app.builtin_model.items import PROMPTS, Item
+from app.builtin_model.items import CANDIDATES, ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEXT_PROMPT, THING_PROMPTS
 from app.builtin_model.siglip import ImageEncoder, Vectors
 from app.photos.pictures import prepare
+from app.rules.advice import Guess
 
 VECTORS_FILE = Path(__file__).with_name("vectors.npz")
 
 _SCALE = 112.67
 """What turns cosines into logits: e to the power of the checkpoint's ``logit_scale``."""
-_RARE_PRIOR = 0.2
+_PRIORS = {"high": 1.0, "normal": 0.06, "low": 0.01}
+"""The weight of a prompt, by its item's ``prior``. Without it, hundreds of household goods outvote everyday waste."""
+_OTHER_PRIOR = 0.4
+"""The weight of a prompt that describes no item."""
+_WEIGHTS = np.array([_PRIORS[ITEM_PROMPTS[one].prior] if one in ITEM_PROMPTS else _OTHER_PRIOR for one in CANDIDATES])
 _SURE = 0.55
 """The probability from which a category, or an item, is named. A higher one gives fewer answers, and better ones."""
+_SURE_OF_NO_WASTE = 0.8
+"""Higher, so that a toy animal or a thing in a hand gets guesses and is not dismissed."""
+_GUESSES = 6
+_TEXT_MARGIN = 0.02
+"""A picture is typed text if its cosine with ``TEXT_PROMPT`` exceeds that with ``THING_PROMPTS`` by this much."""
 
 _SECONDS = Histogram("builtin_model_photo_seconds", "Time to decode and recognise a photo, without its wait.")
 
 
 @dataclass(frozen=True)
 class Recognition:
-    """Each is None where the model is not sure of it."""
+    """``rule`` and ``item`` are None where the model is not sure of them."""
 
     rule: str | None = None
     """``rules.UNKNOWN`` for what is no waste."""
     item: str | None = None
+    """The item's id."""
+    guesses: tuple[Guess, ...] = ()
+    """The most probable items, best first."""
 
 
 class Recogniser:
@@ -47,17 +61,26 @@ class Recogniser:
 
 
 def nearest(vector: Vectors) -> Recognition:
-    logits = prompt_vectors() @ vector * _SCALE
-    odds = np.exp(logits - logits.max()) * [_RARE_PRIOR if item.rare else 1 for item in PROMPTS.values()]
+    cosines = dict(zip(PROMPTS, (prompt_vectors() @ vector).tolist(), strict=True))
+    if cosines[TEXT_PROMPT] - fmean(cosines[prompt] for prompt in THING_PROMPTS) > _TEXT_MARGIN:
+        return Recognition(rules.UNKNOWN)
+    logits = np.array([cosines[prompt] for prompt in CANDIDATES]) * _SCALE
+    odds = np.exp(logits - logits.max()) * _WEIGHTS
+    probabilities = dict(zip(CANDIDATES, (odds / odds.sum()).tolist(), strict=True))
+    of_item: dict[str, float] = defaultdict(float)
     of_rule: dict[str, float] = defaultdict(float)
-    of_item: dict[Item, float] = defaultdict(float)
-    for item, probability in zip(PROMPTS.values(), odds / odds.sum(), strict=True):
-        of_rule[item.rule] += probability
-        of_item[item] += probability
-    # At most one has more than half.
-    rule = next((one for one in of_rule if of_rule[one] >= _SURE), None)
-    name = next((one.name for one in of_item if of_item[one] >= _SURE), None)
-    return Recognition(rule, None if rule == rules.UNKNOWN else name)
+    for prompt, item in ITEM_PROMPTS.items():
+        of_item[item.id] += probabilities[prompt]
+        of_rule[item.rule] += probabilities[prompt]
+    best = sorted(of_item, key=of_item.__getitem__, reverse=True)[:_GUESSES]
+    guesses = tuple(Guess(item=item, probability=round(of_item[item], 3)) for item in best)
+    if sum(probabilities[prompt] for prompt in NO_WASTE_PROMPTS) >= _SURE_OF_NO_WASTE:
+        return Recognition(rules.UNKNOWN, None, guesses)
+    return Recognition(_sure(of_rule), _sure(of_item), guesses)
+
+
+def _sure(probabilities: dict[str, float]) -> str | None:
+    return next((key for key, probability in probabilities.items() if probability >= _SURE), None)
 
 
 @cache
@@ -65,5 +88,5 @@ def prompt_vectors() -> Vectors:
     """A row for each of ``PROMPTS``. Raises ``ValueError``."""
     with np.load(VECTORS_FILE) as stored:
         if list(stored["prompts"]) != list(PROMPTS):
-            raise ValueError("the prompts of items.toml have changed: run `make vectors`")
+            raise ValueError("the prompts in app/rules/items or items.py have changed: run `make vectors`")
         return np.asarray(stored["vectors"], dtype=np.float32)

@@ -1,6 +1,7 @@
-"""Writes vectors.npz, a vector for each prompt of items.toml, so that the service needs no text encoder.
+"""Writes vectors.npz, a vector for each prompt in items.py, so that the service needs no text encoder.
 
-It downloads the whole checkpoint (1.5 GB) into Hugging Face's cache, unless MODEL_WEIGHTS names a folder that has it.
+It computes only new prompts; delete the file to compute all. For that it downloads the whole checkpoint (1.5 GB) into
+Hugging Face's cache, unless MODEL_WEIGHTS names a folder that has it.
 """
 
 import argparse
@@ -25,10 +26,28 @@ TEMPLATES = (
     "a low quality photo of {} lying on the floor.",
 )
 """A prompt's vector is the mean over these, so that it depends less on how the photo was taken."""
+_RECIPE = (REVISION, *TEMPLATES)
 
 
 def main() -> None:
     argparse.ArgumentParser(prog="python -m app.builtin_model.vectors", description=__doc__).parse_args()
+    vectors = _stored()
+    if missing := [prompt for prompt in PROMPTS if prompt not in vectors]:
+        vectors |= zip(missing, _computed(missing), strict=True)
+    rows = np.array([vectors[prompt] for prompt in PROMPTS], dtype=np.float16)
+    np.savez_compressed(VECTORS_FILE, recipe=_RECIPE, prompts=PROMPTS, vectors=rows)
+
+
+def _stored() -> dict[str, Vectors]:
+    """Returns the stored vectors, unless they come from other weights or templates."""
+    if not VECTORS_FILE.exists():
+        return {}
+    with np.load(VECTORS_FILE) as stored:
+        is_current = tuple(stored["recipe"]) == _RECIPE
+        return dict(zip(stored["prompts"], stored["vectors"], strict=True)) if is_current else {}
+
+
+def _computed(prompts: list[str]) -> list[Vectors]:
     tokenizer = SentencePieceProcessor(model_file=str(_file("tokenizer.model")))
     encode = TextEncoder(_file(CHECKPOINT))
 
@@ -38,8 +57,7 @@ def main() -> None:
         return normalised(np.mean([encode(tokenizer.encode(text)) for text in texts], axis=0))
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        vectors = list(tqdm(pool.map(vector, PROMPTS), total=len(PROMPTS), unit="prompt"))
-    np.savez_compressed(VECTORS_FILE, prompts=list(PROMPTS), vectors=np.array(vectors, dtype=np.float16))
+        return list(tqdm(pool.map(vector, prompts), total=len(prompts), unit="prompt"))
 
 
 def _file(name: str) -> Path:

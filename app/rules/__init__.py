@@ -1,14 +1,8 @@
-"""How waste is thrown away in Korea: one JSON file a category, checked and loaded once, at import.
+"""How waste is thrown away in Korea.
 
-The files are written from general knowledge of the household rules. Municipalities differ in details, and each file
-says in which.
+This module has the stored identifiers of categories, tags and rules. ``catalogue`` loads the rules and their items, and
+``advice`` answers questions about them in Korean or English.
 """
-
-import json
-from pathlib import Path
-from typing import Annotated, Any
-
-from pydantic import BaseModel, ConfigDict, Field
 
 RECYCLABLE = "재활용폐기물"
 UNKNOWN = "미분류"
@@ -136,38 +130,13 @@ SITUATION_TAGS = (
     UNSURE_TAG,
     "용도_불분명",
 )
-"""What a photo shows beside the thing itself. The rules give advice for many of them."""
-
-Text = Annotated[str, Field(min_length=1)]
-Texts = Annotated[list[Text], Field(min_length=1)]
-
-
-class Rule(BaseModel):
-    """How one category is thrown away. The keys are Korean, because the answering model reads the file as it is."""
-
-    model_config = ConfigDict(extra="forbid", frozen=True)
-
-    name: Text = Field(alias="이름", description="What people call it.")
-    description: Text = Field(alias="설명", description="What belongs to it, in one or two sentences.")
-    items: Texts = Field(alias="대상_품목")
-    steps: Annotated[list[Text], Field(min_length=2, max_length=10)] = Field(
-        alias="배출방법_공통", description="The steps that hold for all of its items, in their order."
-    )
-    steps_by_item: dict[Text, Texts] = Field(alias="배출방법_세부", description="More steps for single items.")
-    advice_by_tag: dict[Text, Text] = Field(
-        alias="상황별_안내", description="What a situation tag (``SITUATION_TAGS``) changes."
-    )
-    not_these: dict[Text, Text] = Field(
-        alias="배출불가_품목", description="Items that are often taken for this category, and where they go instead."
-    )
-    ask_locally: Texts = Field(alias="지역_확인", description="What differs between municipalities.")
-
+"""What a photo shows beside the thing itself. Some trigger a warning (warnings.toml)."""
 
 RULE_NAMES = (
     *(f"{RECYCLABLE}_{middle}" for middle in RECYCLABLE_MIDDLE_CATEGORIES),
     *(major for major in MAJOR_CATEGORIES if major not in (RECYCLABLE, UNKNOWN)),
 )
-"""The names of the rules, which are their files' names without ``.json``."""
+"""The names of the rules, which are the names of the files in categories/ without ``.toml``."""
 
 
 def rule_name(major_category: str, middle_category: str | None) -> str:
@@ -175,19 +144,7 @@ def rule_name(major_category: str, middle_category: str | None) -> str:
     return f"{RECYCLABLE}_{middle_category}" if major_category == RECYCLABLE else major_category
 
 
-def find(major_category: str, middle_category: str | None) -> dict[str, Any] | None:
-    """The rule for a category, as it stands in its file (``Rule`` has the keys); None if there is none.
-
-    The dict is shared between callers: do not change it.
-    """
-    return _RULES.get(rule_name(major_category, middle_category))
-
-
-def _load(name: str) -> dict[str, Any]:
-    text = (Path(__file__).parent / f"{name}.json").read_text(encoding="utf-8")
-    rule: dict[str, Any] = json.loads(text)
-    Rule.model_validate(rule)
-    return rule
-
-
-_RULES = {name: _load(name) for name in RULE_NAMES}
+def categories(rule: str) -> tuple[str, str | None]:
+    """Returns the major and the middle category of a rule's name."""
+    major, _, middle = rule.partition("_")
+    return major, middle or None

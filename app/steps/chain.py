@@ -13,15 +13,28 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Annotated, Any
 
-from pydantic import AfterValidator, BaseModel, ConfigDict, Field, model_validator
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    ConfigDict,
+    Field,
+    ValidationError,
+    ValidatorFunctionWrapHandler,
+    WrapValidator,
+    model_validator,
+)
+from pydantic.json_schema import SkipJsonSchema
 
-from app import rules
 from app.model_client.chat import AnswerForm, Message, ModelClient
 from app.model_client.errors import ModelRejected, ModelUnavailable
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS
+from app.rules.advice import Guess
+from app.rules.catalogue import DEFAULT_LANGUAGE, ITEMS
 from app.settings import ScanWorkerSettings
 from app.state.record import REWARD_PENDING, Reason, Status, Step
 from app.state.steps import Given
+from app.steps._result import advice_for, other_guesses, rule_of, without_rule
+from app.steps._rule_document import rule_document
 from app.steps.running import Outcome, ScanStep, StepFailed
 from app.topology import ANSWER, RULE, VISION
 
@@ -57,6 +70,14 @@ def _middle(category: str | None) -> str | None:
 def _known_tags(tags: list[str]) -> list[str]:
     """Known tags, each once. Endpoints without strict structured output make up others."""
     return [tag for tag in dict.fromkeys(tags) if tag in SITUATION_TAGS][:_TAGS_MAX]
+
+
+def _known_guesses(value: Any, validate: ValidatorFunctionWrapHandler) -> list[Guess]:
+    """Keeps guesses of known items. Guesses are optional, so malformed ones do not fail the scan."""
+    try:
+        return [guess for guess in validate(value) if guess.item in ITEMS][:_ITEMS_MAX]
+    except ValidationError:
+        return []
 
 
 def _name(text: str | None) -> str | None:
@@ -105,6 +126,8 @@ class WasteClassification(Form):
     situation_tags: Annotated[
         list[str], AfterValidator(_known_tags), Field(json_schema_extra={"items": _choice(SITUATION_TAGS)})
     ]
+    # Only the built-in model sends guesses. Language models are not asked for them, so the schema leaves them out.
+    guesses: SkipJsonSchema[Annotated[list[Guess], WrapValidator(_known_guesses)]] = []
 
     @model_validator(mode="after")
     def _middle_belongs_to_recyclables(self) -> "WasteClassification":
@@ -165,11 +188,13 @@ class Vision(ScanStep):
 
     def run(self, task_id: str, given: Given) -> Outcome:
         answer = ask(self.model, self.model_name, CLASSIFICATION_FORM, WasteClassification, _vision_messages(given))
-        output = {
+        output: dict[str, Any] = {
             "classification": answer.model_dump(include={"major_category", "middle_category", "minor_category"}),
             "situation_tags": answer.situation_tags,
         }
         partial_result = json.dumps(output, ensure_ascii=False)
+        if answer.guesses:
+            output["guesses"] = [guess.model_dump() for guess in answer.guesses]
         return Outcome(output=output, changes=[{"progress": 33, "partial_result": partial_result}])
 
 
@@ -195,9 +220,7 @@ class Rule(ScanStep):
     progress = 33
 
     def run(self, task_id: str, given: Given) -> Outcome:
-        classification = needed_output(given, Step.VISION)["classification"]
-        categories = classification["major_category"], classification["middle_category"]
-        name = rules.rule_name(*categories) if rules.find(*categories) else None
+        name = rule_of(needed_output(given, Step.VISION)["classification"])
         return Outcome(output={"rule": name}, changes=[{"progress": 66}])
 
 
@@ -205,23 +228,8 @@ _ANSWER_INSTRUCTION = (
     "너는 한국의 분리배출을 알려 주는 안내원이다. 주어진 배출 규칙만 근거로 답한다. "
     "disposal_steps에는 이 물건을 버리는 순서를 짧은 문장으로, insufficiencies에는 사진에서 보이는 아직 부족한 점을, "
     "user_answer에는 사용자에게 건네는 답을 세 문장 이내의 존댓말로 쓴다. "
+    "이 물건에 해당하지 않거나 사진에서 확인되지 않는 경우의 안내는 disposal_steps에 넣지 않는다. "
 ) + UNTRUSTED
-
-APOLOGY = {
-    "disposal_steps": [],
-    "insufficiencies": ["사진 속 물건이 무엇인지 확인하지 못했어요."],
-    "answer": (
-        "죄송해요, 사진만으로는 어떻게 버려야 하는지 알려 드리기 어려워요. "
-        "물건이 잘 보이도록 밝은 곳에서 다시 찍어 주시거나 사는 곳의 분리배출 안내를 확인해 주세요."
-    ),
-}
-"""What is answered where no rule holds. The model is not asked: it could only guess."""
-
-_NO_WASTE = {
-    "disposal_steps": [],
-    "insufficiencies": ["사진에서 버릴 물건을 찾지 못했어요."],
-    "answer": "이 사진에는 버릴 물건이 없는 것 같아요. 버리려는 물건 하나가 크게 보이도록 다시 찍어 주세요.",
-}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -237,18 +245,22 @@ class Answer(ScanStep):
     def run(self, task_id: str, given: Given) -> Outcome:
         seen = needed_output(given, Step.VISION)
         rule_name = needed_output(given, Step.RULE)["rule"]
-        classification = seen["classification"]
-        rule = rules.find(classification["major_category"], classification["middle_category"])
-        apology = _NO_WASTE if rules.NO_WASTE_TAG in seen["situation_tags"] else APOLOGY
-        advice = apology if rule is None else self._advice(rule, seen, given.user_input)
+        language = DEFAULT_LANGUAGE
+        advice = advice_for(seen, language)
+        guesses = other_guesses(seen, advice, language)
+        if advice.rule is None:
+            wording = without_rule(seen, guesses, language)
+        else:
+            wording = self._wording(rule_document(advice.rule, advice.item, language), seen, given.user_input)
+        result = {**seen, **advice.model_dump(), "rule": rule_name, **wording, "guesses": guesses}
         return Outcome(
             # The fields of app.character.rewards.RewardRequest.
             output={
                 "task_id": task_id,
                 "user_id": given.user,
-                "classification": classification,
-                "has_rules": rule is not None,
-                "insufficient": bool(advice["insufficiencies"]),
+                "classification": seen["classification"],
+                "has_rules": advice.rule is not None,
+                "insufficient": bool(wording["insufficiencies"]),
                 "completed_at": datetime.now(UTC).isoformat(),
             },
             changes=[
@@ -257,13 +269,13 @@ class Answer(ScanStep):
                     "status": Status.COMPLETED,
                     "step": Step.COMPLETE,
                     "progress": 100,
-                    "result": json.dumps({**seen, "rule": rule_name, **advice}, ensure_ascii=False),
+                    "result": json.dumps(result, ensure_ascii=False),
                     "reward": json.dumps(REWARD_PENDING),
                 },
             ],
         )
 
-    def _advice(self, rule: Mapping[str, Any], seen: Mapping[str, Any], user_input: str | None) -> dict[str, Any]:
+    def _wording(self, rule: Mapping[str, Any], seen: Mapping[str, Any], user_input: str | None) -> dict[str, Any]:
         messages: list[Message] = [
             {"role": "system", "content": _ANSWER_INSTRUCTION},
             {"role": "user", "content": as_data({"rule": rule, **seen, "user_input": user_input})},

@@ -1,10 +1,11 @@
 """The built-in model with its real weights. test_manual.py runs it in the application."""
 
 import json
+from io import BytesIO
 
 import numpy as np
 import pytest
-from PIL import Image
+from PIL import Image, ImageDraw
 
 from app import rules
 from app.builtin_model import weights
@@ -39,3 +40,10 @@ def test_it_recognises_the_drawn_things(file):
     del labels["pet-bottle.jpg"]  # The drawing is not transparent, and is taken for other plastic.
     seen = {name: recognise((DATA / name).read_bytes()).rule for name in labels}
     assert seen == {name: rules.rule_name(rules.RECYCLABLE, label) for name, label in labels.items()}
+
+
+def test_a_typed_word_is_no_waste(file):
+    picture, content = Image.new("RGB", (800, 600), "white"), BytesIO()
+    ImageDraw.Draw(picture).text((400, 300), "battery", fill="black", anchor="mm", font_size=100)
+    picture.save(content, "PNG")
+    assert Recogniser(file)(content.getvalue()).rule == rules.UNKNOWN

@@ -38,6 +38,7 @@ def test_the_model_is_told_the_words_that_it_may_use() -> None:
     properties = WasteClassification.model_json_schema()["properties"]
     assert properties["major_category"]["enum"] == list(MAJOR_CATEGORIES)
     assert properties["situation_tags"]["items"]["enum"] == list(SITUATION_TAGS)
+    assert list(properties) == ["major_category", "middle_category", "minor_category", "situation_tags"]
 
 
 def test_a_classification_is_tidied() -> None:

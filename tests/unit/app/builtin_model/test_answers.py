@@ -1,80 +1,124 @@
+import sys
+from functools import cache
+
 import numpy as np
 import pytest
 
 from app import rules
-from app.builtin_model import answers, recognition
-from app.builtin_model.items import ITEMS, PROMPTS, RULES
+from app.builtin_model import answers, recognition, vectors
+from app.builtin_model.items import ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEXT_PROMPT
 from app.builtin_model.recognition import Recognition, nearest, prompt_vectors
+from app.rules.advice import advice_for_item
+from app.rules.catalogue import ITEMS, LANGUAGES, RULES
 from app.steps.chain import DisposalAnswer, WasteClassification
 
 METAL = "재활용폐기물_금속류"
 
 
-def told(rule, item=None, question=None):
+def told(rule, item=None, **others):
     seen = answers.classification(Recognition(rule, item))
     assert WasteClassification(**seen).model_dump() == seen
-    return answers.disposal(answers.Question(classification=seen, user_input=question))
+    return answers.disposal(answers.Question(classification=seen, **others))
 
 
-def between(*prompts):
-    """A vector that is equally near to these prompts, and far from all others."""
-    wanted = [0.2 if prompt in prompts else 0 for prompt in PROMPTS]
-    return np.linalg.lstsq(prompt_vectors(), wanted)[0]
+@cache
+def recognised(prompt):
+    return nearest(prompt_vectors()[PROMPTS.index(prompt)])
 
 
-def test_every_item_of_the_rules_can_be_recognised():
-    recognised = {(seen.rule, seen.item) for seen in map(nearest, prompt_vectors())}
-    assert not {(name, item) for name, rule in RULES.items() for item in rule.items} - recognised
+@pytest.fixture
+def between(monkeypatch):
+    """Recognises a photo that is equally near to these prompts, and far from all others."""
+    monkeypatch.setattr(recognition, "prompt_vectors", lambda: np.eye(len(PROMPTS), dtype=np.float32))
+    return lambda *prompts: nearest(np.array([0.2 * (prompt in prompts) for prompt in PROMPTS], dtype=np.float32))
 
 
-def test_no_prompt_stands_for_two_items():
-    assert len(PROMPTS) == sum(len(item.prompts) for item in ITEMS.values())
+def test_every_item_can_be_recognised():
+    assert set(ITEMS) - {recognised(prompt).item for prompt in ITEM_PROMPTS} == set()
 
 
-def test_the_worker_cuts_nothing_off_any_answer():
-    for rule, item in [*ITEMS, *((rule, None) for rule in RULES)]:
-        if rule != rules.UNKNOWN:
-            answer = told(rule, item, "어떻게 버려요?")
-            assert DisposalAnswer(**answer).model_dump() == answer
+def test_no_item_is_taken_for_no_waste():
+    assert [prompt for prompt in ITEM_PROMPTS if recognised(prompt).rule == rules.UNKNOWN] == []
+    assert {recognised(prompt).rule for prompt in NO_WASTE_PROMPTS} == {rules.UNKNOWN}
 
 
-def test_an_item_gets_the_details_and_exceptions_that_concern_it():
-    rule = RULES["재활용폐기물_유리병"]
-    *common, detail, exception = told("재활용폐기물_유리병", "소주병")["disposal_steps"]
-    assert common == rule.steps
-    assert "빈용기보증금" in detail
-    assert exception.endswith(rule.not_these["깨진 유리, 판유리, 거울"])
+def test_no_prompt_stands_for_two_things():
+    assert len(ITEM_PROMPTS) == sum(len(item.looks) or 1 for item in ITEMS.values())
+    assert len(set(PROMPTS)) == len(PROMPTS)
 
 
-def test_a_car_battery_is_not_sent_to_the_box_for_batteries():
-    assert told("재활용폐기물_전지", "자동차 배터리")["disposal_steps"] == ["정비업체나 판매점에 맡깁니다."]
-
-
-def test_between_items_of_one_rule_it_names_none_and_tells_the_details_of_all():
-    assert nearest(between("a beer can", "a butane gas canister")) == Recognition(METAL, None)
-    assert any(step.startswith("부탄가스통") for step in told(METAL)["disposal_steps"])
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_worker_cuts_nothing_off_any_answer(language):
+    for rule, item in [*((item.rule, item.id) for item in ITEMS.values()), *((rule, None) for rule in RULES)]:
+        answer = told(rule, item, user_input="어떻게 버려요?", language=language)
+        assert DisposalAnswer(**answer).model_dump() == answer
 
 
 @pytest.mark.parametrize(
-    ("prompts", "tag"), [(("a beer can", "a book"), rules.UNSURE_TAG), (("a cat",), rules.NO_WASTE_TAG)]
+    ("asked", "language", "opening"),
+    [({}, "ko", "사진 속 물건은 ‘음료캔’ 같아요."), ({"language": "en"}, "en", "This looks like a drink can.")],
 )
-def test_without_a_category_it_says_why(prompts, tag):
-    seen = answers.classification(nearest(between(*prompts)))
-    assert list(seen.values()) == [rules.UNKNOWN, None, None, [tag]]
+def test_it_answers_in_korean_unless_it_is_asked_for_english(asked, language, opening):
+    answer = told(METAL, "drink-can", **asked)
+    assert answer["user_answer"].startswith(opening)
+    assert answer["disposal_steps"] == advice_for_item("drink-can", language).disposal_steps
 
 
-def test_a_rare_item_needs_a_closer_match():
-    assert nearest(between("a beer can", "a folded blanket")) == Recognition(METAL, "맥주캔")
+def test_between_items_of_one_rule_it_names_none_and_guesses_both(between):
+    seen = between("a beer can", "a butane gas canister")
+    assert (seen.rule, seen.item) == (METAL, None)
+    assert {(guess.item, guess.probability) for guess in seen.guesses[:2]} == {
+        ("beer-can", 0.5),
+        ("butane-canister", 0.5),
+    }
+
+
+@pytest.mark.parametrize(
+    ("prompts", "tag"),
+    [
+        (("a beer can", "a book"), rules.UNSURE_TAG),
+        (("a dog", "a doll", "a toy car or truck", "an action figure"), rules.UNSURE_TAG),
+        (("industrial machinery",), rules.UNSURE_TAG),
+        (("a cat",), rules.NO_WASTE_TAG),
+        (("a beer can", TEXT_PROMPT), rules.NO_WASTE_TAG),
+    ],
+)
+def test_without_a_category_it_says_why(between, prompts, tag):
+    seen = answers.classification(between(*prompts))
+    assert (seen["major_category"], seen["minor_category"], seen["situation_tags"]) == (rules.UNKNOWN, None, [tag])
+
+
+def test_everyday_waste_wins_against_an_equally_similar_item(between):
+    assert between("a beer can", "a folded blanket").item == "beer-can"
 
 
 def test_it_says_what_it_has_not_judged_or_read():
-    assert answers.classification(Recognition(METAL, "맥주캔"))["situation_tags"] == []
-    assert "판단하지 않았" in told(METAL)["user_answer"]
+    assert answers.classification(Recognition(METAL, "beer-can"))["situation_tags"] == []
+    assert "only one thing, and not its dirt" in told(METAL, language="en")["user_answer"]
     assert "언어 모델" not in told(METAL)["user_answer"]
-    assert "언어 모델" in told(METAL, question="뚜껑은요?")["user_answer"]
+    assert "언어 모델" in told(METAL, user_input="뚜껑은요?")["user_answer"]
 
 
 def test_a_prompt_without_a_vector_names_the_command(monkeypatch):
-    monkeypatch.setattr(recognition, "PROMPTS", {**PROMPTS, "a kite": None})
+    monkeypatch.setattr(recognition, "PROMPTS", (*PROMPTS, "a zeppelin"))
     with pytest.raises(ValueError, match="make vectors"):
         prompt_vectors.__wrapped__()
+
+
+def test_make_vectors_computes_only_what_has_changed(monkeypatch, tmp_path):
+    computed = []
+
+    def write(*prompts):
+        monkeypatch.setattr(vectors, "PROMPTS", prompts)
+        vectors.main()
+        with np.load(vectors.VECTORS_FILE) as stored:
+            return stored["vectors"].tolist()
+
+    monkeypatch.setattr(sys, "argv", ["vectors"])
+    monkeypatch.setattr(vectors, "VECTORS_FILE", tmp_path / "vectors.npz")
+    monkeypatch.setattr(vectors, "_computed", lambda prompts: computed.append(prompts) or [[len(p)] for p in prompts])
+    assert write("a", "bb") == [[1], [2]]
+    assert write("ccc", "bb") == [[3], [2]]
+    monkeypatch.setattr(vectors, "_RECIPE", ("another revision",))
+    write("ccc", "bb")
+    assert computed == [["a", "bb"], ["ccc"], ["ccc", "bb"]]

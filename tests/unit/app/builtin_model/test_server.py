@@ -18,12 +18,20 @@ from app.builtin_model.recognition import Recognition
 from app.builtin_model.server import create_app
 from app.model_client.chat import ModelClient
 from app.photos.pictures import prepare
+from app.rules.advice import Guess, advice_for_item
 from app.state.record import Reason, Step
 from app.steps.chain import Answer, Vision
 from app.steps.running import StepFailed
 from tests.unit.app.conftest import GIVEN
 
-SEEN = {b"can": Recognition("재활용폐기물_금속류", "음료캔"), b"cat": Recognition("미분류"), b"blur": Recognition()}
+METAL = "재활용폐기물_금속류"
+CANS = (Guess(item="drink-can", probability=0.45), Guess(item="beer-can", probability=0.4))
+SEEN = {
+    b"can": Recognition(METAL, "drink-can", CANS),
+    b"some can": Recognition(METAL, None, CANS),
+    b"cat": Recognition("미분류"),
+    b"blur": Recognition(),
+}
 
 
 @pytest.fixture
@@ -95,6 +103,13 @@ def test_a_scan_is_answered(scan, given, words, has_rule):
     result, may_earn = scan(**given)
     assert words in result["answer"]
     assert may_earn == bool(result["disposal_steps"]) == has_rule
+
+
+@pytest.mark.parametrize(("photo", "others"), [(b"can", ["beer-can"]), (b"some can", ["drink-can", "beer-can"])])
+def test_the_guesses_reach_the_result_and_choose_its_steps(scan, photo, others):
+    result, _ = scan(photo)
+    assert [guess["item"] for guess in result["guesses"]] == others
+    assert result["disposal_steps"] == advice_for_item("drink-can").disposal_steps
 
 
 @pytest.mark.parametrize(

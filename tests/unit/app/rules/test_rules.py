@@ -1,58 +1,78 @@
+import re
+from collections import Counter
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from app import rules
-from app.rules import (
-    MAJOR_CATEGORIES,
-    RECYCLABLE_MIDDLE_CATEGORIES,
-    SITUATION_TAGS,
-)
+from app.rules import MAJOR_CATEGORIES, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS, catalogue
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Text
 
-FOLDER = Path(rules.__file__).parent
+HANGUL = re.compile("[가-힣]")
 
 
-def all_rules() -> list[tuple[str, dict[str, Any]]]:
-    names = [name.partition("_") for name in rules.RULE_NAMES]
-    found = [(major + "_" * bool(middle) + middle, rules.find(major, middle or major)) for major, _, middle in names]
-    return [(name, rule) for name, rule in found if rule is not None]
+def texts_of(entry):
+    for _, value in entry:
+        values = [value] if isinstance(value, Text) or not isinstance(value, tuple) else value
+        yield from (one for one in values if isinstance(one, Text))
 
 
-def test_there_are_eighteen_rules_and_no_file_beside_them() -> None:
-    assert len(all_rules()) == 18
-    assert {path.stem for path in FOLDER.glob("*.json")} == set(rules.RULE_NAMES), "a file that nobody finds is dead"
+def test_there_are_eighteen_rules_and_no_file_beside_them():
+    assert len(RULES) == 18
+    assert {path.stem for path in (Path(rules.__file__).parent / "categories").iterdir()} == set(RULES)
 
 
-@pytest.mark.parametrize(("name", "rule"), all_rules(), ids=rules.RULE_NAMES)
-def test_advice_is_given_for_tags_that_exist(name: str, rule: dict[str, Any]) -> None:
-    assert set(rule["상황별_안내"]) <= set(SITUATION_TAGS), f"{name}: advice for an unknown tag is never shown"
-
-
-@pytest.mark.parametrize(
-    ("major", "middle"),
-    [
-        ("미분류", "미분류"),
-        ("미분류", None),
-        ("재활용폐기물", None),
-        ("재활용폐기물", "가구"),
-        ("", ""),
-        ("../x", None),
-    ],
-)
-def test_what_has_no_rule_is_not_found(major: str, middle: str | None) -> None:
-    assert rules.find(major, middle) is None
-
-
-def test_outside_recyclable_waste_the_middle_category_does_not_matter() -> None:
-    assert rules.find("대형폐기물", None) == rules.find("대형폐기물", "대형폐기물") is not None
-
-
-def test_categories_and_tags_are_complete_and_unique() -> None:
+def test_categories_and_tags_are_complete_and_unique():
     assert (len(MAJOR_CATEGORIES), len(RECYCLABLE_MIDDLE_CATEGORIES)) == (8, 12)
     assert len(SITUATION_TAGS) == len(set(SITUATION_TAGS)) == 80
+    assert {tag for warning in WARNINGS.values() for tag in warning.tags} <= set(SITUATION_TAGS)
 
 
-def test_most_tags_change_some_advice() -> None:
-    used = {tag for _, rule in all_rules() for tag in rule["상황별_안내"]}
-    assert len(used) > 40, "tags that no rule knows cost the model words and give people nothing"
+def test_the_items_cover_a_home_and_every_rule():
+    assert len(ITEMS) >= 600
+    assert {item.rule for item in ITEMS.values()} == set(RULES)
+
+
+def test_everything_that_is_referred_to_exists_and_everything_is_used():
+    users = [*METHODS.values(), *ITEMS.values()]
+    defaults = {rule.default_method for rule in RULES.values()}
+    assert {item.method for item in ITEMS.values()} | defaults == set(METHODS)
+    assert {case for user in users for case in user.cases} == set(CASES)
+    assert {warning for user in users for warning in user.warnings} == set(WARNINGS)
+    assert {source for rule in RULES.values() for source in rule.sources} == set(SOURCES)
+
+
+@pytest.mark.parametrize("rule", RULES.values(), ids=RULES)
+def test_a_rule_has_its_own_default_method_and_excludes_only_items_of_other_rules(rule):
+    assert METHODS[rule.default_method].rule == rule.id
+    assert [item for item in rule.not_these if ITEMS[item].rule == rule.id] == []
+
+
+def test_no_item_repeats_a_case_of_its_method():
+    assert [item.id for item in ITEMS.values() if set(item.cases) & set(METHODS[item.method].cases)] == []
+
+
+@pytest.mark.parametrize("language", catalogue.LANGUAGES)
+def test_no_two_items_have_the_same_name(language):
+    counts = Counter(item.label(language) for item in ITEMS.values())
+    assert [name for name, count in counts.items() if count > 1] == []
+
+
+def test_every_text_is_korean_first_and_english_second():
+    tables = (RULES, METHODS, CASES, WARNINGS, SOURCES, ITEMS)
+    texts = [text for table in tables for entry in table.values() for text in texts_of(entry)]
+    assert len(texts) > len(ITEMS) + 2 * len(CASES)
+    # English texts quote the Korean words that people have to look for or write.
+    unquoted = re.compile(r"\(.*?\)|‘.*?’")
+    assert [text for text in texts if HANGUL.search(unquoted.sub("", text.en))] == []
+    assert [text.ko for text in texts if not HANGUL.search(text.ko)] == []
+
+
+def test_every_case_states_a_condition():
+    conditions = [case.when for case in CASES.values()]
+    assert [when for when in conditions if not (when.ko.endswith("경우") and when.en.startswith("If "))] == []
+
+
+def test_an_id_that_is_defined_twice_is_refused():
+    with pytest.raises(ValueError, match="Item 'lighter' is defined twice"):
+        catalogue._by_id([ITEMS["lighter"], ITEMS["lighter"].model_copy()])

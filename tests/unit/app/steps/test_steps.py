@@ -5,12 +5,14 @@ from typing import Any
 
 import pytest
 
-from app import rules, topology
+from app import topology
 from app.character.rewards import Classification, RewardRequest
 from app.model_client.errors import ModelRejected, ModelUnavailable
+from app.rules.advice import advice_for_item
 from app.state.record import WORKED_STEPS, Reason, Step
 from app.state.steps import Given
-from app.steps.chain import APOLOGY, Answer, Rule, Vision, scan_steps
+from app.steps._rule_document import rule_document
+from app.steps.chain import Answer, Rule, Vision, scan_steps
 from app.steps.running import StepFailed
 from tests.unit.app.conftest import GIVEN, FakeModel
 
@@ -107,6 +109,8 @@ def test_the_answer_completes_the_scan_and_leaves_its_reward_open() -> None:
     last = outcome.changes[-1]
     assert json.loads(str(last["result"])) == {
         **SEEN,
+        **advice_for_item("drink-can").model_dump(),
+        "guesses": [],
         "rule": "재활용폐기물_금속류",
         "disposal_steps": ["비운다"],
         "insufficiencies": [],
@@ -128,13 +132,38 @@ def test_the_model_is_given_the_rule_and_not_asked_without_one() -> None:
     model = FakeModel(ADVICE)
     told = Answer(model=model, model_name="mouth")
     told.run("id", replace(GIVEN, outputs={Step.VISION: SEEN, Step.RULE: {"rule": "재활용폐기물_금속류"}}))
-    assert json.loads(model.calls[0]["messages"][1]["content"])["rule"] == rules.find("재활용폐기물", "금속류")
+    rule = json.loads(model.calls[0]["messages"][1]["content"])["rule"]
+    assert (rule["배출방법_공통"], rule["배출방법_세부"]) == (advice_for_item("drink-can").disposal_steps, {})
 
     untold = {**UNKNOWN, "situation_tags": []}
     outcome = answer().run(TASK, replace(GIVEN, outputs={Step.VISION: untold, Step.RULE: {"rule": None}}))
-    assert json.loads(str(outcome.changes[-1]["result"]))["answer"] == APOLOGY["answer"]
+    assert json.loads(str(outcome.changes[-1]["result"]))["answer"].startswith("죄송해요")
     request = RewardRequest.model_validate(outcome.output)
     assert not request.may_earn, "a reward would be granted for a thing that nobody recognised"
+
+
+def test_without_a_known_item_the_model_is_given_the_steps_of_every_method() -> None:
+    details = rule_document("재활용폐기물_금속류", None, "en")["배출방법_세부"]
+    assert details["drink can, beer can"] == advice_for_item("drink-can", "en").disposal_steps
+
+
+def test_an_unsure_answer_offers_its_guesses_and_warns_of_a_dangerous_one() -> None:
+    guesses = [{"item": "lighter", "probability": 0.4}, {"item": "usb-stick", "probability": 0.3}]
+    seen = vision({**UNKNOWN["classification"], "situation_tags": [], "guesses": guesses}).run("id", GIVEN).output
+    outcome = answer().run(TASK, replace(GIVEN, outputs={Step.VISION: seen, Step.RULE: {"rule": None}}))
+    result = json.loads(str(outcome.changes[-1]["result"]))
+    assert "‘라이터’, ‘USB 메모리’" in result["answer"]
+    assert [(guess["item"], guess["name"], guess["probability"]) for guess in result["guesses"]] == [
+        ("lighter", "라이터", 0.4),
+        ("usb-stick", "USB 메모리", 0.3),
+    ]
+    assert (result["disposal_steps"], result["warnings"]) == ([], advice_for_item("lighter").warnings)
+    assert not RewardRequest.model_validate(outcome.output).may_earn
+
+
+@pytest.mark.parametrize("guesses", [None, "a can", ["a can"], [{"item": "no-such-item", "probability": 1}]])
+def test_guesses_that_make_no_sense_are_dropped(guesses: Any) -> None:
+    assert vision({**CAN, "situation_tags": [], "guesses": guesses}).run("id", GIVEN).output == SEEN
 
 
 def test_an_expired_output_of_an_earlier_step_fails_the_scan() -> None:

@@ -1,0 +1,209 @@
+"""Lists and searches items, and gives the advice for an item or a scan, in Korean or English.
+
+The functions return pydantic models, which can be serialized as they are. Ids and rule names are the same in both
+languages.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from datetime import date
+
+from pydantic import BaseModel, Field
+
+from app.rules import _search
+from app.rules.catalogue import (
+    CASES,
+    DEFAULT_LANGUAGE,
+    ITEMS,
+    METHODS,
+    RULES,
+    SOURCES,
+    WARNINGS,
+    Item,
+    Language,
+    Method,
+    Text,
+)
+
+_LIKELY = 0.1
+"""The probability from which a guess adds its warnings and its steps as a case."""
+
+_IF_IT_IS = Text("{}인 경우", "If it is {}")
+_OR = Text(" 또는 ", " or ")
+_NOTICE = Text(
+    "대한민국 기준의 안내이며 지역마다 다를 수 있습니다. 문장과 번역은 언어 모델이 작성했습니다.",
+    "This advice is for South Korea, and districts differ. A language model wrote and translated it.",
+)
+_CHECKED = Text(
+    "주요 배출 방법을 출처의 발췌문과 비교했습니다. 품목별 안내는 대부분 확인하지 않았습니다.",
+    "The main steps were compared with excerpts of the sources. Most advice for single items is unchecked.",
+)
+_UNCHECKED = Text("이 규칙은 출처와 비교하지 않았습니다.", "This rule has not been checked against a source.")
+
+
+class Guess(BaseModel):
+    """An item that a photo may show."""
+
+    item: str = Field(description="The item's id.")
+    probability: float = Field(ge=0, le=1)
+
+
+class ItemSummary(BaseModel):
+    item: str = Field(description="The item's id.")
+    name: str
+    rule: str = Field(description="The identifier of the item's rule.")
+    category: str = Field(description="The rule's name for people.")
+
+
+class ConditionalAdvice(BaseModel):
+    when: str = Field(description='The condition, such as "If it is broken".')
+    then: str = Field(description="What to do in that case.")
+
+
+class Advice(BaseModel):
+    item: str | None = Field(description="The item's id, or null if the item was not identified.")
+    name: str | None = Field(description="The item's name, or null if the item was not identified.")
+    rule: str | None = Field(description="The rule's identifier, or null if no rule applies.")
+    category: str | None = Field(description="The rule's name for people.")
+    disposal_steps: list[str] = Field(description="The steps that apply to this thing, in order.")
+    cases: list[ConditionalAdvice] = Field(description="Advice that applies only under a condition.")
+    warnings: list[str] = Field(description="Dangers of the thing, or of what it may be.")
+    notice: str = Field(description="Where the advice is valid, and who wrote it.")
+
+
+class Citation(BaseModel):
+    title: str
+    url: str
+    checked: date
+
+
+class RuleSummary(BaseModel):
+    rule: str
+    category: str
+    description: str
+    ask_locally: list[str] = Field(description="What differs between municipalities.")
+    sources: list[Citation]
+    verification: str = Field(description="How far the rule was checked against its sources.")
+
+
+def list_items(language: Language = DEFAULT_LANGUAGE) -> list[ItemSummary]:
+    """Returns all items, sorted by name."""
+    return sorted((summarize(item, language) for item in ITEMS), key=lambda summary: summary.name.casefold())
+
+
+def search_items(query: str, language: Language = DEFAULT_LANGUAGE, limit: int = 20) -> list[ItemSummary]:
+    """Returns the items that match a Korean or English query, best match first, with their names in ``language``."""
+    return [summarize(item.id, language) for item in _search.search(query)[:limit]]
+
+
+def summarize(item: str, language: Language = DEFAULT_LANGUAGE) -> ItemSummary:
+    """Returns an item's name and rule. Raises ``KeyError`` for an unknown id."""
+    found = ITEMS[item]
+    category = RULES[found.rule].name.to(language)
+    return ItemSummary(item=item, name=found.label(language), rule=found.rule, category=category)
+
+
+def describe_rule(rule: str, language: Language = DEFAULT_LANGUAGE) -> RuleSummary:
+    """Returns a rule's description, regional differences and sources. Raises ``KeyError`` for an unknown rule."""
+    found = RULES[rule]
+    sources = [SOURCES[source] for source in found.sources]
+    return RuleSummary(
+        rule=rule,
+        category=found.name.to(language),
+        description=found.description.to(language),
+        ask_locally=[text.to(language) for text in found.ask_locally],
+        sources=[Citation(title=one.title.to(language), url=one.url, checked=one.checked) for one in sources],
+        verification=(_CHECKED if sources else _UNCHECKED).to(language),
+    )
+
+
+def advice_for_item(item: str, language: Language = DEFAULT_LANGUAGE) -> Advice:
+    """Returns the advice for an item. Raises ``KeyError`` for an unknown id."""
+    found = ITEMS[item]
+    return advice_for_scan(found.rule, found.name.ko, language=language)
+
+
+def advice_for_scan(
+    rule: str | None,
+    name: str | None,
+    *,
+    guesses: Sequence[Guess] = (),
+    tags: Sequence[str] = (),
+    language: Language = DEFAULT_LANGUAGE,
+) -> Advice:
+    """Returns the advice for what a model saw: a rule, the item's name, both or neither.
+
+    If the name identifies no item of the rule, the steps are those on which most guesses agree, or else the rule's
+    default steps. Likely guesses with other steps then become cases. Guesses of unknown items are ignored.
+    """
+    namesakes = _search.named(name or "")
+    of_rule = [item for item in namesakes if item.rule == rule]
+    item = of_rule[0] if len(of_rule) == 1 else None
+    odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
+    method = METHODS[item.method] if item else _likeliest_method(rule, odds)
+    own_cases = [*(item.cases if item else ()), *(method.cases if method else ())]
+    cases = [] if item else _alternatives(odds, method, language)
+    cases += [ConditionalAdvice(when=CASES[id].when.to(language), then=CASES[id].then.to(language)) for id in own_cases]
+    certain = [(one, 1.0) for one in ([item] if item else namesakes)]
+    return Advice(
+        item=item.id if item else None,
+        name=item.label(language) if item else None,
+        rule=rule,
+        category=RULES[rule].name.to(language) if rule else None,
+        disposal_steps=steps(method, language) if method else [],
+        cases=cases,
+        warnings=[WARNINGS[id].text.to(language) for id in _warnings(method, certain + odds, tags)],
+        notice=_NOTICE.to(language),
+    )
+
+
+def steps(method: Method, language: Language) -> list[str]:
+    """Returns all steps of a method, in order."""
+    return [step.to(language) for step in (*method.prepare, *(method.hand_in or RULES[method.rule].hand_in))]
+
+
+def either(items: Iterable[Item], language: Language) -> str:
+    """Joins the items' names with "or", for use in a sentence."""
+    return _OR.to(language).join(item.name.to(language) for item in items)
+
+
+def _likeliest_method(rule: str | None, odds: Sequence[tuple[Item, float]]) -> Method | None:
+    if rule is None:
+        return None
+    totals = _totals((item.method, probability) for item, probability in odds if item.rule == rule)
+    return METHODS[next((method for method, total in totals.items() if total > 0.5), RULES[rule].default_method)]
+
+
+def _alternatives(
+    odds: Sequence[tuple[Item, float]], chosen: Method | None, language: Language
+) -> list[ConditionalAdvice]:
+    """Returns a case for each likely guess whose steps differ from the chosen ones."""
+    by_steps = defaultdict(list)
+    for item, probability in odds:
+        if probability >= _LIKELY:
+            by_steps[" ".join(steps(METHODS[item.method], language))].append(item)
+    if chosen:
+        by_steps.pop(" ".join(steps(chosen, language)), None)
+    return [
+        ConditionalAdvice(when=_IF_IT_IS.to(language).format(either(items, language)), then=then)
+        for then, items in by_steps.items()
+    ]
+
+
+def _warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: Sequence[str]) -> list[str]:
+    """Returns the ids of the warnings that apply. Guesses with the same danger count together."""
+    totals = _totals(
+        (warning, probability)
+        for item, probability in odds
+        for warning in (*METHODS[item.method].warnings, *item.warnings)
+    )
+    likely = [warning for warning, total in totals.items() if total >= _LIKELY]
+    tagged = [warning.id for warning in WARNINGS.values() if set(warning.tags) & set(tags)]
+    return list(dict.fromkeys([*(method.warnings if method else ()), *likely, *tagged]))
+
+
+def _totals(shares: Iterable[tuple[str, float]]) -> dict[str, float]:
+    totals: dict[str, float] = defaultdict(float)
+    for key, share in shares:
+        totals[key] += share
+    return totals

@@ -1,0 +1,152 @@
+"""Loads and validates the rules and items from the TOML files in this folder, once, at import.
+
+An item has a method, which says how to dispose of it. A method belongs to the rule in whose file it is defined.
+Every text in the files is a pair: Korean, then English.
+"""
+
+import tomllib
+from collections.abc import Iterable, Iterator
+from datetime import date
+from pathlib import Path
+from typing import Annotated, Any, Literal, NamedTuple, TypeVar
+
+from pydantic import BaseModel, ConfigDict, Field
+
+from app.rules import RULE_NAMES
+
+Language = Literal["ko", "en"]
+LANGUAGES: tuple[Language, ...] = ("ko", "en")
+DEFAULT_LANGUAGE: Language = "ko"
+
+_FOLDER = Path(__file__).parent
+
+
+class Text(NamedTuple):
+    ko: Annotated[str, Field(min_length=1)]
+    en: Annotated[str, Field(min_length=1)]
+
+    def to(self, language: Language) -> str:
+        return self[LANGUAGES.index(language)]
+
+
+class _Entry(BaseModel):
+    model_config = ConfigDict(extra="forbid", frozen=True)
+
+    id: str
+    """The entry's key in its file."""
+
+
+class Source(_Entry):
+    """A page with which a rule was compared."""
+
+    title: Text
+    url: str
+    checked: date
+
+
+class Hazard(_Entry):
+    """A warning. Its text names the danger, so that it also makes sense when the item is only a guess."""
+
+    text: Text
+    tags: tuple[str, ...] = ()
+    """The situation tags that also trigger it."""
+
+
+class Case(_Entry):
+    """Advice that applies only under a condition."""
+
+    when: Text
+    then: Text
+
+
+class Method(_Entry):
+    """How to dispose of a group of items. Every step has to apply to every item of the group."""
+
+    rule: str
+    prepare: tuple[Text, ...] = ()
+    hand_in: tuple[Text, ...] = ()
+    """The final steps, if they differ from the rule's."""
+    cases: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+
+
+class Rule(_Entry):
+    """How one category of waste is collected."""
+
+    name: Text
+    description: Text
+    sources: tuple[str, ...] = ()
+    """A rule without sources is presented as unchecked."""
+    not_these: tuple[str, ...]
+    """Items of other rules that people often put here."""
+    ask_locally: tuple[Text, ...]
+    """What differs between municipalities."""
+    hand_in: tuple[Text, ...] = Field(min_length=1)
+    default_method: str
+    """The method for an unidentified item of this rule."""
+
+
+class Item(_Entry):
+    """A thing in a home. Clients may store its id, and events store its Korean name: keep both."""
+
+    method: str
+    name: Text
+    """The English name has the article that it needs in a sentence: "a kettle", but "scissors"."""
+    looks: tuple[str, ...] = ()
+    """English descriptions that the built-in model compares with photos. The default is the English name."""
+    also: tuple[str, ...] = ()
+    """More names that people search for, in either language."""
+    prior: Literal["high", "normal", "low"] = "normal"
+    """Use "high" for everyday waste, and "low" for an item that is often in the background or resembles many things."""
+    cases: tuple[str, ...] = ()
+    """Added to the method's cases."""
+    warnings: tuple[str, ...] = ()
+    """Added to the method's warnings."""
+
+    @property
+    def rule(self) -> str:
+        return METHODS[self.method].rule
+
+    def label(self, language: Language) -> str:
+        """Returns the name without an article, for headings and lists."""
+        return self.name.to(language).removeprefix("a ").removeprefix("an ")
+
+
+_E = TypeVar("_E", bound=_Entry)
+
+
+def _read(name: str | Path) -> dict[str, Any]:
+    return tomllib.loads((_FOLDER / name).read_text(encoding="utf-8"))
+
+
+def _entries(kind: type[_E], table: dict[str, Any], **shared: str) -> Iterator[_E]:
+    return (kind.model_validate({"id": key, **shared, **fields}) for key, fields in table.items())
+
+
+def _by_id(entries: Iterable[_E]) -> dict[str, _E]:
+    found: dict[str, _E] = {}
+    for entry in entries:
+        if found.setdefault(entry.id, entry) is not entry:
+            raise ValueError(f"{type(entry).__name__} {entry.id!r} is defined twice in {_FOLDER}: rename one of them")
+    return found
+
+
+def _load_rules() -> tuple[dict[str, Rule], dict[str, Method], dict[str, Case]]:
+    files = {name: _read(f"categories/{name}.toml") for name in RULE_NAMES}
+    methods: list[Method] = []
+    cases = list(_entries(Case, _read("cases.toml")))
+    for name, file in files.items():
+        methods += _entries(Method, file.pop("methods"), rule=name)
+        cases += _entries(Case, file.pop("cases", {}))
+    return _by_id(_entries(Rule, files)), _by_id(methods), _by_id(cases)
+
+
+SOURCES = _by_id(_entries(Source, _read("sources.toml")))
+WARNINGS = _by_id(_entries(Hazard, _read("warnings.toml")))
+RULES, METHODS, CASES = _load_rules()
+ITEMS = _by_id(
+    item
+    for room in sorted(_FOLDER.glob("items/*.toml"))
+    for method, table in _read(room).items()
+    for item in _entries(Item, table, method=method)
+)

@@ -1,0 +1,60 @@
+"""Composes the result of a scan from what the model saw and the rules."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from app import rules
+from app.rules.advice import Advice, Guess, advice_for_scan, summarize
+from app.rules.catalogue import ITEMS, RULES, Language, Text
+
+_UNSURE = Text("사진 속 물건이 무엇인지 확인하지 못했어요.", "The thing in the photo could not be identified.")
+_SORRY = Text(
+    "죄송해요, 사진만으로는 어떻게 버려야 하는지 알려 드리기 어려워요.",
+    "Sorry, I cannot tell from this photo how to dispose of it.",
+)
+_MAYBE = Text("가장 비슷해 보이는 것은 {}입니다.", "The closest matches are: {}.")
+_RETAKE = Text(
+    "물건이 잘 보이도록 밝은 곳에서 다시 찍어 주시거나 사는 곳의 분리배출 안내를 확인해 주세요.",
+    "Take another photo in good light, or check your district's recycling guide.",
+)
+_NOTHING_FOUND = Text("사진에서 버릴 물건을 찾지 못했어요.", "Nothing to dispose of was found in the photo.")
+_NO_WASTE = Text(
+    "이 사진에는 버릴 물건이 없는 것 같아요. 버리려는 물건 하나가 크게 보이도록 다시 찍어 주세요.",
+    "This photo does not seem to show any waste. Take a close photo of the one thing that you want to dispose of.",
+)
+_NAMED_GUESSES = 3
+
+
+def rule_of(classification: Mapping[str, Any]) -> str | None:
+    """Returns the name of the rule for a classification, or None if there is none."""
+    name = rules.rule_name(classification["major_category"], classification["middle_category"])
+    return name if name in RULES else None
+
+
+def advice_for(seen: Mapping[str, Any], language: Language) -> Advice:
+    """Returns the rules' advice for the output of the vision step."""
+    return advice_for_scan(
+        rule_of(seen["classification"]),
+        seen["classification"]["minor_category"],
+        guesses=[Guess(**guess) for guess in seen.get("guesses", ())],
+        tags=seen["situation_tags"],
+        language=language,
+    )
+
+
+def other_guesses(seen: Mapping[str, Any], advice: Advice, language: Language) -> list[dict[str, Any]]:
+    """Returns the guesses other than the identified item. Stored guesses may be of another release."""
+    return [
+        summarize(guess["item"], language).model_dump() | guess
+        for guess in seen.get("guesses", ())
+        if guess["item"] in ITEMS and guess["item"] != advice.item
+    ]
+
+
+def without_rule(seen: Mapping[str, Any], guesses: list[dict[str, Any]], language: Language) -> dict[str, Any]:
+    """Returns the wording for a scan to which no rule applies. The model is not asked, because it could only guess."""
+    if rules.NO_WASTE_TAG in seen["situation_tags"]:
+        return {"insufficiencies": [_NOTHING_FOUND.to(language)], "answer": _NO_WASTE.to(language)}
+    names = ", ".join(f"‘{guess['name']}’" for guess in guesses[:_NAMED_GUESSES])
+    sentences = [_SORRY.to(language), *([_MAYBE.to(language).format(names)] if names else []), _RETAKE.to(language)]
+    return {"insufficiencies": [_UNSURE.to(language)], "answer": " ".join(sentences)}
