@@ -22,7 +22,7 @@ _PROGRESS_SECONDS = 10
 
 def measure(checkout: Checkout, folder: Path, url: str | None) -> int:
     """The exit code is 1 where a scan has failed. Raises ``LabError``, after the table of what it has by then."""
-    known = {NO_WASTE, *(category(rule.stem) for rule in (checkout.root / "app" / "rules").glob("*.json"))}
+    known = {NO_WASTE, *(category(rule.stem) for rule in (checkout.root / "app" / "rules").glob("categories/*"))}
     labels = read_labels(folder, known)
     client = Client((url or _own_url(checkout)).rstrip("/"), os.environ.get("TOKEN", "").strip())
     counts: dict[str, Counter[str]] = defaultdict(Counter)
