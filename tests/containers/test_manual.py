@@ -69,7 +69,7 @@ def test_a_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
         page.open()
         page.ask(DATA / "real" / "cup.jpg")
         page.expect_answer()
-        assert page.find("#thing").inner_text() == "도자기 그릇"
+        assert page.find("#thing").inner_text() == "머그잔"
 
 
 def test_answers_to_labelled_photos_are_counted(run: Run, checkout: Path) -> None:
