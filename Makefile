@@ -183,7 +183,7 @@ OF_DJANGO := celery dj-database-url 'django<6' django-celery-beat flower gunicor
 EXTRA := import sys, tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"][sys.argv[1]], sep="\n")
 LOCK_FLAGS := --generate-hashes --no-header --no-emit-index-url --no-emit-find-links
 
-settings: $(VENV)/installed ## Write docs/settings.md, the table of all settings, from Pulumi.yaml
+settings: $(VENV)/installed ## Write docs/reference/settings.md, the table of all settings, from Pulumi.yaml
 	@$(RUN)/python -m infra.config.page
 
 vectors: $(VENV)/installed ## Write the vectors of the built-in model's prompts anew: make vectors [MODEL_WEIGHTS=dir]

@@ -1,5 +1,5 @@
 # One broker, one API pod, two workers: a cluster on one machine (kind, or a node labelled domain=data).
-# `eco2 setup --stack dev` adds images, secrets, checksums, and what depends on the cluster (docs/cluster.md).
+# `eco2 setup --stack dev` adds images, secrets, checksums, and what depends on the cluster (docs/how-to/production.md).
 config:
   eco2:rabbitmqReplicas: 1
   eco2:rabbitmqStorage: 10Gi

@@ -1,7 +1,7 @@
 # Three brokers on three data nodes, at least two pods of everything that answers users.
-# `eco2 setup --stack prod` adds images, secrets, checksums, and what depends on the cluster (docs/cluster.md). It asks
+# `eco2 setup --stack prod` adds images, secrets, checksums, and what depends on the cluster (docs/how-to/production.md). It asks
 # for an issuer of tokens, a certificate and backups, and switches on the users' limits and high availability.
-# Its first run replaces aws:region and awsClusterName by those of the cluster (docs/aws.md), or switches AWS off.
+# Its first run replaces aws:region and awsClusterName by those of the cluster (docs/how-to/aws.md), or switches AWS off.
 config:
   aws:region: ap-northeast-2
   eco2:awsClusterName: eco2-prod

@@ -13,7 +13,7 @@ runtime:
 config:
   # The provider, the same for every stack. A rotated password is written into its Secret in place: replaced, the Secret
   # would be missing for a moment. With enablePatchForce, the plugin (from 4.29 on) sets back a field that someone has
-  # changed by hand, when it updates that object; see docs/operations.md.
+  # changed by hand, when it updates that object; see docs/how-to/operations.md.
   kubernetes:enableSecretMutable:
     value: "true"
   kubernetes:enableConfigMapMutable:
@@ -32,7 +32,7 @@ config:
   rabbitmqImage:
     type: string
     default: rabbitmq:4.2.9-management
-    description: Image of the brokers; docs/versions.md says which versions brokers with data can move to
+    description: Image of the brokers; docs/how-to/upgrade.md says which versions brokers with data can move to
   redisImage:
     type: string
     default: redis:8.2.10
@@ -250,11 +250,11 @@ config:
   highAvailability:
     type: boolean
     default: false
-    description: Redis and PostgreSQL with replicas that take over, and at least two pods of each service; needs three nodes beside those of the brokers; docs/availability.md has the steps for a running stack
+    description: Redis and PostgreSQL with replicas that take over, and at least two pods of each service; needs three nodes beside those of the brokers; docs/how-to/high-availability.md has the steps for a running stack
   moveStores:
     type: string
     default: ""
-    description: For one update of a running stack, forward takes its data along into highAvailability and back returns to the single stores; docs/postgres.md has the steps
+    description: For one update of a running stack, forward takes its data along into highAvailability and back returns to the single stores; docs/how-to/high-availability.md has the steps
 
   # backups
   backupUrl:
@@ -514,11 +514,11 @@ config:
   apiLoadBalancerScheme:
     type: string
     default: ""
-    description: On AWS, internet-facing or internal; another scheme takes another load balancer, with another address (docs/aws.md). Empty to keep the scheme, or to take the controller's default
+    description: On AWS, internet-facing or internal; another scheme takes another load balancer, with another address (docs/how-to/aws.md). Empty to keep the scheme, or to take the controller's default
   apiLoadBalancerTargets:
     type: string
     default: ""
-    description: Set to ip to have the AWS Load Balancer Controller send clients straight to the gateway's pods, with readiness gates; a change keeps the address but interrupts traffic (docs/aws.md). Empty for the controller's default, which is the nodes
+    description: Set to ip to have the AWS Load Balancer Controller send clients straight to the gateway's pods, with readiness gates; a change keeps the address but interrupts traffic (docs/how-to/aws.md). Empty for the controller's default, which is the nodes
   apiServiceAnnotations:
     type: object
     default: {}
@@ -748,7 +748,7 @@ config:
   eventBus:
     type: string
     default: rabbitmq
-    description: What brings events to those who work on them, rabbitmq or kafka (docs/kafka.md)
+    description: What brings events to those who work on them, rabbitmq or kafka (docs/how-to/events.md)
   kafkaBootstrap:
     type: string
     default: ""
@@ -966,7 +966,7 @@ config:
   awsSubnetIds:
     type: string
     default: ""
-    description: Three or more private subnets with a way out, one in each zone, separated by commas; an update with other ones is refused (docs/aws.md)
+    description: Three or more private subnets with a way out, one in each zone, separated by commas; an update with other ones is refused (docs/how-to/aws.md)
   awsClusterSecurityGroupId:
     type: string
     default: ""
@@ -978,7 +978,7 @@ config:
   awsDataAmiType:
     type: string
     default: AL2023_x86_64_STANDARD
-    description: AMI type of the data nodes, for the processor of the instance type and of the images; an update with another one is refused (docs/aws.md)
+    description: AMI type of the data nodes, for the processor of the instance type and of the images; an update with another one is refused (docs/how-to/aws.md)
   awsDataDiskGib:
     type: integer
     default: 50
@@ -1006,7 +1006,7 @@ config:
   elasticacheTokenUpdate:
     type: string
     default: ""
-    description: How ElastiCache takes a new redisPassword, ROTATE beside the old one and then SET alone (docs/aws.md); empty changes nothing
+    description: How ElastiCache takes a new redisPassword, ROTATE beside the old one and then SET alone (docs/how-to/aws.md); empty changes nothing
   elasticacheNodeType:
     type: string
     default: ""

@@ -50,7 +50,7 @@ services:
       USER_SCANS_PER_DAY: ${USER_SCANS_PER_DAY:-0}
     depends_on: [rabbitmq, redis]
 
-  # What clients call. It believes the header X-User-ID unless it is told whose tokens are good (docs/gateway.md).
+  # What clients call. It believes the header X-User-ID unless it is told whose tokens are good (docs/how-to/authentication.md).
   gateway:
     <<: *service
     image: ${ENVOY_IMAGE:-envoyproxy/envoy:distroless-v1.40.2}
@@ -238,7 +238,7 @@ services:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD}
     volumes: ["postgres:/var/lib/postgresql/data"]
 
-  # The built-in model, or with MODEL=stand-in the stand-in for tests (docs/model.md).
+  # The built-in model, or with MODEL=stand-in the stand-in for tests (docs/how-to/models.md).
   model:
     <<: *service
     extends:
@@ -256,7 +256,7 @@ services:
       - files:/srv/lab:ro
     depends_on: *after-definitions
 
-  # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/kafka.md).
+  # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/how-to/events.md).
   kafka:
     <<: *service
     image: ${KAFKA_IMAGE:-apache/kafka:4.3.1}

@@ -1,4 +1,4 @@
-# Moves the pinned actions and the images of compose.yaml, whose tags Pulumi.yaml has to follow (docs/versions.md).
+# Moves the pinned actions and the images of compose.yaml, whose tags Pulumi.yaml has to follow (docs/how-to/upgrade.md).
 # The Python packages move by `make lock`, which writes the hashes.
 version: 2
 updates:
@@ -18,7 +18,7 @@ updates:
       interval: weekly
     cooldown:
       default-days: 7
-    # A new series of these changes the format of their data, so a person takes that step: see docs/versions.md.
+    # A new series of these changes the format of their data, so a person takes that step: see docs/how-to/upgrade.md.
     ignore:
       - dependency-name: rabbitmq
         update-types: ["version-update:semver-major", "version-update:semver-minor"]

@@ -1,4 +1,4 @@
-"""The built-in model: SigLIP 2 recognises the item on a photo, and its rule gives the answer (docs/model.md)."""
+"""The built-in model: SigLIP 2 recognises the item on a photo, and its rule gives the answer (docs/how-to/models.md)."""
 
 import os
 

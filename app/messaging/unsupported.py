@@ -1,6 +1,6 @@
 """What Celery can be asked for and this application does not do. Senders and workers refuse it by the same rules.
 
-docs/architecture.md has the list, and what stands in for each feature.
+docs/explanation/architecture.md has the list, and what stands in for each feature.
 """
 
 from collections.abc import Mapping, Sequence

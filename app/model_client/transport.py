@@ -1,7 +1,7 @@
 """POSTs from many threads to one server, each of which ends by the wall clock.
 
 A socket's own time-out bounds each read, so that a server which sends a byte a minute keeps its client for ever. Here
-what is left of the call's time bounds the next one. aiohttp could do the same, but takes more CPU (docs/profiles.md).
+what is left of the call's time bounds the next one. aiohttp could do the same, but takes more CPU (docs/explanation/performance.md).
 """
 
 import base64

@@ -49,7 +49,7 @@ class Aws(Group):
         if len(set(self.subnets)) < ZONES:
             raise SettingsError(
                 f"awsSubnetIds must be {ZONES} subnets or more, each in a zone of its own (got {self.subnet_ids!r}): "
-                "brokers in fewer zones lose their majority with one of them. docs/aws.md says more."
+                "brokers in fewer zones lose their majority with one of them. docs/how-to/aws.md says more."
             )
         check_id("awsClusterSecurityGroupId", self.cluster_security_group, "sg")
         if stores:
@@ -59,5 +59,5 @@ class Aws(Group):
 def check_id(name: str, value: str, prefix: str) -> None:
     if not re.fullmatch(rf"{prefix}-[0-9a-f]{{8,17}}", value):
         raise SettingsError(
-            f"{name} needs an identifier {prefix}-… (got {value!r}). docs/aws.md says where to read it."
+            f"{name} needs an identifier {prefix}-… (got {value!r}). docs/how-to/aws.md says where to read it."
         )

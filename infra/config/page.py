@@ -1,4 +1,4 @@
-"""Writes docs/settings.md, the table of all settings, from Pulumi.yaml: ``make settings``."""
+"""Writes docs/reference/settings.md, the table of all settings, from Pulumi.yaml: ``make settings``."""
 
 import json
 import re

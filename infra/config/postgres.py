@@ -56,7 +56,7 @@ def _check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgr
     """Raises ``SettingsError`` for a move or for backups that this stack cannot make."""
     if move.direction and move.is_forward != is_high:
         raise SettingsError(
-            f"moveStores {move.direction} needs highAvailability {str(move.is_forward).lower()}. docs/postgres.md has "
+            f"moveStores {move.direction} needs highAvailability {str(move.is_forward).lower()}. docs/how-to/high-availability.md has "
             "the steps of the move, and of the way back."
         )
     given = {"backupUrl": backups.url, "restoreUrl": backups.restore_url, "awsBackups": backups.by_aws}
@@ -66,7 +66,7 @@ def _check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgr
         if value and not is_high:
             raise SettingsError(
                 f"{key} needs highAvailability, because CloudNativePG makes and restores the backups. Set that as "
-                f"docs/postgres.md says, or unset {key} and use pg_dump (docs/recovery.md)."
+                f"docs/how-to/high-availability.md says, or unset {key} and use pg_dump (docs/how-to/backup-and-restore.md)."
             )
     if move.direction and backups.restore_url:
         raise SettingsError(

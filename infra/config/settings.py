@@ -96,7 +96,7 @@ OPEN_TO_ANYBODY = (
 )
 _WITHOUT_TLS = (
     "The load balancer takes tokens and photos in plain HTTP, which anybody on their way can read. Set "
-    "apiCertificateArn (on AWS) or gatewayTlsSecret; docs/cluster.md, HTTPS, has the steps."
+    "apiCertificateArn (on AWS) or gatewayTlsSecret; docs/how-to/production.md, HTTPS, has the steps."
 )
 _BESIDE_A_GATEWAY = (
     "Only the pods of gatewayNamespace may call the API, so its own load balancer leads nowhere. Set apiServiceType "
@@ -263,7 +263,7 @@ def _availability_warnings(settings: Settings) -> Iterator[str]:
     if single and settings.storage.protect_data and not settings.availability.high:
         yield (
             f"The stack has a single pod of {single}, so the death of one node is an outage. Set highAvailability; "
-            "docs/availability.md has the steps for a running stack."
+            "docs/how-to/high-availability.md has the steps for a running stack."
         )
     if settings.availability.high and settings.rabbitmq.replicas == 1:
         yield "No scan is answered while the node of the only broker is away. Set rabbitmqReplicas 3."

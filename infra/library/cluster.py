@@ -19,7 +19,7 @@ class Images:
     """Each needs a tag other than ``latest``, or a digest."""
 
     rabbitmq: str = "rabbitmq:4.2.9-management"
-    """Of the brokers. docs/versions.md says which versions brokers with data can move to."""
+    """Of the brokers. docs/how-to/upgrade.md says which versions brokers with data can move to."""
     redis: str = "redis:8.2.10"
     """Of Redis."""
     redis_exporter: str = "oliver006/redis_exporter:v1.69.0"

@@ -40,7 +40,7 @@ class Lab:
     def kill_redis(self) -> None:
         """Once its file has all that it has answered: with a slow disk, two seconds of it are in its memory alone.
 
-        docs/cluster.md tells of that limit.
+        docs/how-to/production.md tells of that limit.
         """
         processes, store = self.redis_processes(), self.redis()
 

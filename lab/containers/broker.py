@@ -1,4 +1,4 @@
-"""Takes the broker's data from one version of RabbitMQ to the next (docs/versions.md)."""
+"""Takes the broker's data from one version of RabbitMQ to the next (docs/how-to/upgrade.md)."""
 
 import re
 import sys
@@ -23,7 +23,7 @@ def check_data(compose: Compose) -> bool:
     data = "{}.{}".format(*max(flags)) if flags else ""
     rules = compose.checkout.root / "infra" / "library" / "rabbitmq" / "_versions.py"
     if refusal := run([sys.executable, "-I", rules, data, image]):
-        raise LabError(f"{refusal} Nothing was changed; see docs/versions.md")
+        raise LabError(f"{refusal} Nothing was changed; see docs/how-to/upgrade.md")
     return bool(data) and not (image.startswith(f"{data}.") and "khepri_db" in seen)
 
 

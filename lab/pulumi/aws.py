@@ -33,7 +33,7 @@ def refuse(what: str) -> NoReturn:
     """Say no to what a preview does not need."""
     raise RuntimeError(
         f"{what}: this is the lab's stand-in for Pulumi's AWS plugin, which takes part in previews and has no "
-        "account. Use the official Pulumi CLI, which installs the real plugin by itself (docs/aws.md)"
+        "account. Use the official Pulumi CLI, which installs the real plugin by itself (docs/how-to/aws.md)"
     )
 
 

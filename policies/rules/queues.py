@@ -162,7 +162,7 @@ def require_safe_dead_lettering(policy: Resource) -> Violations:
 
 @rule(
     remedy=TOPOLOGY,
-    archive_days=Setting(30, "days that an archive keeps a message, as docs/operations.md says"),
+    archive_days=Setting(30, "days that an archive keeps a message, as docs/how-to/operations.md says"),
 )
 def require_archives(stack: Stack, archive_days: int) -> Violations:
     """A dead-letter queue ends in its archive, which keeps messages for as long as is documented.

@@ -5,7 +5,7 @@ asked for, so that a slow minute of the machine is in one round of each at most.
 some figures only: those come first whose rounds the machine's host disturbed. Prints a line a figure, and writes
 .lab/bench.json: a list of {figure, value (the median), least, most, rounds, unit, goal, verdict, rivals, note,
 core_seconds, stolen, command, cores, commit, versions}. A goal is met if every round is within 1.05 times of it, and
-missed if every round is beyond 1.15 times. Without names, it measures the figures of docs/benchmarks.md and writes that
+missed if every round is beyond 1.15 times. Without names, it measures the figures of docs/reference/benchmarks.md and writes that
 page. Loads are bounded in count and time. The figures that need a lab take the one that is up, or bring one up and
 leave it. What rivals print goes to .lab/bench.log.
 """
@@ -50,7 +50,7 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
 }
 NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues")
 BY_DEFAULT = ("load", "steady", "rate", "chain-burst", "chain", "posts")
-"""Those of docs/benchmarks.md."""
+"""Those of docs/reference/benchmarks.md."""
 ONCE = ("workers", "cold-tools")
 """A quarter of an hour each, in which slow minutes are evened out."""
 ROUNDS = 3
@@ -96,7 +96,7 @@ def main() -> int:
     finally:
         sys.stdout.writelines(line(figure.result) + "\n" for figure in figures.values())
     if page.write([figure.entry("make bench") for figure in figures.values()]):
-        sys.stderr.write("wrote docs/benchmarks.md and docs/capacity.md\n")
+        sys.stderr.write("wrote docs/reference/benchmarks.md and docs/explanation/performance.md\n")
     return int(failed)
 
 

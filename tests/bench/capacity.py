@@ -1,4 +1,4 @@
-"""docs/capacity.md's model: what to run for so many scans a day.
+"""docs/explanation/performance.md's model: what to run for so many scans a day.
 
 The constants are figures of the bench: CPU seconds of a scan by component, on cores of the machine that measured them.
 """

@@ -1,4 +1,4 @@
-"""docs/benchmarks.md, and the table that docs/capacity.md computes, written from the results of one run."""
+"""docs/reference/benchmarks.md, and the table that docs/explanation/performance.md computes, written from the results of one run."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence

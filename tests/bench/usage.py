@@ -94,7 +94,7 @@ STACK, CLIENTS, MACHINE = "all pods", "the clients", "the whole machine"
 
 
 def load() -> Iterator[Figure]:
-    """The CPU of one scan, by component: what docs/capacity.md computes with. What the idle stack takes is left out."""
+    """The CPU of one scan, by component: what docs/explanation/performance.md computes with. What the idle stack takes is left out."""
     values = in_turns({OURS: scan_ms})
     note = f"{LOAD_PER_SECOND} scans/s with picture addresses"
     for component, by_contender in values.items():

@@ -87,7 +87,7 @@ def test_what_is_rendered_and_applied_by_hand_completes_a_photo(
     (tree / "secrets.env").write_text("".join(f"{name}={value}\n" for name, value in passwords.items()))
     fill_in, *commands = re.findall(r"(?m)^\$ (.*?)(?: +#.*)?$", (tree / "README.md").read_text())
     assert "secrets.env.example" in fill_in
-    assert commands == ["sh create-secrets.sh secrets.env", "sh apply.sh"], "docs/gitops.md says so"
+    assert commands == ["sh create-secrets.sh secrets.env", "sh apply.sh"], "docs/how-to/ci-and-gitops.md says so"
     for command in commands:
         shell("bash", "-c", command, cwd=tree)
 

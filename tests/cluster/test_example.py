@@ -1,4 +1,4 @@
-"""The installed package runs an ordinary Celery project in the lab, as docs/package.md has it."""
+"""The installed package runs an ordinary Celery project in the lab, as docs/how-to/install.md has it."""
 
 import json
 import math

@@ -38,7 +38,7 @@ def test_a_broker_becomes_three_and_every_queued_message_is_still_there(
     assert {decoded(message) for message in broker.messages(QUEUE)} == bodies
     broker.purge(QUEUE)
 
-    # As docs/operations.md says: leaders stay where they were, until somebody asks for their balance.
+    # As docs/how-to/operations.md says: leaders stay where they were, until somebody asks for their balance.
     reader("kubectl -n rabbitmq exec eco2-rabbitmq-server-0 -- rabbitmq-queues rebalance quorum")
     wait_for("leaders on every broker", lambda: len(leaders(broker)) == GROUP_SIZE, 30)
 

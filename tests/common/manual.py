@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from tests.common.clients import ROOT
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
 _BLOCK = re.compile(r"(?ms)^```\w*\n(.*?)^```$")
 _PROMPT = re.compile(r"(?m)^\$ (.+?)(?:\s+#\s.*)?$")

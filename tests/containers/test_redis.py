@@ -78,7 +78,7 @@ def wait_until_answered(model: Model) -> None:
 def kill_redis(application: Application) -> None:
     """Once its file has all that it has answered: with a slow disk, two seconds of it are in its memory alone.
 
-    docs/cluster.md tells of that limit.
+    docs/how-to/production.md tells of that limit.
     """
     processes = application.processes("redis")
     with application.redis() as store:

@@ -124,7 +124,7 @@ def test_the_first_update_of_a_released_stack_keeps_its_group(stack: Stack) -> N
 
 
 def test_a_group_that_was_emptied_and_deleted_is_made_anew_and_a_stack_can_be_destroyed(stack: Stack) -> None:
-    """As docs/aws.md says."""
+    """As docs/how-to/aws.md says."""
     stack.run(UP)
     (name,) = stack.groups()
     (stack.folder_of_groups / name).unlink()

@@ -1,4 +1,4 @@
-"""The table of docs/versions.md says what the code does."""
+"""The table of docs/how-to/upgrade.md says what the code does."""
 
 import re
 

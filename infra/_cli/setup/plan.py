@@ -110,7 +110,7 @@ class Plan:
         if stack.is_deployed and key.removeprefix("eco2:") in _FIXED:
             return (
                 f"{flag}: the stack is deployed with {key} {stack.get(key)!r}, and another value can delete data. "
-                f"Read what docs/settings.md says of it. If you mean it, run: {command}"
+                f"Read what docs/reference/settings.md says of it. If you mean it, run: {command}"
             )
         create = "" if stack.exists else f"pulumi stack init {shlex.quote(stack.name)} && "
         has = "a secret" if stack.is_secret(key) else repr(stack.get(key))

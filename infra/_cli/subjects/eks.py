@@ -53,7 +53,7 @@ def _auto_mode(stack: Stack) -> Iterator[Finding]:
         text = (
             "The cluster uses EKS Auto Mode, which the stack's AWS resources do not support: the brokers' node group "
             "needs add-ons that Auto Mode leaves out, and Auto Mode's nodes cannot mount volumes of the stack's EBS "
-            "driver. Use a cluster without Auto Mode (docs/aws.md)."
+            "driver. Use a cluster without Auto Mode (docs/how-to/aws.md)."
         )
         if stack.resources:
             yield (warning if stack.is_deployed else failed)("aws", text)

@@ -87,7 +87,7 @@ def _backups(stack: Stack, *, has_own_postgres: bool) -> Iterator[Finding]:
     if stack.has("backupUrl") or stack.is_on("awsBackups"):
         yield ok("backups", f"PostgreSQL is backed up to {stack.get('backupUrl') or 'a bucket of the stack'}.")
     elif can_use_aws_backups(stack):
-        text += " The stack can create a bucket and a role for them: read docs/aws.md#backups first."
+        text += " The stack can create a bucket and a role for them: read docs/how-to/aws.md#backups first."
         yield warning("backups", text, command=set_command(stack.name, "awsBackups", "true"))
     elif has_own_postgres:
         command = f"eco2 setup --stack {stack.name} --backup-url s3://BUCKET/PATH"
@@ -103,7 +103,7 @@ def check_availability(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     elif is_autopilot(cluster):
         yield warning(subject, f"{text} GKE Autopilot rejects the pods of eco2:highAvailability.")
     elif stack.is_deployed:
-        yield warning(subject, f"{text} docs/availability.md has the steps for a running stack.")
+        yield warning(subject, f"{text} docs/how-to/high-availability.md has the steps for a running stack.")
     elif (nodes := len(other_nodes(stack, cluster))) < REPLICAS_OF_STORES and not adds_nodes(cluster):
         yield warning(subject, f"{text} It takes {REPLICAS_OF_STORES} nodes for the stores; the cluster has {nodes}.")
     else:

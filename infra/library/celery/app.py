@@ -53,7 +53,7 @@ class Publisher:
 
 
 class CeleryApp(pulumi.ComponentResource):
-    """Runs a Celery app from an image that has no code of this project. docs/celery.md describes each argument.
+    """Runs a Celery app from an image that has no code of this project. docs/how-to/celery.md describes each argument.
 
     An update runs the migration, then replaces the workers, then everything else. Ready when all pods are.
     """

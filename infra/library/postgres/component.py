@@ -245,5 +245,5 @@ def _check_restore(old: Inputs, new: Inputs) -> None:
     if wanted and wanted != _spec.restored_from(old["spec"]):
         raise SettingsError(
             f"The database {new['metadata']['name']} exists, so nothing would be restored from {wanted[0]}. Restore "
-            "into a new stack, and take the setting out of this one. See docs/postgres.md."
+            "into a new stack, and take the setting out of this one. See docs/how-to/high-availability.md."
         )

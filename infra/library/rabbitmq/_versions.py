@@ -1,4 +1,4 @@
-"""Which versions of RabbitMQ can run the stack, and which can open the data of another (docs/versions.md).
+"""Which versions of RabbitMQ can run the stack, and which can open the data of another (docs/how-to/upgrade.md).
 
     python infra/library/rabbitmq/_versions.py OLD NEW
 

@@ -185,7 +185,7 @@ def _check_step(update: pulumi.ResourceHookArgs) -> None:
 
 def _check_images(old: str, new: str) -> None:
     if refusal := _rabbitmq_versions.refusal(_rabbitmq_versions.of_image(old), _rabbitmq_versions.of_image(new)):
-        raise SettingsError(f"rabbitmqImage {new!r} is refused. {refusal} See docs/versions.md.")
+        raise SettingsError(f"rabbitmqImage {new!r} is refused. {refusal} See docs/how-to/upgrade.md.")
 
 
 def amqp_port(settings: BrokerSettings) -> int:

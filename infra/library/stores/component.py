@@ -23,7 +23,7 @@ _LEAST_MEMORY = "64Mi"
 
 
 class Redis(Store):
-    """A Redis that keeps its data, in a closed namespace of its own. docs/redis.md says what it survives.
+    """A Redis that keeps its data, in a closed namespace of its own. docs/how-to/high-availability.md says what it survives.
 
     Ready when every server is. What uses it has to depend on this component.
     """

@@ -1,4 +1,4 @@
-"""Three Redis servers and three Sentinels, which replace a primary that is lost. docs/redis.md says how.
+"""Three Redis servers and three Sentinels, which replace a primary that is lost. docs/how-to/high-availability.md says how.
 
 The servers' StatefulSet has the name, the selector and the claims of a single Redis, so one becomes the other in place.
 """

@@ -19,11 +19,11 @@ SINGLE, FORWARD, REPLICATED, BACK = "", "forward", "replicated", "back"
 
 _NOT_MOVED = (
     "This stack has single stores, and highAvailability alone would start an empty database beside the full one. To "
-    "take the data along, use: pulumi config set eco2:moveStores forward. See docs/postgres.md."
+    "take the data along, use: pulumi config set eco2:moveStores forward. See docs/how-to/high-availability.md."
 )
 _NOT_BACK = (
     "This stack's data are in replicated stores, and a single store would be empty or stale. Set highAvailability "
-    "true again, or take the way back of docs/postgres.md (moveStores back)."
+    "true again, or take the way back of docs/how-to/high-availability.md (moveStores back)."
 )
 _MOVED = "This stack's stores are replicated already. Use: pulumi config rm eco2:moveStores"
 _UNFINISHED = (

@@ -1,4 +1,4 @@
-"""An ordinary Celery app. As a publisher it has the lines that docs/celery.md asks for; as a worker it has none."""
+"""An ordinary Celery app. As a publisher it has the lines that docs/how-to/celery.md asks for; as a worker it has none."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""docs/api.md: its examples are sent to the API, and its tables have the words of the OpenAPI document."""
+"""docs/reference/api.md: its examples are sent to the API, and its tables have the words of the OpenAPI document."""
 
 import ast
 import json

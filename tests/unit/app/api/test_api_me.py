@@ -1,4 +1,4 @@
-"""A user's own page. Its usual answer is in docs/api.md."""
+"""A user's own page. Its usual answer is in docs/reference/api.md."""
 
 import grpc
 import pytest

@@ -314,7 +314,7 @@ def environment(stack: Recording, service: str) -> dict[str, str]:
         ({**STORES, "postgresPassword": "a" * 129}, "postgresPassword must have 128 characters or fewer"),
         ({"awsSubnetIds": "subnet-0000000a,subnet-0000000b"}, "3 subnets or more"),
         ({"awsSubnetIds": "subnet-0000000a,subnet-0000000a,subnet-0000000b"}, "3 subnets or more"),
-        ({"awsSubnetIds": ""}, r"3 subnets or more.*docs/aws.md"),
+        ({"awsSubnetIds": ""}, r"3 subnets or more.*docs/how-to/aws.md"),
         ({"awsSubnetIds": "10.0.0.0/24"}, "awsSubnetIds needs an identifier subnet-"),
         ({"awsClusterSecurityGroupId": ""}, "awsClusterSecurityGroupId needs an identifier sg-"),
         ({"awsDataDiskGib": 8}, "20 or more"),

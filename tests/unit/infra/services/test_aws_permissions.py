@@ -107,7 +107,7 @@ def test_it_gives_roles_the_stacks_policies_and_no_other(stores: Recording) -> N
 
 @pytest.mark.parametrize("action", ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "kms:Decrypt"])
 def test_it_covers_the_state_and_its_secrets(action: str) -> None:
-    """They are in AWS as well, with the backend that docs/pull-requests.md asks for."""
+    """They are in AWS as well, with the backend that docs/how-to/ci-and-gitops.md asks for."""
     assert allowing(action)
 
 
