@@ -59,7 +59,7 @@ def create_secret(shell: Shell, made: Certificate) -> None:
 
 
 def take_back(shell: Shell) -> None:
-    """As docs/how-to/production.md says: the operator writes these fields as well, so that Pulumi alone cannot take them away."""
+    """Follows docs/how-to/production.md. The operator also owns these fields, so Pulumi cannot remove them."""
     patch = (
         "kubectl -n rabbitmq patch rabbitmqcluster eco2-rabbitmq --type=json"
         """ -p '[{"op":"remove","path":"/spec/tls"},{"op":"remove","path":"/spec/override/service"}]'"""

@@ -61,6 +61,7 @@ NOT_HERE = {
     ),
     r"sh /etc/redis/server\.sh ": "it is typed in a server's container; test_redis_roles.py runs it there",
     r"pulumi refresh$": "it follows the deletion of a whole cluster, with which the lab also deletes its state",
+    r"kind (create|delete) cluster$": "kind downloads its node image, and the tests reach no image registry",
     r"pulumi login --local$": "it would change the login of this machine's user; tests set PULUMI_BACKEND_URL",
     r"eco2 setup( --stack \w+)?$": "it asks questions; test_own_cluster.py answers them with flags",
     r"python3 -m venv ": "`make` has made the environment that the tests run in",

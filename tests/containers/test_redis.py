@@ -78,7 +78,7 @@ def wait_until_answered(model: Model) -> None:
 def kill_redis(application: Application) -> None:
     """Once its file has all that it has answered: with a slow disk, two seconds of it are in its memory alone.
 
-    docs/how-to/production.md tells of that limit.
+    docs/reference/limits.md describes that limit.
     """
     processes = application.processes("redis")
     with application.redis() as store:

@@ -1,4 +1,4 @@
-"""The table of docs/how-to/upgrade.md says what the code does."""
+"""The table of docs/reference/versions.md matches the code."""
 
 import re
 
@@ -67,7 +67,8 @@ def test_the_table_has_the_defaults_and_what_the_lab_runs() -> None:
         "metrics-server": ("", compiled("sigs.k8s.io/metrics-server", "optional-tools/metrics-server")),
         "SeaweedFS, in place of S3": ("", SEAWEEDFS.version),
     }
-    table = (ROOT / "docs" / "versions.md").read_text().split("|---|---|---|---|\n")[1].partition("\n\n")[0]
+    page = (ROOT / "docs" / "reference" / "versions.md").read_text()
+    table = page.split("|---|---|---|---|\n")[1].partition("\n\n")[0]
     rows = [[cell.strip() for cell in line.split("|")[1:]] for line in table.splitlines()]
     assert {row[0]: (row[1], row[2]) for row in rows} == wanted
 

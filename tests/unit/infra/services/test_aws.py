@@ -197,7 +197,7 @@ def test_an_images_tag_never_changes_its_meaning_and_is_looked_into(prod: Record
 
 
 def test_the_page_says_how_to_destroy_a_registry_that_holds_images() -> None:
-    section = (ROOT / "docs" / "aws.md").read_text().partition("## Destroy")[2].partition("\n## ")[0]
+    section = (ROOT / "docs" / "how-to" / "aws.md").read_text().partition("## Destroy")[2].partition("\n## ")[0]
     assert "aws ecr delete-repository --repository-name eco2-app --force" in section
 
 
