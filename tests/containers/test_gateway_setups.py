@@ -104,7 +104,8 @@ ACCESS_TOKENS: dict[str, Json] = {
 
 def settings_in_manual(provider: str) -> list[str]:
     """Issuer, address of the keys, audience, and its claim."""
-    [row] = re.findall(rf"(?m)^\| {provider} \| (`.*)$", (ROOT / "docs" / "gateway.md").read_text())
+    page = (ROOT / "docs" / "how-to" / "authentication.md").read_text()
+    [row] = re.findall(rf"(?m)^ *\| {provider} \| (`.*)$", page)
     return re.findall(r"`([^`]+)`", row)
 
 
