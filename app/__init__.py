@@ -1,4 +1,4 @@
-"""The application. Each of its programs is the first process of a container."""
+"""The Eco² application. Each of its programs runs as PID 1 of a container."""
 
 import gc
 import os
@@ -30,6 +30,6 @@ def _postpone_gc() -> None:
 
 if os.getpid() == 1:
     _postpone_gc()
-    # The kernel drops every signal that a first process has no handler for. Programs set their own some seconds after
-    # their start: till then a container that is told to end would be killed after its whole grace period.
+    # The kernel ignores signals for which PID 1 has no handler, and programs install theirs only seconds after they
+    # start. Without this handler, a container that is stopped early would wait out its whole grace period.
     signal.signal(signal.SIGTERM, lambda number, _frame: os._exit(128 + number))

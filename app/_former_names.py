@@ -1,7 +1,7 @@
-"""The modules of ``app``, ``infra`` and ``lab`` by the names that releases had for them, also for ``python -m``.
+"""Keeps the released module names of ``app``, ``infra`` and ``lab`` working, for imports and for ``python -m``.
 
-It lies in ``app`` because the images hold that folder alone. ``infra`` and ``lab`` load it by its path: the name
-``app`` may be a user's own package.
+This module is in ``app`` because the images contain only that folder. ``infra`` and ``lab`` load it by path, because
+``app`` may be the name of a user's own package.
 """
 
 import sys
@@ -105,9 +105,11 @@ MOVED = {
         "pulumi.policy_pack": "pulumi.plugin",
     },
 }
-"""For each former module, those that hold its names, with blanks between them. Where two of them have the same name,
-the later one counts, and ``python -m`` runs the last. A former package has none. A name that begins with ``infra.``
-is in that package."""
+"""Maps each former module to a space-separated list of the modules that now define its names.
+
+If two of them define the same name, the later one wins. ``python -m`` runs the last one. A former package has an empty
+list. Names that start with ``infra.`` are absolute.
+"""
 
 
 class _FormerNames:
@@ -135,7 +137,10 @@ class _FormerNames:
         return compile(f"import runpy; runpy.run_module({last!r}, None, '__main__', alter_sys=True)", name, "exec")
 
     def _parts(self, name: str) -> list[str] | None:
-        """The package may have an alias, with or without ``eco2.`` (eco2/_top_level.py)."""
+        """Returns the modules that replace ``name``, or None if it is not a former name.
+
+        The package may be imported under an alias, with or without ``eco2.`` (eco2/_top_level.py).
+        """
         own = self._package.__name__
         short = own.removeprefix("eco2.")
         for called in (short, f"eco2.{short}"):
@@ -151,5 +156,5 @@ class _FormerNames:
 
 
 def install(package: str) -> None:
-    """First among the finders: ``lab/tools`` is a folder too, which Python would take for a package."""
+    """Installs the finder ahead of all others. Otherwise, Python would import the folder ``lab/tools`` as a package."""
     sys.meta_path.insert(0, _FormerNames(sys.modules[package]))

@@ -1,4 +1,4 @@
-"""Which addresses that users give may be public. Nothing is fetched or resolved here."""
+"""Checks that user-supplied URLs do not point to private networks. This module makes no requests or DNS lookups."""
 
 import ipaddress
 import re
@@ -14,30 +14,30 @@ _HTTPS = re.compile("https://[^/]", re.IGNORECASE)
 _PRIVATE_ENDINGS = frozenset(
     ("localhost", "localdomain", "local", "internal", "intranet", "private", "corp", "home", "lan", "svc", "arpa")
 )
-"""Last labels of names that mean something only inside of a network (of a Kubernetes cluster, of a home)."""
+"""Top-level domains that resolve only inside a private network, such as a Kubernetes cluster or a home."""
 
 _LEADING_TO_IPV4 = (ipaddress.ip_network("64:ff9b::/96"), ipaddress.ip_network("2002::/16"))
-"""NAT64 and 6to4: each of these addresses stands for one of IPv4, which may be private."""
+"""The NAT64 and 6to4 ranges. Each of their addresses maps to an IPv4 address, which may be private."""
 
 WEBHOOK_PORT = 443
-"""The one that the network's policy is open for."""
+"""The only port that the NetworkPolicy allows for webhooks."""
 
 
 class AddressRefused(ValueError):
-    """Says why, as the end of a sentence that begins with the address."""
+    """The URL is not allowed. The message completes a sentence whose subject is the URL."""
 
 
 def check_url(url: str, private: Collection[Network] = ()) -> HttpUrl:
-    """Raises ``AddressRefused`` unless ``url`` is a https address of a host that may be public.
+    """Raises ``AddressRefused`` unless ``url`` is an HTTPS URL whose host may be public.
 
-    Where some ``private`` ranges are fine, so is each name: what it stands for is seen when it is resolved.
+    If any ``private`` ranges are allowed, every hostname passes. Its addresses are checked when it is resolved.
     """
     if _FORBIDDEN.search(url):
         raise AddressRefused("holds spaces, control characters or backslashes")
     if not _HTTPS.match(url):
         raise AddressRefused("does not begin with https:// and a host")
     try:
-        # It writes a host as resolvers understand it: 0x7f.1 becomes 127.0.0.1.
+        # HttpUrl normalises the host the way resolvers read it: 0x7f.1 becomes 127.0.0.1.
         parts = HttpUrl(url)
     except ValidationError as error:
         raise AddressRefused("is not a URL") from error
@@ -54,12 +54,12 @@ def check_url(url: str, private: Collection[Network] = ()) -> HttpUrl:
 
 
 def read_networks(text: str) -> tuple[Network, ...]:
-    """Ranges of addresses, separated by commas. Raises ``ValueError``."""
+    """Parses comma-separated CIDR ranges. Raises ``ValueError``."""
     return tuple(ipaddress.ip_network(part.strip()) for part in text.split(",") if part.strip())
 
 
 def check_receiver(url: str, private: Collection[Network]) -> str:
-    """The address as it was judged. Raises ``AddressRefused`` for one to which no webhook is sent."""
+    """Returns the normalised URL of a webhook receiver. Raises ``AddressRefused`` if it is not allowed."""
     judged = check_url(url, private)
     if judged.port != WEBHOOK_PORT:
         raise AddressRefused(f"has another port than {WEBHOOK_PORT}")
@@ -72,7 +72,7 @@ def is_public(address: Address) -> bool:
 
 
 def is_allowed(address: Address, private: Collection[Network]) -> bool:
-    """Whether it is public, or in one of these ranges."""
+    """Returns whether the address is public or in one of the ``private`` ranges."""
     return is_public(address) or any(address in network for network in private)
 
 

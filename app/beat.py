@@ -1,7 +1,7 @@
-"""celery-beat: ``python -m app.beat``. It sends one task, every few minutes: dead letters are to be tried again.
+"""celery-beat (``python -m app.beat``), which schedules the replay of dead letters every few minutes.
 
-The message carries no expiry, which workers do not take (app/messaging/unsupported.py): what has piled up while no
-worker was there does nothing, because the task itself takes a lock.
+The message has no expiry, because workers reject that option (app/messaging/unsupported.py). Messages that pile up
+while no worker is running are harmless, because the task takes a lock.
 """
 
 import sys
@@ -21,10 +21,10 @@ _LONGEST_SLEEP_SECONDS = 5
 
 
 def reporting_scheduler(health: LoopHealth) -> type[PersistentScheduler]:
-    """A scheduler class that beats ``health`` in each of its rounds, whether or not the broker is there."""
+    """Returns a scheduler class that updates ``health`` on every tick, even while the broker is unavailable."""
 
     class ReportingScheduler(PersistentScheduler):
-        # Celery would wait here for the broker, for ever. Each publish takes a connection from the pool.
+        # Celery's own producer would wait forever for the broker. Each publish uses a pooled connection instead.
         producer = None
 
         def tick(self, *args: Any, **kwargs: Any) -> Any:
@@ -35,12 +35,12 @@ def reporting_scheduler(health: LoopHealth) -> type[PersistentScheduler]:
 
 
 def schedule(replay_seconds: int) -> dict[str, Any]:
-    """Celery's ``beat_schedule``."""
+    """Returns Celery's ``beat_schedule``."""
     return {"replay-dead-letters": {"task": topology.REPLAY_TASK.name, "schedule": replay_seconds}}
 
 
 def main(**overrides: Any) -> int:
-    """Runs until SIGTERM. ``overrides`` are settings that win over the environment."""
+    """Runs until SIGTERM. ``overrides`` take precedence over settings from the environment."""
     settings = BeatSettings(**overrides)
     configure_logging(settings.log_level)
     _dns.install()

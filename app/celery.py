@@ -1,7 +1,7 @@
 """The application that ``celery -A app`` finds, and that scripts import to send tasks.
 
-It reads the environment when it is first used. Its ``worker`` and ``beat`` are the programs ``python -m app.worker``
-and ``python -m app.beat``, with options of the command in place of some variables.
+It reads the environment on first use. Its ``worker`` and ``beat`` commands run the same programs as ``python -m
+app.worker`` and ``python -m app.beat``. Command-line options override the corresponding variables.
 """
 
 import os
@@ -33,7 +33,7 @@ _SET_BY_CELERY = {"deprecated_settings", "worker_disable_prefetch"}
 
 
 class NoResults(DisabledBackend):  # type: ignore[misc]
-    """Celery's own would advise to configure a backend, in which workers would store nothing."""
+    """Rejects requests for results. Celery's own error suggests configuring a backend, which would stay empty."""
 
     def _refuse(self, *_: Any, **__: Any) -> NoReturn:
         raise Unsupported(NO_RESULTS)
@@ -42,7 +42,7 @@ class NoResults(DisabledBackend):  # type: ignore[misc]
 
 
 class Application(ConfirmingCelery):
-    """Knows all tasks of the topology, and sends them as the broker's user of the environment."""
+    """Registers all tasks of the topology, and sends them as the RabbitMQ user that the environment configures."""
 
     backend_cls = f"{__name__}:NoResults"
 
@@ -67,7 +67,7 @@ class Application(ConfirmingCelery):
         self.add_defaults(configuration(self.settings))
 
     def Worker(self, **_: Any) -> SimpleNamespace:
-        """What the command starts. A sender does not import the workers' code."""
+        """Returns the object that ``celery worker`` starts. The local import keeps worker code out of senders."""
         from app.worker.kinds import choose
 
         options = self._options()

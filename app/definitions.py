@@ -1,11 +1,11 @@
-"""The message topology as RabbitMQ's own definitions, for brokers on which no operator declares it.
+"""Prints the message topology as RabbitMQ definitions, for brokers that no operator manages.
 
     python -m app.definitions > definitions.json
 
-The broker loads the file at its start (``load_definitions`` in rabbitmq.conf) or by ``rabbitmqctl import_definitions``.
-It has a user for each service. Their passwords come from the environment: RABBITMQ_PASSWORD_SCAN_API for scan-api, and
-so on; RABBITMQ_PASSWORD_ADMINISTRATOR makes a user "administrator" as well. The file holds no password, only salted
-hashes. A user without one cannot log in until ``rabbitmqctl change_password`` gives it one.
+Load the file at broker startup (``load_definitions`` in rabbitmq.conf) or with ``rabbitmqctl import_definitions``. It
+defines one user per service. Passwords come from the environment, such as RABBITMQ_PASSWORD_SCAN_API for scan-api. Set
+RABBITMQ_PASSWORD_ADMINISTRATOR to add the user "administrator". The file contains only salted password hashes. A user
+without a password cannot log in until you run ``rabbitmqctl change_password``.
 """
 
 import argparse
@@ -28,7 +28,7 @@ Json = dict[str, Any]
 
 
 def definitions(passwords: Mapping[str, str]) -> Json:
-    """What ``rabbitmqctl export_definitions`` would write. ``passwords`` go by the name of their user."""
+    """Returns definitions in the format of ``rabbitmqctl export_definitions``. ``passwords`` is keyed by user name."""
     rights = {service.name: (service.configure, service.write, service.read) for service in topology.SERVICES}
     if ADMINISTRATOR in passwords:
         rights[ADMINISTRATOR] = (".*", ".*", ".*")
@@ -66,12 +66,12 @@ def definitions(passwords: Mapping[str, str]) -> Json:
 
 
 def password_variable(user: str) -> str:
-    """The environment variable that has a user's password."""
+    """Returns the name of the environment variable with the user's password."""
     return f"RABBITMQ_PASSWORD_{user.upper().replace('-', '_')}"
 
 
 def password_hash(password: str, salt: bytes) -> str:
-    """As RabbitMQ stores it."""
+    """Hashes a password in RabbitMQ's format."""
     return base64.b64encode(salt + hashlib.sha256(salt + password.encode()).digest()).decode()
 
 
@@ -89,7 +89,7 @@ def _user(name: str, password: str | None) -> Json:
 
 
 def main() -> int:
-    """Print the definitions; tell on stderr whom nobody has given a password."""
+    """Prints the definitions, and warns on stderr about users without a password."""
     argparse.ArgumentParser(
         prog="python -m app.definitions", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     ).parse_args()

@@ -1,4 +1,4 @@
-"""A request's refusal. It is not in ``api`` because the built-in model raises it too, without FastAPI."""
+"""The exception that rejects a request. It is outside ``api`` because the built-in model raises it without FastAPI."""
 
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -15,7 +15,7 @@ class FieldError(BaseModel):
 
 @dataclass(eq=False)
 class Problem(Exception):
-    """Ends a request with a problem document. ``name`` ends its type, ``cause`` tells its kinds apart."""
+    """Ends a request with a problem document. ``name`` is the suffix of its type, and ``cause`` refines that type."""
 
     status: HTTPStatus
     name: str

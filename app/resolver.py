@@ -1,8 +1,7 @@
-"""Connections to hosts that users name.
+"""Prevents connections to private addresses through user-supplied hostnames.
 
-A name can lead to another address each time that it is resolved. So the addresses are judged between the name's
-resolution and the connection, which is made to one of them. A host that is an address is not resolved:
-``addresses.check_url`` judges that.
+A hostname can resolve differently each time (DNS rebinding). The addresses are therefore checked after the lookup, and
+the connection uses one of the checked addresses. IP literals are not resolved, so ``addresses.check_url`` checks them.
 """
 
 import asyncio
@@ -19,7 +18,7 @@ from app.addresses import AddressRefused, Network, is_allowed
 
 
 def public_connector() -> TCPConnector:
-    """Requests through it raise ``AddressRefused`` for a name that leads into a private network."""
+    """Returns a connector that raises ``AddressRefused`` if a hostname resolves to a private address."""
     return TCPConnector(resolver=_JudgingResolver(), use_dns_cache=False)
 
 
@@ -31,7 +30,7 @@ class _JudgingResolver(ThreadedResolver):
 
 
 class PublicLoop(asyncio.SelectorEventLoop):
-    """Its connections raise ``AddressRefused`` for a name that leads into other private ranges than these."""
+    """An event loop that raises ``AddressRefused`` if a hostname resolves to a private address outside ``private``."""
 
     def __init__(self, private: Collection[Network]) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""The environment of the app's containers, read once per process. No secret has a default."""
+"""The environment variables of the application's containers, read once per process. No secret has a default value."""
 
 import re
 import string
@@ -23,7 +23,7 @@ from app.topology import VHOST
 Port = Annotated[int, Field(ge=1, le=65535)]
 
 _WRAPPING = string.whitespace + "\ufeff\u200b\u00a0\u3000\"'“”‘’"
-"""What files, shells and clipboards leave around a value."""
+"""Characters that files, shells and clipboards tend to leave around a value."""
 
 
 def _trimmed(value: object) -> object:
@@ -38,7 +38,7 @@ def _fit_for_a_header(key: SecretStr) -> SecretStr:
 
 
 def _addresses(text: str) -> list[tuple[str, int]]:
-    """Of ``host:port,host:port``. An IPv6 address stands in brackets."""
+    """Parses ``host:port,host:port``. An IPv6 address must be in brackets."""
     addresses = []
     for entry in text.split(",") if text.strip() else ():
         found = re.fullmatch(r"(?:([\w.-]+)|\[([\da-fA-F:.]+)\]):(\d{1,5})", entry.strip(), re.ASCII)
@@ -52,31 +52,31 @@ ModelName = Annotated[str, BeforeValidator(_trimmed)]
 
 
 class Environment(BaseSettings):
-    """The base of all settings. An error names the variable, and shows no value: there are secrets among them."""
+    """The base class of all settings. Errors name the variable but never show its value, which may be a secret."""
 
     # A process uses one of these classes, so the validators of the others are never built.
     model_config = SettingsConfigDict(hide_input_in_errors=True, defer_build=True)
 
 
 class EventBus(StrEnum):
-    """What brings events to those who work on them."""
+    """The system that delivers events to their consumers."""
 
     RABBITMQ = "rabbitmq"
-    """reward-worker publishes them. What users see of themselves is written along with them."""
+    """reward-worker publishes the events. The data behind ``GET /me`` is written together with them."""
     KAFKA = "kafka"
-    """Debezium reads them from PostgreSQL's log."""
+    """Debezium reads the events from PostgreSQL's write-ahead log."""
 
 
 class ProcessSettings(Environment):
-    """How a process tells what it does."""
+    """Logging and tracing settings."""
 
     log_level: str = "INFO"
     otel_exporter_otlp_endpoint: str = ""
-    """Where spans go, by OTLP over HTTP: http://collector:4318. Empty: there are none."""
+    """The OTLP/HTTP endpoint for spans, such as http://collector:4318. Empty disables tracing."""
 
 
 class BrokerSettings(ProcessSettings):
-    """What nearly every process needs: the broker."""
+    """The connection to RabbitMQ, which almost every process needs."""
 
     rabbitmq_host: str
     rabbitmq_port: Port = 5672
@@ -84,26 +84,28 @@ class BrokerSettings(ProcessSettings):
     rabbitmq_username: str
     rabbitmq_password: SecretStr
     rabbitmq_ca_file: str = ""
-    """PEM certificates of who may vouch for the broker; it must then speak TLS, under its host's name. Empty: plain."""
+    """A PEM file of trusted CAs. If set, the broker must use TLS with a certificate for its hostname."""
 
 
 class RedisSettings(Environment):
-    """Where the scans are."""
+    """The connection to Redis, which stores the scans."""
 
     redis_host: str = ""
     redis_port: Port = 6379
     redis_password: SecretStr
     redis_tls: bool = False
-    """Whether Redis takes TLS alone. Its certificate must then be of an authority that the image trusts."""
+    """Whether to connect with TLS. The image must trust the CA of the server's certificate."""
 
     redis_sentinels: str = ""
-    """Host and port of each Sentinel, with commas between them. They name the primary, in place of ``redis_host``, and
-    take the same password. Each change then waits for a replica."""
+    """The Sentinels, as comma-separated ``host:port`` pairs. They use the same password as Redis.
+
+    If set, the Sentinels' primary replaces ``redis_host``, and every write waits for a replica.
+    """
     redis_primary_name: str = ""
     """The Sentinels' name for the primary and its replicas."""
 
     state_ttl_seconds: PositiveInt = 3600
-    """A scan's record and what belongs to it live so long after the last write to it; a photo so long in all."""
+    """A scan's data expires this long after its last write. A photo expires this long after its upload."""
 
     @property
     def sentinel_addresses(self) -> list[tuple[str, int]]:
@@ -122,17 +124,17 @@ class RedisSettings(Environment):
 
 
 class Settings(BrokerSettings, RedisSettings):
-    """What the processes of a scan need."""
+    """The settings of processes that need both RabbitMQ and Redis."""
 
 
 class WebhookSettings(Environment):
-    """How scans' ends are told to receivers."""
+    """The settings for signing and sending webhooks."""
 
     webhook_secret: SecretStr = SecretStr("")
-    """Of which the secret of each user is made. Empty: there are no webhooks."""
+    """The secret from which each user's signing secret is derived. Empty disables webhooks."""
 
     webhook_private_cidrs: str = ""
-    """Ranges of private addresses that webhooks may go to all the same, separated by commas."""
+    """Comma-separated private CIDR ranges that webhooks may be sent to."""
 
 
 class ApiSettings(Settings, WebhookSettings):
@@ -143,67 +145,66 @@ class ApiSettings(Settings, WebhookSettings):
     character_port: Port = 50051
 
     outbox_max_entries: PositiveInt = 5000
-    """Scans that may wait for the broker. Above it new ones are answered 429. Two minutes of 40 scans a second."""
+    """The maximum number of scans waiting for the broker. Further ones get a 429. The default is 2 minutes at 40/s."""
 
     user_open_scans: NonNegativeInt = 0
-    """Scans of one user that may wait or run at the same time. 0 is no limit."""
+    """The maximum number of waiting or running scans per user. 0 means unlimited."""
 
     user_scans_per_day: NonNegativeInt = 0
-    """Scans that one user may ask for in any 24 hours. 0 is no limit."""
+    """The maximum number of scans per user in any 24 hours. 0 means unlimited."""
 
     redis_memory_share: Annotated[float, Field(gt=0, le=1)] = 0.85
-    """The share of Redis' maxmemory above which new scans are answered 429: the rest is for the scans under way."""
+    """The fraction of Redis' maxmemory above which new scans get a 429. The rest is reserved for running scans."""
 
     redis_waitaof: bool = False
-    """Answer 202 only when the scan is on Redis' disk. Costs up to a second where the AOF is synced every second."""
+    """Whether to respond with 202 only after Redis has the scan on disk. This can add a second per request."""
 
     publisher_threads: PositiveInt = 8
-    """Scans that one process hands to the broker at the same time."""
+    """The number of scans that one process publishes concurrently."""
 
     streams_max: PositiveInt = 2000
-    """Event streams that one process keeps open."""
+    """The maximum number of open event streams per process."""
 
 
 class WorkerSettings(BrokerSettings):
-    """What each kind of Celery worker needs."""
+    """The settings that all Celery workers share."""
 
     metrics_port: Port = 9000
 
     worker_concurrency: PositiveInt
-    """Tasks that one worker runs at a time, a thread for each."""
+    """The number of tasks that a worker runs concurrently, each in its own thread."""
 
     broker_pool_size: PositiveInt = 2
-    """Connections for publishing. Each has many confirms under way; more of them make for smaller batches."""
+    """The number of publishing connections. Each carries many messages at once, so more connections shrink batches."""
 
     shutdown_seconds: PositiveInt = 80
-    """How long tasks may finish after SIGTERM. Below the pod's grace period of 90 s, above a model call's 60 s."""
+    """The time for tasks to finish after SIGTERM. Keep it between the model timeout (60 s) and grace period (90 s)."""
 
 
 class ScanWorkerSettings(WorkerSettings, Settings):
     model_base_url: Annotated[HttpUrl, BeforeValidator(_trimmed), Field(repr=False)]
-    """It may hold a password, or a key in its query."""
+    """The URL may contain a password or an API key, so it is hidden from ``repr``."""
     model_api_key: Annotated[SecretStr, BeforeValidator(_trimmed), AfterValidator(_fit_for_a_header)] = SecretStr("")
-    """Empty: the model needs none."""
+    """Leave it empty if the model needs no key."""
     model_vision: ModelName
     model_answer: ModelName
     model_timeout_seconds: PositiveFloat = 60
-    """Wall time of one model call, from the connection to the last byte."""
+    """The total timeout of one model call, from connecting to the last byte."""
 
     worker_concurrency: PositiveInt = 500
-    """Nearly all of them wait for the model."""
+    """The default is high because almost all threads only wait for the model."""
 
 
 class RewardSettings(RedisSettings):
-    """Who decides on rewards, and where they are shown."""
+    """The settings for granting rewards through Character and showing them in Redis."""
 
     character_host: str
     character_port: Port = 50051
     character_timeout_seconds: PositiveFloat = 2
-    """How long Character may take for one decision. It takes some 10 ms."""
+    """The timeout of one reward decision, which normally takes about 10 ms."""
 
     worker_concurrency: PositiveInt = 16
-    """Rewards that one process gives at a time. One takes some 20 ms, so these are far more than 40 scans a second
-    need."""
+    """The number of concurrent rewards per process. One takes about 20 ms, so the default easily handles 40 scans/s."""
 
 
 class RewardWorkerSettings(RewardSettings, WorkerSettings, Settings):
@@ -212,11 +213,11 @@ class RewardWorkerSettings(RewardSettings, WorkerSettings, Settings):
 
 class WebhookWorkerSettings(WorkerSettings, WebhookSettings):
     worker_concurrency: PositiveInt = 100
-    """Nearly all of them wait for a receiver, for up to 15 s."""
+    """The default is high because almost all threads only wait for a receiver, for up to 15 s."""
 
 
 class PostgresSettings(Environment):
-    """Where the decisions, the catalogue and the ownerships are."""
+    """The connection to PostgreSQL, which stores the reward decisions, the catalogue and the ownerships."""
 
     postgres_host: str
     postgres_port: Port = 5432
@@ -233,18 +234,18 @@ class CharacterSettings(BrokerSettings, PostgresSettings):
     metrics_port: Port = 9000
 
     database_connections: PositiveInt = 8
-    """Decisions that one process writes at the same time. Each takes some 3 ms, and a connection of the database."""
+    """The number of concurrent decisions per process. Each holds a database connection for about 3 ms."""
 
     event_bus: EventBus = EventBus.RABBITMQ
 
     event_retention_days: NonNegativeInt = 0
-    """Events leave the store after so many days. 0: never."""
+    """Events are deleted after this many days. 0 keeps them forever."""
 
     drain_seconds: PositiveFloat = 5
-    """From SIGTERM on new calls are still taken for so long: meanwhile clients hear that this process goes away."""
+    """How long new calls are still accepted after SIGTERM, while clients learn about the shutdown."""
 
     shutdown_seconds: PositiveFloat = 10
-    """How long calls may finish after that."""
+    """How long running calls may take to finish after the drain."""
 
 
 class SaverSettings(BrokerSettings, PostgresSettings):
@@ -253,29 +254,29 @@ class SaverSettings(BrokerSettings, PostgresSettings):
     metrics_port: Port = 9000
 
     batch_size: PositiveInt = 50
-    """Rows of one INSERT. Twice as many messages are held."""
+    """The maximum number of rows per INSERT. The saver prefetches twice as many messages."""
 
     batch_seconds: PositiveFloat = 5
-    """No event waits longer for others to share its INSERT."""
+    """The longest time that an event waits for its batch to fill."""
 
 
 class KafkaSettings(ProcessSettings):
-    """Where events are, if they go by Kafka."""
+    """The connection to Kafka, if it is the event bus."""
 
     metrics_port: Port = 9000
 
     kafka_bootstrap_servers: str
-    """Host and port of one or more brokers, with commas between them."""
+    """One or more brokers, as comma-separated ``host:port`` pairs."""
 
     kafka_ca: str = ""
-    """PEM certificates of who may vouch for the brokers. Empty: no TLS."""
+    """The trusted CA certificates in PEM format. Empty disables TLS."""
     kafka_certificate: str = ""
     kafka_key: SecretStr = SecretStr("")
-    """By which the brokers know this client, as PEM."""
+    """The private key of the client certificate. Both are in PEM format."""
 
     @property
     def kafka(self) -> dict[str, str]:
-        """What the library needs to connect."""
+        """The connection settings for the Kafka client."""
         tls = {
             "security.protocol": "ssl",
             "ssl.ca.pem": self.kafka_ca,
@@ -287,33 +288,33 @@ class KafkaSettings(ProcessSettings):
 
 class EventsWorkerSettings(KafkaSettings, PostgresSettings, RewardSettings):
     batch_size: PositiveInt = 50
-    """Rows of one INSERT."""
+    """The maximum number of rows per INSERT."""
 
     batch_seconds: PositiveFloat = 1
-    """No event waits longer for others to share its INSERT."""
+    """The longest time that an event waits for its batch to fill."""
 
 
 class OutboxSettings(KafkaSettings, PostgresSettings):
     kafka_connect_url: HttpUrl
     kafka_replicas: PositiveInt = 1
-    """Copies of each topic, on as many brokers."""
+    """The replication factor of each topic."""
 
     debezium_password: SecretStr
-    """Of its role in PostgreSQL. Kafka Connect has it in a variable of the same name."""
+    """The password of Debezium's PostgreSQL role. Kafka Connect needs it in a variable of the same name."""
 
 
 class BeatSettings(BrokerSettings):
     metrics_port: Port = 9000
 
     deadletter_replay_seconds: PositiveInt = 300
-    """So often dead letters are tried again."""
+    """The interval between replays of dead letters."""
 
     schedule_file: str = "/tmp/celerybeat-schedule"
-    """Where it keeps what it has sent last. It may be lost."""
+    """The file in which beat records its last runs. Losing it is harmless."""
 
 
 class GatewaySettings(Environment):
-    """What Envoy's configuration is made of. Without an issuer the gateway believes the header X-User-ID."""
+    """The inputs of Envoy's configuration. Without an issuer, the gateway trusts the X-User-ID header."""
 
     api_host: str = "scan-api"
     api_port: Port = 8000
@@ -326,7 +327,7 @@ class GatewaySettings(Environment):
     """The claim that names the audience. Cognito's access tokens have no ``aud``."""
     auth_jwks_uri: str = ""
     auth_jwks: str = ""
-    """The issuer's keys themselves, in place of their address."""
+    """The issuer's key set itself, as an alternative to ``auth_jwks_uri``."""
 
     cors_origins: str = ""
     """The origins whose pages may call the API, separated by commas."""
@@ -340,13 +341,13 @@ class AuthzSettings(Settings):
     metrics_port: Port = 9000
 
     worker_threads: PositiveInt = 8
-    """Checks that one process answers at the same time. They wait for nothing, so more threads would not help."""
+    """The number of concurrent checks per process. Checks do no I/O, so more threads would not help."""
 
     payload_header: str = ""
-    """The header in which the gateway forwards the token's payload (base64url). Empty: it forwards the token itself."""
+    """The header in which the gateway forwards the token's base64url payload. If empty, authz reads Authorization."""
 
     allow_anonymous: bool = False
-    """Whether requests without a token are let through, without a user. A bad token is refused in any case."""
+    """Whether to allow requests without a token, with no user id. Invalid tokens are always rejected."""
 
     drain_seconds: PositiveFloat = 5
-    """From SIGTERM on new checks are still answered for so long: meanwhile Envoy hears that this process goes away."""
+    """How long new checks are still answered after SIGTERM, while Envoy learns about the shutdown."""

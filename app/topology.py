@@ -1,16 +1,17 @@
-"""The message topology: every exchange, queue, binding, TTL, delivery limit and dead-letter route, once.
+"""The single definition of every exchange, queue, binding, TTL, delivery limit and dead-letter route.
 
-Standard library only, because two sides are computed from it: Celery's configuration (app/messaging/configuration.py)
-and the Topology Operator's custom resources (infra/library/rabbitmq/topology.py). No other file types a queue's name.
+This module imports only the standard library, because both Celery's configuration (app/messaging/configuration.py) and
+the Topology Operator's resources (infra/library/rabbitmq/topology.py) are computed from it. No other file hard-codes a
+queue name.
 
-What must hold:
+The design follows from three RabbitMQ rules:
 
-- A queue's arguments can never change while it lives, so a queue carries nothing but its type. What may have to change
-  (TTL, delivery limit, dead-letter route, length) stands in one broker policy per queue.
-- RabbitMQ applies one policy to a queue, the one with the highest priority whose pattern matches. Patterns are
-  therefore anchored and escaped: an open ``scan.vision`` would also take ``dlq.scan.vision``.
-- Dead-lettering loses messages at a broker's death unless its strategy is ``at-least-once``, which quorum queues offer
-  together with ``overflow: reject-publish`` (https://www.rabbitmq.com/docs/quorum-queues#dead-lettering).
+- A queue's arguments are immutable, so its only argument is its type. Everything that may change (TTL, delivery limit,
+  dead-letter route, length) is in one policy per queue.
+- Only the matching policy with the highest priority applies to a queue. Patterns are therefore anchored and escaped: an
+  unanchored ``scan.vision`` would also match ``dlq.scan.vision``.
+- Dead-lettering can lose messages when a broker dies, unless its strategy is ``at-least-once``. Quorum queues support
+  that with ``overflow: reject-publish`` (https://www.rabbitmq.com/docs/quorum-queues#dead-lettering).
 """
 
 import re
@@ -22,10 +23,10 @@ from enum import StrEnum
 VHOST = "eco2"
 
 UNLIMITED_DELIVERIES = -1
-"""For queues that people look into: each look is a delivery, and none of them may use the message up."""
+"""The delivery limit for queues that operators browse. Browsing counts as a delivery and must not drop a message."""
 
 WORK_DELIVERY_LIMIT = 10
-"""High, because the crash of a worker that holds 500 messages counts once against each of them."""
+"""The limit is high because one worker crash counts against all 500 messages that the worker holds."""
 
 MIB = 1024 * 1024
 
@@ -37,7 +38,7 @@ class ExchangeType(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class Exchange:
-    """A durable exchange. ``alternate`` names the exchange that takes what no binding of this one wants."""
+    """A durable exchange. ``alternate`` names the exchange that receives its unroutable messages."""
 
     name: str
     type: ExchangeType
@@ -46,7 +47,7 @@ class Exchange:
 
 @dataclass(frozen=True, kw_only=True)
 class DeadLetters:
-    """Where a queue's dead messages go. Without ``routing_key`` they keep the key that they were published with."""
+    """The destination of a queue's dead letters. Without ``routing_key``, they keep their original key."""
 
     exchange: str
     routing_key: str | None = None
@@ -56,8 +57,8 @@ class DeadLetters:
 class Queue:
     """A durable quorum queue with the limits that its policy sets.
 
-    ``message_ttl`` counts from the arrival in this queue. ``max_length_bytes`` bounds the disk that the queue takes;
-    above it publishers get a negative confirm and nothing is dropped, unless the queue ``drops_oldest``.
+    ``message_ttl`` counts from a message's arrival in this queue. ``max_length_bytes`` limits the queue's size. A full
+    queue rejects new messages with a negative confirm and drops nothing, unless ``drops_oldest`` is set.
     """
 
     name: str
@@ -66,7 +67,7 @@ class Queue:
     dead_letters: DeadLetters | None = None
     max_length_bytes: int | None = None
     drops_oldest: bool = False
-    """For copies, whose originals are kept elsewhere."""
+    """Use this only for queues of copies whose originals are kept elsewhere."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -88,7 +89,7 @@ PolicyValue = str | int
 
 @dataclass(frozen=True, kw_only=True)
 class Policy:
-    """A broker policy. ``definition`` has RabbitMQ's own keys; TTLs are milliseconds, lengths are bytes."""
+    """A RabbitMQ policy. ``definition`` uses RabbitMQ's keys, with TTLs in milliseconds and lengths in bytes."""
 
     name: str
     pattern: str
@@ -98,10 +99,7 @@ class Policy:
 
 @dataclass(frozen=True, kw_only=True)
 class Task:
-    """A Celery task and the queue that it runs on. Its retries go through ``ladder``, in this order.
-
-    A rung may be there several times.
-    """
+    """A Celery task and its queue. ``ladder`` lists the delay before each retry, and may repeat a delay."""
 
     name: str
     exchange: str
@@ -111,13 +109,13 @@ class Task:
 
 @dataclass(frozen=True, kw_only=True)
 class RetryDelay:
-    """One rung of back-off: a fanout exchange and a queue of the same name, whose TTL is the delay.
+    """One retry delay: a fanout exchange and a queue of the same name, whose TTL is the delay.
 
-    All messages in the queue have the same TTL: RabbitMQ lets them expire at the queue's head alone, so that one with a
-    longer TTL would hold up those behind it.
+    All messages in the queue have the same TTL. RabbitMQ expires messages only at the head of a queue, so a message
+    with a longer TTL would block those behind it.
 
-    The queue dead-letters to the default exchange and keeps the routing key, so that the message lands in the
-    queue that it came from.
+    The queue dead-letters to the default exchange with the original routing key, which returns the message to its work
+    queue.
     """
 
     delay: timedelta
@@ -142,13 +140,15 @@ UNROUTED = Exchange(name="unrouted", type=ExchangeType.FANOUT)
 
 SCAN_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (1, 2, 4))
 SCAN_WAITS = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (15, 30, 65, 180))
-"""Longer delays, for scans that the model has told to wait. Their limits count by the minute. None is as long as a rung
-of the rewards' ladder, whose queues tell how many rewards wait."""
+"""Longer delays for scans that hit the model's rate limits, which are usually per minute.
+
+They differ from the reward delays, so that the lengths of those queues count only waiting rewards.
+"""
 REWARD_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (10, 60, 300))
 _REWARD_RETRIES = tuple(rung for rung, times in zip(REWARD_LADDER, (12, 3, 1), strict=True) for _ in range(times))
-"""Every 10 s for two minutes, which is the time that a failover of PostgreSQL may take, and then more rarely."""
+"""Retries every 10 s for two minutes, which covers a PostgreSQL failover, and then less often."""
 WEBHOOK_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (5, 120, 900, 3600, 10800, 21600, 50400))
-"""Together a day: so long may a receiver be away."""
+"""The delays add up to about a day, which is how long a receiver may be unavailable."""
 
 VISION = Task(name="scan.vision", exchange=SCAN.name, queue="scan.vision", ladder=SCAN_LADDER)
 RULE = Task(name="scan.rule", exchange=SCAN.name, queue="scan.rule", ladder=SCAN_LADDER)
@@ -158,22 +158,24 @@ WEBHOOK_TASK = Task(name="scan.webhook", exchange=WEBHOOK.name, queue="scan.webh
 
 SCAN_TASKS = (VISION, RULE, ANSWER)
 CHAIN = (*SCAN_TASKS, REWARD_TASK)
-"""What each scan passes through."""
+"""The tasks of every scan, in order."""
 TASKS = (*CHAIN, WEBHOOK_TASK)
 
 DEFAULT_QUEUE = "celery"
 REPLAY_TASK = Task(name="deadletters.replay", exchange=CELERY.name, queue=DEFAULT_QUEUE, ladder=())
-"""Dead letters are to be tried again. The timer asks for it."""
+"""The task that replays dead letters. celery-beat schedules it."""
 SAVE_OWNERSHIP = "character.save_ownership"
 SAVE_CHARACTER = "users.save_character"
 UNROUTED_QUEUE = "dlq.unrouted"
 DEAD_SCANS = "scan.dead"
-"""Copies of the scans' dead letters, by which their scans are failed at once (app/api/dead_letters.py). The originals
-wait for people in their dead-letter queues."""
+"""Receives copies of the scans' dead letters, so that the API can fail those scans at once (app/api/dead_letters.py).
+
+The originals stay in their dead-letter queues for operators.
+"""
 
 _LADDERS = (*SCAN_LADDER, *SCAN_WAITS, *REWARD_LADDER, *WEBHOOK_LADDER)
 _SCAN_TTL = timedelta(hours=1)
-"""A photo lives 3,600 s in Redis; a message that outlives it could only fail."""
+"""Redis keeps a photo for one hour, so an older message could only fail."""
 _REWARD_TTL = timedelta(hours=24)
 _WEBHOOK_TTL = timedelta(days=2)
 _DEAD_TTL = timedelta(days=7)
@@ -211,7 +213,7 @@ def _dead_letter_queue(name: str) -> Queue:
 
 
 def _archive(name: str) -> Queue:
-    """The end of the line: what lies here for 30 days is deleted, and that is documented."""
+    """Returns the archive of a queue. RabbitMQ deletes its messages after 30 days."""
     return Queue(name=archive_queue(name), message_ttl=_ARCHIVE_TTL, delivery_limit=UNLIMITED_DELIVERIES)
 
 
@@ -241,7 +243,7 @@ ARCHIVES = tuple(_archive(name) for name in _DEAD_SOURCES)
 _DEAD_SCANS_QUEUE = Queue(
     name=DEAD_SCANS,
     message_ttl=_SCAN_TTL,
-    # A full or refusing queue of copies would hold up the dead letters themselves.
+    # If this queue rejected copies when full, it would block the original dead letters too.
     max_length_bytes=_WORK_BYTES,
     drops_oldest=True,
 )
@@ -252,8 +254,10 @@ _ALTERNATE_QUEUE = Queue(
     dead_letters=DeadLetters(exchange=UNROUTED.name),
     max_length_bytes=_DEAD_BYTES,
 )
-"""On the way of every message that finds no queue. One that brings an expiration along, as retries do, would keep it in
-an alternate exchange and be gone from its dead-letter queue within seconds. Dead-lettering takes it off."""
+"""Every unroutable message passes through this queue, because dead-lettering removes a message's expiration.
+
+An alternate exchange alone would keep it, so an unroutable retry would expire from dlq.unrouted within seconds.
+"""
 
 QUEUES = (*WORK_QUEUES, *RETRY_QUEUES, *DEAD_LETTER_QUEUES, *ARCHIVES, _DEAD_SCANS_QUEUE, _ALTERNATE_QUEUE)
 
@@ -276,7 +280,7 @@ BINDINGS = (
     Binding(exchange=CELERY.name, queue=DEFAULT_QUEUE, routing_key=DEFAULT_QUEUE),
     *(Binding(exchange=task.exchange, queue=task.queue, routing_key=task.queue) for task in TASKS),
     *(Binding(exchange=REWARD_EVENTS.name, queue=queue) for queue in (SAVE_OWNERSHIP, SAVE_CHARACTER)),
-    # A direct way in as well, so that the dead letters of one can be replayed without the other's getting a copy.
+    # Direct bindings let one queue's dead letters be replayed without sending a copy to the other queue.
     *(Binding(exchange=CHARACTER.name, queue=queue, routing_key=queue) for queue in (SAVE_OWNERSHIP, SAVE_CHARACTER)),
     *(Binding(exchange=rung.name, queue=rung.name) for rung in _LADDERS),
     *(
@@ -292,13 +296,13 @@ BINDINGS = (
 
 @dataclass(frozen=True, kw_only=True)
 class Topic:
-    """A topic of Kafka, where events go by it. Its name is the events' type without the version."""
+    """A Kafka topic. Its name is the event type without the version."""
 
     name: str
     partitions: int = 3
-    """So many processes can work on it at the same time. Events of one user stay in their order."""
+    """The maximum number of concurrent consumers per group. Each user's events stay in order."""
     retention: timedelta = timedelta(days=7)
-    """The store has them for longer."""
+    """The event store keeps events independently of this."""
 
 
 SCAN_COMPLETED = Topic(name="scan.completed")
@@ -306,8 +310,7 @@ REWARD_GRANTED = Topic(name="reward.granted")
 TOPICS = (SCAN_COMPLETED, REWARD_GRANTED)
 MY = "my"
 EVENT_GROUPS = (REWARD_TASK.queue, SAVE_OWNERSHIP, MY)
-"""Who works on the topics. The first two are named like the queues that do the same; MY writes what users see of
-themselves."""
+"""The Kafka consumer groups. The first two are named after the equivalent queues. MY writes the data for GET /me."""
 
 
 def _definition(queue: Queue) -> dict[str, PolicyValue]:
@@ -335,7 +338,7 @@ def _exactly(name: str) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class Definitions:
-    """All that one vhost has. Its policies follow from its queues and exchanges."""
+    """The topology of one vhost. Its policies are derived from its queues and exchanges."""
 
     vhost: str
     exchanges: tuple[Exchange, ...]
@@ -356,7 +359,7 @@ class Definitions:
             ),
             *(
                 Policy(
-                    # Policies of queues and of exchanges share their names' space; a retry exchange is named like its
+                    # Queue and exchange policies share one namespace, and a retry exchange has the same name as its
                     # queue.
                     name=f"alternate.{exchange.name}",
                     pattern=_exactly(exchange.name),
@@ -373,14 +376,13 @@ ECO2 = Definitions(vhost=VHOST, exchanges=EXCHANGES, queues=QUEUES, bindings=BIN
 POLICIES = ECO2.policies
 
 WORK = Exchange(name="work", type=ExchangeType.DIRECT, alternate=ALTERNATE.name)
-"""Leads to each queue of ``work_queues`` by the queue's name."""
+"""Routes to each queue of ``work_queues``, with the queue's name as the routing key."""
 
 
 def work_queues(vhost: str, *names: str, message_ttl: timedelta = _REWARD_TTL) -> Definitions:
-    """Queues for a service of another kind, with what Eco²'s own have: dead-letter queues, archives, and a queue for
-    messages that no queue wants.
+    """Returns a topology for your own service: work queues, dead-letter queues, archives and ``dlq.unrouted``.
 
-    What lies in a work queue for longer than ``message_ttl`` goes to its dead letters.
+    A message that stays in a work queue for longer than ``message_ttl`` is dead-lettered.
     """
     sources = (*names, UNROUTED.name)
     dead = (*map(_dead_letter_queue, sources), *map(_archive, sources))
@@ -398,20 +400,20 @@ def work_queues(vhost: str, *names: str, message_ttl: timedelta = _REWARD_TTL) -
 
 
 NOTHING = "^$"
-"""The permission that grants nothing. An empty pattern would be the same to RabbitMQ, this one says so."""
+"""The permission pattern that grants nothing. RabbitMQ treats an empty pattern the same, but this one is explicit."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Service:
-    """What one service may touch on the broker; its RabbitMQ user is named like the service.
+    """A service's permissions on the broker. Its RabbitMQ user has the service's name.
 
-    ``publishes`` are exchanges, ``consumes`` are queues. Each process of a service that ``listens`` to fanout exchanges
-    declares an anonymous exclusive queue for each of them, and nothing else: Celery's remote control, which would
-    declare more, is switched off (app/messaging/configuration.py).
+    ``publishes`` lists exchanges, and ``consumes`` lists queues. ``listens`` lists fanout exchanges, for each of which
+    every process declares one exclusive queue. A service may declare nothing else, so Celery's remote control is
+    disabled (app/messaging/configuration.py).
 
-    A service asks for the length of the queues that it ``counts`` by a passive declare, for which RabbitMQ wants some
-    right on the queue (from 4.2.7 and 4.3.1 on). It gets ``write``, which lets it neither take messages nor change
-    the queue.
+    ``counts`` lists the queues whose length the service reads with a passive declare. Since RabbitMQ 4.2.7 and 4.3.1,
+    that requires some permission on the queue. The service gets ``write``, which allows neither consuming from the
+    queue nor changing it.
     """
 
     name: str
@@ -427,7 +429,7 @@ class Service:
 
     @property
     def write(self) -> str:
-        # To bind a queue takes the right to write to it, and to read from the exchange.
+        # Binding a queue requires write permission on the queue and read permission on the exchange.
         return any_of((*self.publishes, *self.counts), self._anonymous)
 
     @property
@@ -436,7 +438,7 @@ class Service:
 
     @property
     def _anonymous(self) -> tuple[str, ...]:
-        """Patterns of the queues that it declares."""
+        """The name patterns of the exclusive queues that the service declares."""
         return tuple(re.escape(f"{exchange}.") + _UNIQUE for exchange in self.listens)
 
 
@@ -444,12 +446,12 @@ _UNIQUE = "[0-9a-f-]{36}"
 
 
 def anonymous_queue(exchange: str) -> str:
-    """A new name for the queue by which one process listens to a fanout exchange."""
+    """Returns a unique name for the queue through which one process listens to a fanout exchange."""
     return f"{exchange}.{uuid.uuid4()}"
 
 
 def any_of(names: tuple[str, ...], patterns: tuple[str, ...] = ()) -> str:
-    """A pattern for exactly these names, and for what one of ``patterns`` is a pattern for."""
+    """Returns a regular expression that matches exactly one of ``names`` or ``patterns``."""
     alternatives = (*map(re.escape, names), *patterns)
     return f"^({'|'.join(alternatives)})$" if alternatives else NOTHING
 
@@ -465,7 +467,7 @@ SERVICES = (
     Service(
         name="reward-worker",
         namespace="scan",
-        # What people and the timer put back or away goes through it as well (app/deadletters).
+        # Manual and automatic moves of dead letters also use this user (app/deadletters).
         publishes=(
             REWARD_EVENTS.name,
             *(rung.name for rung in REWARD_LADDER),
@@ -502,4 +504,4 @@ SERVICES = (
     Service(name="users-worker", namespace="character", consumes=(SAVE_CHARACTER,)),
     Service(name="authz", namespace="auth", publishes=(AUTHZ_FANOUT.name,), listens=(AUTHZ_FANOUT.name,)),
 )
-"""The services that exist. Each brings its user along, so that nobody holds a right that nobody uses."""
+"""All services. Each gets its own RabbitMQ user with only the permissions that it needs."""

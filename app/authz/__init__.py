@@ -1,1 +1,1 @@
-"""Says whether requests may pass: Envoy's external authorisation, with the list of blocked tokens in memory."""
+"""Envoy's external authorisation service. It checks requests against an in-memory list of blocked tokens."""

@@ -1,4 +1,4 @@
-"""The authorisation service, and its block list: ``python -m app.authz serve|block|unblock``."""
+"""Runs the authorisation service, or blocks and unblocks access tokens."""
 
 import argparse
 import logging
@@ -36,18 +36,18 @@ logger = logging.getLogger(__name__)
 
 _STOP_SECONDS = 5.0
 _REQUEST_BYTES = 256 * 1024
-"""The bound of a check, and so of a token."""
+"""The maximum size of a check request, and therefore of a token."""
 _OPTIONS = (
     ("grpc.so_reuseport", 0),
     ("grpc.max_receive_message_length", _REQUEST_BYTES),
-    # So that Envoy comes to know new pods; calls under way finish on the old connection.
+    # Make Envoy reconnect periodically, so that it discovers new pods. Running calls finish on the old connection.
     ("grpc.max_connection_age_ms", 120_000),
     ("grpc.max_connection_age_grace_ms", 10_000),
 )
 
 
 def main() -> None:
-    """Exits with 0 when done, 1 when it could not be done or not wholly, 2 when it was called wrongly."""
+    """Exits with 0 on success, 1 on complete or partial failure, and 2 on a usage error."""
     args = arguments(sys.argv[1:])
     settings = AuthzSettings()
     if args.command == "serve":
@@ -57,19 +57,21 @@ def main() -> None:
 
 
 def arguments(words: list[str]) -> argparse.Namespace:
-    """With ``jti`` and ``until`` of the token on the standard input, if there is one. A block outlasts its token for
-    as long as the gateway still takes that."""
+    """Parses the arguments. With ``--stdin``, ``jti`` and ``until`` come from the token.
+
+    A block outlasts the token's expiry by the clock skew that the gateway allows.
+    """
     parser = _parser()
     args = parser.parse_args(words)
     if args.command != "serve" and args.stdin:
         try:
             token = _token_of_stdin()
         except BadToken as error:
-            parser.error(f"the standard input has no token: {error}")
+            parser.error(f"cannot read a token from standard input: {error}")
         args.jti, args.until = token.id, token.expires if args.until is None else args.until
     if args.command == "block":
         if args.until is None:
-            parser.error("say with --until when the token expires")
+            parser.error("the token's expiry time is unknown: pass it with --until")
         args.until += CLOCK_SKEW_SECONDS
         if args.until <= time.time():
             parser.error("the token has expired, so it need not be blocked")
@@ -83,16 +85,16 @@ def _token_of_stdin() -> Token:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m app.authz", description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
-    commands.add_parser("serve", help="answer Envoy until SIGTERM")
-    block = commands.add_parser("block", help="refuse a token from now on")
+    commands.add_parser("serve", help="run the service until SIGTERM")
+    block = commands.add_parser("block", help="reject a token until it expires")
     _name_a_token(block)
     block.add_argument(
         "--until",
         type=_time,
-        help="when the token expires by itself: 2026-12-31T23:59:59Z, or seconds since the epoch. "
-        "With --stdin the default is its exp",
+        help="the token's expiry time: 2026-12-31T23:59:59Z, or seconds since the epoch. "
+        "With --stdin, the default is the token's exp claim",
     )
-    unblock = commands.add_parser("unblock", help="let a token pass again")
+    unblock = commands.add_parser("unblock", help="accept a blocked token again")
     _name_a_token(unblock)
     unblock.set_defaults(until=None)
     return parser
@@ -106,7 +108,7 @@ def _name_a_token(command: argparse.ArgumentParser) -> None:
 
 def _jti(text: str) -> str:
     if not 1 <= len(text) <= JTI_CHARACTERS:
-        raise argparse.ArgumentTypeError(f"an id has 1 to {JTI_CHARACTERS} characters; a whole token goes to --stdin")
+        raise argparse.ArgumentTypeError(f"an id has 1 to {JTI_CHARACTERS} characters; use --stdin for a whole token")
     return text
 
 
@@ -117,32 +119,32 @@ def _time(text: str) -> float:
         try:
             moment = datetime.fromisoformat(text)
         except ValueError:
-            raise argparse.ArgumentTypeError(f"{text!r} is no time") from None
+            raise argparse.ArgumentTypeError(f"{text!r} is not an ISO 8601 time or a Unix timestamp") from None
         if moment.tzinfo is None:
-            raise argparse.ArgumentTypeError(f"{text!r} names no time zone: append Z for UTC") from None
+            raise argparse.ArgumentTypeError(f"{text!r} has no time zone: append Z for UTC") from None
         until = moment.timestamp()
     if not math.isfinite(until):
-        raise argparse.ArgumentTypeError(f"{text!r} is no time")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a finite time")
     return until
 
 
 def _change(settings: AuthzSettings, args: argparse.Namespace) -> None:
-    """Redis first: a message that came before would be undone by a pod's next load."""
+    """Stores the change in Redis and then publishes it. In the other order, a pod's next reload could undo it."""
     store = BlockStore(connect(settings, connections=1))
     try:
         change = store.block(args.jti, args.until) if args.command == "block" else store.unblock(args.jti)
     except RedisError as error:
-        sys.exit(f"Redis has not confirmed the change, so call again: {error}")
+        sys.exit(f"Redis did not confirm the change. Run the command again. Cause: {error}")
     try:
         with opened(broker_connection(settings)) as connection:
             publish_json(connection, topology.AUTHZ_FANOUT.name, change.model_dump())
     except FAILURES as error:
-        sys.exit(f"it is kept, but the pods were not told: {error!r}. They find it within a minute, or call again.")
+        sys.exit(f"The change is saved, but notifying the pods failed: {error!r}. They reload it within a minute.")
     sys.stdout.write(f"{change.jti} is {args.command}ed\n")
 
 
 def serve(settings: AuthzSettings) -> NoReturn:
-    """Serves until SIGTERM; then new checks are still answered for a while."""
+    """Serves until SIGTERM, and then keeps answering checks for ``drain_seconds``."""
     configure_logging(settings.log_level)
     _dns.install()
     stopping = threading.Event()
@@ -163,14 +165,14 @@ def serve(settings: AuthzSettings) -> NoReturn:
     probes.serve(sync, settings.metrics_port)
     freeze_gc()
     server.start()
-    logger.info("serves on port %s", settings.port)
+    logger.info("listening on port %s", settings.port)
     stopping.wait()
 
     sync.going_down()
-    # Until the name of this pod is out of Envoy's list.
+    # Wait until Envoy has removed this pod from its endpoints.
     threading.Event().wait(settings.drain_seconds)
     server.stop(_STOP_SECONDS).wait()
-    # The listener may be waiting for a broker that is away.
+    # Exit without joining the listener, which may be waiting for an unavailable broker.
     os._exit(0)
 
 

@@ -1,4 +1,4 @@
-"""The tokens that are blocked: in Redis, which outlives every process, and in memory, where each check looks."""
+"""The list of blocked tokens. Redis stores it, and each process checks requests against an in-memory copy."""
 
 import time
 from collections.abc import Callable
@@ -11,19 +11,19 @@ from app.state.connection import script
 
 JTI_CHARACTERS = 256
 Jti = Annotated[str, Field(min_length=1, max_length=JTI_CHARACTERS)]
-"""A token's id: its ``jti``, or what stands in for it (app/authz/tokens.py)."""
+"""A token's id: its ``jti`` claim or a substitute (app/authz/tokens.py)."""
 
 _BLOCKED = "authz:blocked"
-"""A sorted set of tokens by the time at which they expire."""
+"""A sorted set of token ids, scored by expiry time."""
 
 _VERSION = "authz:version"
 _PAGE = 1000
 
 
 class Change(BaseModel):
-    """A token was blocked until then (seconds since the epoch), or unblocked. It is also the message about it.
+    """A change to the block list, and the message that announces it.
 
-    ``version`` grows with each change that Redis takes.
+    ``until`` is in seconds since the epoch. ``version`` increases with each change that Redis stores.
     """
 
     model_config = ConfigDict(strict=True, frozen=True)
@@ -41,25 +41,26 @@ class Change(BaseModel):
 
 
 class BlockStore:
-    """The list in Redis. All calls raise ``redis.RedisError`` when Redis is away or full."""
+    """The block list in Redis. All methods raise ``redis.RedisError`` if Redis is unavailable or full."""
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
         self._change = redis.register_script(script("block"))
 
     def block(self, jti: str, until: float) -> Change:
-        """Keeps a token until then; what has expired is thrown away on the way."""
+        """Blocks a token until the given time, and removes expired entries."""
         version = self._change(keys=[_VERSION, _BLOCKED], args=[jti, until, time.time()])
         return Change(type="block", jti=jti, until=until, version=version)
 
     def unblock(self, jti: str) -> Change:
-        """Forgets a token. It is no error if it was not blocked."""
+        """Unblocks a token. Does not fail if the token is not blocked."""
         return Change(type="unblock", jti=jti, version=self._change(keys=[_VERSION, _BLOCKED], args=[jti]))
 
     def load(self) -> tuple[dict[str, float], int]:
-        """All that are blocked now, and the version of which they are at least.
+        """Returns the blocked tokens, and a version whose changes they all include.
 
-        The version is read first and the rest page by page: what changes meanwhile is told by messages of later ones.
+        The version is read first, and then the tokens page by page. Changes made meanwhile arrive as messages with
+        higher versions.
         """
         version: Any = self._redis.get(_VERSION)
         now = time.time()
@@ -68,14 +69,14 @@ class BlockStore:
 
 
 class BlockList:
-    """The list in memory. One thread changes it, and all others look tokens up by their ids."""
+    """The in-memory block list. One thread changes it, and the others only read it."""
 
     def __init__(self, clock: Callable[[], float] = time.time) -> None:
         self._clock = clock
         self._until: dict[str, float] = {}
         self._loaded_version = -1
         self._versions: dict[str, int] = {}
-        """Of tokens changed since the load."""
+        """The latest version of each token that has changed since the last load."""
 
     @property
     def is_loaded(self) -> bool:
@@ -89,13 +90,13 @@ class BlockList:
         return until is not None and until > self._clock()
 
     def replace(self, until: dict[str, float], version: int) -> None:
-        """Takes over what Redis has. Changes up to ``version`` are in it, later ones may be."""
+        """Replaces the list with the one from Redis, which includes at least the changes up to ``version``."""
         self._until = until
         self._versions = {}
         self._loaded_version = version
 
     def apply(self, change: Change) -> None:
-        """Makes a change, unless it is older than what is known of its token."""
+        """Applies a change, unless a newer one for the same token is already known."""
         if change.version <= self._versions.get(change.jti, self._loaded_version):
             return
         self._versions[change.jti] = change.version

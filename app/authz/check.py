@@ -1,9 +1,9 @@
 """Envoy's external authorisation (https://www.envoyproxy.io/docs/envoy/latest/api-v3/service/auth/v3/external_auth.proto).
 
-A token's signature, issuer and time are not checked here: the gateway's JWT filter stands before the external
-authorisation and lets no request through whose token does not pass. To check it twice would take its keys here and most
-of the time of a check. So the cluster must let nobody but the gateway reach this service, and a gateway that forwards
-the payload in a header of its own must remove what clients send under that name.
+This service does not verify a token's signature, issuer or expiry. The gateway's JWT filter runs first and rejects
+invalid tokens. Verifying them again would require the keys here and would dominate the time of a check. Therefore, only
+the gateway may be able to reach this service. A gateway that forwards the payload in its own header must remove that
+header from client requests.
 """
 
 import json
@@ -28,10 +28,10 @@ from app.authz.external_auth_pb2_grpc import AuthorizationServicer
 from app.authz.tokens import BadToken, Token, payload_of, read_payload
 from app.gateway.replies import MEDIA_TYPE, problem
 
-CHECKS = Counter("authz_checks_total", "Requests that were checked, by what was answered.", ["answer"])
+CHECKS = Counter("authz_checks_total", "Checked requests, by result.", ["answer"])
 SECONDS = Histogram(
     "authz_check_seconds",
-    "Time that a check took.",
+    "Duration of a check.",
     buckets=(0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25),
 )
 
@@ -41,7 +41,7 @@ _BEARER = "bearer "
 
 
 class AuthorizationService(AuthorizationServicer):
-    """Lets a request pass with its user's id in X-User-ID, or refuses it with 401. It asks nobody."""
+    """Allows a request and sets X-User-ID, or rejects it with 401. A check makes no network calls."""
 
     def __init__(self, blocked: BlockList, *, payload_header: str, allow_anonymous: bool) -> None:
         self._blocked = blocked
@@ -57,7 +57,7 @@ class AuthorizationService(AuthorizationServicer):
         return response
 
     def _answer(self, headers: Mapping[str, str]) -> tuple[str, CheckResponse]:
-        """The answer in one word, for the metric, and as Envoy wants it."""
+        """Returns the result as a metric label and as Envoy's response."""
         try:
             token = read_token(headers, self._payload_header)
         except BadToken as error:
@@ -70,9 +70,9 @@ class AuthorizationService(AuthorizationServicer):
 
 
 def read_token(headers: Mapping[str, str], payload_header: str) -> Token | None:
-    """The token of a request with these headers, whose names are lower case; None when there is none.
+    """Returns the request's token, or None if it has none. Header names must be lower case.
 
-    With ``payload_header`` the payload is expected there and nowhere else. Raises ``BadToken``.
+    If ``payload_header`` is set, only that header is read. Raises ``BadToken``.
     """
     payload = headers.get(payload_header.lower()) if payload_header else _payload_of_bearer(headers)
     return None if payload is None else read_payload(payload)
@@ -88,8 +88,10 @@ def _payload_of_bearer(headers: Mapping[str, str]) -> str | None:
 
 
 def _allowed(token: Token) -> CheckResponse:
-    """Overwrites what a client has sent as its user's id. To name the header among those to be removed would not do:
-    Envoy removes after it has set."""
+    """Allows the request and overwrites any X-User-ID header that the client sent.
+
+    Listing the header in ``headers_to_remove`` would not work, because Envoy removes headers after it sets them.
+    """
     user = HeaderValueOption(
         header=HeaderValue(key=USER_HEADER, value=token.user),
         append_action=HeaderValueOption.OVERWRITE_IF_EXISTS_OR_ADD,
@@ -102,7 +104,7 @@ def _anonymous() -> CheckResponse:
 
 
 def _denied(detail: str) -> CheckResponse:
-    """A problem document (RFC 9457), as the API answers them."""
+    """Rejects the request with a problem document (RFC 9457) in the API's format."""
     status = HTTPStatus.UNAUTHORIZED
     headers = {"content-type": MEDIA_TYPE, "www-authenticate": "Bearer"}
     return CheckResponse(

@@ -1,4 +1,4 @@
-"""Keeps a process' block list in step with Redis, and says how well that goes."""
+"""Keeps a process's block list synchronised with Redis, and reports its health."""
 
 import logging
 import time
@@ -15,20 +15,18 @@ from app.messaging.fanout import FanoutListener
 
 logger = logging.getLogger(__name__)
 
-BLOCKED = Gauge("authz_blocked_tokens", "Tokens in this process' block list.")
-STALE_SECONDS = Gauge(
-    "authz_blocklist_stale_seconds", "For how long changes of the list have not reached this process."
-)
+BLOCKED = Gauge("authz_blocked_tokens", "Tokens in this process's block list.")
+STALE_SECONDS = Gauge("authz_blocklist_stale_seconds", "Time since this process stopped receiving block list changes.")
 
 _STILL_SECONDS = 60
-"""Connecting and loading may hold the listener for some 15 s."""
+"""The listener counts as stalled after this long. Connecting and loading can block it for about 15 s."""
 
 
 class Sync:
-    """Listens for changes. What has expired is dropped with each load, once a minute.
+    """Listens for changes to the block list. The reload once a minute drops expired tokens.
 
-    It is ready as soon as the list was loaded once, and stays so: with a list that may lack the last changes nearly all
-    blocked tokens are refused, without an answer every user is.
+    The service becomes ready after the first load and then stays ready. A stale list still rejects almost all blocked
+    tokens, whereas an unready service would lock out every user.
     """
 
     def __init__(self, blocked: BlockList, store: BlockStore, broker: Connection, said: HealthServicer) -> None:
@@ -51,7 +49,7 @@ class Sync:
 
     @property
     def stale_seconds(self) -> float:
-        """Since when changes may have been missed; 0 while none can be."""
+        """How long the process may have been missing changes, or 0 while it is synchronised."""
         lost_at = self._lost_at
         return time.monotonic() - lost_at if lost_at is not None else 0.0
 
@@ -75,18 +73,18 @@ class Sync:
         self._listener.start()
 
     def going_down(self) -> None:
-        """From now on it says that it does not serve."""
+        """Reports NOT_SERVING from now on, and stops the listener."""
         self._is_going_down = True
         self._said.enter_graceful_shutdown()
         self._listener.stop()
 
     def apply(self, body: bytes) -> bool:
-        """Takes over what a message says; False when the list has to be loaded anew to know."""
+        """Applies a change message. Returns False if the message is unreadable and the list must be reloaded."""
         try:
             self._blocked.apply(Change.model_validate_json(body))
         except ValidationError as error:
             reason = error.errors()[0]["type"]
-            logger.warning("a message about the block list cannot be read (%s); loads it instead", reason)
+            logger.warning("a block list message cannot be read (%s); reloading the list", reason)
             return False
         return True
 

@@ -1,4 +1,4 @@
-"""What authz reads from a token. Its signature is the gateway's matter."""
+"""Reads the claims of a token. The gateway verifies the signature."""
 
 import hashlib
 from base64 import urlsafe_b64decode
@@ -11,13 +11,13 @@ from app.users import UserId
 
 
 class BadToken(ValueError):
-    """There is a token, but none that says whose it is. The text is for the client, and has nothing of the token."""
+    """The token does not identify a user. The message is sent to the client and contains no part of the token."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Token:
     id: str
-    """What it is blocked by."""
+    """The key of the token in the block list."""
     user: str
     expires: float | None
     """Seconds since the epoch."""
@@ -34,7 +34,7 @@ class _Claims(BaseModel):
 
 
 def payload_of(jwt: str) -> str:
-    """The second of its three parts. Raises ``BadToken``."""
+    """Returns the second of the JWT's three parts. Raises ``BadToken``."""
     parts = jwt.split(".")
     if len(parts) != 3:
         raise BadToken("the token is not a JWT")
@@ -42,7 +42,7 @@ def payload_of(jwt: str) -> str:
 
 
 def read_payload(payload: str) -> Token:
-    """Raises ``BadToken``."""
+    """Decodes a base64url JWT payload. Raises ``BadToken``."""
     try:
         signed = urlsafe_b64decode(payload + "=" * (-len(payload) % 4))
         claims = _Claims.model_validate_json(signed)
@@ -53,7 +53,10 @@ def read_payload(payload: str) -> Token:
 
 
 def _id(claims: _Claims, signed: bytes) -> str:
-    """The hash is of the claims alone: whoever holds a token can write its signature in another way that is as good."""
+    """Returns ``jti``, ``uti`` or a hash of the claims.
+
+    The hash excludes the signature, because a token's holder can rewrite the signature in another valid form.
+    """
     for name in (claims.jti, claims.uti):
         if isinstance(name, str) and 1 <= len(name) <= JTI_CHARACTERS:
             return name

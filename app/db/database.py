@@ -1,4 +1,7 @@
-"""The connection to PostgreSQL. Everything is bounded: a database that is away makes callers fail soon, not wait."""
+"""Connections to PostgreSQL. Every operation has a timeout, so callers fail fast while the database is unavailable.
+
+After a failover, clients drop a connection that is silent or read-only, and reconnect to the same address.
+"""
 
 import logging
 import threading
@@ -18,9 +21,10 @@ _CONNECT_SECONDS = 2
 _STATEMENT_SECONDS = 2
 _LOCK_SECONDS = 1
 _SILENCE_SECONDS = 3
-"""So long sent data may stay without the peer's acknowledgement before a connection counts as cut."""
+"""A connection counts as broken when sent data stays unacknowledged for this long."""
 _CLIENT_SILENCE_SECONDS = 10
-"""After so long the server ends the session of a client whose node has died. It would keep its locks for two hours."""
+"""The server ends a dead client's session after this long. By default, the session would hold its locks for two hours.
+"""
 _POOL_SECONDS = 0.5
 _RECYCLE_SECONDS = 300
 
@@ -28,10 +32,10 @@ _RECYCLE_SECONDS = 300
 def create_database(
     settings: PostgresSettings, *, connections: int, statement_seconds: int | None = None, is_watched: bool = False
 ) -> Engine:
-    """An engine with a pool of so many connections; none is open yet. A caller waits half a second for a free one.
+    """Returns an engine with a pool of ``connections``, opened on demand. Callers wait 0.5 s for a free connection.
 
-    A connection is pinged before each use, unless the engine ``is_watched`` every second by a ``DatabaseWatch``: when
-    that meets a broken connection, the pool replaces all of them.
+    Each connection is pinged before use, unless ``is_watched`` is set. A ``DatabaseWatch`` must then check the engine
+    every second. When it finds a broken connection, the pool replaces all connections.
     """
     statement = _STATEMENT_SECONDS if statement_seconds is None else statement_seconds
     of_session = {
@@ -63,7 +67,7 @@ def create_database(
 
 
 def _leave_former_primary(context: ExceptionContext) -> None:
-    """After a failover it may keep connections, and takes no changes: they are closed, as if they were broken."""
+    """Treats a read-only error as a disconnect. After a failover, the former primary may keep its connections open."""
     if isinstance(context.original_exception, ReadOnlySqlTransaction):
         context.is_disconnect = True
 
@@ -80,9 +84,9 @@ def _url(settings: PostgresSettings) -> URL:
 
 
 class DatabaseWatch:
-    """Asks the database again and again, from a thread of its own: one that is frozen answers nothing, not even no.
+    """Polls the database from a separate thread, because a frozen database blocks callers without an error.
 
-    ``check`` tells whether all is well, and may raise SQLAlchemy's errors. Its last answer holds for
+    ``check`` returns whether the database is healthy, and may raise SQLAlchemy errors. A successful check is valid for
     ``patience_seconds``.
     """
 
@@ -100,16 +104,16 @@ class DatabaseWatch:
         threading.Thread(target=self._run, name="database-watch", daemon=True).start()
 
     def look(self) -> None:
-        """Asks once."""
+        """Runs the check once."""
         was_up = self.is_up
         try:
             is_well = self._check()
         except SQLAlchemyError as error:
-            logger.debug("the database does not answer: %r", error)
+            logger.debug("the database check failed: %r", error)
             is_well = False
         self._well_until = time.monotonic() + self._patience_seconds if is_well else 0.0
         if is_well is not was_up:
-            logger.info("the database %s", "is there" if is_well else "is not there, or takes no changes")
+            logger.info("the database %s", "is available" if is_well else "is unavailable or read-only")
 
     def _run(self) -> None:
         while True:
@@ -118,6 +122,6 @@ class DatabaseWatch:
 
 
 def answers(database: Engine) -> bool:
-    """Whether the database answers; a check for ``DatabaseWatch``."""
+    """Returns whether the database responds. Use it as the check of a ``DatabaseWatch``."""
     with database.connect() as connection:
         return connection.execute(text("SELECT 1")).scalar() == 1

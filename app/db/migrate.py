@@ -1,7 +1,7 @@
-"""Brings the database to the newest schema: ``python -m app.character.migrate``.
+"""Migrates the database to the latest schema.
 
-Any number may run at once: one works, the others wait for it and then find nothing to do. All steps are one
-transaction: an interrupted migration has changed nothing.
+Concurrent runs are safe: one migrates while the others wait. All steps run in one transaction, so an interrupted
+migration changes nothing.
 """
 
 import argparse
@@ -24,20 +24,20 @@ from app.settings import PostgresSettings
 logger = logging.getLogger(__name__)
 
 _PASSING = (OperationalError, InterfaceError, InternalError)
-"""Away, starting, read-only for a while. Anything else is a fault of a migration."""
+"""Transient errors: the database is unavailable, starting or read-only. Any other error is a bug in a migration."""
 
 MIGRATIONS = Path(__file__).parent / "migrations"
 
 _LOCK = 0x65636F32
-"""The key of the advisory lock: any number that nothing else in this database uses."""
+"""The advisory lock key. The value is arbitrary, but must be unique in this database."""
 
 _RETRY_SECONDS = 1.0
 _STATEMENT_SECONDS = 60
-"""How long one step may take, and how long to wait for another migration."""
+"""The timeout of one statement, including the wait for another migration."""
 
 
 def main() -> int:
-    """0 when the schema is the newest, or a later one; 1 when the database does not answer in time."""
+    """Returns 0 if the schema is current or newer, and 1 if the database does not respond in time."""
     argparse.ArgumentParser(prog="python -m app.character.migrate", description=__doc__).parse_args()
     settings = PostgresSettings()
     configure_logging("INFO")
@@ -49,19 +49,19 @@ def main() -> int:
             return 0
         except _PASSING as error:
             if time.monotonic() > deadline:
-                logger.error("the database is not migrated: %s", error.orig)
+                logger.error("the migration failed because the database stayed unavailable: %s", error.orig)
                 return 1
-            logger.info("waits for the database: %s", error.orig)
+            logger.info("waiting for the database: %s", error.orig)
         time.sleep(_RETRY_SECONDS)
 
 
 def migrate(database: Engine) -> None:
     """Upgrades to the newest revision. Raises SQLAlchemy's errors.
 
-    The schema of a later release stays as it is: every migration leaves the release before it working.
+    A schema from a later release is left unchanged, because every migration is compatible with the previous release.
     """
     config = Config()
-    # A percent sign would begin an interpolation.
+    # Alembic's configuration treats a percent sign as interpolation.
     config.set_main_option("script_location", str(MIGRATIONS).replace("%", "%%"))
     with database.begin() as connection:
         connection.execute(text("SET LOCAL lock_timeout = 0"))

@@ -1,4 +1,4 @@
-"""The tables of the database ``character``, as far as queries need them. The migrations make them (migrations/)."""
+"""The tables of the database ``character``, in as much detail as queries need. The migrations create them."""
 
 import uuid
 
@@ -22,19 +22,19 @@ from sqlalchemy.dialects.postgresql import Insert, insert
 metadata = MetaData()
 
 catalogue_version = Sequence("catalogue_version", metadata=metadata)
-"""Rises with each change of the catalogue. A change holds a lock until its commit, so versions are in that order."""
+"""Increases with each catalogue change. A change holds a lock until it commits, so versions are in commit order."""
 
 characters = Table(
     "characters",
     metadata,
     Column("code", Text),
     Column("name", Text),
-    # The middle category that earns it; null for the character that everybody is given at sign-up.
+    # The middle category that earns the character. Null for the character that every user gets at sign-up.
     Column("match_label", Text),
     Column("type_label", Text),
     Column("dialog", Text),
     Column("version", BigInteger),
-    # A removed row stays, so that a message about it which comes late is known to be old.
+    # Removed rows are kept, so that a late message about one can be recognised as outdated.
     Column("deleted", Boolean),
 )
 
@@ -44,7 +44,7 @@ reward_decisions = Table(
     Column("task_id", Uuid),
     Column("user_id", Text),
     Column("status", Text),
-    # As the catalogue had it then: a repeated question gets the first answer, whatever has been changed since.
+    # A snapshot of the character, so that a repeated request gets the same response after the catalogue changes.
     *(Column(f"character_{name}", Text) for name in ("code", "name", "type", "dialog")),
     Column("catalogue_version", BigInteger),
     Column("decided_at", DateTime(timezone=True)),
@@ -86,8 +86,8 @@ events = Table(
     Column("event", Text),
 )
 
-# As Debezium's Outbox Event Router expects it. A row is deleted in the transaction that inserts it: Debezium reads the
-# write-ahead log.
+# The format of Debezium's Outbox Event Router. Each row is deleted in the transaction that inserts it, because Debezium
+# reads the write-ahead log.
 outbox = Table(
     "outbox",
     metadata,
@@ -98,7 +98,7 @@ outbox = Table(
     Column("payload", Text),
 )
 
-# One row, which app/kafka/slot.py explains.
+# Has a single row. See app/kafka/slot.py.
 outbox_progress = Table(
     "outbox_progress",
     metadata,
@@ -123,12 +123,12 @@ _OWNERSHIPS = uuid.uuid5(uuid.NAMESPACE_DNS, "ownership.eco2")
 
 
 def insert_given(table: Table, condition: ColumnElement[bool]) -> Insert:
-    """Inserts those rows for which the condition holds. They are a JSON array in the parameter of the table's name."""
+    """Returns an INSERT of the rows that meet ``condition``. Pass them as a JSON array, named after the table."""
     names = [one.name for one in table.columns if one is not events.c.position]
     rows = text(f"json_populate_recordset(CAST(NULL AS {table.name}), :{table.name})")
     return insert(table).from_select(names, select(*map(column, names)).select_from(rows).where(condition))
 
 
 def ownership_id(user_id: str, character_code: str) -> uuid.UUID:
-    """The id of the rows that say that this user has this character: the same whoever writes them, and how often."""
+    """Returns the deterministic row id for a user's character, which makes writing the row idempotent."""
     return uuid.uuid5(_OWNERSHIPS, f"{user_id}|{character_code}")

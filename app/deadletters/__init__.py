@@ -1,5 +1,5 @@
-"""Tools for dead letters: automatic replay of those that no scan waits for, and a command line for people.
+"""Tools for dead letters: the automatic replay and a command-line interface.
 
-Nothing here can lose a message: whatever is put elsewhere is acknowledged only after the broker has confirmed its copy.
-A process that is killed in between leaves a duplicate, which every consumer of ours bears.
+Moving a message never loses it, because the original is acknowledged only after the broker confirms the copy. A process
+that is killed in between leaves a duplicate, which all consumers tolerate.
 """

@@ -1,4 +1,4 @@
-"""Dead letters, for people: ``python -m app.deadletters list|show|requeue|archive|restore|purge``."""
+"""Lists, inspects, requeues, archives, restores and purges dead letters."""
 
 import argparse
 import json
@@ -27,9 +27,9 @@ _EPILOG = """\
 In the cluster:
   kubectl -n scan exec -it deploy/reward-worker -- python -m app.deadletters list
 
-What moves or deletes letters only says what it would do, until --yes is given. A message leaves its queue
-after the broker has confirmed its copy: whenever this is interrupted, nothing is lost.
-Exit codes: 0 done, 1 no letter was selected, 2 refused or failed, 64 wrong usage.
+Commands that move or delete messages do a dry run unless you pass --yes. Interrupting a command loses nothing,
+because a message leaves its queue only after the broker has confirmed the copy.
+Exit codes: 0 success, 1 no message matched, 2 refused or failed, 64 usage error.
 """
 
 _FILTERS = ("queue", "task_id", "reason", "error", "older_than", "newer_than")
@@ -39,13 +39,13 @@ _HEADING = "  ".join((*(name.ljust(width) for name, width in _COLUMNS), "ERROR")
 
 
 class Exit(IntEnum):
-    """The process' exit codes."""
+    """The exit codes of the command."""
 
     DONE = 0
     NOTHING = 1
-    """No letter was selected."""
+    """No message matched."""
     REFUSED = 2
-    """Some letters stayed where they are, or the command could not be carried out to its end."""
+    """Some messages were not moved, or the command did not finish."""
     USAGE = 64
 
 
@@ -58,47 +58,47 @@ class _Parser(argparse.ArgumentParser):
 def _age(text: str) -> timedelta:
     units = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
     if not re.fullmatch("[0-9]{1,6}[smhd]", text):
-        raise argparse.ArgumentTypeError(f"{text!r} is no age: write 90s, 15m, 6h or 2d")
+        raise argparse.ArgumentTypeError(f"{text!r} is not an age: use a value such as 90s, 15m, 6h or 2d")
     return timedelta(**{units[text[-1]]: int(text[:-1])})
 
 
 def _count(text: str) -> int:
     if not re.fullmatch("0*[1-9][0-9]*", text):
-        raise argparse.ArgumentTypeError(f"{text!r} is no number of letters")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a positive integer")
     return int(text)
 
 
 def _parser() -> argparse.ArgumentParser:
     filters = _Parser(add_help=False)
-    filters.add_argument("--queue", metavar="NAME", help="of this work queue, dead letter queue or archive alone")
-    filters.add_argument("--task-id", metavar="ID", help="of this scan alone")
-    filters.add_argument("--reason", help="why they died: rejected, expired, delivery_limit, maxlen, unrouted")
-    filters.add_argument("--error", metavar="CODE", help="why their scans failed, as error.code of the status says")
-    filters.add_argument("--older-than", metavar="AGE", type=_age, help="dead for longer than 90s, 15m, 6h, 2d …")
-    filters.add_argument("--newer-than", metavar="AGE", type=_age, help="dead for less long")
+    filters.add_argument("--queue", metavar="NAME", help="only this work queue, dead-letter queue or archive")
+    filters.add_argument("--task-id", metavar="ID", help="only messages of this scan")
+    filters.add_argument("--reason", help="only this reason: rejected, expired, delivery_limit, maxlen, unrouted")
+    filters.add_argument("--error", metavar="CODE", help="only scans whose status has this error.code")
+    filters.add_argument("--older-than", metavar="AGE", type=_age, help="minimum age, such as 90s, 15m, 6h or 2d")
+    filters.add_argument("--newer-than", metavar="AGE", type=_age, help="maximum age")
     archived = _Parser(add_help=False)
-    archived.add_argument("--archived", action="store_true", help="in the archives")
+    archived.add_argument("--archived", action="store_true", help="use the archives instead of the dead-letter queues")
 
     layout: Any = argparse.RawDescriptionHelpFormatter
     parser = _Parser(prog="python -m app.deadletters", description=__doc__, epilog=_EPILOG, formatter_class=layout)
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND", parser_class=_Parser)
-    listing = commands.add_parser("list", parents=[filters, archived], help="a line for each")
-    listing.add_argument("--limit", type=_count, default=100, help="at most so many (default: %(default)s)")
-    listing.add_argument("--json", action="store_true", help="one JSON object a line")
-    showing = commands.add_parser("show", parents=[filters, archived], help="headers, deaths and body, as JSON")
-    showing.add_argument("--limit", type=_count, default=1, help="of the first so many (default: %(default)s)")
+    listing = commands.add_parser("list", parents=[filters, archived], help="print one line per message")
+    listing.add_argument("--limit", type=_count, default=100, help="maximum number of messages (default: %(default)s)")
+    listing.add_argument("--json", action="store_true", help="print one JSON object per line")
+    showing = commands.add_parser("show", parents=[filters, archived], help="print headers, history and body as JSON")
+    showing.add_argument("--limit", type=_count, default=1, help="maximum number of messages (default: %(default)s)")
     for name, action in ACTIONS.items():
         parents = [filters, archived] if name == "purge" else [filters]
         acting = commands.add_parser(name, parents=parents, help=action.purpose, description=action.purpose)
         acting.set_defaults(archived=name == "restore")
-        acting.add_argument("--all", action="store_true", help="all of them: needed where no filter is given")
-        acting.add_argument("--limit", type=_count, help="the first so many")
-        acting.add_argument("--yes", action="store_true", help="do it")
+        acting.add_argument("--all", action="store_true", help="select all messages; required without a filter")
+        acting.add_argument("--limit", type=_count, help="maximum number of messages")
+        acting.add_argument("--yes", action="store_true", help="make the changes instead of a dry run")
     return parser
 
 
 def parse(words: Sequence[str]) -> argparse.Namespace:
-    """The command's arguments. Ends the process for wrong usage."""
+    """Parses the arguments, and exits on a usage error."""
     parser = _parser()
     args = parser.parse_args(words)
     try:
@@ -106,15 +106,15 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     except ValueError as error:
         parser.error(str(error))
     if args.command in ACTIONS and not args.all and all(getattr(args, name) is None for name in _FILTERS):
-        parser.error(f"{args.command} what? Give a filter, or --all")
+        parser.error(f"{args.command} needs a filter or --all")
     return args
 
 
 def main() -> Exit:
-    """Carries out one command; the exit code tells how that went."""
+    """Runs one command and returns its exit code."""
     args = parse(sys.argv[1:])
     settings = Settings()
-    # It has a line for every message that comes while a queue's browser is being closed.
+    # py-amqp would log every message that arrives while a browser's channel is closing.
     logging.getLogger("amqp").setLevel(logging.ERROR)
     scans = ReopeningStore(connect(settings, connections=1), ttl_seconds=settings.state_ttl_seconds)
     stopping = _stopping()
@@ -127,13 +127,13 @@ def main() -> Exit:
 
 
 def _stopping() -> threading.Event:
-    """Set by the first Ctrl-C, or by SIGTERM; the second Ctrl-C ends the process at once."""
+    """Returns an event that SIGTERM or the first Ctrl-C sets. A second Ctrl-C exits immediately."""
     stopping = threading.Event()
 
     def stop(*_: object) -> None:
         stopping.set()
         signal.signal(signal.SIGINT, signal.SIG_DFL)
-        sys.stderr.write("stops after this page\n")
+        sys.stderr.write("stopping after the current page\n")
 
     signal.signal(signal.SIGINT, stop)
     signal.signal(signal.SIGTERM, stop)
@@ -141,7 +141,7 @@ def _stopping() -> threading.Event:
 
 
 def run(args: argparse.Namespace, browse: Browse, scans: ReopeningStore, stopping: threading.Event) -> Exit:
-    """Carries out a command. ``stopping`` ends it after the page that it has in hand."""
+    """Runs a command. If ``stopping`` is set, the command ends after the current page."""
     with closing(select(args, browse, scans, stopping)) as pages:
         if args.command in ACTIONS and args.yes:
             done, refused = _act(ACTIONS[args.command], pages, scans)
@@ -153,7 +153,7 @@ def run(args: argparse.Namespace, browse: Browse, scans: ReopeningStore, stoppin
 
 
 def _act(action: Action, pages: Iterable[Page], scans: ReopeningStore) -> tuple[int, int]:
-    """How many letters it was done with, and how many were refused. That is printed too, whatever ends it."""
+    """Returns the numbers of processed and refused messages. Prints them even if an error interrupts the action."""
     done = refused = 0
     try:
         for page in pages:
@@ -168,7 +168,7 @@ def _act(action: Action, pages: Iterable[Page], scans: ReopeningStore) -> tuple[
 
 
 def _look(args: argparse.Namespace, letters: Iterable[DeadLetter], scans: ReopeningStore) -> int:
-    """Prints the letters, or what would be done with the first of them; how many there are."""
+    """Prints the messages, or the dry-run plan for the first few. Returns the number of messages."""
     count = 0
     for count, letter in enumerate(letters, start=1):
         if args.command == "show":
@@ -180,7 +180,7 @@ def _look(args: argparse.Namespace, letters: Iterable[DeadLetter], scans: Reopen
         elif count <= _PLANS_SHOWN:
             _say(f"{_row(letter)}  → {ACTIONS[args.command].plan(letter, scans)}")
     if args.command == "list" and count == args.limit:
-        sys.stderr.write(f"these are the first {count}, see --limit\n")
+        sys.stderr.write(f"showing the first {count}; use --limit to see more\n")
     if args.command in ACTIONS:
         if count > _PLANS_SHOWN:
             _say(f"and {count - _PLANS_SHOWN} more")
@@ -189,7 +189,7 @@ def _look(args: argparse.Namespace, letters: Iterable[DeadLetter], scans: Reopen
 
 
 def _summary(letter: DeadLetter) -> dict[str, Any]:
-    """What a row says, for programs."""
+    """Returns the fields of a table row, for JSON output."""
     return {
         "shelf": letter.queue,
         "queue": letter.work_queue,
@@ -205,7 +205,7 @@ def _summary(letter: DeadLetter) -> dict[str, Any]:
 
 
 def _in_full(letter: DeadLetter) -> str:
-    """All of a letter: what a row says, properties, headers with its deaths, and the body, decoded if it can be."""
+    """Formats the summary, properties, headers and body as JSON. The body is decoded if possible."""
     body = letter.document
     if body is None:
         try:
@@ -222,7 +222,7 @@ def _text(value: Any) -> str:
 
 
 def _row(letter: DeadLetter) -> str:
-    """One line of the table. Widths are fixed, so that nothing has to be kept to print it."""
+    """Formats one table row. The column widths are fixed, so rows can be printed as they arrive."""
     age, size = _age_text(letter.age), len(letter.body)
     cells = (letter.queue, letter.task_id, letter.task, letter.reason, age, letter.replays, size)
     columns = [_cell(cell, width) for cell, (_, width) in zip(cells, _COLUMNS, strict=True)]
@@ -245,7 +245,7 @@ def _cell(value: Any, width: int) -> str:
 
 
 def _printable(value: Any) -> str:
-    """What a stranger has written into a message must not steer a terminal."""
+    """Replaces control characters, so that untrusted message content cannot control the terminal."""
     return "-" if value is None else "".join(one if one.isprintable() else "?" for one in str(value))
 
 

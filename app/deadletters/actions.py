@@ -1,4 +1,4 @@
-"""What a person can have done with dead letters, and with which of them."""
+"""The actions and filters of the dead-letter command."""
 
 import sys
 import threading
@@ -17,18 +17,18 @@ from app.state.record import STEP_OF_QUEUE
 from app.state.reopening import Reopening, ReopeningStore
 
 PAGE_SIZE = 100
-"""Letters that are looked at, and moved, together. A process that is killed leaves no more duplicates than these."""
+"""The number of messages that are read and moved together. A killed process leaves at most this many duplicates."""
 
 _PROGRESS_SECONDS = 2.0
 
 Page = tuple[QueueBrowser, list[DeadLetter]]
-"""What is selected of one page, which may be nothing, and the browser by which it can be moved."""
+"""The browser that can move a page's messages, and the selected messages, which may be none."""
 
 Reopen = Callable[[str], Reopening]
-"""Opens a failed scan again, or only tells what that would come to."""
+"""Reopens a failed scan. In a dry run, it only predicts the result."""
 
 Decision = Publication | str | None
-"""What a letter is to be published as, why it is refused, or None for a letter that is not needed any more."""
+"""The message to publish, the reason for refusing, or None if the dead letter can be deleted."""
 
 
 @dataclass(frozen=True)
@@ -37,10 +37,10 @@ class Action:
     purpose: str
     decide: Callable[[DeadLetter, Reopen], Decision]
     without_publication: str = ""
-    """What becomes of a letter that is not needed any more."""
+    """The dry-run text for a message that is deleted without being republished."""
 
     def plan(self, letter: DeadLetter, scans: ReopeningStore) -> str:
-        """What would be done with the letter."""
+        """Describes what the action would do with the message."""
         match self.decide(letter, scans.outlook):
             case Publication(routing_key=queue):
                 return f"to {queue}"
@@ -50,9 +50,9 @@ class Action:
                 return self.without_publication
 
     def carry_out(self, page: Page, scans: ReopeningStore) -> Iterator[tuple[DeadLetter, str | None]]:
-        """Yields each letter when it is dealt with, and why it was refused if it was.
+        """Yields each processed message with the reason why it was refused, or with None.
 
-        Raises ``BrokerUnavailable`` when the broker is away: then no letter is lost, and some may be there twice.
+        Raises ``BrokerUnavailable``. In that case no message is lost, but some may be duplicated.
         """
         browser, letters = page
         moves: list[tuple[DeadLetter, Publication]] = []
@@ -65,60 +65,65 @@ class Action:
                 browser.delete([letter])
             yield letter, decision
         for (letter, _), is_taken in zip(moves, browser.move(moves), strict=True):
-            yield letter, None if is_taken else "the queue has no room"
+            yield letter, None if is_taken else "the target queue is full"
 
 
 def _requeue(letter: DeadLetter, reopen: Reopen) -> Decision:
-    """A failed scan is opened again, and begins where it failed: with this message as well it would run twice."""
+    """Decides how to requeue a message.
+
+    A failed scan is reopened and resumes at the failed step. Its dead letter is deleted, or the step would run twice.
+    """
     if letter.work_queue is None:
-        return "it was for no queue of ours"
+        return "it was not sent to a known queue"
     if letter.work_queue in STEP_OF_QUEUE:
         if letter.task_id is None:
-            return "it names no scan"
+            return "it has no scan id"
         match reopen(letter.task_id):
             case Reopening.REOPENED:
                 return None
             case Reopening.EXPIRED:
                 return "input expired: the scan or its picture is gone"
             case Reopening.NOT_FAILED if not letter.is_readable:
-                return "its scan has not failed, and nobody could read this message"
-        # A copy of a step that is done only passes on, which a completed scan's reward may be waiting for.
+                return "its scan has not failed, and the message is unreadable"
+        # A duplicate of a finished step only publishes the next task, which a completed scan's reward may still need.
     return for_work(letter, letter.work_queue)
 
 
 ACTIONS = {
     "requeue": Action(
         "requeued",
-        "back to the queue that they died in; failed scans are opened again",
+        "move messages back to their work queue, and reopen failed scans",
         _requeue,
         "opens its scan again",
     ),
-    "archive": Action("archived", "to the archive, where they lie for 30 days", lambda letter, _: for_archive(letter)),
+    "archive": Action("archived", "move messages to the archive for 30 days", lambda letter, _: for_archive(letter)),
     "restore": Action(
-        "restored", "from the archive back to the dead letter queue", lambda letter, _: for_dead_letter_queue(letter)
+        "restored",
+        "move archived messages back to their dead-letter queue",
+        lambda letter, _: for_dead_letter_queue(letter),
     ),
-    "purge": Action("deleted", "delete for good", lambda *_: None, "deleted for good"),
+    "purge": Action("deleted", "delete messages permanently", lambda *_: None, "deleted for good"),
 }
 
 
 def queues(args: Namespace) -> list[str]:
-    """The dead letter queues to look through, or the archives. Raises ``ValueError`` for an unknown queue."""
+    """Returns the dead-letter queues or archives to search. Raises ``ValueError`` for an unknown queue."""
     known = [queue.name for queue in (topology.ARCHIVES if args.archived else topology.DEAD_LETTER_QUEUES)]
     named = [queue for queue in known if args.queue in (None, *_names(queue.partition(".")[2]))]
     if not named:
-        raise ValueError(f"no such queue: {args.queue} (there are {', '.join(known)})")
+        raise ValueError(f"no such queue: {args.queue} (choose from {', '.join(known)})")
     return named
 
 
 def _names(source: str) -> tuple[str, ...]:
-    """By all of these a work queue's letters can be asked for."""
+    """Returns the names by which ``--queue`` can select a work queue's dead letters."""
     return source, topology.dead_letter_queue(source), topology.archive_queue(source)
 
 
 def select(
     args: Namespace, browse: Browse, scans: ReopeningStore, stopping: threading.Event
 ) -> Generator[Page, None, None]:
-    """The letters that the command's arguments ask for. ``stopping`` ends it after the page that is in hand."""
+    """Yields the messages that match the arguments. If ``stopping`` is set, it ends after the current page."""
     left, knows_errors = args.limit, True
     for queue in queues(args):
         with browse(queue) as browser:
@@ -135,18 +140,18 @@ def select(
                 seen += len(page)
                 if time.monotonic() - told_at > _PROGRESS_SECONDS:
                     told_at = time.monotonic()
-                    sys.stderr.write(f"{queue}: {seen} of {browser.length} letters looked at\n")
+                    sys.stderr.write(f"{queue}: {seen} of {browser.length} messages checked\n")
 
 
 def _look_up_errors(page: Sequence[DeadLetter], scans: ReopeningStore, *, is_needed: bool) -> bool:
-    """Notes why the letters' scans have failed. False if Redis cannot tell, which raises where that ``is_needed``."""
+    """Sets ``scan_error`` on the messages. If Redis fails, raises if ``is_needed`` and otherwise returns False."""
     of_scans = [letter for letter in page if letter.work_queue in STEP_OF_QUEUE]
     try:
         errors = scans.error_codes([letter.task_id or "" for letter in of_scans])
     except RedisError as error:
         if is_needed:
             raise
-        sys.stderr.write(f"why the scans have failed is not known: Redis: {error}\n")
+        sys.stderr.write(f"cannot read the scans' error codes from Redis: {error}\n")
         return False
     for letter, code in zip(of_scans, errors, strict=True):
         letter.scan_error = code
@@ -154,7 +159,7 @@ def _look_up_errors(page: Sequence[DeadLetter], scans: ReopeningStore, *, is_nee
 
 
 def _is_selected(letter: DeadLetter, args: Namespace) -> bool:
-    """All that is set must hold. Letters of unknown age are neither older nor newer than anything."""
+    """Returns whether the message matches all filters. A message of unknown age matches no age filter."""
     age = letter.age
     return (
         (args.task_id is None or letter.task_id == args.task_id)

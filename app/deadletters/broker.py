@@ -1,4 +1,4 @@
-"""The broker's side of dead letters: looking through a queue, and publishing them again without losing one."""
+"""Browses dead-letter queues and republishes their messages without losing any."""
 
 import time
 from collections import deque
@@ -23,27 +23,34 @@ from app.settings import BrokerSettings
 from app.tracing.messages import linked
 
 _WINDOW = 1000
-"""Messages that one consumer may hold. Taking them singly (basic.get) holds them too, but in a quorum queue each of
-those slows the next one down: 100 a second are left at 30,000 held, where consumers keep at 10,000 a second."""
+"""The prefetch count of one consumer.
+
+basic.get is too slow on a quorum queue, where each unacknowledged message slows down the next call. With 30,000
+unacknowledged messages, it reads 100 per second, whereas consumers still read 10,000.
+"""
 
 _SILENCE_SECONDS = 5.0
-"""When nothing has come for so long, somebody else holds the rest."""
+"""If no message arrives for this long, another consumer holds the remaining ones."""
 
 _EXCHANGES = {binding.queue: binding.exchange for binding in topology.BINDINGS if binding.routing_key == binding.queue}
-"""The exchange by which a queue, and no other one, is reached. Its key is the queue's name."""
+"""For each queue, the exchange that routes only to it. The routing key is the queue's name."""
 
 _ROUTING = ("CC", "BCC")
-"""Headers by which a publisher has a message put into more queues."""
+"""Headers that route a message to additional queues."""
 
 _REFUSED = ("user_id", "expiration", "cluster_id", "reply_to")
-"""Properties of the first publishing that a second one must not have. Another user's name is refused, and so may be an
-address for replies, for which nobody waits any more. A message that expires is no message that is kept."""
+"""Properties that are removed before republishing.
+
+The broker rejects another user's ``user_id``, and may reject a stale ``reply_to``. With ``expiration``, the copy would
+not be kept.
+"""
 
 
 def for_work(letter: DeadLetter, queue: str, *, replay: str | None = None) -> Publication:
-    """The letter as a new message for ``queue`` alone, with all its retries. ``replay`` is the run that replays it.
+    """Returns a new message for ``queue`` only, with its retry count reset. ``replay`` is the id of the replay run.
 
-    Its deaths are left behind: a broker that counts them drops what has gone round too often. Its trace has ended.
+    The death headers are removed, because the broker uses them to detect and drop cycles. The message starts a new
+    trace.
     """
     headers = linked(_without(letter.headers, REPLAYS, REPLAYS_RUN, WORK_QUEUE))
     headers = {name: value for name, value in headers.items() if not name.startswith(DEATHS)}
@@ -57,13 +64,13 @@ def for_work(letter: DeadLetter, queue: str, *, replay: str | None = None) -> Pu
 
 
 def for_archive(letter: DeadLetter) -> Publication:
-    """The letter as it is, its deaths included, with the queue that it was for: its key is lost by moving it."""
+    """Returns a copy for the archive, with its death headers. A header records the work queue, as the key changes."""
     headers = dict(letter.headers) | ({WORK_QUEUE: letter.work_queue} if letter.work_queue else {})
     return _publication(letter, topology.archive_queue(letter.queue.partition(".")[2]), headers)
 
 
 def for_dead_letter_queue(letter: DeadLetter) -> Publication:
-    """As for the archive, but without its replays: the timer would archive it again at once."""
+    """Like ``for_archive``, but resets the replay count. Otherwise, the next replay would archive the message again."""
     headers = _without(for_archive(letter).message.headers, REPLAYS, REPLAYS_RUN)
     return _publication(letter, topology.dead_letter_queue(letter.queue.partition(".")[2]), headers)
 
@@ -81,20 +88,20 @@ def _without(table: Mapping[str, Any], *names: str) -> dict[str, Any]:
 
 
 class BrokerUnavailable(Exception):
-    """The broker is away, or did not confirm in time. What was not confirmed may have arrived all the same."""
+    """The broker is unavailable or did not confirm in time. Unconfirmed messages may still have arrived."""
 
 
 class NoSuchQueue(Exception):
-    """The queue is not there."""
+    """The queue does not exist."""
 
 
 class NotAllowed(Exception):
-    """The broker works, but refuses the user or what it asks for. Waiting does not help."""
+    """The broker rejected the login or denied a permission. Retrying does not help."""
 
 
 @contextmanager
 def _unavailable(complaint: str) -> Iterator[None]:
-    """Raises ``BrokerUnavailable`` for whatever a connection raises, and ``NotAllowed`` for a refusal."""
+    """Converts access errors to ``NotAllowed``, and other connection errors to ``BrokerUnavailable``."""
     try:
         yield
     except AccessRefused as error:
@@ -104,14 +111,14 @@ def _unavailable(complaint: str) -> Iterator[None]:
 
 
 class ConfirmingPublisher:
-    """Publishes many messages at a time, and asks how queues are doing. ``connection`` does not confirm by itself."""
+    """Publishes batches and reads queue statistics. ``connection`` must not wait for confirms itself."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
 
-    @_unavailable("the broker has not confirmed")
+    @_unavailable("the broker did not confirm the messages")
     def publish(self, publications: Sequence[Publication]) -> list[bool]:
-        """Publishes all and waits for their confirms; which of them the broker has taken."""
+        """Publishes all messages and waits for the confirms. Returns whether the broker accepted each one."""
         batch = [Confirm(publication) for publication in publications]
         channel = self._connection.channel()
         ConfirmChannel(channel).publish(batch)
@@ -120,7 +127,7 @@ class ConfirmingPublisher:
 
     @_unavailable("the broker does not answer")
     def count(self, queue: str) -> tuple[int, int]:
-        """Messages that lie ready in the queue, and its consumers. Raises ``NoSuchQueue`` or ``NotAllowed``."""
+        """Returns the queue's numbers of ready messages and consumers. Raises ``NoSuchQueue`` or ``NotAllowed``."""
         try:
             with self._connection.channel() as channel:
                 declared = channel.queue_declare(queue, passive=True)
@@ -138,11 +145,11 @@ def _is_taken(confirm: Confirm) -> bool:
 
 
 class QueueBrowser:
-    """Goes once over the ``length`` messages that lie ready in a queue, oldest first, in a ``with`` block.
+    """A context manager that reads the ``length`` ready messages of a queue once, oldest first.
 
-    ``connection`` has no heartbeats: it is not read while the caller is busy, which keeps what the broker sends from
-    piling up here. The publisher has another one, so that confirms do not wait behind that. At the end of the block the
-    broker puts back, in their old places, all messages that were not deleted.
+    ``connection`` must have heartbeats disabled. It is not read while the caller is busy, so that deliveries do not
+    pile up in memory. The publisher uses another connection, so that confirms do not queue behind deliveries. On exit,
+    the broker returns all undeleted messages to their original positions.
     """
 
     def __init__(self, connection: Connection, publisher: ConfirmingPublisher, queue: str) -> None:
@@ -151,45 +158,45 @@ class QueueBrowser:
         self.length, _ = publisher.count(queue)
         self._connection = connection
         self._room = 0
-        """Messages that the consumers may be given before another one of them is needed."""
+        """The number of messages that can still be delivered before another consumer is needed."""
         self._arrived: deque[Any] = deque()
 
-    @_unavailable("the broker is gone")
+    @_unavailable("lost the connection to the broker")
     def __enter__(self) -> Self:
         self._channel = self._connection.channel()
         self._channel.auto_decode = False
-        # For each consumer of the channel.
+        # The limit applies to each consumer on the channel.
         self._channel.basic_qos(0, _WINDOW, False)
         return self
 
-    @_unavailable("the broker is gone")
+    @_unavailable("lost the connection to the broker")
     def __exit__(self, *_: object) -> None:
-        # Answered after the acknowledgements that were sent before.
+        # The broker confirms the close only after it has received the earlier acknowledgements.
         self._channel.close()
 
     def pages(self, size: int) -> Iterator[list[DeadLetter]]:
-        """The messages in lists of this size, of which the last one may be shorter."""
+        """Yields the messages in lists of ``size``. The last list may be shorter."""
         letters = islice(iter(self._next, None), self.length)
         while page := list(islice(letters, size)):
             yield page
 
-    @_unavailable("the broker is gone")
+    @_unavailable("lost the connection to the broker")
     def delete(self, letters: Iterable[DeadLetter]) -> None:
-        """Takes letters out of the queue for good."""
+        """Removes the messages from the queue permanently."""
         for letter in letters:
             self._channel.basic_ack(letter.delivery_tag)
             self._room += 1
 
     def move(self, moves: Sequence[tuple[DeadLetter, Publication]]) -> list[bool]:
-        """Publishes each letter's publication, and deletes those letters whose publication the broker has confirmed.
+        """Publishes the copies, and deletes each original whose copy the broker confirms.
 
-        Returns whether it has: if not, their queue has no room, and they stay where they are.
+        Returns whether each message was moved. A message stays in place if its target queue is full.
         """
         taken = self.publisher.publish([publication for _, publication in moves])
         self.delete(letter for (letter, _), is_taken in zip(moves, taken, strict=True) if is_taken)
         return taken
 
-    @_unavailable("the broker is gone")
+    @_unavailable("lost the connection to the broker")
     def _next(self) -> DeadLetter | None:
         if not self._arrived and not self._room:
             self._channel.basic_consume(self.queue, callback=self._arrived.append)
@@ -204,7 +211,7 @@ class QueueBrowser:
 
 
 Browse = Callable[[str], QueueBrowser]
-"""Begins to browse the queue of this name. Raises ``NoSuchQueue``, ``NotAllowed`` or ``BrokerUnavailable``."""
+"""Returns a browser for the named queue. Raises ``NoSuchQueue``, ``NotAllowed`` or ``BrokerUnavailable``."""
 
 
 @contextmanager
@@ -212,6 +219,6 @@ def connected(settings: BrokerSettings) -> Iterator[Browse]:
     """Connects to the broker within the block."""
     connection = broker_connection(settings, heartbeat_seconds=0, awaits_confirms=False)
     with ExitStack() as connections:
-        with _unavailable("the broker is away"):
+        with _unavailable("cannot connect to the broker"):
             reading, publishing = (connections.enter_context(opened(connection)) for _ in range(2))
         yield partial(QueueBrowser, reading, ConfirmingPublisher(publishing))

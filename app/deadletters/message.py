@@ -1,4 +1,4 @@
-"""What a dead message tells of itself: where and why it died, what it was for, and whether another try is worth it."""
+"""Parses a dead letter: its original queue, why it was dead-lettered, its scan, and whether a retry can succeed."""
 
 import json
 import re
@@ -19,18 +19,18 @@ from app.messaging.publishing import PUBLISHED_AT
 from app.state.record import STEP_OF_QUEUE
 
 REPLAYS = "eco2-replays"
-"""The header that counts how often a dead letter was replayed. It survives the retries of a task and another death."""
+"""The header that counts a message's replays. It is preserved across retries and further dead-lettering."""
 
 REPLAYS_RUN = "eco2-replay-run"
-"""The header that names the run which replayed a dead letter last."""
+"""The header with the id of the run that last replayed the message."""
 
 WORK_QUEUE = "eco2-queue"
-"""The header of a dead letter that we have moved: the work queue that it was for, where its deaths do not tell."""
+"""The header that records a moved message's work queue, in case its death headers do not."""
 
 _UUID = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 _BODY_BYTES = 64 * 1024
-"""A message of ours has less than 2 KiB. What is larger is not searched for an id."""
+"""Larger bodies are not parsed. The application's own messages are smaller than 2 KiB."""
 
 _WORK_QUEUES = frozenset(queue.name for queue in topology.WORK_QUEUES)
 _DIED_FOR = {
@@ -38,12 +38,12 @@ _DIED_FOR = {
     for queue in _WORK_QUEUES
     for name in (queue, topology.dead_letter_queue(queue), topology.archive_queue(queue))
 }
-"""The work queue, by all names that a dead letter of it may lie or travel under."""
+"""Maps the name of a work queue, its dead-letter queue or its archive to the work queue."""
 
 
 @dataclass(kw_only=True, eq=False)
 class DeadLetter:
-    """A dead message as the broker has delivered it from ``queue``. ``properties`` are AMQP's, without the headers."""
+    """A dead letter as delivered from ``queue``. ``properties`` are the AMQP properties without the headers."""
 
     queue: str
     body: bytes
@@ -52,17 +52,17 @@ class DeadLetter:
     routing_key: str
     delivery_tag: int = 0
     scan_error: str | None = None
-    """Why its scan has failed, where that was looked up."""
+    """The error code of the message's scan, if it was looked up."""
 
     @classmethod
     def read(cls, queue: str, message: Any) -> "DeadLetter":
-        """Of an ``amqp.Message`` whose channel does not decode bodies."""
+        """Converts an ``amqp.Message``. Its channel must have ``auto_decode`` disabled."""
         properties = dict(message.properties)
         return cls(
             queue=queue,
             headers=properties.pop("application_headers", None) or {},
             properties=properties,
-            # An empty one comes as a str.
+            # py-amqp returns an empty body as a str.
             body=bytes(message.body or b""),
             routing_key=message.delivery_info["routing_key"],
             delivery_tag=message.delivery_info["delivery_tag"],
@@ -70,23 +70,23 @@ class DeadLetter:
 
     @cached_property
     def work_queue(self) -> str | None:
-        """The work queue that it died in or that it never reached; None when it was for none of ours."""
+        """The work queue that dead-lettered the message or that it never reached. None if that queue is unknown."""
         keys = self._death.get("routing-keys")
-        # The key that it was published with, before the broker or we moved it on.
+        # The original routing key, from before the message was dead-lettered or moved.
         key = keys[0] if isinstance(keys, list) and keys else self.headers.get(WORK_QUEUE, self.routing_key)
         names = (str(name) for name in (self._death.get("queue"), self.queue, key))
         return next((_DIED_FOR[name] for name in names if name in _DIED_FOR), None)
 
     @property
     def reason(self) -> str:
-        """Why it died: ``unrouted`` if it found no queue, ``?`` if that is not known, or RabbitMQ's own word."""
+        """RabbitMQ's dead-letter reason, ``unrouted`` if the message reached no queue, or ``?`` if unknown."""
         if str(self._death.get("queue")) in _WORK_QUEUES:
             return str(self._death.get("reason"))
         return "?" if self.queue in _DIED_FOR else "unrouted"
 
     @property
     def died_at(self) -> datetime | None:
-        """When it died. Where no death is noted, when it was sent; None if that is not known either."""
+        """When the message was dead-lettered. Falls back to its publish time, and then to None."""
         time = self._death.get("time")
         if isinstance(time, datetime):
             return time.replace(tzinfo=UTC)
@@ -99,19 +99,19 @@ class DeadLetter:
 
     @property
     def replays(self) -> int:
-        """How often the timer has given it another try."""
+        """The number of automatic replays so far."""
         count = self.headers.get(REPLAYS)
         return count if isinstance(count, int) and not isinstance(count, bool) and count > 0 else 0
 
     @property
     def task(self) -> str | None:
-        """The task that it asks for, or the type of the event that it is."""
+        """The task name or the event type."""
         name = self.headers.get("task") or (self.document.get("type") if isinstance(self.document, dict) else None)
         return name if isinstance(name, str) else None
 
     @cached_property
     def task_id(self) -> str | None:
-        """The scan that it is about, by its body or, where that cannot be read, its headers."""
+        """The scan's id, taken from the body or else from the headers."""
         match self.document:
             case [[{"task_id": found}, *_], *_] | [[found, *_], *_] | {"data": {"task_id": found}}:
                 pass
@@ -124,7 +124,7 @@ class DeadLetter:
 
     @cached_property
     def document(self) -> Any:
-        """The body as JSON; None when it is none, or too large to be one of ours."""
+        """The parsed JSON body, or None if the body is invalid or too large."""
         if len(self.body) > _BODY_BYTES:
             return None
         try:
@@ -134,7 +134,7 @@ class DeadLetter:
 
     @property
     def is_readable(self) -> bool:
-        """Whether its queue's consumers would work on it: what they cannot read now, they cannot read the next time."""
+        """Whether the queue's consumers can parse the message. If they cannot, replaying it is pointless."""
         try:
             match self.document:
                 case [[str()], dict(), dict()]:
@@ -151,7 +151,7 @@ class DeadLetter:
 
     @property
     def _is_task(self) -> bool:
-        """Whether a worker can make a task of it."""
+        """Whether a worker can parse the message as a task."""
         # Tasks are named like their queues.
         if self.headers.get("task") != self.work_queue or not isinstance(self.headers.get("id"), str):
             return False
@@ -166,7 +166,7 @@ class DeadLetter:
 
     @cached_property
     def _death(self) -> Mapping[str, Any]:
-        """Its latest death in a work queue, else its oldest one. Those in retry queues are how a message comes back."""
+        """The latest ``x-death`` entry from a work queue, or else the oldest entry. Retry queues add entries too."""
         deaths = self.headers.get("x-death")
         deaths = [death for death in deaths if isinstance(death, dict)] if isinstance(deaths, list) else []
         in_work_queues = [death for death in deaths if str(death.get("queue")) in _WORK_QUEUES]

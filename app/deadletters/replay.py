@@ -1,6 +1,6 @@
-"""Gives dead letters another try, every few minutes, where no scan waits for them: rewards and what is saved of them.
+"""Replays the dead letters of rewards and reward events every few minutes.
 
-A scan's own letters are for people, because its client has been told long ago that it has failed.
+Dead letters of scan steps are left to an operator, because the client has already been told that the scan failed.
 """
 
 import logging
@@ -36,44 +36,41 @@ from app.steps.running import Decision, Succeeded
 
 logger = logging.getLogger(__name__)
 
-REPLAYED = Counter("deadletters_replayed_total", "Dead letters that were given another try.", ["queue"])
-ARCHIVED = Counter("deadletters_archived_total", "Dead letters that used their tries up and were archived.", ["queue"])
-UNREADABLE = Gauge("deadletters_unreadable", "Dead letters that nobody can read, left for people.", ["queue"])
-STOPPED = Counter(
-    "deadletters_replay_stopped_total", "Replays that were ended early, by what was amiss.", ["queue", "by"]
-)
+REPLAYED = Counter("deadletters_replayed_total", "Dead letters that were replayed.", ["queue"])
+ARCHIVED = Counter("deadletters_archived_total", "Dead letters archived after their last replay.", ["queue"])
+UNREADABLE = Gauge("deadletters_unreadable", "Unreadable dead letters that need an operator.", ["queue"])
+STOPPED = Counter("deadletters_replay_stopped_total", "Replays that stopped early, by cause.", ["queue", "by"])
 
 _FOR_PEOPLE = {topology.DEFAULT_QUEUE, topology.WEBHOOK_TASK.queue, *STEP_OF_QUEUE}
 QUEUES = tuple(queue.name for queue in topology.WORK_QUEUES if queue.name not in _FOR_PEOPLE)
 """The work queues whose dead letters are replayed."""
 
 MAX_REPLAYS = 3
-"""A letter that has died after so many tries is archived."""
+"""A message that is dead-lettered again after this many replays is archived."""
 
 BACKLOG = 500
-"""Messages that lie ready. Consumers hold up to 100, so many wait only when those get nowhere: without a database."""
+"""The replay pauses above this many ready messages. Consumers prefetch 100, so such a backlog means they are stuck."""
 
 _BATCH = 10
-"""Few, because the health of what they need is looked at before each batch."""
+"""Batches are small because the consumers' health is checked before each one."""
 
 _QUEUE_SECONDS = 60.0
-"""What is left of a queue's letters after this time is for the next run."""
+"""The time limit per queue. The next run handles the remaining messages."""
 
 LOCK = "deadletters-replay"
-"""Redis' lock that a run holds: there is one at a time."""
+"""The Redis lock that allows only one run at a time."""
 
 _LOCK_SECONDS = 30
-"""Extended before each batch, which takes seconds even where confirms come late. What a killed process leaves of it
-delays the next run."""
+"""The lock is extended before each batch, which takes only seconds. A killed process delays the next run this long."""
 
 
 class Stopped(Exception):
-    """The run is to end now; what it has in hand goes back."""
+    """The run must stop now. Its unacknowledged messages return to their queue."""
 
 
 @dataclass
 class Replay:
-    """One run. ``go_on`` is called before each batch and raises ``Stopped`` when there is to be none."""
+    """One replay run. ``go_on`` is called before each batch, and raises ``Stopped`` to end the run."""
 
     browse: Browse
     character: CharacterClient
@@ -90,28 +87,28 @@ class Replay:
                 for batch in browser.pages(_BATCH):
                     self.go_on()
                     if self.clock() > ends_at:
-                        return _stop(queue, "time", "the time is over")
+                        return _stop(queue, "time", "the time limit for this run is reached")
                     if missing := self._missing(browser, queue):
                         return _stop(queue, "health", missing)
                     readable = [letter for letter in batch if letter.is_readable]
                     unreadable += len(batch) - len(readable)
-                    # One that has come round died again within this run: it has had its try.
+                    # Skip messages that this run has already replayed and that have failed again.
                     self._move(browser, queue, [one for one in readable if one.headers.get(REPLAYS_RUN) != self.id])
                 UNREADABLE.labels(queue).set(unreadable)
         except NoSuchQueue as error:
-            _stop(queue, "health", f"{error} is not there")
+            _stop(queue, "health", f"the queue {error} does not exist")
         except NotAllowed as error:
             _stop(queue, "permission", str(error))
 
     def _missing(self, browser: QueueBrowser, queue: str) -> str | None:
-        """What is missing for the queue's messages to be worked on: a try during an outage is a try wasted."""
+        """Returns why the queue's messages cannot be processed now, or None. An outage must not use up replays."""
         ready, consumers = browser.publisher.count(queue)
         if not consumers:
-            return f"nobody takes messages from {queue}"
+            return f"{queue} has no consumers"
         if ready > BACKLOG:
             return f"{ready} messages wait in {queue}"
         if queue == topology.REWARD_TASK.queue and not self.character.is_serving():
-            return "Character does not serve"
+            return "Character is unavailable"
         return None
 
     def _move(self, browser: QueueBrowser, queue: str, letters: list[DeadLetter]) -> None:
@@ -122,7 +119,7 @@ class Replay:
         REPLAYED.labels(queue).inc(len(moved) - archived)
         logger.info("%s: %d letters replayed, %d archived", queue, len(moved) - archived, archived)
         if len(moved) < len(letters):
-            raise BrokerUnavailable(f"a queue has no room for {len(letters) - len(moved)} of {len(letters)} letters")
+            raise BrokerUnavailable(f"a full queue rejected {len(letters) - len(moved)} of {len(letters)} messages")
 
     def _publication(self, letter: DeadLetter, queue: str) -> Publication:
         if letter.replays >= MAX_REPLAYS:
@@ -131,14 +128,14 @@ class Replay:
 
 
 def _stop(queue: str, by: str, complaint: str) -> None:
-    logger.warning("dead letters of %s wait: %s", queue, complaint)
+    logger.warning("postponed the replay of dead letters of %s: %s", queue, complaint)
     STOPPED.labels(queue, by).inc()
 
 
 def replaying(celery: ConfirmingCelery, settings: RewardWorkerSettings) -> Callable[[Any, int], Decision]:
-    """The work of ``topology.REPLAY_TASK``: one run over all queues, unless one is under way.
+    """Returns the function for ``topology.REPLAY_TASK``. It replays all queues, unless another run holds the lock.
 
-    A broker or Redis that is away ends the run: the next one comes soon.
+    If the broker or Redis is unavailable, the run ends and the next scheduled run takes over.
     """
     redis = connect(settings, connections=1)
     character = CharacterClient(
@@ -150,7 +147,7 @@ def replaying(celery: ConfirmingCelery, settings: RewardWorkerSettings) -> Calla
 
         def go_on() -> None:
             if celery.going_down.is_set():
-                raise Stopped("the worker goes down")
+                raise Stopped("the worker is shutting down")
             lock.extend(_LOCK_SECONDS, replace_ttl=True)
 
         try:
@@ -159,7 +156,7 @@ def replaying(celery: ConfirmingCelery, settings: RewardWorkerSettings) -> Calla
                 for queue in QUEUES:
                     run.of(queue)
         except (BrokerUnavailable, NotAllowed, Stopped, LockError, RedisError) as reason:
-            logger.warning("the replay of dead letters ends early: %s", reason)
+            logger.warning("the replay of dead letters stopped early: %s", reason)
         return Succeeded(is_news=True)
 
     return replay

@@ -1,8 +1,12 @@
 """Events, as CloudEvents 1.0 in their structured JSON form (https://github.com/cloudevents/spec).
 
-The type carries its version. A version is never changed once it was published: events lie in queues, in topics and in
-the store for weeks and years. Each has its JSON Schema in ``schemas/``. A new one can be read here, by all consumers,
-before anybody publishes it.
+An event's type includes its version. A published version never changes, because events stay in queues, topics and the
+store for weeks or years. Each version has a JSON Schema in ``schemas/``. To change an event, add a version:
+
+- Derive a class with the new fields from the previous version's class, and add its form to ``FORMS``. All consumers can
+  then read both versions.
+- Print its schema with ``python -m app.events schema TYPE``, and commit it.
+- Start writing the new version one release later, because older consumers dead-letter unknown types.
 """
 
 import json
@@ -21,7 +25,7 @@ from app.users import UserId
 CONTENT_TYPE = "application/cloudevents+json"
 
 BYTES_MAX = 16 * 1024
-"""An event of ours has some 700 bytes."""
+"""The application's own events are about 700 bytes."""
 
 
 class Unreadable(StrEnum):
@@ -30,14 +34,14 @@ class Unreadable(StrEnum):
     TOO_LARGE = "too_large"
     CONTENT_TYPE = "content_type"
     NO_EVENT = "no_event"
-    """It is no JSON, or no CloudEvent."""
+    """The body is not JSON or not a CloudEvent."""
     UNKNOWN_TYPE = "unknown_type"
-    """Another event, or a version that did not exist when this was written."""
+    """The type is not the expected one, or its version is newer than this release."""
     BAD_DATA = "bad_data"
 
 
 class UnreadableEvent(Exception):
-    """It cannot be read, however often. The detail says what is wrong but not what stands there."""
+    """The event is permanently unreadable. The detail describes the problem without quoting the event's data."""
 
     def __init__(self, reason: Unreadable, detail: str) -> None:
         super().__init__(f"{reason}: {detail}")
@@ -46,7 +50,7 @@ class UnreadableEvent(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Event:
-    """What a scan has brought about. The scan's id is also the event's: together with ``source`` it is unique."""
+    """An event caused by a scan. The event's id is the scan's id, and is unique together with ``source``."""
 
     type: ClassVar[str]
     source: ClassVar[str]
@@ -54,7 +58,7 @@ class Event:
     user_id: UserId
     task_id: TaskId
     traceparent: Annotated[str | None, SkipJsonSchema()] = None
-    """Where it was published, in which trace. It stands in the envelope."""
+    """The trace context of the publisher. It is serialised in the envelope."""
 
     @property
     def time(self) -> datetime:
@@ -63,7 +67,7 @@ class Event:
 
 @dataclass(frozen=True, kw_only=True)
 class ScanCompleted(Event):
-    """A user has got the answer to a scan."""
+    """A user has received the answer to a scan."""
 
     type = "scan.completed.v1"
     source = "/scan"
@@ -71,7 +75,7 @@ class ScanCompleted(Event):
     classification: Classification
     has_rules: bool
     insufficient: bool
-    """Something is still to be done before the thing can be thrown away."""
+    """The item needs preparation before it can be thrown away."""
     completed_at: AwareDatetime
 
     @property
@@ -98,7 +102,7 @@ _Word = Annotated[str, Field(min_length=1, max_length=255)]
 
 
 class Envelope(BaseModel):
-    """What is not known is ignored, as CloudEvents asks for; what is known must be right."""
+    """The CloudEvents envelope. Known attributes are validated. Unknown ones are ignored, as the standard requires."""
 
     model_config = ConfigDict(strict=True)
 
@@ -109,18 +113,18 @@ class Envelope(BaseModel):
     subject: _Word
     time: AwareDatetime
     traceparent: Any = None
-    """Of the extension for distributed tracing. No event is refused for it."""
+    """From the distributed tracing extension. An invalid value does not make the event unreadable."""
 
 
 class Form(Envelope):
-    """An envelope with its data. Each version of a type has a form of its own."""
+    """An envelope with its data. Each version of an event type has its own subclass."""
 
     data: Event
 
     @model_validator(mode="after")
     def _says_the_same_twice(self) -> Self:
         if (self.id, self.subject) != (self.data.task_id, self.data.user_id):
-            raise ValueError("the envelope is another event's than the data")
+            raise ValueError("the envelope's id and subject do not match the data")
         return self
 
 
@@ -135,13 +139,13 @@ class RewardGrantedV1(Form):
 
 
 FORMS: dict[str, type[Form]] = {"scan.completed.v1": ScanCompletedV1, "reward.granted.v1": RewardGrantedV1}
-"""What can be read, by type."""
+"""The model of each readable event type."""
 
 E = TypeVar("E", bound=Event)
 
 
 def write_event(event: Event) -> bytes:
-    """The event as a CloudEvent, in the newest version."""
+    """Serialises the event as a CloudEvent."""
     data = {field.name: getattr(event, field.name) for field in fields(event)}
     traceparent = data.pop("traceparent")
     envelope = {
@@ -166,12 +170,12 @@ def _as_json(value: Any) -> Any:
 
 
 def _kind_of(form: type[Form]) -> type[Event]:
-    """What its data become."""
+    """Returns the event class of the form's ``data`` field."""
     return cast(type[Event], form.model_fields["data"].annotation)
 
 
 def read_event(body: bytes, content_type: str | None, kind: type[E]) -> E:
-    """Reads a message for who works on events of this kind; ``Event`` is all. Raises ``UnreadableEvent``."""
+    """Parses a message as an event of ``kind``. Pass ``Event`` to accept any kind. Raises ``UnreadableEvent``."""
     if (content_type or "").partition(";")[0].strip().lower() != CONTENT_TYPE:
         raise UnreadableEvent(Unreadable.CONTENT_TYPE, f"not {CONTENT_TYPE}")
     if len(body) > BYTES_MAX:

@@ -1,4 +1,4 @@
-"""Works with the event store: ``python -m app.events --help``."""
+"""The command line of the event store: ``python -m app.events --help``."""
 
 import argparse
 import json
@@ -26,7 +26,7 @@ _TELL_SECONDS = 5.0
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """0 when done, 1 when not wholly done; argparse ends wrong calls with 2."""
+    """Returns 0 on success and 1 on complete or partial failure. argparse exits with 2 on a usage error."""
     args = _parser().parse_args(arguments)
     if args.action == "schema":
         print(json.dumps(schema(args.type), indent=2))  # noqa: T201
@@ -36,18 +36,20 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return replay(database, args.since, CONSUMERS[args.consumer])
     except SQLAlchemyError as error:
         reason = getattr(error, "orig", None) or type(error).__name__
-        _say(sys.stderr, f"the database does not take it: {reason}; start it again")
+        _say(sys.stderr, f"the replay failed with a database error: {reason}; run the command again")
         return 1
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="python -m app.events", description="Works with the event store.")
+    parser = argparse.ArgumentParser(
+        prog="python -m app.events", description="Replays events and prints their schemas."
+    )
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     replayed = actions.add_parser(
         "replay",
-        help="give stored events to a consumer once more",
-        description="Gives stored events to a consumer once more. What it has right already stays as it is, so this "
-        "can be done at any time, and again after an interruption.",
+        help="resend stored events to a consumer",
+        description="Resends stored events to a consumer. Data that is already correct does not change, so you "
+        "can run this at any time and repeat it after an interruption.",
     )
     replayed.add_argument(
         "--from",
@@ -55,12 +57,12 @@ def _parser() -> argparse.ArgumentParser:
         type=_time,
         required=True,
         metavar="TIME",
-        help="the time of the first event, in UTC unless it says otherwise: 2026-01-31, 2026-01-31T09:00+09:00",
+        help="replay events from this time on (UTC by default), such as 2026-01-31 or 2026-01-31T09:00+09:00",
     )
     replayed.add_argument(
-        "--consumer", choices=CONSUMERS, required=True, help="my: what users see of themselves; kafka: the topics"
+        "--consumer", choices=CONSUMERS, required=True, help="my: the data behind GET /me; kafka: the topics"
     )
-    described = actions.add_parser("schema", help="print the JSON Schema of a type of events")
+    described = actions.add_parser("schema", help="print the JSON Schema of an event type")
     described.add_argument("type", choices=FORMS)
     return parser
 
@@ -69,17 +71,17 @@ def _time(text: str) -> datetime:
     try:
         given = datetime.fromisoformat(text)
     except ValueError:
-        raise argparse.ArgumentTypeError(f"{text!r} is no time in ISO 8601") from None
+        raise argparse.ArgumentTypeError(f"{text!r} is not an ISO 8601 time, such as 2026-01-31") from None
     return given if given.tzinfo else given.replace(tzinfo=UTC)
 
 
 def replay(database: Engine, since: datetime, consume: Project) -> int:
-    """Gives the consumer all events since then, in the order of the store. 1 if there are some that it cannot read."""
+    """Passes all events from ``since`` on to the consumer, in store order. Returns 1 if any event is unreadable."""
     read = changed = unreadable = 0
     with database.connect() as connection:
         first, last = connection.execute(select(func.min(events.c.position), func.max(events.c.position))).one()
     told = time.monotonic()
-    # What is written from now on reaches the consumer by itself.
+    # Events written after this point reach the consumer in the normal way.
     for position in range(first or 0, (last or -1) + 1, PIECE):
         with database.begin() as connection:
             readable, left_out = read_piece(connection, position, events.c.time >= since)
@@ -92,12 +94,12 @@ def replay(database: Engine, since: datetime, consume: Project) -> int:
             _say(sys.stderr, f"{percent} %: {read:,} events, {changed:,} rows changed")
     _say(sys.stdout, f"done: {read:,} events, {changed:,} rows changed")
     if unreadable:
-        _say(sys.stdout, f"left out, because this release does not know their types: {unreadable:,}")
+        _say(sys.stdout, f"events skipped because this release does not know their types: {unreadable:,}")
     return 1 if unreadable else 0
 
 
 def schema(name: str) -> Any:
-    """What others can rely on. Without the texts, which may be improved."""
+    """Returns the JSON Schema of an event type. It omits titles and descriptions, which may change."""
     return _without_texts(FORMS[name].model_json_schema())
 
 

@@ -1,4 +1,4 @@
-"""Works on events in batches, whatever has brought them: what could be saved, what was refused, and how both count."""
+"""Saves batches of events from RabbitMQ or Kafka, isolates rejected events, and records metrics."""
 
 import time
 from collections.abc import Callable, Sequence
@@ -8,27 +8,27 @@ from prometheus_client import Counter, Histogram
 
 from app.events import Event
 
-FLUSH_SECONDS = Histogram("batch_flush_seconds", "Time that saving a batch took, data refused included.", ["queue"])
-OUTAGES = Counter("batch_outages_total", "Attempts to save a batch that failed for the store's sake.", ["queue"])
+FLUSH_SECONDS = Histogram("batch_flush_seconds", "Time to save a batch, including rejected events.", ["queue"])
+OUTAGES = Counter("batch_outages_total", "Batch saves that failed because of a store outage.", ["queue"])
 SAVED = Counter("batch_saved_total", "Messages whose event was saved.", ["queue"])
-REJECTED = Counter("batch_rejected_total", "Messages that were dead-lettered, by why.", ["queue", "reason"])
+REJECTED = Counter("batch_rejected_total", "Messages that were dead-lettered, by reason.", ["queue", "reason"])
 LAG_SECONDS = Histogram(
     "batch_lag_seconds",
-    "Time from an event to its being saved.",
+    "Time from an event until it was saved.",
     ["queue"],
     buckets=(0.5, 1, 2, 3, 4, 5, 6, 7, 10, 15, 30, 60, 300, 1800, 7200, 86400),
 )
 
 Save = Callable[[Sequence[Any]], None]
-"""Saves events of one kind or more, all or none. May be given the same ones again. Raises ``Outage``."""
+"""Saves events atomically. It must be idempotent, and raises ``Outage`` if the store is unavailable."""
 
 
 class Outage(Exception):
-    """The store cannot save anything now, whatever it is given. Any other error is taken to be the data's fault."""
+    """The store cannot save anything at the moment. Any other exception is attributed to the data."""
 
 
 def save_what_can_be(queue: str, save: Save, events: Sequence[Event]) -> dict[int, str]:
-    """The positions of the events that were refused, and why. Raises ``Outage``: then all are to be saved again."""
+    """Returns the indexes of rejected events with the reasons. After ``Outage``, the caller must retry the batch."""
     begun = time.monotonic()
     try:
         refused = _refused(save, events)
@@ -52,11 +52,11 @@ def _refused(save: Save, events: Sequence[Event]) -> dict[int, str]:
     except Exception as error:
         if len(events) == 1:
             return {0: _kind(error)}
-        # One by one, the others can be saved.
+        # Save the events one by one, so that a bad event does not block the others.
         return {position: why for position, event in enumerate(events) for why in _refused(save, [event]).values()}
     return {}
 
 
 def _kind(error: BaseException) -> str:
-    """Of a store's error only the kind, and that of its cause: its text quotes the data."""
+    """Returns the class names of the error and its causes. The error's text is omitted because it may quote data."""
     return type(error).__name__ + (f" from {_kind(error.__cause__)}" if error.__cause__ else "")

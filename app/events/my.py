@@ -1,6 +1,6 @@
-"""The projection ``my``: what users see of themselves. It is made of events alone, and bears repetition.
+"""The projection ``my``, which holds the data behind ``GET /me``. It is built only from events.
 
-A scan is a row, so that an event which comes twice counts once. Characters are the copies that users-worker writes too.
+Each scan is one row, so a duplicate event counts once. Characters are in the table that users-worker also writes.
 """
 
 from collections.abc import Sequence
@@ -33,7 +33,7 @@ _COUNTED = {"preserve_rowcount": True}
 
 @dataclass(frozen=True, kw_only=True)
 class CategoryScans:
-    """How often a user has scanned things of one category."""
+    """The number of a user's scans in one category."""
 
     major_category: str
     middle_category: str | None
@@ -48,7 +48,7 @@ class OwnedCharacter:
 
 @dataclass(frozen=True, kw_only=True)
 class User:
-    """What a user has scanned, most often first, and earned, last first."""
+    """A user's scan counts (most frequent first) and characters (newest first)."""
 
     scans: Sequence[CategoryScans]
     characters: Sequence[OwnedCharacter]
@@ -57,7 +57,7 @@ class User:
 
 
 def save_my(database: Engine) -> Save:
-    """For a consumer of topics or queues: brings the projection up to date with the events that it has read."""
+    """Returns a ``Save`` function that applies events to the projection."""
 
     def save(events: Sequence[Event]) -> None:
         with saving(database) as connection:
@@ -67,9 +67,9 @@ def save_my(database: Engine) -> Save:
 
 
 def project(connection: Connection, events: Sequence[Event]) -> int:
-    """Brings the projection up to date with these events, in the caller's transaction; how many rows have changed.
+    """Applies events to the projection in the caller's transaction. Returns the number of changed rows.
 
-    Events may come again, in any order, and of types that it has no use for.
+    Events may be duplicated or out of order. Irrelevant types are ignored.
     """
     return sum(
         connection.execute(_INSERTS[table], rows, execution_options=_COUNTED).rowcount
@@ -79,7 +79,7 @@ def project(connection: Connection, events: Sequence[Event]) -> int:
 
 
 def projecting(stored: CTE) -> list[Insert]:
-    """The same as parts of the statement that stores a scan's events. They are given ``projected_rows``."""
+    """Returns INSERTs that update the projection in the statement that stores the events. Bind ``projected_rows``."""
     return [
         _or_corrected(insert_given(my_scans, exists().where(stored.c.type == ScanCompleted.type))),
         or_newer(insert_given(user_characters, exists().where(stored.c.type == RewardGranted.type))),
@@ -87,7 +87,7 @@ def projecting(stored: CTE) -> list[Insert]:
 
 
 def projected_rows(events: Sequence[Event]) -> dict[Table, list[Row]]:
-    # In one order for all: two that write the same rows then wait for each other, and cannot lock each other out.
+    # Sort the rows, so that concurrent writers lock them in the same order and cannot deadlock.
     scans = sorted((event for event in events if isinstance(event, ScanCompleted)), key=lambda scan: scan.task_id)
     rows = [
         {
@@ -118,7 +118,7 @@ _CHARACTERS = (
 
 
 def read_user(database: Engine, user_id: str) -> User:
-    """What the projection has of a user; nothing of one that it does not know."""
+    """Returns the user's data from the projection. The result is empty for an unknown user."""
     with database.connect() as connection:
         scans = connection.execute(_SCANS, {"user_id": user_id}).all()
         characters = connection.execute(_CHARACTERS, {"user_id": user_id}).all()

@@ -1,6 +1,6 @@
-"""Saving what was granted in PostgreSQL: one INSERT a batch, which may be repeated, and what its failures mean.
+"""Saves granted rewards in PostgreSQL with one idempotent INSERT per batch, and classifies failures.
 
-The same event always makes the same row, under the same id.
+An event always produces the same row with the same id.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -21,30 +21,30 @@ from app.tracing.messages import processing_batch
 
 INSERTED = Histogram(
     "saver_insert_rows",
-    "Rows of one INSERT, known ones included.",
+    "Rows per INSERT, including existing rows.",
     ["table"],
     buckets=(1, 2, 5, 10, 15, 20, 25, 30, 35, 40, 45, 50, 75, 100),
 )
-WRITTEN = Counter("saver_rows_written_total", "Rows that were new or newer than what stood there.", ["table"])
+WRITTEN = Counter("saver_rows_written_total", "Rows that were inserted or updated.", ["table"])
 
 Row = dict[str, Any]
 
 _COUNTED = {"preserve_rowcount": True}
-"""SQLAlchemy keeps the number of rows that an INSERT has written only if it is told to."""
+"""SQLAlchemy keeps an INSERT's row count only with this option."""
 
 
 def save_ownerships(database: Engine) -> Save:
-    """Saves who owns what. A row that is there stays as it is."""
+    """Returns a ``Save`` function for character ownerships. It leaves existing rows unchanged."""
     return partial(_save, database, character_ownerships, ownership_rows, Insert.on_conflict_do_nothing)
 
 
 def save_user_characters(database: Engine) -> Save:
-    """Saves the users' copies."""
+    """Returns a ``Save`` function for the users' copies of their characters."""
     return partial(_save, database, user_characters, user_character_rows, or_newer)
 
 
 def or_newer(given: Insert) -> Insert:
-    """An INSERT of users' copies that also renews those that are there. One that is as new or newer stays as it is."""
+    """Makes an INSERT into ``user_characters`` also update existing rows, but only older ones."""
     return given.on_conflict_do_update(
         index_elements=["user_id", "character_code"],
         set_={name: given.excluded[name] for name in ("name", "type_label", "dialog", "updated_at")},
@@ -69,28 +69,28 @@ def _save(
 
 @contextmanager
 def saving(database: Engine) -> Iterator[Connection]:
-    """A transaction. Raises ``Outage`` unless its failure is the data's fault."""
+    """Opens a transaction. Converts database errors to ``Outage``, unless the data caused them."""
     try:
         with database.begin() as connection:
             yield connection
     except SQLAlchemyError as error:
         if is_about_data(error):
             raise
-        # What follows the first line of its text may quote data.
+        # Use only the first line of the error, because later lines may quote data.
         cause = getattr(error, "orig", None) or error
         raise Outage(f"PostgreSQL: {type(cause).__name__}: {str(cause).partition(chr(10))[0]}") from error
 
 
 def ownership_rows(events: Sequence[RewardGranted]) -> list[Row]:
-    """Who owns which character, and by which scan. Of several rows with one id, PostgreSQL keeps the first.
+    """Returns one ownership row per event. If several rows have the same id, PostgreSQL keeps the first.
 
-    The later ones are needed too: it leaves out those from before an erasure.
+    Later duplicates are still needed, because a trigger drops the rows from before an erasure.
     """
     return _rows(events, lambda event: {"source": "scan", "task_id": event.task_id, "granted_at": event.granted_at})
 
 
 def user_character_rows(events: Sequence[RewardGranted]) -> list[Row]:
-    """The user's copy of each character, as it was granted last: one INSERT cannot update a row twice."""
+    """Returns the latest row per user and character, because one INSERT cannot update a row twice."""
     rows = _rows(
         events,
         lambda event: {
@@ -104,10 +104,9 @@ def user_character_rows(events: Sequence[RewardGranted]) -> list[Row]:
 
 
 def _rows(events: Iterable[RewardGranted], values: Callable[[RewardGranted], Row]) -> list[Row]:
-    """A row for each event, by id and then by time.
+    """Returns one row per event, sorted by id and then by time.
 
-    They are in one order for all: two processes that write the same ones then wait for each other, and cannot lock
-    each other out.
+    Sorting makes concurrent writers lock rows in the same order, so they cannot deadlock.
     """
     rows = []
     for event in sorted(events, key=attrgetter("granted_at")):
@@ -117,7 +116,7 @@ def _rows(events: Iterable[RewardGranted], values: Callable[[RewardGranted], Row
 
 
 def traced(queue: str, save: Save, system: str = "rabbitmq") -> Save:
-    """Saves as ``save`` does, in a span that is linked to where each of the events was published."""
+    """Wraps ``save`` in a span that links to the publishing span of each event."""
 
     def save_in_span(events: Sequence[RewardGranted]) -> None:
         with processing_batch(queue, len(events), (event.traceparent for event in events), system) as span:
@@ -128,7 +127,7 @@ def traced(queue: str, save: Save, system: str = "rabbitmq") -> Save:
 
 
 def is_about_data(error: SQLAlchemyError) -> bool:
-    """Whether other data would have been saved. All else passes: even a table that is missing, once it is migrated."""
+    """Returns whether the data caused the error. Other errors are transient: even a missing table gets migrated."""
     if isinstance(error, DBAPIError):
         return isinstance(error, DataError | IntegrityError)
     return isinstance(error, StatementError)

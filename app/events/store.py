@@ -1,4 +1,4 @@
-"""The event store: every event, written once, in the transaction of what it tells of."""
+"""The event store. Each event is written once, in the same transaction as the change that it describes."""
 
 import json
 import uuid
@@ -16,29 +16,29 @@ from app.events.saving import Row
 from app.settings import EventBus
 
 event_type: ColumnElement[str] = column("type")
-"""Of an event that may be stored."""
+"""The type column of a candidate event."""
 
 PIECE = 1000
-"""Positions that a replay reads at a time, and hands on in one transaction."""
+"""The number of positions that a replay reads and processes in one transaction."""
 
 
 class Recording:
-    """A query that also stores events of one scan, and hands them to the bus. Those that are there already stay.
+    """A query that also stores a scan's events and passes them to the event bus. Existing events stay unchanged.
 
-    All of it is one statement, which saves round trips to PostgreSQL. So it is given every event that may happen, and
-    ``has_happened`` says by their ``event_type`` which of them have.
+    Everything runs in one statement to save round trips. The statement therefore receives every possible event, and
+    ``has_happened`` selects the actual ones by ``event_type``.
     """
 
     def __init__(self, database: Engine, bus: EventBus, query: Select[Any], has_happened: ColumnElement[bool]) -> None:
         self._by_kafka = bus is EventBus.KAFKA
-        # A statement is a transaction by itself. Kafka's outbox takes a second one.
+        # A single statement needs no explicit transaction. Kafka's outbox needs a second statement.
         self._database = database if self._by_kafka else database.execution_options(isolation_level="AUTOCOMMIT")
         stored = insert_given(events, has_happened).on_conflict_do_nothing().returning(events.c.type).cte("stored")
         inserts = [insert_given(outbox, event_type.in_(select(stored)))] if self._by_kafka else projecting(stored)
         self._statement = query.add_cte(*(one.cte() for one in inserts))
 
     def commit(self, possible: Sequence[Event], values: Mapping[str, Any]) -> RowMapping | None:
-        """The query's first row. ``values`` are its own parameters."""
+        """Runs the statement and returns the query's first row. ``values`` are the query's own parameters."""
         rows: dict[Table, list[Row]] = {events: [_stored_row(event) for event in possible]}
         rows |= {outbox: [_outbox_row(event) for event in possible]} if self._by_kafka else projected_rows(possible)
         given = {table.name: json.dumps(its, ensure_ascii=False, default=str) for table, its in rows.items()}
@@ -50,7 +50,7 @@ class Recording:
 
 
 def read_piece(connection: Connection, first: int, *conditions: ColumnElement[bool]) -> tuple[list[Event], int]:
-    """The events of the piece that begins at this position, in their order, and how many more it cannot read."""
+    """Reads ``PIECE`` positions from ``first`` on. Returns the events in order, and the number of unreadable ones."""
     piece = events.c.position.between(first, first + PIECE - 1)
     found = connection.scalars(select(events.c.event).where(piece, *conditions).order_by(events.c.position)).all()
     readable = []
@@ -61,7 +61,7 @@ def read_piece(connection: Connection, first: int, *conditions: ColumnElement[bo
 
 
 def send_again(connection: Connection, told: Sequence[Event]) -> int:
-    """Hands stored events to Kafka once more: for topics that do not have them. How many it were."""
+    """Resends stored events to Kafka through the outbox. Returns their number."""
     if rows := [_outbox_row(event) for event in told]:
         connection.execute(insert(outbox), rows)
         _take_out(connection, rows)
@@ -90,10 +90,10 @@ def _outbox_row(event: Event) -> Row:
 
 
 def _take_out(connection: Connection, rows: Sequence[Row]) -> None:
-    """Out of the outbox. Debezium finds them in the log all the same."""
+    """Deletes the rows from the outbox. Debezium still finds them in the write-ahead log."""
     connection.execute(delete(outbox).where(outbox.c.id.in_([row["id"] for row in rows])))
 
 
 def topic(event: Event) -> str:
-    """Where Kafka has it: all versions of a type share a topic."""
+    """Returns the event's Kafka topic. All versions of a type share one topic."""
     return event.type.rpartition(".")[0]

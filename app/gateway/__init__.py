@@ -1,4 +1,4 @@
-"""The gateway: Envoy's configuration, the same wherever it runs. It imports nothing of the application.
+"""Generates Envoy's configuration, for Compose and Kubernetes alike. It does not depend on the application's code.
 
-What its fields mean: https://www.envoyproxy.io/docs/envoy/latest/api-v3/api
+Field reference: https://www.envoyproxy.io/docs/envoy/latest/api-v3/api
 """

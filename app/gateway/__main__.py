@@ -1,4 +1,4 @@
-"""Prints Envoy's configuration, as the environment wants it: ``python -m app.gateway > envoy.json``."""
+"""Prints Envoy's configuration for the settings in the environment: ``python -m app.gateway > envoy.json``."""
 
 import json
 import sys
@@ -29,7 +29,10 @@ def _origins(settings: GatewaySettings) -> tuple[str, ...]:
 
 
 def _tokens(settings: GatewaySettings) -> Tokens | None:
-    """None where nothing is said of them. Half of it would refuse everybody, or believe anybody."""
+    """Returns the token settings, or None if none is set.
+
+    Exits if they are incomplete, because the gateway would then reject or trust every client.
+    """
     issuer, audience = settings.auth_issuer, settings.auth_audience
     jwks_uri, jwks = settings.auth_jwks_uri, settings.auth_jwks
     if not (issuer or audience or jwks_uri or jwks):

@@ -1,4 +1,4 @@
-"""What Envoy reads when it starts: its listeners, and whom it calls."""
+"""Envoy's bootstrap configuration: its listeners and upstream clusters."""
 
 from urllib.parse import urlsplit
 
@@ -19,9 +19,9 @@ METRICS_PORT = 9000
 
 _ADMIN = {"pipe": {"path": "@eco2-gateway-admin"}}
 _KEYS = {"pipe": {"path": "@eco2-gateway-keys"}}
-"""Abstract sockets: neither ports nor files."""
+"""Abstract Unix sockets, which need neither a port nor a file."""
 _CONNECTIONS = 20_000
-"""Each event stream is one, on both sides."""
+"""Each event stream uses one downstream and one upstream connection."""
 
 _OUTLIERS = {
     "split_external_local_origin_errors": True,
@@ -32,20 +32,20 @@ _OUTLIERS = {
     "max_ejection_percent": 50,
     **{f"enforcing_{rule}": 0 for rule in ("consecutive_5xx", "success_rate", "local_origin_success_rate")},
 }
-"""An address that does not answer is left out for a while. Errors that it answers with do not count: their cause is
-one that all pods share."""
+"""Temporarily ejects an unreachable address. Error responses do not count, because all pods share their cause."""
 
 _API_SILENCE_SECONDS = 6
-"""Longer than the API lets an upload wait before it reads it."""
+"""This exceeds the time for which the API may delay reading an upload."""
 _AUTHZ_SILENCE_SECONDS = 2
 _IPPROTO_TCP, _TCP_USER_TIMEOUT = 6, 18
-"""Linux's numbers, wherever the configuration is written."""
+"""Linux's values, hard-coded because the configuration may be generated on another system."""
 
 _LOOKUP = typed(
     "extensions.clusters.dns.v3.DnsCluster",
     dns_lookup_family="V4_PREFERRED",
     dns_refresh_rate="2s",
-    # Envoy's usual one forgets all addresses when a second name server, which does not know the name, answers first.
+    # Envoy's default resolver drops all addresses if a second name server, which does not know the name, responds
+    # first.
     typed_dns_resolver_config={
         "name": "envoy.network.dns_resolver.getaddrinfo",
         "typed_config": typed("extensions.network.dns_resolver.getaddrinfo.v3.GetAddrInfoDnsResolverConfig"),
@@ -81,13 +81,13 @@ def _clusters(gateway: Gateway) -> list[Json]:
     of_api = _closing_after(_API_SILENCE_SECONDS)
     clusters = [
         _cluster("api", gateway.api, idle_seconds=60) | of_api,
-        # The API as well. A cluster of their own tells event streams from the requests that a drain waits for.
+        # A second cluster for the API, so that draining can tell event streams from the requests that it waits for.
         _cluster("streams", gateway.api, idle_seconds=60) | of_api,
         _own_cluster("admin", _ADMIN),
         _own_cluster("health", {"socket_address": {"address": "127.0.0.1", "port_value": HEALTH_PORT}}),
     ]
     if gateway.tokens is not None:
-        # A check has the time to give up on one address and to ask at another.
+        # The short timeout leaves a check enough time to try another address.
         authz = _cluster("authz", gateway.authz, speaks_http2=True) | {"connect_timeout": "0.25s"}
         clusters.append(authz | _closing_after(_AUTHZ_SILENCE_SECONDS))
         if gateway.tokens.jwks_uri:
@@ -98,11 +98,11 @@ def _clusters(gateway: Gateway) -> list[Json]:
 
 
 def _cluster(name: str, address: Address, *, idle_seconds: int = 0, speaks_http2: bool = False) -> Json:
-    """All addresses of a name are called, those that are new within seconds."""
+    """Returns a cluster that balances over all addresses of a hostname, and finds new ones within seconds."""
     protocol: Json = {"http2_protocol_options": {}} if speaks_http2 else {"http_protocol_options": {}}
     options: Json = {"explicit_http_config": protocol}
     if idle_seconds:
-        # Less than the server keeps an idle connection, so that it closes none which is about to be used.
+        # Shorter than the server's idle timeout, so that the server never closes a connection that is about to be used.
         options["common_http_protocol_options"] = {"idle_timeout": f"{idle_seconds}s"}
     limits = {f"max_{what}": _CONNECTIONS for what in ("connections", "pending_requests", "requests", "retries")}
     lookup = _LOOKUP | {"all_addresses_in_single_endpoint": address.is_fixed}
@@ -124,8 +124,10 @@ def _cluster(name: str, address: Address, *, idle_seconds: int = 0, speaks_http2
 
 
 def _closing_after(seconds: int) -> Json:
-    """A pod whose node has died closes no connection. So one is closed, in use or idle, when the other side's kernel
-    has acknowledged nothing for so long. The kernel of a pod that is merely busy does."""
+    """Returns options that close an active or idle connection after ``seconds`` without a TCP acknowledgement.
+
+    A pod on a dead node never closes its connections. The kernel of a pod that is only busy still acknowledges packets.
+    """
     user_timeout = {"level": _IPPROTO_TCP, "name": _TCP_USER_TIMEOUT, "int_value": 1000 * seconds}
     return {
         "upstream_bind_config": {"socket_options": [user_timeout]},
@@ -144,7 +146,7 @@ def _cluster_of_url(name: str, address: str) -> Json:
 
 
 def _own_cluster(name: str, address: Json) -> Json:
-    """Envoy itself."""
+    """Returns a cluster that points to one of Envoy's own listeners."""
     return {"name": name, "load_assignment": _endpoints(name, address)}
 
 
@@ -161,18 +163,18 @@ def _metrics_listener() -> Json:
 
 
 def _keys_listener() -> Json:
-    """The JWT filter does not say why a fetch has failed. So it fetches through this listener, whose log does."""
+    """Returns the listener through which the JWT filter fetches keys. Unlike the filter, it logs why a fetch fails."""
     to_issuer = {
         "match": {"prefix": "/"},
         "route": {"cluster": "jwks", "timeout": "4s"},
-        # They describe the way to this listener. An issuer that believes "http" would redirect.
+        # These headers describe the internal hop. An issuer that saw "http" would respond with a redirect.
         "request_headers_to_remove": ["x-forwarded-for", "x-forwarded-proto"],
     }
     return listener("keys", _KEYS, routes=[to_issuer], access_log=KEYS_LOG)
 
 
 def _overload_manager(heap_bytes: int) -> Json:
-    """A photo is held until it is whole. When memory gets short, the largest requests end, and then all are refused."""
+    """Limits the memory of buffered uploads. Under pressure, Envoy resets the largest requests and then rejects all."""
     heap = "envoy.resource_monitors.fixed_heap"
     connections = "envoy.resource_monitors.global_downstream_max_connections"
 

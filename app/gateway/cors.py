@@ -1,4 +1,8 @@
-"""Pages of other origins as clients (https://fetch.spec.whatwg.org/#http-cors-protocol)."""
+"""CORS, for web pages on other origins (https://fetch.spec.whatwg.org/#http-cors-protocol).
+
+An allowed origin can also read the gateway's own errors, except those for malformed requests and slow headers. CORS
+restricts only browsers. Other clients are kept out only by tokens.
+"""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -7,17 +11,17 @@ from .fields import Json, typed
 
 _NAME = "envoy.filters.http.cors"
 FILTER: Json = {"name": _NAME, "typed_config": typed("extensions.filters.http.cors.v3.Cors")}
-"""The first filter: it answers preflights, which have no token, and sees the refusals of all later ones."""
+"""This filter must be first. It answers preflights, which have no token, and adds headers to later filters' errors."""
 
 _HOST = r"[a-z0-9_-]+(\.[a-z0-9_-]+)*|\[[0-9a-f:]+\]"
 _ORIGIN = re.compile(rf"(?P<site>(?P<scheme>[a-z][a-z0-9+.-]*)://({_HOST}))(:(?P<port>[1-9][0-9]{{0,4}}))?/?")
 _DEFAULT_PORTS = {"http": "80", "https": "443"}
 _PREFLIGHT_SECONDS = 7200
-"""How long a browser may keep the answer to a preflight."""
+"""How long a browser may cache a preflight response."""
 
 
 def checked_origins(origins: Iterable[str]) -> tuple[str, ...]:
-    """The origins as browsers write them in the header Origin, each once. Raises ``ValueError``."""
+    """Normalises the origins to the form of the Origin header, and removes duplicates. Raises ``ValueError``."""
     return tuple(dict.fromkeys(_checked_origin(origin.strip()) for origin in origins if origin.strip()))
 
 
@@ -33,7 +37,7 @@ def _checked_origin(origin: str) -> str:
 
 
 def policy(origins: Sequence[str]) -> Json:
-    """Fields of the virtual host. Cookies are not allowed: the API reads none."""
+    """Returns the CORS fields of the virtual host. Credentials are not allowed, because the API reads no cookies."""
     allowed = typed(
         "extensions.filters.http.cors.v3.CorsPolicy",
         allow_origin_string_match=[{"exact": origin} for origin in origins],
@@ -45,6 +49,6 @@ def policy(origins: Sequence[str]) -> Json:
     )
     return {
         "typed_per_filter_config": {_NAME: allowed},
-        # Or a cache would give one origin the answer to another.
+        # Without Vary, a cache could serve one origin's response to another.
         "response_headers_to_add": [{"header": {"key": "vary", "value": "Origin"}}],
     }

@@ -1,4 +1,4 @@
-"""Forms that recur in Envoy's configuration."""
+"""Helpers for recurring structures in Envoy's configuration."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -15,23 +15,23 @@ class Address:
     host: str
     port: int
     short_name: str = ""
-    """What the name servers are asked for in place of ``host``."""
+    """The name to resolve instead of ``host``."""
     is_fixed: bool = False
-    """The name has one address, such as a Service's, which is kept whatever the name servers say of it later."""
+    """The name has one stable address, such as a Service's. Envoy keeps it even if later DNS lookups fail."""
 
     @property
     def authority(self) -> str:
-        """For the header Host. A mesh's sidecar finds the service by it, and sends the unknown without mutual TLS."""
+        """The Host header. A mesh sidecar routes by it, and sends requests for unknown hosts without mutual TLS."""
         return f"{self.host}:{self.port}"
 
 
 def typed(message: str, **fields: Any) -> Json:
-    """A message whose type the field that holds it leaves open."""
+    """Returns a protobuf ``Any`` value of an Envoy message type."""
     return {"@type": f"type.googleapis.com/envoy.{message}", **fields}
 
 
 def answered(status: HTTPStatus, op: str = "EQ") -> Json:
-    """A filter of answers, by their status."""
+    """Returns a filter that matches responses by status code."""
     value = {"default_value": status.value, "runtime_key": f"status.{status.value}"}
     return {"status_code_filter": {"comparison": {"op": op, "value": value}}}
 
@@ -46,7 +46,7 @@ def listener(
     transport_socket: Json | None = None,
     **manager: Any,
 ) -> Json:
-    """An HTTP server at a port or at another address. ``manager`` has further fields of the HttpConnectionManager."""
+    """Returns an HTTP listener on a port or another address. ``manager`` holds extra HttpConnectionManager fields."""
     router = {"name": "envoy.filters.http.router", "typed_config": typed("extensions.filters.http.router.v3.Router")}
     host = {"name": name, "domains": ["*"], "routes": list(routes), **(virtual_host or {})}
     connection_manager = typed(

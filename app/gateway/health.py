@@ -1,4 +1,4 @@
-"""The port that kubelet calls: its probes, and the hook before a pod's end."""
+"""The listener for the kubelet's probes and the preStop hook."""
 
 from .fields import Json, listener, typed
 from .public import BODY_SECONDS
@@ -10,7 +10,7 @@ HEALTH_TLS_PORT = 9002
 
 
 def _longest_drain(drain_seconds: int) -> int:
-    """An upload that begins at the last moment has its time, and the API some seconds to answer it."""
+    """Allows time for an upload that starts at the last moment, plus a few seconds for the API's response."""
     return drain_seconds + BODY_SECONDS + 5
 
 
@@ -41,12 +41,19 @@ function envoy_on_request(request)
   end
 end
 """
-"""After /healthcheck/fail each answer says that it is the connection's last. Event streams are not waited for: their
-clients connect again. Envoy's Lua cannot sleep, so it asks for a page that takes a second."""
+"""The drain script. After /healthcheck/fail, every response closes its connection.
+
+The script does not wait for event streams, because their clients reconnect. Envoy's Lua cannot sleep, so the script
+requests a page that takes one second.
+"""
 
 
 def health_listener(drain_seconds: int = DRAIN_SECONDS) -> Json:
-    """``/drain`` is answered when clients have had time to go and no request is open: Envoy ends at once on SIGTERM."""
+    """Returns the health listener.
+
+    ``/drain`` responds once clients have had time to leave and no request is open. The preStop hook needs it because
+    Envoy exits immediately on SIGTERM.
+    """
     wait = typed(
         "extensions.filters.http.fault.v3.HTTPFault", delay={"fixed_delay": "1s", "percentage": {"numerator": 100}}
     )
@@ -66,7 +73,7 @@ def health_listener(drain_seconds: int = DRAIN_SECONDS) -> Json:
 
 
 def tls_health_listener(certificate: Certificate) -> Json:
-    """Envoy calls itself ready also with a certificate that it cannot use. Then nobody gets an answer here."""
+    """Returns a readiness listener that needs a working certificate. Envoy's own check accepts an unusable one."""
     return listener("health-tls", HEALTH_TLS_PORT, routes=[_READY], transport_socket=as_server(certificate))
 
 

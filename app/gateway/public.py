@@ -1,4 +1,4 @@
-"""The port that clients call: who they are, what they may send, and how long they may take."""
+"""The public listeners: authentication, routes, size limits and timeouts."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,20 +13,20 @@ HTTP_PORT = 8080
 HTTPS_PORT = 8443
 
 BODY_BYTES = 10 * 1024 * 1024 + 64 * 1024
-"""The largest photo, and what a form needs beside it."""
+"""The largest photo, plus room for the rest of the form."""
 HEAD_KILOBYTES = 32
 HEAD_SECONDS = 10
 BODY_SECONDS = 60
 ANSWER_SECONDS = 60
 ACCEPT_SECONDS = 9
-"""For the answer to a request for a scan, from its last byte on. Many clients give up after ten."""
+"""The response timeout for a scan submission, counted from the request's last byte. Many clients give up after 10 s."""
 SILENCE_SECONDS = 60
-"""An event stream says something every 15 s. Who leaves that unread for so long is cut off."""
+"""An event stream sends data every 15 s. A client that reads nothing for this long is disconnected."""
 IDLE_SECONDS = 75
 DRAIN_SECONDS = 15
-"""How long clients have to take their next requests elsewhere, before the process ends."""
+"""The time that clients get to move to another pod before the process exits."""
 CLOCK_SKEW_SECONDS = 60
-"""For so long a token is taken after it has expired."""
+"""A token is still accepted for this long after it expires."""
 
 _AUTHZ_SECONDS = 0.5
 _JWKS_SECONDS = 300
@@ -49,7 +49,7 @@ _CHANGES_SOMETHING = {
 _RETRIES = {
     "retry_on": "connect-failure,refused-stream,reset-before-request",
     "num_retries": 2,
-    # The name server may still have the address of a pod that has gone.
+    # DNS may still return the address of a terminated pod.
     "retry_host_predicate": [
         {
             "name": "envoy.retry_host_predicates.previous_hosts",
@@ -58,12 +58,12 @@ _RETRIES = {
     ],
     "host_selection_retry_max_attempts": 20,
 }
-"""The server has seen nothing of these requests."""
+"""Retries only requests that never reached the server."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Tokens:
-    """Whose tokens are good. The keys are at ``jwks_uri``, or ``jwks`` is the document itself."""
+    """The accepted tokens. Set either ``jwks_uri`` to the URL of the key set, or ``jwks`` to the key set itself."""
 
     issuer: str
     audience: str
@@ -74,24 +74,24 @@ class Tokens:
 
 @dataclass(frozen=True, kw_only=True)
 class Gateway:
-    """Without ``tokens`` it believes X-User-ID, whoever sends it."""
+    """The gateway's settings. Without ``tokens``, it trusts the X-User-ID header from any client."""
 
     api: Address
     authz: Address
     heap_bytes: int
-    """Above it requests are refused."""
+    """The heap size above which requests are rejected."""
     tokens: Tokens | None = None
     otlp_endpoint: str = ""
-    """Where spans go, by OTLP over HTTP. Empty: there are none."""
+    """The OTLP/HTTP endpoint for spans. Empty disables tracing."""
     cors_origins: Sequence[str] = ()
-    """As ``checked_origins`` returns them."""
+    """Origins in the form that ``checked_origins`` returns."""
     certificate: tls.Certificate | None = None
-    """With it, HTTPS is served as well."""
+    """If set, the gateway also serves HTTPS."""
     drain_seconds: int = DRAIN_SECONDS
 
 
 def public_listeners(gateway: Gateway) -> list[Json]:
-    """Both count their requests under one name."""
+    """Returns the HTTP listener and, with a certificate, the HTTPS listener. They share one statistics prefix."""
     served: Json = {
         "routes": _routes(gateway),
         "filters": _filters(gateway),
@@ -117,7 +117,7 @@ def _manager(gateway: Gateway) -> Json:
         "http_protocol_options": {
             "accept_http_10": True,
             "default_host_for_http_10": "gateway",
-            # Apache's client offers TLS with each request. It goes on without.
+            # Apache HttpClient offers a TLS upgrade with every request, and continues if it is ignored.
             "ignore_http_11_upgrade": [{"safe_regex": {"regex": ".*"}}],
         },
         "http2_protocol_options": {"max_concurrent_streams": 100, "initial_stream_window_size": 1024 * 1024},
@@ -128,7 +128,7 @@ def _manager(gateway: Gateway) -> Json:
         "stream_idle_timeout": f"{SILENCE_SECONDS}s",
     }
     if gateway.tokens is not None:
-        # Before anything looks at the request: only authz may set it.
+        # Remove the header before any filter sees it. Only authz may set it.
         removal = typed(
             "extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation", mutations=[{"remove": _USER}]
         )
@@ -139,8 +139,10 @@ def _manager(gateway: Gateway) -> Json:
 
 
 def _routes(gateway: Gateway) -> list[Json]:
-    """Who asks for something, or about themselves, has to show a token. To read a scan needs none: nobody can guess its
-    id, and a browser's EventSource sends no headers."""
+    """Returns the routes. Requests that change data, and requests for /me, need a token.
+
+    Reading a scan needs none, because its id cannot be guessed and a browser's EventSource cannot send headers.
+    """
 
     def to_api(match: Json, *, needs_token: bool, cluster: str = "api", seconds: int = ANSWER_SECONDS) -> Json:
         of_filters = _WITH_TOKEN if needs_token else _WITHOUT_TOKEN
@@ -152,7 +154,7 @@ def _routes(gateway: Gateway) -> list[Json]:
                 "timeout": f"{seconds}s",
                 "retry_policy": _RETRIES,
             },
-            # All that is served is small: nobody needs pieces of it.
+            # All responses are small, so range requests are unnecessary.
             "request_headers_to_remove": ["authorization", "range"],
             "typed_per_filter_config": of_filters if gateway.tokens is not None else {},
             "tracing": {} if needs_token else NOT_TRACED,
@@ -168,7 +170,7 @@ def _routes(gateway: Gateway) -> list[Json]:
 
 
 def _filters(gateway: Gateway) -> list[Json]:
-    """Nobody's body is read before it is known who they are. The API gets it when it is whole."""
+    """Returns the filters. They authenticate a request before reading its body, and buffer the body for the API."""
     filters = [cors.FILTER] if gateway.cors_origins else []
     if (tokens := gateway.tokens) is not None:
         filters.append({"name": _JWT, "typed_config": _jwt_authn(tokens)})
@@ -180,16 +182,20 @@ def _filters(gateway: Gateway) -> list[Json]:
 
 
 def _jwt_authn(tokens: Tokens) -> Json:
-    """Envoy fetches keys by the clock alone. So a token that the keys at hand do not fit is tried once more, with keys
-    that are fetched for it: issuers may sign with a new key from the moment that they publish it."""
+    """Returns the JWT filter's configuration.
+
+    Envoy refreshes keys only on a timer, but an issuer may sign with a new key as soon as it publishes it. A token that
+    fails with the cached keys is therefore checked again with freshly fetched ones. While the issuer is unavailable,
+    the cached keys stay valid, and a token that they do not match gets a 503.
+    """
     audience = {"audiences": [tokens.audience]} if tokens.audience_claim == "aud" else {"payload_in_metadata": _CLAIMS}
     provider: Json = {
         "issuer": tokens.issuer,
         **audience,
         "clock_skew_seconds": CLOCK_SKEW_SECONDS,
         "require_expiration": True,
-        # Where authz looks, and nowhere else. By default a query may bring a token as well: that one would be checked
-        # while authz believes the header's.
+        # Accept tokens only from the header that authz reads. By default, Envoy also accepts a token in the query, so
+        # it could verify that one while authz trusts the one in the header.
         "from_headers": [{"name": "authorization", "value_prefix": f"{scheme} "} for scheme in ("Bearer", "bearer")],
         "forward": True,
     }
@@ -213,7 +219,7 @@ def _jwt_authn(tokens: Tokens) -> Json:
 
 
 def _audience_in_claim(tokens: Tokens) -> Json:
-    """The JWT filter knows ``aud`` alone, and leaves the claims of a good token to this one."""
+    """Returns an RBAC filter that checks the audience in another claim. The JWT filter can check only ``aud``."""
     claim = {
         "filter": _JWT,
         "path": [{"key": _CLAIMS}, {"key": tokens.audience_claim}],
@@ -224,7 +230,7 @@ def _audience_in_claim(tokens: Tokens) -> Json:
 
 
 def _ext_authz(authz: Address) -> Json:
-    """Without an answer the request is refused."""
+    """Returns the ext_authz filter's configuration. If authz does not respond, the request is rejected."""
     service = {
         "envoy_grpc": {"cluster_name": "authz", "authority": authz.authority},
         "timeout": f"{_AUTHZ_SECONDS}s",

@@ -1,4 +1,4 @@
-"""Envoy's own answers, as the problem documents (RFC 9457) that the API gives (app/api/problems.py)."""
+"""Formats Envoy's own responses as problem documents (RFC 9457), like those of the API (app/api/problems.py)."""
 
 from http import HTTPStatus
 
@@ -8,9 +8,9 @@ MEDIA_TYPE = "application/problem+json"
 _RETRY_SECONDS = 2
 PHOTO_TOO_LARGE = "The photo is too large: 10 MB is the most that is taken."
 JWT_FAILURE = "failure"
-"""Where the JWT filter notes why it has refused a token."""
+"""The metadata key under which the JWT filter records why it rejected a token."""
 ASKS_FOR_SCAN: Json = {"name": ":method", "string_match": {"exact": "POST"}}
-"""Matches a header. The API has no other route with this method."""
+"""A header matcher for scan submissions, which are the API's only POST requests."""
 
 _NO_HEAD: Json = {"header_filter": {"header": {"name": ":method", "present_match": False}}}
 _HEAD_TOO_LARGE = (
@@ -37,7 +37,7 @@ def problem(status: HTTPStatus, name: str, detail: str) -> Json:
 
 
 def _mapper(status: HTTPStatus, name: str, detail: str, case: Json | None = None) -> Json:
-    """``case`` tells one cause of the status from the others."""
+    """Returns a mapper for one status. ``case`` is a filter that selects one cause of that status."""
     is_ours = status >= HTTPStatus.INTERNAL_SERVER_ERROR
     document = problem(status, name, detail) | ({"cause": "%RESPONSE_FLAGS_LONG%"} if is_ours else {})
     mapper: Json = {
@@ -56,7 +56,7 @@ def _with_headers(mapper: Json, headers: dict[str, str]) -> Json:
 
 
 def _without_keys() -> Json:
-    """Envoy's 401 would tell people to sign in again, which does not help."""
+    """Responds with 503 if the keys cannot be fetched. Envoy's 401 would make users sign in again for nothing."""
     status = HTTPStatus.SERVICE_UNAVAILABLE
     detail = "The token cannot be checked, because the keys of its issuer cannot be fetched. Try again in a moment."
     failure = {
@@ -68,12 +68,12 @@ def _without_keys() -> Json:
     refused = {"and_filter": {"filters": [answered(HTTPStatus.UNAUTHORIZED), noted]}}
     mapper = _mapper(status, "keys-unavailable", detail) | {"filter": refused, "status_code": status.value}
     del mapper["body_format_override"]["json_format"]["cause"]  # Envoy has no flag for it.
-    # In place of one that calls the token invalid.
+    # Replace Envoy's header, which calls the token invalid.
     return _with_headers(mapper, {"www-authenticate": "Bearer"})
 
 
 def _not_accepted_in_time() -> Json:
-    """To its client this is a refusal like the others."""
+    """Turns the 504 for a scan submission into a 503, so that clients handle it like any other outage."""
     late = {
         "and_filter": {"filters": [answered(HTTPStatus.GATEWAY_TIMEOUT), {"header_filter": {"header": ASKS_FOR_SCAN}}]}
     }
@@ -89,15 +89,18 @@ _OF_AUTHZ: Json = {
         "content_type": MEDIA_TYPE,
     },
 }
-"""It answers with problem documents itself."""
+"""Passes on the body from authz, which is already a problem document."""
 
 _BEFORE_FILTERS = (_mapper(*_HEAD_TOO_LARGE), _mapper(*_UNAVAILABLE))
-"""Envoy may give these without a look at the origin: the headers are too large to read, or its memory is used up."""
+"""Envoy may send these before the CORS filter runs, when the headers are too large or its memory is exhausted."""
 _FOR_ANY_ORIGIN = {"access-control-allow-origin": "*", "access-control-expose-headers": "Retry-After"}
 
 
 def local_replies(*, checks_tokens: bool, cross_origin: bool) -> Json:
-    """Without tokens nothing may name the JWT filter: the policy require-tokens knows by that name who checks them."""
+    """Returns the local reply configuration.
+
+    Without tokens, it must not mention the JWT filter. The policy require-tokens detects token checks by that name.
+    """
     return {
         "mappers": [
             *(_with_headers(mapper, _FOR_ANY_ORIGIN) for mapper in _BEFORE_FILTERS if cross_origin),

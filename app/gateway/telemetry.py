@@ -1,4 +1,4 @@
-"""What the gateway tells of itself: measurements, log lines and spans."""
+"""The gateway's metrics, logs and traces."""
 
 from http import HTTPStatus
 
@@ -12,14 +12,14 @@ _MEASURED = (
     r"overload\..+\.(active|pressure)",
     r"server\.(live|memory_allocated|memory_heap_size|uptime)",
 )
-"""Names of the measurements that are kept. Envoy has many hundreds."""
+"""The metrics to keep, out of Envoy's many hundreds."""
 
 _UTC = "%Y-%m-%dT%H:%M:%S"
 
 LOG_CONFIG: Json = {
     "log_format": {"json_format": {"time": f"{_UTC}.%e%z", "level": "%l", "logger": "%n", "message": "%j"}}
 }
-"""Envoy's own lines, with the keys of app/runtime/logs.py."""
+"""Formats Envoy's own log with the keys of app/runtime/logs.py."""
 
 
 def _log(logger: str, answers: Json, message: str) -> list[Json]:
@@ -33,7 +33,7 @@ ACCESS_LOG = _log(
     answered(HTTPStatus.INTERNAL_SERVER_ERROR, "GE"),
     "%REQUEST_HEADER(:METHOD)% %PATH(NQ)%: %RESPONSE_CODE% %RESPONSE_CODE_DETAILS%",
 )
-"""A line for each request that has failed. Paths name scans, and neither users nor tokens; queries may."""
+"""Logs each request that fails with a 5xx status. It omits the query, which may contain user ids or tokens."""
 
 KEYS_LOG = _log(
     "keys",
@@ -53,7 +53,8 @@ RUNTIME: Json = {
         }
     ]
 }
-"""Each batch of spans that no collector takes is a line in the log. By default a batch has five."""
+"""Exports larger batches of spans. Envoy logs a line for every failed batch, and the default batch has only five spans.
+"""
 
 
 def measurements() -> Json:
@@ -62,7 +63,7 @@ def measurements() -> Json:
 
 
 def tracing(endpoint: str) -> Json:
-    """Spans by OTLP over HTTP. They do not say who has asked."""
+    """Returns the OTLP/HTTP tracing configuration. Spans contain nothing that identifies the client."""
     collector = {"uri": f"{endpoint.rstrip('/')}/v1/traces", "cluster": "traces", "timeout": "5s"}
     config = typed("config.trace.v3.OpenTelemetryConfig", service_name="gateway", http_service={"http_uri": collector})
     return {
@@ -74,4 +75,4 @@ def tracing(endpoint: str) -> Json:
 
 
 NOT_TRACED: Json = {"overall_sampling": {"numerator": 0}}
-"""For a route: clients ask for a scan's state many times."""
+"""Disables tracing for a route, because clients poll a scan's status many times."""

@@ -1,26 +1,26 @@
-"""TLS, as a server for clients and as a client of the issuer and the collector."""
+"""TLS settings for serving clients, and for connecting to the token issuer and the trace collector."""
 
 from dataclasses import dataclass
 
 from .fields import Json, typed
 
 CERTIFICATE_FILE, KEY_FILE = "tls.crt", "tls.key"
-"""As a Secret of the type kubernetes.io/tls names them."""
+"""The key names in a Secret of type kubernetes.io/tls."""
 
 _AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 _SECRET = "certificate"
 _VERSIONS = {"tls_minimum_protocol_version": "TLSv1_2", "tls_maximum_protocol_version": "TLSv1_3"}
-"""As a client Envoy stops at 1.2 by default."""
+"""As a client, Envoy uses at most TLS 1.2 by default."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Certificate:
-    """Envoy takes a renewed certificate only if it came by secret discovery (SDS), for which a file will do."""
+    """A server certificate. Envoy reloads a certificate only if it came from secret discovery (SDS), here a file."""
 
     folder: str
-    """Has the certificate and its key. Envoy reads them again when something is moved into it, as kubelet does."""
+    """Contains the certificate and key. Envoy reloads them when a file is moved into it, which the kubelet does."""
     discovery_file: str
-    """Has what ``discovery`` returns."""
+    """Contains the result of ``discovery``."""
 
     def discovery(self) -> Json:
         files = {

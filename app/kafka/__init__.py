@@ -1,1 +1,1 @@
-"""Events by Kafka: Debezium takes them out of PostgreSQL, and events-worker gives them to those who work on them."""
+"""Event delivery through Kafka. Debezium reads events from PostgreSQL, and events-worker processes them."""

@@ -1,4 +1,4 @@
-"""events-worker: does with the events in Kafka what others do with messages of RabbitMQ: ``python -m app.kafka``."""
+"""Runs events-worker, which grants rewards and saves users' data from the events in Kafka."""
 
 import argparse
 import signal
@@ -25,7 +25,7 @@ _DATABASE_CONNECTIONS = 2
 
 
 class WorkerHealth:
-    """Of several consumers: all must be well."""
+    """The combined health of several consumers. All of them must be healthy."""
 
     def __init__(self, consumers: Sequence[TopicConsumer]) -> None:
         self._parts = [consumer.health for consumer in consumers]
@@ -44,7 +44,7 @@ class WorkerHealth:
 
 
 def rewarding(run: Callable[[object, int], Decision], threads: int) -> Save:
-    """Rewards completed scans, so many at a time, with the function that Celery's task has."""
+    """Returns a ``Save`` function that rewards scans in ``threads`` threads. ``run`` is the Celery task's function."""
     pool = ThreadPoolExecutor(threads, thread_name_prefix="reward")
 
     def reward(scan: ScanCompleted) -> None:
@@ -66,7 +66,7 @@ def main() -> int:
     settings = EventsWorkerSettings()
     startup.configure("events-worker", settings)
     database = create_database(settings, connections=_DATABASE_CONNECTIONS)
-    # Character has written the event along with its decision.
+    # Character has already written the event together with its decision.
     step = reward_step(settings, publish=lambda _: None)
     completed, granted = topology.SCAN_COMPLETED.name, topology.REWARD_GRANTED.name
     reward, ownership, my = topology.EVENT_GROUPS
@@ -98,7 +98,7 @@ def main() -> int:
     startup.freeze_gc()
     with ThreadPoolExecutor(len(consumers), thread_name_prefix="consumer") as threads:
         for ended in as_completed([threads.submit(one.run) for one in consumers]):
-            # One that has failed takes the others along, so that the process starts again.
+            # If one consumer fails, stop the others too, so that the process restarts.
             stop()
             ended.result()
     close_tracing()

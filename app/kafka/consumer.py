@@ -1,8 +1,8 @@
-"""Consumes topics in batches. The counterpart of app/savers/consumer.py, for the same functions.
+"""Consumes Kafka topics in batches. It is the counterpart of app/savers/consumer.py and uses the same save functions.
 
-- An offset is committed only when what stands before it is saved. Saving must therefore bear repetition.
-- An event that cannot be read, or whose data the store refuses, is skipped: the event store has it still.
-- While the store is away the same events are read again and again.
+- An offset is committed only after all earlier events are saved. Saving must therefore be idempotent.
+- An unreadable or rejected event is skipped. It remains in the event store.
+- While the store is unavailable, the same events are retried.
 """
 
 import json
@@ -20,20 +20,20 @@ from app.runtime.health import ConsumerHealth
 
 logger = logging.getLogger(__name__)
 
-WAITING = Gauge("kafka_consumer_lag", "Events that wait in this process' partitions.", ["queue"])
+WAITING = Gauge("kafka_consumer_lag", "Unprocessed events in this process's partitions.", ["queue"])
 
 _LOOK_SECONDS = 0.5
-"""So late it may notice that it is to end."""
+"""The poll timeout, and therefore the longest delay in noticing a shutdown."""
 _STATISTICS_MS = 2000
 _FIRST_WAIT_SECONDS = 0.5
 _LONGEST_WAIT_SECONDS = 4.0
 
 
 class TopicConsumer:
-    """Gives the events of ``topics`` to ``save``, in the thread that calls ``run``.
+    """Passes the events of ``topics`` to ``save``, in the thread that calls ``run``.
 
-    ``kafka`` says how to connect. Those who share a ``group`` share the partitions. A batch has up to ``size`` events,
-    and waits for them for up to ``seconds`` after its first one.
+    ``kafka`` holds the connection settings. Consumers in the same ``group`` share the partitions. A batch is saved when
+    it has ``size`` events, or ``seconds`` after its first event.
     """
 
     def __init__(
@@ -51,12 +51,12 @@ class TopicConsumer:
             **kafka,
             "group.id": group,
             "auto.offset.reset": "earliest",
-            # Those that are stored here are committed every second, and when partitions or the process go.
+            # Stored offsets are committed every second, on a rebalance, and on shutdown.
             "enable.auto.offset.store": False,
             "auto.commit.interval.ms": 1000,
-            # A killed process holds its partitions for so long.
+            # A killed process keeps its partitions for this long.
             "session.timeout.ms": 10_000,
-            # By default it tries several times a second, and logs each time.
+            # By default, the client reconnects several times per second and logs every attempt.
             "reconnect.backoff.ms": 1000,
             "statistics.interval.ms": _STATISTICS_MS,
             "stats_cb": self._look,
@@ -64,11 +64,11 @@ class TopicConsumer:
         }
 
     def stop(self) -> None:
-        """The batch in hand is still saved; may be called by a signal handler."""
+        """Stops the consumer after it has saved the current batch. Safe to call from a signal handler."""
         self._stopping.set()
 
     def run(self) -> None:
-        """Until ``stop``. The library itself connects, as often as it takes."""
+        """Consumes until ``stop`` is called. The Kafka client reconnects automatically."""
         consumer = Consumer(self._settings)
         consumer.subscribe(self._topics)
         while not self._stopping.is_set():
@@ -84,7 +84,7 @@ class TopicConsumer:
             refused = save_what_can_be(self._group, self._save, events) if events else {}
         except Outage as outage:
             if self._wait == _FIRST_WAIT_SECONDS:
-                logger.warning("%d events for %s wait: %s", len(events), self._group, outage)
+                logger.warning("cannot save %d events for %s, will retry: %s", len(events), self._group, outage)
             self._go_back(consumer, batch)
             self._stopping.wait(random.uniform(self._wait / 2, self._wait))
             self._wait = min(self._wait * 2, _LONGEST_WAIT_SECONDS)
@@ -96,7 +96,7 @@ class TopicConsumer:
             try:
                 consumer.store_offsets(message)
             except KafkaException as error:
-                # The partition is another process' by now, which reads the event again.
+                # The partition now belongs to another process, which reads the event again.
                 logger.info("%s: %s", self._group, error)
 
     def _read(self, message: Message) -> Event | None:
@@ -112,7 +112,7 @@ class TopicConsumer:
             return None
 
     def _go_back(self, consumer: Consumer, batch: list[Message]) -> None:
-        """The next thing to be read is the batch again."""
+        """Seeks back, so that the next poll returns the same batch."""
         first = {(message.topic(), message.partition()): message for message in reversed(batch)}
         for message in first.values():
             place = TopicPartition(message.topic() or "", message.partition() or 0, message.offset() or 0)
@@ -122,7 +122,7 @@ class TopicConsumer:
                 logger.info("%s: %s", self._group, error)
 
     def _look(self, statistics: str) -> None:
-        """What the library says of itself, again and again, while somebody polls."""
+        """Updates health and lag from the statistics that the Kafka client reports periodically during polls."""
         found = json.loads(statistics)
         if found["cgrp"]["state"] == "up" and found["cgrp"]["join_state"] == "steady":
             self.health.consuming()

@@ -1,8 +1,8 @@
-"""Keeps events on their way from PostgreSQL to Kafka: ``python -m app.kafka.outbox``.
+"""Sets up and supervises Debezium, which copies events from PostgreSQL to Kafka.
 
-Debezium, a connector in Kafka Connect, reads the table ``outbox`` in PostgreSQL's write-ahead log. Here it is given
-what it needs: a role, a publication, the topics and its settings. It is started again when it has failed, and begins
-anew when its replication slot is gone (slot.py).
+Debezium is a Kafka Connect connector that reads the table ``outbox`` from PostgreSQL's write-ahead log. This program
+creates its role, publication, topics and configuration. It restarts Debezium after a failure, and resets it when its
+replication slot is lost (slot.py).
 """
 
 import argparse
@@ -45,12 +45,12 @@ from app.settings import OutboxSettings
 
 logger = logging.getLogger(__name__)
 
-LAG_BYTES = Gauge("outbox_lag_bytes", "PostgreSQL's log that Debezium has not confirmed yet.")
+LAG_BYTES = Gauge("outbox_lag_bytes", "Bytes of write-ahead log that Debezium has not confirmed yet.")
 IS_RUNNING = Gauge("outbox_connector_running", "1 while Debezium reads the outbox.")
-RESTARTS = Counter("outbox_connector_restarts_total", "Times that Debezium was started again after it had failed.")
-LOST = Counter("outbox_slots_lost_total", "Times that Debezium's place in PostgreSQL's log was gone.")
-IS_REPLAY_PENDING = Gauge("outbox_replay_pending", "1 while events that Kafka may lack have not been sent again.")
-REPLAYED = Counter("outbox_events_replayed_total", "Events that were sent again from the store for a new slot.")
+RESTARTS = Counter("outbox_connector_restarts_total", "Restarts of Debezium after a failure.")
+LOST = Counter("outbox_slots_lost_total", "Times that Debezium lost its replication slot.")
+IS_REPLAY_PENDING = Gauge("outbox_replay_pending", "1 while events that Kafka may lack have not been resent.")
+REPLAYED = Counter("outbox_events_replayed_total", "Events that were resent from the store for a new slot.")
 
 ROLE = "debezium"
 
@@ -59,17 +59,17 @@ _ANSWER_SECONDS = 10
 _REASON_CHARACTERS = 200
 _STARTS = "Debezium starts"
 _OFFSET_IS_GONE = "no longer available on the server"
-"""How Debezium fails when the offset that Kafka Connect keeps for it lies before its slot."""
+"""Part of Debezium's error when the offset stored by Kafka Connect is older than the replication slot."""
 _LOCK = 0x6F757462
-"""The key of the advisory lock by which several of these processes take turns."""
+"""The key of the advisory lock that lets only one of these processes act at a time."""
 _TRANSFORMS = "org.apache.kafka.connect.transforms"
 _AS_TEXT = "org.apache.kafka.connect.storage.StringConverter"
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-"""Kafka Connect is a neighbour, which a proxy of the environment cannot reach."""
+"""Bypasses any proxy from the environment, because a proxy cannot reach Kafka Connect."""
 
 
 def connector(settings: OutboxSettings) -> dict[str, str]:
-    """Debezium's settings. The password is a variable in the environment of Kafka Connect."""
+    """Returns Debezium's configuration. Kafka Connect reads the password from its own environment."""
     return {
         "name": NAME,
         "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
@@ -79,7 +79,7 @@ def connector(settings: OutboxSettings) -> dict[str, str]:
         "database.dbname": settings.postgres_database,
         "database.user": ROLE,
         "database.password": "${env:DEBEZIUM_PASSWORD}",
-        # Otherwise it would wait for a quarter of an hour for a primary whose node has died.
+        # Without this timeout, Debezium would wait 15 minutes for a primary on a dead node.
         "driver.socketTimeout": str(_ANSWER_SECONDS),
         "topic.prefix": "eco2",
         "plugin.name": "pgoutput",
@@ -87,10 +87,10 @@ def connector(settings: OutboxSettings) -> dict[str, str]:
         "publication.name": NAME,
         "publication.autocreate.mode": "disabled",
         "table.include.list": f"public.{NAME}",
-        # Otherwise it would go on at the end of the log when it was killed before it had kept its place.
+        # Otherwise, Debezium would skip to the end of the log if it were killed before storing its first offset.
         "snapshot.mode": "no_data",
         "poll.interval.ms": "100",
-        # By which it confirms the log of other tables too.
+        # Heartbeats let Debezium also confirm log entries of other tables.
         "heartbeat.interval.ms": "10000",
         "topic.creation.default.partitions": "1",
         "topic.creation.default.replication.factor": str(settings.kafka_replicas),
@@ -107,9 +107,9 @@ def connector(settings: OutboxSettings) -> dict[str, str]:
 
 
 class Outbox:
-    """What Debezium needs, and whether it runs. Everything may be done again.
+    """Creates what Debezium needs and checks that it runs. All operations are idempotent.
 
-    ``beat`` is called while a look takes long but gets on.
+    ``beat`` is called to report progress during a long ``look``.
     """
 
     def __init__(self, settings: OutboxSettings, beat: Callable[[], None]) -> None:
@@ -122,9 +122,9 @@ class Outbox:
         self._prepared_server = ""
 
     def look(self) -> str | None:
-        """Does what is missing, and says what is still wrong: empty if Debezium runs, None if another process looks.
+        """Reconciles once. Returns the remaining problem, "" if Debezium runs, or None if another process has the lock.
 
-        Raises what the database, Kafka or Kafka Connect raise while they are away.
+        Propagates the errors of the database, Kafka and Kafka Connect while they are unavailable.
         """
         if not self._prepared_server:
             self._prepare_topics()
@@ -132,12 +132,12 @@ class Outbox:
             with self._database.connect() as database:
                 if not database.scalar(select(func.pg_try_advisory_lock(_LOCK))):
                     return None
-                # What a failover loses of these commits is done again, so none has to wait for a standby.
+                # These commits need not wait for a standby, because any that a failover loses are repeated.
                 database.exec_driver_sql("SET synchronous_commit = local")
                 database.commit()
                 return self._look(database)
         finally:
-            # The lock ends with the connection, and the next one leads to whichever server is the primary by then.
+            # Closing the connection releases the lock. The next connection goes to the current primary.
             self._database.dispose()
 
     def _look(self, database: Connection) -> str:
@@ -150,7 +150,7 @@ class Outbox:
         LAG_BYTES.set(slot.lag_bytes)
         IS_REPLAY_PENDING.set(is_of_no_use or not progress.is_replayed)
         if self._call("GET", "config") != self._connector:
-            logger.info("tells Kafka Connect how to read the outbox")
+            logger.info("configuring Debezium in Kafka Connect")
             self._call("PUT", "config", self._connector)
             return _STARTS
         status = self._call("GET", "status") or {"connector": {}, "tasks": []}
@@ -165,9 +165,10 @@ class Outbox:
         return self._trouble(parts, slot.is_read)
 
     def _has_stale_offset(self, database: Connection, slot: Slot, parts: list[dict[str, str]]) -> bool:
-        """Kafka Connect keeps a place in the log too, which may be one in another server's log.
+        """Returns whether the offset in Kafka Connect is invalid, for example because it is from another server's log.
 
-        Debezium skips all events before it. A server that is put back from its old volume has such a one ahead of it.
+        Debezium skips all events before that offset. If a server is restored from an old volume, the offset is ahead of
+        its log.
         """
         offsets = (self._call("GET", "offsets") or {}).get("offsets", [])
         if not slot.exists:
@@ -177,10 +178,13 @@ class Outbox:
         return is_ahead or any(_OFFSET_IS_GONE in part.get("trace", "") for part in parts)
 
     def _trouble(self, parts: list[dict[str, str]], is_read: bool) -> str:
-        """Starts what has failed. While Debezium waits for its slot, Kafka Connect says all the same that it runs."""
+        """Restarts failed tasks and returns the remaining problem.
+
+        ``is_read`` is needed because Kafka Connect reports RUNNING even while Debezium waits for its slot.
+        """
         if failed := [part.get("trace", "") for part in parts if part.get("state") == "FAILED"]:
             reason = failed[0].partition("\n")[0][:_REASON_CHARACTERS]
-            logger.warning("starts Debezium again: %s", reason)
+            logger.warning("restarting Debezium: %s", reason)
             RESTARTS.inc()
             self._call("POST", "restart?includeTasks=true&onlyFailed=true")
             return f"Debezium has failed: {reason}"
@@ -189,11 +193,11 @@ class Outbox:
         return "" if is_read and all(part.get("state") == "RUNNING" for part in parts) else _STARTS
 
     def _prepare_database(self, database: Connection) -> None:
-        """A role that can read the outbox and nothing else, and what it may read there. A copy may lack both."""
+        """Creates the publication, and a role that can read only the outbox. A copied database may lack both."""
         run = database.exec_driver_sql
         if run(f"SELECT 1 FROM pg_roles WHERE rolname = '{ROLE}'").first() is None:
             run(f"CREATE ROLE {ROLE}")
-        # Hashed here, so that no log of the server has it.
+        # Hash the password here, so that it never appears in the server's log.
         password = self._settings.debezium_password.get_secret_value().encode()
         libpq = cast(psycopg.Connection, database.connection.driver_connection).pgconn
         verifier = libpq.encrypt_password(password, ROLE.encode(), b"scram-sha-256").decode()
@@ -206,13 +210,13 @@ class Outbox:
         database.commit()
 
     def _begin_anew(self, database: Connection, server: str) -> None:
-        """For a place in the log that is gone: PostgreSQL has deleted it, or another server is the primary."""
+        """Resets Debezium after its log position is lost, because the log was deleted or the primary has changed."""
         self._call("PUT", "stop")
         self._beat()
-        # Refused until it has stopped: then the next look tries again.
+        # Kafka Connect rejects this until the connector has stopped. The next look then tries again.
         self._call("DELETE", "offsets")
         drop_slot(database, server)
-        logger.warning("Debezium's place in the log is gone: it begins anew")
+        logger.warning("Debezium lost its replication slot; creating a new one")
         LOST.inc()
         self._call("PUT", "resume")
 
@@ -223,10 +227,10 @@ class Outbox:
             REPLAYED.inc(sent)
             self._beat()
         IS_REPLAY_PENDING.set(0)
-        logger.info("has sent %d events again, those after position %d", total, progress.delivered)
+        logger.info("resent %d events after position %d", total, progress.delivered)
 
     def _prepare_topics(self) -> None:
-        """Those that are missing: who has made the others may not let us make any."""
+        """Creates only the missing topics, because the account may lack the permission to create any."""
         there = self._kafka.list_topics(timeout=_ANSWER_SECONDS).topics
         wanted = [
             NewTopic(
@@ -243,7 +247,7 @@ class Outbox:
                 made.result()
 
     def _call(self, method: str, what: str, body: dict[str, str] | None = None) -> Any:
-        """Asks Kafka Connect about the connector; None if it does not know it."""
+        """Calls Kafka Connect's REST API for the connector. Returns None if the connector does not exist."""
         request = urllib.request.Request(
             f"{self._settings.kafka_connect_url}connectors/{NAME}/{what}",
             method=method,
@@ -291,7 +295,7 @@ def main() -> int:
             if (trouble := outbox.look()) is not None:
                 health.trouble = trouble
         except (OSError, SQLAlchemyError, KafkaException) as error:
-            # The driver's own words; SQLAlchemy's carry the statement and its values.
+            # Use the driver's message, because SQLAlchemy's includes the statement and its values.
             cause = getattr(error, "orig", None) or error
             health.trouble = f"{type(cause).__name__}: {str(cause).partition(chr(10))[0]}"
         if health.trouble != before:

@@ -1,8 +1,11 @@
-"""Debezium's replication slot, and the way on when it is gone.
+"""Tracks Debezium's replication slot, and recovers when the slot is lost.
 
-A slot belongs to one server: a promoted standby, a copy and a restored backup do not have it. So the table
-``outbox_progress`` says up to which position the event store has reached Kafka, and a new slot is given all later
-events once more.
+A slot belongs to one server, so a promoted standby, a copy or a restored backup does not have it. A slot is also lost
+when Debezium falls more than ``max_slot_wal_keep_size`` behind. The table ``outbox_progress`` therefore records the
+position up to which the event store has reached Kafka. All later events are resent through the new slot. After a
+failover, these are the events of the outage and of about a minute before it.
+
+A former primary may keep its old slot and the log for it. That slot is dropped if the server becomes primary again.
 """
 
 from collections import deque
@@ -17,14 +20,14 @@ from app.db.tables import events, outbox_progress
 from app.events.store import PIECE, read_piece, send_again
 
 NAME = "outbox"
-"""Of the table, its publication, Debezium's replication slot and the connector."""
+"""The name of the table, its publication, Debezium's replication slot and the connector."""
 
 _FIRST_REPLAY = 10_000
-"""Events that are sent when nothing is known of any: Character may have written them before there was a slot."""
+"""The number of events to resend on first use. Character may have written them before the slot existed."""
 _MARKS = 1000
 _TERMINATE_MS = 3000
 
-# The name of a file of the log begins with the timeline, which each promotion changes.
+# A WAL file's name starts with the timeline, which changes with each promotion.
 _SERVER = text("""
     SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) FROM pg_control_system()
 """)
@@ -43,11 +46,11 @@ _WRITERS = text(
 
 @dataclass(frozen=True, kw_only=True)
 class Slot:
-    """What PostgreSQL says of it. Places in the log are bytes from its beginning."""
+    """The state of the replication slot. Log positions are byte offsets."""
 
     exists: bool = True
     confirmed: int = 0
-    """Kafka has the events of all transactions up to this place."""
+    """Kafka has the events of all transactions up to this log position."""
     lag_bytes: int = 0
     is_read: bool = False
     is_lost: bool = False
@@ -58,16 +61,16 @@ class Progress:
     """The row of ``outbox_progress``."""
 
     server: str
-    """The one that the slot was made on."""
+    """The server on which the slot was created."""
     begun_at: datetime
     is_replayed: bool
-    """The slot's part of the log has every event after ``delivered``."""
+    """Whether the slot's part of the log contains every event after ``delivered``."""
     delivered: int
     """Kafka has every event up to this position of the store."""
 
 
 def read_server(database: Connection) -> str:
-    """What tells this primary from every other one, and from itself before it was a standby."""
+    """Returns an id of the primary. It differs between servers, and changes with each promotion."""
     return str(database.scalar(_SERVER))
 
 
@@ -83,7 +86,7 @@ def read_slot(database: Connection) -> Slot:
 
 
 def read_progress(database: Connection, server: str, slot: Slot) -> Progress:
-    """The first call writes it. A slot that is read by then is trusted: an earlier release has made it."""
+    """Returns the progress row, and creates it on first use. An active slot from an earlier release is trusted."""
     rows = select(*(column for column in outbox_progress.c if column is not outbox_progress.c.slot))
     if (found := database.execute(rows).mappings().first()) is None:
         delivered = max(0, _last_position(database) - _FIRST_REPLAY)
@@ -95,21 +98,21 @@ def read_progress(database: Connection, server: str, slot: Slot) -> Progress:
 
 
 def is_broken(progress: Progress, server: str, slot: Slot) -> bool:
-    """Whether events may have passed the slot by. That also holds for one that a former primary has kept."""
+    """Returns whether the slot may have missed events. This includes a slot that a former primary has kept."""
     return progress.server != server or slot.is_lost or (progress.is_replayed and not slot.exists)
 
 
 def drop_slot(database: Connection, server: str) -> None:
-    """Debezium makes the next one, which then needs a ``replay``."""
+    """Drops the slot. Debezium creates a new one, which then needs a ``replay``."""
     database.execute(text(f"SELECT pg_terminate_backend(active_pid, {_TERMINATE_MS}) {_OF_SLOT}"))
     database.execute(text(f"SELECT pg_drop_replication_slot(slot_name) {_OF_SLOT}"))
     _note(database, server=server, begun_at=func.now(), is_replayed=False)
 
 
 def replay(database: Connection, progress: Progress) -> Iterator[int]:
-    """Sends again what Kafka may lack, and yields the number of events in each piece.
+    """Resends the events that Kafka may lack, and yields the size of each batch.
 
-    The slot has to be read already: then it has whatever is committed too late to be seen here.
+    Debezium must already be reading the slot, so that the slot captures events that commit too late to be seen here.
     """
     for position in range(progress.delivered + 1, _last_position(database) + 1, PIECE):
         readable, _ = read_piece(database, position)
@@ -120,10 +123,10 @@ def replay(database: Connection, progress: Progress) -> Iterator[int]:
 
 
 class Marks:
-    """Finds out up to which position Kafka has all events, by the places in the log that Debezium confirms.
+    """Derives the store position up to which Kafka has all events from the log positions that Debezium confirms.
 
-    Positions are not committed in their order. One is whole when those who wrote events while it was the last one have
-    ended, and the end of the log at that time lies behind all of their commits.
+    Store positions do not commit in order. A position is complete when all transactions that were writing events while
+    it was the latest have ended. The end of the log at that moment is after all their commits.
     """
 
     def __init__(self) -> None:
@@ -131,10 +134,10 @@ class Marks:
         self._open: tuple[int, frozenset[str]] | None = None
         """A position, and the transactions that may still commit lower ones."""
         self._whole: deque[tuple[int, int]] = deque(maxlen=_MARKS)
-        """Positions with their places in the log, oldest first."""
+        """Complete store positions with their log positions, oldest first."""
 
     def advance(self, database: Connection, progress: Progress, slot: Slot) -> None:
-        """Notes what the slot has confirmed since the last call. It must have had its replay."""
+        """Records what the slot has confirmed since the last call. The slot's replay must have finished."""
         if progress.begun_at != self._begun_at:
             self._begun_at, self._open = progress.begun_at, None
             self._whole.clear()
@@ -146,7 +149,7 @@ class Marks:
             _note(database, delivered=delivered)
 
     def _mark(self, database: Connection) -> None:
-        # In this order: a writer takes its lock before its position, and gives it back after its commit.
+        # The order matters: a writer takes its lock before its position, and releases the lock after its commit.
         last = _last_position(database)
         writers = frozenset(database.scalars(_WRITERS))
         position, awaited = self._open or (last, writers)

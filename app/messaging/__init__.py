@@ -1,1 +1,1 @@
-"""AMQP as the services use it: connections, publishing with confirms, and the messages of tasks."""
+"""The services' AMQP layer: connections, publishing with confirms, and task messages."""

@@ -1,7 +1,7 @@
-"""Reading from and writing to a connection of py-amqp with few system calls.
+"""Reads from and writes to a py-amqp connection with fewer system calls.
 
-py-amqp reads each frame in three pieces, and sets the socket's time-out before and after: 15 calls for one message.
-Each of them hands Python's global lock to another thread.
+py-amqp reads each frame in three parts, and sets the socket timeout before and after. That makes 15 system calls per
+message, and each one releases the GIL to another thread.
 """
 
 import socket
@@ -12,7 +12,7 @@ from amqp import Connection
 from amqp.exceptions import RecoverableConnectionError
 
 _READ_BYTES = 16 * 1024
-"""A whole record of TLS: what stayed behind in OpenSSL would not make the socket readable."""
+"""The size of a full TLS record. Data left in OpenSSL's buffer would not make the socket readable."""
 
 _FRAME_SIZE = slice(3, 7)
 _FRAME_OVERHEAD = 8
@@ -20,9 +20,9 @@ _FRAME_OVERHEAD = 8
 
 
 def receive(connection: Connection, timeout_seconds: float) -> None:
-    """Reads what has arrived, and has the connection handle all whole frames.
+    """Reads the available data, and lets the connection handle all complete frames.
 
-    Raises ``TimeoutError`` if nothing has, and whatever ``Connection.drain_events`` raises.
+    Raises ``TimeoutError`` if no data arrives, and anything that ``Connection.drain_events`` raises.
     """
     if not connection.connected:
         raise RecoverableConnectionError("the connection is closed")
@@ -32,7 +32,7 @@ def receive(connection: Connection, timeout_seconds: float) -> None:
     if not arrived:
         transport.connected = False
         raise RecoverableConnectionError("the broker has closed the connection")
-    # py-amqp's own reads begin with this buffer, so they go on where these have ended.
+    # py-amqp's own reads consume this buffer first, so they continue where this one stops.
     transport._read_buffer += arrived
     while _has_frame(transport._read_buffer):
         connection.on_inbound_frame(transport.read_frame())
@@ -44,7 +44,7 @@ def _has_frame(buffer: bytes) -> bool:
 
 @contextmanager
 def corked(sock: socket.socket) -> Iterator[None]:
-    """What is written within the block leaves together, so that the broker brings it to its disk together."""
+    """Sends all writes in the block together, so that the broker can write them to disk together."""
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, True)
     try:
         yield

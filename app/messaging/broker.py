@@ -1,4 +1,4 @@
-"""Connections to the broker, and publishing with them. Only a Celery worker's consumer and beat open their own."""
+"""Creates broker connections and publishes on them. Only Celery's consumer and beat open their own connections."""
 
 import ssl
 from collections.abc import Iterator
@@ -12,14 +12,14 @@ from app.messaging.confirms import CONFIRM_SECONDS
 from app.settings import BrokerSettings
 
 HEARTBEAT_SECONDS = 6
-"""A cut is noticed after two of them."""
+"""A broken connection is detected after two missed heartbeats."""
 
 CONNECT_SECONDS = 4
 
 TRANSPORT_OPTIONS = {
     "confirm_publish": True,
     "write_timeout": CONFIRM_SECONDS,
-    # Connecting fails at once: the caller decides when to try again.
+    # Fail immediately, and let the caller decide when to retry.
     "max_retries": 1,
     "interval_start": 0,
     "interval_step": 0,
@@ -35,11 +35,11 @@ def broker_url(settings: BrokerSettings) -> str:
 
 
 def broker_tls(settings: BrokerSettings) -> dict[str, Any] | None:
-    """What kombu and Celery take as their TLS options; None is a connection in plain.
+    """Returns the TLS options for kombu and Celery, or None for a plain connection.
 
-    The file is read with each new connection, so that a new authority needs no restart. Without ``server_hostname``
-    the library would take any certificate of that authority. Time-outs of such a connection are the one of connecting,
-    and so long it also waits, while it is closed, for the farewell of a broker that has fallen silent.
+    The CA file is read for each new connection, so a new CA needs no restart. Without ``server_hostname``, the library
+    would accept any certificate from that CA. A TLS connection uses the connect timeout for all operations, including
+    the wait for an unresponsive broker during close.
     """
     if not settings.rabbitmq_ca_file:
         return None
@@ -53,7 +53,7 @@ def broker_tls(settings: BrokerSettings) -> dict[str, Any] | None:
 def broker_connection(
     settings: BrokerSettings, *, heartbeat_seconds: int = HEARTBEAT_SECONDS, awaits_confirms: bool = True
 ) -> Connection:
-    """A connection that is not open yet. Publishes on it wait for the broker's confirm, unless the caller does that."""
+    """Returns an unopened connection. With ``awaits_confirms``, each publish waits for the broker's confirm."""
     return Connection(
         broker_url(settings),
         ssl=broker_tls(settings),
@@ -62,7 +62,7 @@ def broker_connection(
         transport_options={
             **TRANSPORT_OPTIONS,
             "confirm_publish": awaits_confirms,
-            # For an answer that the protocol owes, for example to opening a channel. Not for messages to come.
+            # Applies to protocol replies, such as the one to opening a channel, but not to waiting for deliveries.
             "read_timeout": CONFIRM_SECONDS,
         },
     )
@@ -70,9 +70,9 @@ def broker_connection(
 
 @contextmanager
 def opened(connection: Connection) -> Iterator[Connection]:
-    """A copy of the connection, open within the block. Raises what connecting raises.
+    """Opens a copy of the connection for the duration of the block. Propagates connection errors.
 
-    It is closed without a farewell: kombu would wait for a broker that has fallen silent to answer it.
+    The copy is dropped without a close handshake, because kombu would wait for an unresponsive broker.
     """
     copy = connection.clone()
     try:
@@ -85,8 +85,8 @@ def opened(connection: Connection) -> Iterator[Connection]:
 def publish_json(connection: Connection, exchange: str, document: dict[str, Any]) -> None:
     """Publishes one message to a fanout exchange and returns when the broker has confirmed it.
 
-    Raises one of ``app.confirms.FAILURES``: then the connection must be thrown away, and nobody knows whether the
-    message has arrived.
+    Raises one of ``app.messaging.confirms.FAILURES``. The caller must then discard the connection. The message may or
+    may not have arrived.
     """
     producer = Producer(connection, serializer="json", auto_declare=False)
     producer.publish(

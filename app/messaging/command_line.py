@@ -1,4 +1,4 @@
-"""Which of the ``celery`` command's subcommands and options this application takes."""
+"""Checks which subcommands and options of the ``celery`` command this application supports."""
 
 import logging
 from collections.abc import Mapping
@@ -25,11 +25,11 @@ _REASONS = {
     "purge": "It would lose accepted scans.",
 }
 _SETTINGS = {"concurrency": "worker_concurrency", "loglevel": "log_level", "schedule": "schedule_file"}
-"""The fields in app/settings.py that options stand for."""
+"""Maps options to the fields in app/settings.py that they override."""
 
 
 def given_options() -> dict[str, Any]:
-    """The options of the running command, without those that are left at Celery's defaults."""
+    """Returns the options that were set explicitly for the running command."""
     context = click.get_current_context(silent=True)
     if context is None:
         raise Unsupported("Workers and beat are started by the celery command, or by app.start() with its arguments.")
@@ -50,7 +50,7 @@ def as_settings(options: Mapping[str, Any]) -> dict[str, Any]:
 def _check(context: click.Context, *_: object) -> None:
     command = str(context.command.name)
     if command not in _COMMANDS:
-        reason = _REASONS.get(command, f"These are: {', '.join(_COMMANDS)}.")
+        reason = _REASONS.get(command, f"Supported commands: {', '.join(_COMMANDS)}.")
         raise Unsupported(f"The command {command} is not supported. {reason}")
     if command in _OPTIONS:
         flags = {str(option.name): max(option.opts, key=len) for option in context.command.params}
@@ -62,10 +62,11 @@ def _check_options(command: str, given: Mapping[str, Any], flags: Mapping[str, s
         taken = ", ".join(flags[name] for name in _OPTIONS[command])
         raise Unsupported(f"The {command} does not support {', '.join(refused)}. It takes {taken}.")
     if given.get("pool", TaskPool) is not TaskPool:
-        raise Unsupported("The only pool is threads: tasks share the worker's connections, metrics and sign of life.")
+        raise Unsupported("The only pool is threads: tasks share the worker's connections, metrics and heartbeat.")
     if not isinstance(given.get("concurrency", 1), int):
         raise Unsupported("--concurrency takes a number of threads, 1 or more.")
 
 
 CHECK = click.Option(["--check-support"], hidden=True, callback=_check)
-"""Celery adds a preload option to each subcommand, as the last one. So it sees all others before anything is done."""
+"""Celery appends preload options to every subcommand, so this callback sees all other options before the command runs.
+"""

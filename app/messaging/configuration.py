@@ -1,7 +1,7 @@
 """Celery's configuration, computed from the message topology.
 
-Celery declares nothing here: its queues and exchanges are ``no_declare`` and carry no arguments, so that its idea of a
-queue can never contradict the broker's (406), and its delayed-delivery queues never come to be.
+Celery declares nothing. Its queues and exchanges are ``no_declare`` and have no arguments, so they cannot conflict with
+the broker's (error 406), and Celery never creates its delayed-delivery queues.
 """
 
 from functools import partial
@@ -22,7 +22,7 @@ _HEARTBEAT_SECONDS = 30
 
 
 def create_celery(settings: BrokerSettings, *, name: str, publishing_connections: int) -> ConfirmingCelery:
-    """A Celery application for this broker and topology. It knows no tasks yet and connects to nothing yet."""
+    """Returns a Celery application for this broker and topology. It has no tasks or open connections yet."""
     publishers = PublisherPool(partial(publishing_connection, settings), publishing_connections)
     celery = ConfirmingCelery(name, set_as_current=False, publishers=publishers)
     signals.setup_logging.connect(_keep_our_logging)
@@ -31,12 +31,11 @@ def create_celery(settings: BrokerSettings, *, name: str, publishing_connections
 
 
 def publishing_connection(settings: BrokerSettings) -> Connection:
-    """For a ``PublisherPool``. Nobody would send the heartbeats of an idle connection."""
+    """Returns a connection for a ``PublisherPool``. Heartbeats are off, because no thread serves an idle connection."""
     return broker_connection(settings, heartbeat_seconds=0, awaits_confirms=False)
 
 
 def configuration(settings: BrokerSettings) -> dict[str, Any]:
-    """Celery's settings."""
     return _broker(settings) | _messages()
 
 
@@ -47,7 +46,7 @@ def _broker(settings: BrokerSettings) -> dict[str, Any]:
         "broker_connection_timeout": CONNECT_SECONDS,
         "broker_connection_retry_on_startup": True,
         "broker_connection_max_retries": None,
-        # A queue or a right that is not there yet, or for a moment, is no reason to end the worker.
+        # A queue or permission that is temporarily missing must not stop the worker.
         "broker_channel_error_retry": True,
         "broker_heartbeat": _HEARTBEAT_SECONDS,
         "broker_transport_options": dict(TRANSPORT_OPTIONS),
@@ -55,7 +54,7 @@ def _broker(settings: BrokerSettings) -> dict[str, Any]:
 
 
 def _messages() -> dict[str, Any]:
-    """How a task's message is acknowledged, retried or given up is said in app/worker/tasks.py."""
+    """Returns the routing settings. app/worker/tasks.py handles acknowledgements, retries and rejections."""
     types = {exchange.name: exchange.type for exchange in topology.EXCHANGES}
     exchanges = {name: Exchange(name, type.value, durable=True, no_declare=True) for name, type in types.items()}
     return {
@@ -63,17 +62,18 @@ def _messages() -> dict[str, Any]:
             Queue(task.queue, exchanges[task.exchange], routing_key=task.queue, no_declare=True)
             for task in TASKS.values()
         ],
-        # With a queue alone Celery would publish to the default exchange, to which no service may write.
+        # Given only a queue, Celery would publish to the default exchange, which no service may write to.
         "task_routes": {task.name: {"exchange": task.exchange, "routing_key": task.queue} for task in TASKS.values()},
         "task_create_missing_queues": False,
         "worker_prefetch_multiplier": 1,
-        # It would declare an exclusive queue, which after a cut connection is locked until the broker notices the cut.
+        # Remote control declares an exclusive queue. After a broken connection, that queue stays locked until the
+        # broker detects the break.
         "worker_enable_remote_control": False,
         "accept_content": ["json"],
-        # Nobody keeps results, so beat need not have them cleaned up.
+        # No results are stored, so beat need not schedule their cleanup.
         "result_expires": None,
     }
 
 
 def _keep_our_logging(**_: Any) -> None:
-    """A receiver of setup_logging: Celery configures no logging where there is one."""
+    """Does nothing. Celery leaves logging alone if ``setup_logging`` has a receiver."""

@@ -1,6 +1,6 @@
 """Publisher confirms for several messages at a time: https://www.rabbitmq.com/docs/confirms
 
-A broker also confirms what no binding takes. Every message here is mandatory, so that it comes back as a failure.
+The broker also confirms unroutable messages. All messages are therefore mandatory, so they are returned as failures.
 """
 
 import threading
@@ -19,10 +19,10 @@ from kombu.exceptions import OperationalError
 from app.messaging.amqp_io import corked, receive
 
 CONFIRM_SECONDS = 10
-"""How long the broker may take to confirm. An idle one takes 3 ms, one with a disk alarm never does."""
+"""The timeout for a confirm. An idle broker confirms in about 3 ms, and one with a disk alarm never does."""
 
 FAILURES = (OperationalError, AMQPError, MessageNacked, OSError)
-"""What a publish raises that did not end in a confirm. The message may have arrived all the same."""
+"""The exceptions of an unconfirmed publish. The message may still have arrived."""
 
 
 class Publication(NamedTuple):
@@ -32,7 +32,7 @@ class Publication(NamedTuple):
 
 
 class Confirm:
-    """What becomes of a publication. One thread settles it, and one may wait for that."""
+    """The outcome of a publication. One thread settles it, and another may wait for it."""
 
     def __init__(self, publication: Publication) -> None:
         self.publication = publication
@@ -42,20 +42,20 @@ class Confirm:
         self._open.acquire()
 
     def settle(self, failure: Exception | None) -> None:
-        """The first call counts: the broker confirms a message after it has returned it."""
+        """Records the outcome. Only the first call counts, because the broker confirms a message after returning it."""
         if not self._is_settled:
             self._is_settled, self._failure = True, failure
             self._open.release()
 
     def wait(self) -> None:
-        """Until the broker has taken the message. Raises what has kept it from that."""
+        """Blocks until the broker has accepted the message, or raises the failure."""
         with self._open:
             if self._failure is not None:
                 raise self._failure
 
 
 class ConfirmChannel:
-    """A new channel, put into confirm mode, for one thread at a time."""
+    """Puts a new channel into confirm mode. It is not thread-safe."""
 
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
@@ -68,9 +68,9 @@ class ConfirmChannel:
         self._channel.confirm_select()
 
     def publish(self, batch: Sequence[Confirm]) -> None:
-        """Publishes all, and settles each when the broker has answered for it.
+        """Publishes the batch, and settles each message when the broker responds.
 
-        Raises one of ``FAILURES`` if it has not answered for all. Then the connection must be thrown away.
+        Raises one of ``FAILURES`` if a response is missing. The caller must then discard the connection.
         """
         with corked(self._connection.sock) if len(batch) > 1 else nullcontext():
             for confirm in batch:
@@ -89,7 +89,7 @@ class ConfirmChannel:
         except (OSError, RecoverableConnectionError):
             raise
         except Exception as fault:
-            # Its headers cannot be encoded. Nothing of it was written, and the others need not suffer.
+            # The headers cannot be encoded. Nothing was written, so the rest of the batch can continue.
             confirm.settle(fault)
         else:
             self._last_number += 1
@@ -101,17 +101,17 @@ class ConfirmChannel:
                 confirm.settle(None if is_taken else MessageNacked())
 
     def _on_return(self, failure: Exception, exchange: str, routing_key: str, _: Message) -> None:
-        """A returned message has no number, so it speaks for all that go the same way."""
+        """Fails all unconfirmed messages with the same route, because a returned message has no sequence number."""
         for confirm in self._unconfirmed.values():
             if confirm.publication[:2] == (exchange, routing_key):
                 confirm.settle(failure)
 
 
 class PublisherPool:
-    """A few connections for many threads. What is published while all of them are busy goes out as one batch.
+    """Shares a few connections among many threads. Messages published while all connections are busy form one batch.
 
-    So no message waits for others to join it, and the cost of a message falls as the load rises. The thread of a
-    batch's first message does the work: a TLS connection allows no reading in one thread while another one writes.
+    No message waits for a batch to fill, and the cost per message falls as the load rises. The thread of a batch's
+    first message does all the I/O, because a TLS connection cannot be read and written by two threads at once.
     """
 
     def __init__(self, new_connection: Callable[[], Connection], connections: int) -> None:
@@ -139,7 +139,7 @@ class PublisherPool:
 
 
 class _Publisher:
-    """One connection, which is opened when it is needed."""
+    """One connection, opened on demand."""
 
     def __init__(self, new_connection: Callable[[], Connection]) -> None:
         self._new_connection = new_connection
@@ -147,7 +147,7 @@ class _Publisher:
         self._channel: ConfirmChannel | None = None
 
     def publish(self, batch: Sequence[Confirm]) -> None:
-        """Settles all of them."""
+        """Publishes the batch and settles every message, even if the connection fails."""
         try:
             if self._channel is None:
                 self._connection = self._new_connection()

@@ -1,11 +1,11 @@
-"""Keeps what a process holds in memory current, by messages of a fanout exchange.
+"""Keeps a process's in-memory cache current through the messages of a fanout exchange.
 
-The order is what makes it right: the queue is bound first, then the source is loaded, then the messages that have
-gathered in the queue meanwhile are applied. A change is published after it is in the source, so it is either loaded or
-comes as a message, or both: which of two states is newer is for ``apply`` to see. Every new connection begins anew.
+The order matters: bind the queue, load the source, and then apply the messages that have arrived meanwhile. A change is
+published after it is stored, so it is loaded, received as a message, or both. ``apply`` must decide which state is
+newer. Every new connection repeats these steps.
 
-A connection can outlive its queue. While brokers do not see each other, each side deletes what belongs to connections
-of the other one; a consumer whose broker was cut off is not told, and would hear nothing for ever. So it looks.
+A connection can outlive its queue. During a network partition, each side deletes the queues of the other side's
+connections without telling their consumers. The listener therefore checks regularly that its queue still exists.
 """
 
 import logging
@@ -25,27 +25,27 @@ from app.topology import anonymous_queue
 logger = logging.getLogger(__name__)
 
 Load = Callable[[], None]
-"""Replaces everything by what the source has now. May raise anything: then it is called again."""
+"""Replaces the cache with the source's current state. If it raises an exception, it is called again."""
 
 Apply = Callable[[bytes], bool]
-"""Applies one message; False when only a new load can tell: a message that asks for one, or that cannot be read.
+"""Applies one message. Returns False to request a reload, for example because the message is unreadable.
 
-Called while the load's result may already hold this change, or a newer one.
+The cache may already contain this change or a newer one.
 """
 
 _RETRY_SECONDS = 1.0
 _LOOK_SECONDS = 1.0
-"""So often the loop goes round at least. Heartbeats want it about once a second."""
+"""The longest time between loop iterations. Heartbeats need one about every second."""
 _QUEUE_SECONDS = 5.0
-"""So often it looks whether the queue is still there: one question to the broker."""
+"""The interval between checks that the queue still exists. Each check is one request to the broker."""
 
 
 class FanoutListener:
-    """Listens in a thread of its own, on a connection of its own, until ``stop``.
+    """Listens on its own thread and connection until ``stop`` is called.
 
-    ``on_synced`` is called after the first load of each connection, ``on_lost`` when the connection is gone: from then
-    on changes are missed until the next ``on_synced``. Every ``refresh_seconds`` the source is loaded anew, for a
-    change whose publisher died before it could publish.
+    ``on_synced`` is called after the first load on each connection. ``on_lost`` is called when the connection is lost,
+    and changes are then missed until the next ``on_synced``. The source is also reloaded every ``refresh_seconds``, in
+    case a publisher died between storing and publishing a change.
     """
 
     def __init__(
@@ -71,13 +71,13 @@ class FanoutListener:
         self._load_at = 0.0
         self._last_complaint = ""
         self.is_synced = False
-        """Connected and loaded: a change is known as soon as its message is here."""
+        """Whether the listener is connected and has loaded the source."""
 
     @property
     def silence_seconds(self) -> float:
-        """Since when the loop has not gone round. Some seconds are usual while the broker is away.
+        """The time since the last loop iteration. A few seconds are normal while the broker is unavailable.
 
-        A load is no silence, however long it takes: how long to wait for its source is the load's own decision.
+        Time spent loading does not count, because the load function sets its own timeouts.
         """
         return max(0.0, time.monotonic() - self._last_beat)
 
@@ -95,15 +95,15 @@ class FanoutListener:
                 with opened(self._connection) as connection:
                     self._listen(connection)
             except Exception as error:
-                # Whatever it is, a right that is missing for a moment included, is no reason to go deaf for ever.
-                self._complain(f"hears nothing of {self._exchange}", error)
+                # Retry after any error, including a temporarily missing permission.
+                self._complain(f"cannot listen to {self._exchange}", error)
             if self.is_synced:
                 self.is_synced = False
                 self._on_lost()
             self._stopping.wait(_RETRY_SECONDS)
 
     def _listen(self, connection: Connection) -> None:
-        """Raises what the connection raises, and when the queue is gone."""
+        """Listens until stopped. Raises an exception if the connection fails or the queue is gone."""
         channel = connection.channel()
         exchange = Exchange(self._exchange, "fanout", no_declare=True)
         name = anonymous_queue(self._exchange)
@@ -115,7 +115,7 @@ class FanoutListener:
             if time.monotonic() >= self._load_at:
                 self._load_anew()
             if self.is_synced:
-                # Only the first call begins to consume.
+                # Only the first call starts the consumer.
                 consumer.consume()
             self._last_beat = time.monotonic()
             with suppress(TimeoutError):
@@ -138,7 +138,7 @@ class FanoutListener:
         self._last_complaint = ""
         if not self.is_synced:
             self.is_synced = True
-            logger.info("is in step with %s", self._exchange)
+            logger.info("synchronised with %s", self._exchange)
             self._on_synced()
 
     def _on_message(self, message: Message) -> None:
@@ -152,7 +152,7 @@ class FanoutListener:
             self._load_at = 0.0
 
     def _complain(self, what: str, error: Exception) -> None:
-        """Once for each reason: it is tried again every second."""
+        """Logs an error only when it changes, because the operation is retried every second."""
         complaint = f"{what}: {error!r}"
         if complaint != self._last_complaint:
             logger.warning(complaint)

@@ -1,6 +1,6 @@
-"""The messages that ask for a task, in Celery's form: https://docs.celeryq.dev/en/stable/internals/protocol.html
+"""Task messages in Celery's protocol: https://docs.celeryq.dev/en/stable/internals/protocol.html
 
-Celery itself reads and writes them by way of signatures, requests and signals, which cost CPU with each message.
+This module bypasses Celery's signatures, requests and signals, which cost CPU time for every message.
 """
 
 import json
@@ -19,25 +19,25 @@ _WRITTEN = ("lang", "task", "id", "root_id", "parent_id", "group", "retries")
 _EMPTY = ("shadow", "eta", "expires", "group_index", "timelimit", "argsrepr", "kwargsrepr", "origin", "ignore_result")
 _NESTED = ("replaced_task_nesting", "stamped_headers", "stamps")
 _CELERYS = frozenset((*_WRITTEN, *_EMPTY, *_NESTED))
-"""The headers of its protocol. Those that are empty for the tasks here are not written."""
+"""The headers of Celery's protocol. Those that would always be empty are not written."""
 
 DELIVERY_COUNT = "x-delivery-count"
-"""The broker's header with the number of deliveries that came to nothing; not there at the first one."""
+"""The broker's count of failed deliveries. The header is absent on the first delivery."""
 BROKERS_OWN = (DELIVERY_COUNT, "x-acquired-count")
-"""Headers that tell of this message what is not true of another one, though it be published in its place."""
+"""Headers that describe one delivery, and must not be copied to a republished message."""
 DEATHS = ("x-death", "x-first-death-", "x-last-death-")
-"""What the names of the headers begin with in which the broker notes deaths."""
+"""The prefixes of the headers in which the broker records dead-lettering."""
 
 _OPTIONS_IN_HEADERS = ("eta", "expires", "group", "timelimit")
 _OPTIONS_IN_BODY = ("callbacks", "errbacks", "chord")
 
 Signature = Mapping[str, Any]
-"""A task of a chain, as Celery writes it."""
+"""A task in a chain, as Celery serialises it."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class TaskMessage:
-    """Asks for one task, which has one argument or none, and names those that come after it."""
+    """A request to run one task with at most one argument, together with the rest of its chain."""
 
     task: topology.Task
     id: str
@@ -47,15 +47,15 @@ class TaskMessage:
     argument: Any = None
     retries: int = 0
     following: Sequence[Signature] = ()
-    """The next one stands last."""
+    """The remaining tasks in reverse order: the next task is last."""
     headers: Mapping[str, Any] = field(default_factory=dict)
-    """Those that are not Celery's."""
+    """The headers that are not part of Celery's protocol."""
 
     @classmethod
     def of_scan(cls, task_id: str) -> Self:
-        """The first message of a scan's chain. Each task is given the scan's id, which is also the id of this message.
+        """Returns the first message of a scan's chain. The scan's id is both the message id and each step's argument.
 
-        The last one, scan.reward, is given what ``Answer`` of app/steps/chain.py hands over.
+        The last task, scan.reward, instead receives the result of ``Answer`` in app/steps/chain.py.
         """
         first, *others = topology.CHAIN
         return cls(
@@ -64,7 +64,7 @@ class TaskMessage:
 
     @classmethod
     def of_call(cls, name: str, args: Any, kwargs: Any, options: Mapping[str, Any]) -> Self:
-        """For the arguments of Celery's ``apply_async``. Raises ``Unsupported``."""
+        """Builds a message from the arguments of Celery's ``apply_async``. Raises ``Unsupported``."""
         others = dict(options)
         following, headers = others.pop("chain", None) or [], others.pop("headers", None) or {}
         task = check_call(name, args, kwargs, others)
@@ -84,23 +84,23 @@ class TaskMessage:
 
     @classmethod
     def read(cls, message: Message) -> Self:
-        """Raises ``InvalidTaskError``."""
+        """Parses a delivered message. Raises ``InvalidTaskError``."""
         if (message.content_type, message.content_encoding) != ("application/json", "utf-8"):
-            raise InvalidTaskError("its body is no JSON in UTF-8")
+            raise InvalidTaskError("its body is not UTF-8 JSON")
         try:
             document = json.loads(message.body)
         except (ValueError, RecursionError) as error:
-            raise InvalidTaskError("its body is no JSON") from error
+            raise InvalidTaskError("its body is not JSON") from error
         return cls.of_document(message.headers, document)
 
     @classmethod
     def of_document(cls, headers: Mapping[str, Any], document: object) -> Self:
-        """Of a message whose body is decoded. Raises ``InvalidTaskError``."""
+        """Parses a message whose JSON body is already decoded. Raises ``InvalidTaskError``."""
         match document:
             case [list() as arguments, dict() as named, dict() as more]:
                 following, retries = more.get("chain") or [], headers.get("retries") or 0
             case _:
-                raise InvalidTaskError("its body is not that of a task")
+                raise InvalidTaskError("its body is not in Celery's task format")
         if not isinstance(following, list) or not isinstance(retries, int):
             raise InvalidTaskError("its chain or its count of retries cannot be read")
         options = {name: headers[name] for name in _OPTIONS_IN_HEADERS if name in headers}
@@ -122,7 +122,7 @@ class TaskMessage:
         )
 
     def next(self, argument: Any) -> "TaskMessage | None":
-        """The message for the next task of the chain; None where this is the last one."""
+        """Returns the message for the next task in the chain, or None if this is the last task."""
         if not self.following:
             return None
         *others, signature = self.following
@@ -136,7 +136,7 @@ class TaskMessage:
         )
 
     def again(self, retries: int) -> "TaskMessage":
-        """The same message for another try. What the broker has noted on this one stays behind."""
+        """Returns a copy for another attempt, without the headers that the broker added."""
         own = {name: value for name, value in self.headers.items() if not name.startswith((*BROKERS_OWN, *DEATHS))}
         return replace(self, retries=retries, headers=own)
 

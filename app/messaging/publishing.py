@@ -1,10 +1,10 @@
-"""Publishing that ends in a broker's confirm.
+"""Publishes messages and waits for the broker's confirm.
 
-A task's message is acknowledged when the next one is safe. So a worker's publish is tried until the broker confirms it,
-in the task's own thread: nothing else could be published meanwhile either. Only the end of the process ends the
-patience, and then the task's message is given back to the broker.
+A task's message is acknowledged only after the next message is confirmed. A worker therefore retries a publish in the
+task's thread until it succeeds. Blocking loses nothing, because no other publish could succeed meanwhile. If the
+process shuts down first, the task's message is requeued.
 
-A message that no binding takes is a failure too: it waits where the topology is not there yet, or not any more.
+An unroutable message also counts as a failure, so the worker waits until the missing queue or binding exists.
 """
 
 import logging
@@ -29,17 +29,17 @@ from app.tracing.messages import carried, sending
 logger = logging.getLogger(__name__)
 
 PUBLISHED_AT = "eco2-published-at"
-"""The header of each message with the time at which it was sent, in seconds since the epoch."""
+"""The header with a message's publish time, in seconds since the epoch."""
 
 _FIRST_WAIT_SECONDS = 0.1
 _LONGEST_WAIT_SECONDS = 5.0
 
 
 class ConfirmingCelery(Celery):
-    """Celery with publishes that return when the broker has confirmed them.
+    """A Celery application whose publishes return only after the broker confirms them.
 
-    One attempt is made, which raises one of ``FAILURES``. In a worker attempts go on until one is confirmed; when
-    ``going_down`` is set, the next failure raises ``Reject``, which gives the message back.
+    Outside a worker, a failed publish raises one of ``FAILURES``. A worker retries until it succeeds. Once
+    ``going_down`` is set, the next failure raises ``Reject``, which requeues the task's message.
     """
 
     def __init__(self, *args: Any, publishers: PublisherPool, **kwargs: Any) -> None:
@@ -48,10 +48,10 @@ class ConfirmingCelery(Celery):
         self.is_worker = False
         self.going_down = threading.Event()
         self.waits_for_room = True
-        """Whether a task waits until a full queue takes its message. Else its own message is dead-lettered."""
+        """Whether a task waits for room in a full queue. If False, the task's own message is dead-lettered."""
 
     def add_task(self, task: Task, **options: Any) -> None:
-        """Puts a task of the topology into ``tasks``. A worker gives it a ``Strategy``, which does the work."""
+        """Registers a task of the topology. A worker passes a ``Strategy`` that runs it."""
         super().task(name=task.name, shared=False, typing=False, **options)(_refuse_call)
 
     def task(self, *args: Any, **options: Any) -> Any:
@@ -71,7 +71,7 @@ class ConfirmingCelery(Celery):
         result_cls: Any = None,
         **options: Any,
     ) -> Any:
-        """Also the end of ``delay()``, ``apply_async()`` and chains. Raises ``Unsupported`` or one of ``FAILURES``."""
+        """Sends a task, also for ``delay()``, ``apply_async()`` and chains. Raises ``Unsupported`` or ``FAILURES``."""
         routed = self.amqp.router.route(options, name, args, kwargs, task_type) if name in TASKS else options
         message = TaskMessage.of_call(name, args, kwargs, routed)
         try:
@@ -79,13 +79,13 @@ class ConfirmingCelery(Celery):
         except FAILURES as failure:
             if not retry:
                 raise
-            # The pooled connection may have died in its sleep: between two publishes nobody reads from it.
-            logger.info("tries again with a new connection: %r", failure)
+            # The pooled connection may have broken while idle, because nothing reads from it between publishes.
+            logger.info("retrying the publish on a new connection: %r", failure)
             self.publish(message)
         return (result_cls or self.AsyncResult)(message.id)
 
     def publish(self, message: TaskMessage, rung: RetryDelay | None = None) -> None:
-        """To the task's queue, by way of the retry queue ``rung`` if it is to wait first."""
+        """Publishes to the task's queue. With ``rung``, the message first waits in that retry queue."""
         exchange, key = rung.name if rung else message.task.exchange, message.task.queue
         with sending(exchange, key) as span:
             headers = message.protocol_headers | carried(message.headers, span)
@@ -100,7 +100,7 @@ class ConfirmingCelery(Celery):
             )
 
     def publish_event(self, exchange: str, body: bytes, *, content_type: str, message_id: str) -> None:
-        """A message that is no task's, to a fanout exchange."""
+        """Publishes an event to a fanout exchange."""
         self._publish(body, exchange, "", headers={}, content_type=content_type, message_id=message_id)
 
     def _publish(self, body: bytes, exchange: str, key: str, **properties: Any) -> None:
@@ -113,9 +113,9 @@ class ConfirmingCelery(Celery):
                 if isinstance(failure, MessageNacked) and not self.waits_for_room:
                     raise Reject(f"the queue of {key or exchange} is full", requeue=False) from failure
                 if attempt == 3:
-                    logger.warning("publishing to %s has failed three times and goes on: %r", key or exchange, failure)
+                    logger.warning("publishing to %s failed three times, still retrying: %r", key or exchange, failure)
                 if self.going_down.wait(wait):
-                    reason = f"the worker goes down before a message to {key or exchange} could be published"
+                    reason = f"the worker shut down before a message to {key or exchange} could be published"
                     raise Reject(reason, requeue=True) from failure
 
     def _publish_once(
@@ -136,7 +136,7 @@ def _refuse_call(*_: Any, **__: Any) -> NoReturn:
 
 
 def _waits() -> Iterator[float]:
-    """Seconds between attempts. None before the second: a pooled connection may have died in its sleep."""
+    """Yields the delays between attempts. The first is 0, because an idle pooled connection may simply have broken."""
     yield 0.0
     wait = _FIRST_WAIT_SECONDS
     while True:

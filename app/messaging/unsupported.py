@@ -1,6 +1,20 @@
-"""What Celery can be asked for and this application does not do. Senders and workers refuse it by the same rules.
+"""Rejects the Celery features that this application does not support. Senders and workers apply the same rules.
 
-docs/explanation/architecture.md has the list, and what stands in for each feature.
+- ``@app.task`` and ``self.retry()``: declare the task in app/topology.py, and return ``Retry`` from its function.
+- ``countdown``, ``eta`` and ``expires``: return ``Defer`` to wait in the broker. Each queue has a TTL.
+- Keyword arguments and multiple arguments: pass one argument, which may be an object.
+- ``.si()``, and ``.s(x)`` after a chain's first task: each task receives the previous task's result.
+- Results, groups, chords, ``link`` and ``link_error``: use chains, the scan's status and dead letters.
+- Time limits: each call to the model, Character or a webhook receiver has its own timeout.
+- ``inspect``, ``control``, ``status`` and ``revoke()``: use /readyz, /livez, /metrics and SIGTERM.
+- Events and Flower: use the metrics, dashboards and traces.
+- Other pools, ``--autoscale`` and ``-B``: use threads, more pods, and the service celery-beat.
+- ``purge``: there is no alternative, because it would lose accepted scans.
+- Priorities, other queues and other serializers: each task has one queue, and messages are JSON.
+- ``--broker``, ``--config`` and changes to a worker's ``app.conf``: set the variables of app/settings.py.
+
+Celery's task and publish signals, such as ``task_prerun``, are never sent. Connecting to one raises no error.
+command_line.py lists the supported subcommands and options.
 """
 
 from collections.abc import Mapping, Sequence
@@ -16,8 +30,8 @@ NO_RESULTS = "No results are kept. The status of a scan is at GET /task/{id}/sta
 NO_CONTROL = "Workers have no remote control. They answer at /readyz and /metrics, and SIGTERM ends them."
 NO_EVENTS = "Workers send no events. They have metrics, logs and traces."
 NO_DECORATOR = (
-    "A task is a Task in app/topology.py, and a function that is given to app.worker.tasks.register. "
-    "That function returns Retry in place of calling self.retry()."
+    "Declare a Task in app/topology.py, and pass its function to app.worker.tasks.register. "
+    "The function returns Retry instead of calling self.retry()."
 )
 
 _REASONS = {
@@ -28,24 +42,24 @@ _REASONS = {
         "link_error",
         "callbacks",
         "errbacks",
-    ): "only a chain leads on, and failures become dead letters",
+    ): "use a chain to run a next task, and failures become dead letters",
     ("group", "group_id", "chord"): "groups and chords need results, which are not kept",
     ("time_limit", "soft_time_limit", "timelimit"): "a thread cannot be stopped, so each call has its own timeout",
     ("queue", "exchange", "routing_key"): "each task goes to its own queue in app/topology.py",
     ("serializer", "compression"): "messages are plain JSON",
-    ("connection", "producer", "publisher"): "messages go by the application's own connections",
+    ("connection", "producer", "publisher"): "messages are sent on the application's own connections",
 }
 _WHY = {option: reason for options, reason in _REASONS.items() for option in options}
 _HARMLESS = frozenset(("task_id", "root_id", "parent_id", "reply_to", "ignore_result"))
-"""Celery adds these by itself. The last two are about results."""
+"""Options that Celery adds itself. The last two concern only results."""
 
 
 class Unsupported(ClickException):
-    """Says what is refused, and why. The ``celery`` command prints it without a traceback."""
+    """An unsupported Celery feature was used. The ``celery`` command prints the message without a traceback."""
 
 
 def check_call(name: object, args: object, kwargs: object, options: Mapping[str, Any]) -> topology.Task:
-    """The task that is called. ``options`` are those of Celery's ``apply_async``. Raises ``Unsupported``."""
+    """Validates a call and returns its task. ``options`` are those of ``apply_async``. Raises ``Unsupported``."""
     task = TASKS.get(name) if isinstance(name, str) else None
     if task is None:
         raise Unsupported(f"There is no task {name!r:.60}. app/topology.py has {', '.join(TASKS)}.")
@@ -59,7 +73,7 @@ def check_call(name: object, args: object, kwargs: object, options: Mapping[str,
 
 
 def _is_usual(task: topology.Task, option: str, value: object) -> bool:
-    """Whether the value asks for what is done anyway."""
+    """Returns whether the option's value matches what the application does anyway."""
     match option:
         case "queue" | "routing_key":
             return value is None or getattr(value, "name", value) == task.queue
@@ -77,7 +91,7 @@ def _is_usual(task: topology.Task, option: str, value: object) -> bool:
 
 
 def check_chain(following: Sequence[object]) -> None:
-    """Of the signatures that come after a task. Raises ``Unsupported``."""
+    """Validates the signatures that follow a task in a chain. Raises ``Unsupported``."""
     for link in following:
         options = link.get("options") or {} if isinstance(link, dict) else None
         if not isinstance(link, dict) or not isinstance(options, dict) or link.get("subtask_type"):
@@ -85,6 +99,6 @@ def check_chain(following: Sequence[object]) -> None:
         task = check_call(link.get("task"), (), {}, options)
         if link.get("args") or link.get("kwargs") or link.get("immutable"):
             raise Unsupported(
-                f"In a chain, {task.name} is given what the task before it hands on. "
+                f"In a chain, {task.name} receives the result of the previous task. "
                 "Its signature must be .s() without arguments, and not .si()."
             )

@@ -1,1 +1,1 @@
-"""What every process has: health pages, logs, and its start."""
+"""Code that all processes share: health endpoints, logging and startup."""

@@ -1,7 +1,7 @@
-"""Probes, answered from a thread of their own however busy the process is, and metrics.
+"""Serves probes and metrics from a separate thread, so that they respond even when the process is busy.
 
-Liveness must say nothing about what a process shares with others: one that waits for the broker or a database to come
-back must not be restarted for that. Readiness names what is missing.
+Liveness must not depend on shared services: a process that waits for the broker or a database must not be restarted. A
+failing readiness probe names the missing dependency.
 """
 
 import json
@@ -15,11 +15,11 @@ from typing import Protocol
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
 STILL_SECONDS = 60
-"""A loop beats every other second or more often; a broker that is slow to answer may hold it for some seconds."""
+"""A loop counts as stalled after this long. It normally beats every 2 s, but a slow broker can block it for seconds."""
 
 
 class Health(Protocol):
-    """What a process says of itself. It is asked from several threads."""
+    """The health that a process reports. Implementations must be thread-safe."""
 
     @property
     def is_alive(self) -> bool: ...
@@ -29,18 +29,18 @@ class Health(Protocol):
 
     @property
     def complaint(self) -> str:
-        """What is missing while it is not alive or not ready, for the person who reads a failing probe."""
+        """Explains a failing probe to the operator."""
 
 
 class LoopHealth:
-    """A process is fine while its loop goes round, however slowly. Written and read by several threads."""
+    """Reports a process as healthy while its main loop keeps running. It is thread-safe."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._beat = clock()
 
     def beat(self) -> None:
-        """The loop goes round."""
+        """Records one iteration of the loop."""
         self._beat = self._clock()
 
     @property
@@ -57,10 +57,7 @@ class LoopHealth:
 
 
 class ConsumerHealth(LoopHealth):
-    """What the parts of a process that consumes messages report.
-
-    It is dead when its loop stands still although it neither connects nor shuts down.
-    """
+    """The health of a message consumer. A stalled loop fails liveness, except while connecting or shutting down."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__(clock)
@@ -68,12 +65,12 @@ class ConsumerHealth(LoopHealth):
         self._is_excused = True
 
     def consuming(self) -> None:
-        """The consumer is connected and takes messages."""
+        """Records that the consumer is connected and receiving messages."""
         self.beat()
         self._is_consuming, self._is_excused = True, False
 
     def connecting(self) -> None:
-        """The consumer waits for the broker, or takes no more messages and finishes those that it has."""
+        """Records that the consumer is waiting for the broker, or finishing its last messages."""
         self._is_consuming, self._is_excused = False, True
 
     going_down = connecting
@@ -121,7 +118,7 @@ def serve(health: Health, port: int) -> ThreadingHTTPServer:
             self.wfile.write(body)
 
         def log_message(self, format: str, *args: object) -> None:
-            """Probes and scrapes are not worth a line."""
+            """Suppresses the access log for probes and scrapes."""
 
     server = ThreadingHTTPServer(("", port), Handler)
     threading.Thread(target=server.serve_forever, name="health", daemon=True).start()

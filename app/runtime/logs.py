@@ -1,4 +1,4 @@
-"""Structured logs: one JSON object a line on stderr, with the scan that a line is about."""
+"""Structured logging: one JSON object per line on stderr, with the id of the current scan."""
 
 import json
 import logging
@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from datetime import UTC, datetime
 
 current_task_id: ContextVar[str | None] = ContextVar("current_task_id", default=None)
-"""The id of the scan that this thread or request works on; each line logged meanwhile carries it."""
+"""The id of the scan that this thread or request is processing. Every log line includes it."""
 
 _CHATTY = (
     "amqp",
@@ -15,11 +15,11 @@ _CHATTY = (
     "py.warnings",
     "python_multipart",
 )
-"""Loggers that have a line for every message or call. app.worker.tasks has one for each step."""
+"""Loggers that write a line for every message or call. app.worker.tasks already logs each step."""
 
 
 class JsonFormatter(logging.Formatter):
-    """Formats a record as one line of JSON. Only the message, its origin and the scan's id: never arguments' values."""
+    """Formats a record as one line of JSON. It includes no local variables or extra fields."""
 
     def format(self, record: logging.LogRecord) -> str:
         line = {
@@ -36,7 +36,7 @@ class JsonFormatter(logging.Formatter):
 
 
 def configure_logging(level: str) -> None:
-    """Sends every logger's records to stderr as JSON. Chatty libraries are left their errors."""
+    """Sends all log records to stderr as JSON. Verbose libraries log only errors."""
     handler = logging.StreamHandler()
     handler.setFormatter(JsonFormatter())
     logging.basicConfig(level=level.upper(), handlers=[handler], force=True)

@@ -1,4 +1,4 @@
-"""The beginning and the end of a process' start."""
+"""The first and last steps of process startup."""
 
 import gc
 
@@ -16,9 +16,9 @@ def configure(service: str, settings: ProcessSettings) -> None:
 
 
 def freeze_gc() -> None:
-    """Takes what is loaded by now out of garbage collection, for it stays.
+    """Excludes all objects loaded so far from garbage collection, because they live until the process exits.
 
-    Every full collection would look through it, and nothing else is done meanwhile: 50 ms in the API, 70 in a worker.
+    Otherwise, every full collection would scan them and pause the process: for 50 ms in the API, and 70 ms in a worker.
     """
     gc.freeze()
     # This ends the postponement in app/__init__.py. Before the freeze, it would take 0.1 s and find little.

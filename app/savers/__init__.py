@@ -1,1 +1,1 @@
-"""character-worker and users-worker: they keep in PostgreSQL what was granted, each its own table, in batches."""
+"""character-worker and users-worker, which save granted rewards in batches. Each writes its own PostgreSQL table."""

@@ -20,11 +20,11 @@ KINDS = {
     "users": (topology.SAVE_CHARACTER, save_user_characters),
 }
 _DATABASE_CONNECTIONS = 2
-"""One to save, one to see whether the database is there."""
+"""One connection saves batches, and one checks the database's health."""
 
 
 class SaverHealth(ConsumerHealth):
-    """A consumer's health. Its readiness, and nothing else, needs the database as well."""
+    """The health of a saver. Only its readiness depends on the database."""
 
     def __init__(self, database: DatabaseWatch) -> None:
         super().__init__()
@@ -43,7 +43,7 @@ class SaverHealth(ConsumerHealth):
 def main() -> int:
     """Runs until SIGTERM."""
     parser = argparse.ArgumentParser(prog="python -m app.savers", description=__doc__)
-    parser.add_argument("kind", choices=KINDS, help="who owns what, or the users' copies")
+    parser.add_argument("kind", choices=KINDS, help="the table to write: character_ownerships or user_characters")
     kind = parser.parse_args().kind
     queue, saving = KINDS[kind]
 

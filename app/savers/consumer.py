@@ -1,11 +1,11 @@
-"""Consumes a queue of events in batches: gathers them, saves them together, and settles them with the broker.
+"""Consumes a queue of events in batches: collects them, saves them together, and then acknowledges them.
 
-What must hold, whatever happens in between:
+It maintains these invariants:
 
-- A message is acknowledged only when what it says is saved. Saving must therefore bear repetition.
-- A message that cannot be read, or whose data the store refuses, is dead-lettered by the broker, alone and at once.
-- While the store is away nothing is settled and nothing is lost: the batch waits, and tries again. The broker hears
-  heartbeats throughout. After 30 minutes it takes the messages back and delivers them again.
+- A message is acknowledged only after its event is saved. Saving must therefore be idempotent.
+- An unreadable or rejected message is dead-lettered immediately, without affecting the rest of its batch.
+- While the store is unavailable, the batch stays unacknowledged and is retried, and heartbeats continue. After 30
+  minutes, the broker takes the messages back and redelivers them.
 """
 
 import logging
@@ -29,10 +29,13 @@ logger = logging.getLogger(__name__)
 
 _FAILURES = (AMQPError, OperationalError, OSError)
 _LOOK_SECONDS = 0.5
-"""So long the loop listens at a time, and so late it may notice that it is to end."""
+"""The read timeout, and therefore the longest delay in noticing a shutdown."""
 _SAVING_LOOK_SECONDS = 0.005
-"""So late it may notice that a batch is saved, with as many messages in hand as it may have: 20 ms would bound a saver
-to 50 rows in that time."""
+"""The read timeout while a batch is being saved.
+
+With a full prefetch window, no delivery ends the wait early. A timeout of 20 ms would therefore limit a saver to 50
+rows per 20 ms.
+"""
 _FIRST_WAIT_SECONDS = 0.5
 _LONGEST_WAIT_SECONDS = 4.0
 _LAST_ACKS_SECONDS = 0.5
@@ -41,7 +44,7 @@ _LAST_ACKS_SECONDS = 0.5
 
 @dataclass(frozen=True)
 class _Held:
-    """A message in hand: its delivery tag, its event, and when it came (monotonic seconds)."""
+    """An unacknowledged message: its delivery tag, its event, and its arrival time in monotonic seconds."""
 
     tag: int
     event: RewardGranted
@@ -49,9 +52,9 @@ class _Held:
 
 
 class BatchConsumer:
-    """Consumes ``queue`` in the thread that calls ``run``. ``connection`` is its alone.
+    """Consumes ``queue`` in the thread that calls ``run``. It needs exclusive use of ``connection``.
 
-    A batch is full with ``size`` messages, and due ``seconds`` after its first one.
+    A batch is saved when it has ``size`` messages, or ``seconds`` after its first message.
     """
 
     def __init__(
@@ -68,11 +71,11 @@ class BatchConsumer:
         self._saver = ThreadPoolExecutor(1, thread_name_prefix="saver")
 
     def stop(self) -> None:
-        """What is in hand is still saved; may be called by a signal handler."""
+        """Stops the consumer after it has saved the messages that it holds. Safe to call from a signal handler."""
         self._stopping.set()
 
     def run(self) -> None:
-        """Until ``stop``; a broker that is away is waited for."""
+        """Consumes until ``stop`` is called. Reconnects while the broker is unavailable."""
         wait = _FIRST_WAIT_SECONDS
         while not self._stopping.is_set():
             self._health.connecting()
@@ -81,8 +84,8 @@ class BatchConsumer:
                     connection.connect()
                     self._consume(connection)
             except _FAILURES as failure:
-                # What was in hand is delivered again. For example a right or a queue may not be there yet.
-                logger.warning("%s is not consumed: %r", self._queue, failure)
+                # The broker redelivers the held messages. A permission or the queue may not exist yet.
+                logger.warning("cannot consume from %s: %r", self._queue, failure)
                 wait = _FIRST_WAIT_SECONDS if self._health.is_ready else min(wait * 2, _LONGEST_WAIT_SECONDS)
                 self._stopping.wait(wait)
         self._health.going_down()
@@ -91,9 +94,9 @@ class BatchConsumer:
     def _consume(self, connection: Connection) -> None:
         self._held = []
         channel = connection.channel()
-        # Bodies are taken as they come: whatever a header claims, nothing is decoded or unpacked before it is checked.
+        # Keep bodies as raw bytes, so that no header can trigger decoding or decompression before validation.
         channel.auto_decode = False
-        # The next batch gathers while this one is saved.
+        # Prefetch the next batch while the current one is saved.
         channel.basic_qos(0, 2 * self._size, False)
         consumer_tag = channel.basic_consume(self._queue, callback=lambda message: self._take(channel, message))
         self._health.consuming()
@@ -109,20 +112,20 @@ class BatchConsumer:
         time.sleep(_LAST_ACKS_SECONDS)
 
     def _due_in(self) -> float:
-        """Seconds until a batch is to be saved if no message comes."""
+        """Returns the seconds until the current batch is due, if no further message arrives."""
         if len(self._held) >= self._size:
             return 0.0
         return self._held[0].came + self._seconds - time.monotonic() if self._held else self._seconds
 
     def _listen(self, connection: Connection, seconds: float) -> None:
         with suppress(TimeoutError):
-            # 0 would mean to wait for ever.
+            # A timeout of 0 would wait forever.
             connection.drain_events(timeout=max(seconds, 0.001))
         connection.heartbeat_check()
         self._health.beat()
 
     def _take(self, channel: Any, message: Any) -> None:
-        """A message has been delivered."""
+        """Adds a delivered message to the batch, or rejects it if it is unreadable."""
         tag = message.delivery_info["delivery_tag"]
         try:
             event = read_event(message.body, message.properties.get("content_type"), RewardGranted)
@@ -133,9 +136,9 @@ class BatchConsumer:
             self._held.append(_Held(tag, event, time.monotonic()))
 
     def _save_batch(self, connection: Connection, channel: Any) -> bool:
-        """Saves and settles the oldest messages, and listens meanwhile. It waits for a store that is away.
+        """Saves and acknowledges the oldest batch while serving the connection. Retries while the store is unavailable.
 
-        False if the process goes down before they could be saved.
+        Returns False if the process shuts down before the batch is saved.
         """
         batch, wait = self._held[: self._size], _FIRST_WAIT_SECONDS
         while True:
@@ -147,7 +150,7 @@ class BatchConsumer:
                 break
             except Outage as outage:
                 if wait == _FIRST_WAIT_SECONDS:
-                    logger.warning("%d messages of %s wait: %s", len(batch), self._queue, outage)
+                    logger.warning("cannot save %d messages of %s, will retry: %s", len(batch), self._queue, outage)
             end = time.monotonic() + random.uniform(wait / 2, wait)
             while (left := end - time.monotonic()) > 0 and not self._stopping.is_set():
                 self._listen(connection, min(left, _LOOK_SECONDS))
@@ -161,10 +164,10 @@ class BatchConsumer:
         for position, why in refused.items():
             self._reject(channel, batch[position].tag, why)
         if saved := [held for position, held in enumerate(batch) if position not in refused]:
-            # Nothing older is in hand.
+            # A cumulative acknowledgement is safe, because no older message is outstanding.
             channel.basic_ack(saved[-1].tag, multiple=True)
         self._held = self._held[len(batch) :]
 
     def _reject(self, channel: Any, tag: int, why: str) -> None:
-        logger.error("dead-letters a message of %s: %s", self._queue, why)
+        logger.error("dead-lettering a message of %s: %s", self._queue, why)
         channel.basic_reject(tag, requeue=False)

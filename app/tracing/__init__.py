@@ -1,6 +1,6 @@
-"""Traces: one for each scan, from its POST to the rows of its reward, in OpenTelemetry's words.
+"""OpenTelemetry tracing. Each scan has one trace, from its POST request to its saved reward.
 
-``spans`` is what the app uses; ``names`` is all that a span may say.
+Application code uses ``spans``. ``names`` lists all allowed span attributes.
 """
 
 import logging
@@ -15,15 +15,16 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _CLOSE_SECONDS = 3.0
-"""A process that ends does not wait longer for its collector."""
+"""The longest time that an exiting process waits for the collector."""
 
 _provider: "TracerProvider | None" = None
 
 
 def configure(service: str, endpoint: str) -> None:
-    """From now on spans of this process are sent to the OTLP endpoint, as those of ``service``.
+    """Starts exporting this process's spans to the OTLP endpoint under the name ``service``.
 
-    Without an endpoint OpenTelemetry's SDK is not imported. One that is wrong is logged and does not stop the process.
+    Without an endpoint, the OpenTelemetry SDK is not imported. An invalid endpoint is logged and does not stop the
+    process.
     """
     if not endpoint:
         return
@@ -32,19 +33,19 @@ def configure(service: str, endpoint: str) -> None:
     try:
         start(tracer_provider(service, otlp_exporter(endpoint)))
     except ValueError:
-        # The address is not shown: it may have a password in it.
-        logger.error("there are no traces: their endpoint is no http:// or https:// address")
+        # Do not log the URL, because it may contain a password.
+        logger.error("tracing is disabled: OTEL_EXPORTER_OTLP_ENDPOINT must be an http:// or https:// URL")
 
 
 def start(provider: "TracerProvider") -> None:
-    """Has this provider record the spans of the process."""
+    """Records the process's spans with this provider."""
     global _provider
     _provider = provider
     spans.record_with(provider.get_tracer("eco2"))
 
 
 def close() -> None:
-    """Sends what is left, for a few seconds at most, and records nothing any more."""
+    """Stops recording, and flushes the remaining spans for at most a few seconds."""
     global _provider
     spans.record_with(None)
     if _provider is not None:

@@ -1,4 +1,4 @@
-"""Spans of messages: where they are sent, and where they are processed."""
+"""Spans for publishing and processing messages."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -12,13 +12,13 @@ _RABBITMQ = "rabbitmq"
 
 
 def sending(exchange: str, routing_key: str = "") -> SpanBlock:
-    """A message is published, until the broker has confirmed it. Its traceparent is what the message is to carry."""
+    """Returns a span that covers a publish until its confirm. The message must carry the span's traceparent."""
     destination = f"{exchange}:{routing_key}" if routing_key else exchange
     return span(f"publish {destination}", SpanKind.PRODUCER, _messaging(destination, "publish", "send"))
 
 
 def processing(exchange: str, queue: str, headers: Mapping[str, Any], attributes: Attributes) -> SpanBlock:
-    """A message is worked on. It goes on with the trace of its ``headers``, or begins one that is linked to theirs."""
+    """Returns a span for processing a message. It continues the trace in ``headers``, or starts one linked to it."""
     return span(
         f"process {queue}",
         SpanKind.CONSUMER,
@@ -29,7 +29,7 @@ def processing(exchange: str, queue: str, headers: Mapping[str, Any], attributes
 
 
 def processing_batch(queue: str, count: int, traceparents: Iterable[object], system: str = _RABBITMQ) -> SpanBlock:
-    """Messages of several traces are worked on together, so that none of them can be the parent."""
+    """Returns a span for a batch. It links to the messages' traces, because no single one can be its parent."""
     attributes: Attributes = {
         **_messaging(queue, "process", "process", system),
         names.QUEUE: queue,
@@ -39,7 +39,7 @@ def processing_batch(queue: str, count: int, traceparents: Iterable[object], sys
 
 
 def carried(headers: Mapping[str, Any], published: Span) -> dict[str, Any]:
-    """Headers with the trace of the publishing span. What they said of another one is over."""
+    """Returns the headers with the publishing span's traceparent, which replaces any earlier trace context."""
     if published.traceparent is None:
         return dict(headers)
     others = {name: value for name, value in headers.items() if name != traceparent.LINK_KEY}
@@ -47,7 +47,7 @@ def carried(headers: Mapping[str, Any], published: Span) -> dict[str, Any]:
 
 
 def linked(headers: Mapping[str, Any]) -> dict[str, Any]:
-    """Headers of a message that is put back: it is worked on in a new trace, linked to its former one."""
+    """Returns the headers for a requeued message, which starts a new trace that links to its previous one."""
     others = {name: value for name, value in headers.items() if name != traceparent.KEY}
     former = headers.get(traceparent.KEY)
     return others if former is None else others | {traceparent.LINK_KEY: former}

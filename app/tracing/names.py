@@ -1,22 +1,22 @@
-"""All that a span may say. Who, what was on the photo and what the model answered are in no trace.
+"""All allowed span attributes. Traces never contain user ids, photo contents or model responses.
 
-The second half is OpenTelemetry's: https://opentelemetry.io/docs/specs/semconv/messaging/rabbitmq/
+The MESSAGING names are OpenTelemetry's: https://opentelemetry.io/docs/specs/semconv/messaging/rabbitmq/
 """
 
 TASK_ID = "eco2.task_id"
 STEP = "eco2.step"
-"""The name of the task, or of the form that the model is asked to fill in."""
+"""The name of the task, or of the response schema in a model call."""
 QUEUE = "eco2.queue"
 ATTEMPT = "eco2.attempt"
-"""1 for the first try of a task."""
+"""The number of the task's attempt, starting at 1."""
 DELIVERY = "eco2.delivery"
-"""1 for the first time that the broker delivers a message, more where consumers were lost with it."""
+"""The number of the message's delivery, starting at 1. It increases when a consumer is lost."""
 OUTCOME = "eco2.outcome"
-"""One word for what has come out. Of an exception its class: its text may quote what it is about."""
+"""The outcome in one word. For an exception, this is its class name, because its text may quote data."""
 
 MESSAGING_SYSTEM = "messaging.system"
 MESSAGING_DESTINATION = "messaging.destination.name"
-"""Of RabbitMQ the exchange and, after a colon, the routing key, which here is the queue's name."""
+"""For RabbitMQ, ``exchange:routing_key``. The routing key is the queue's name."""
 MESSAGING_OPERATION = "messaging.operation.name"
 MESSAGING_OPERATION_TYPE = "messaging.operation.type"
 MESSAGING_BATCH_COUNT = "messaging.batch.message_count"

@@ -1,6 +1,6 @@
-"""Records spans with OpenTelemetry's SDK. Imported only where there is an endpoint.
+"""Records spans with the OpenTelemetry SDK. This module is imported only if an endpoint is configured.
 
-The provider is nobody's but ours: libraries that know OpenTelemetry themselves, as FastAPI does, are left silent.
+The provider is not registered globally, so instrumented libraries such as FastAPI emit no spans of their own.
 """
 
 import logging
@@ -14,11 +14,11 @@ from opentelemetry.sdk.trace.export import BatchSpanProcessor, SpanExporter, Spa
 from pydantic import HttpUrl, TypeAdapter
 
 _EXPORT_SECONDS = 5.0
-"""For a batch of spans, all tries included. The library tells the reason of a failure when it tries again."""
+"""The timeout for exporting one batch, including retries. The library logs a failure's cause when it retries."""
 
 
 class _QuietExporter(OTLPSpanExporter):
-    """Says why spans are lost when that begins, and not again with each batch."""
+    """Logs the first export failure, and then stays quiet until an export succeeds."""
 
     def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
         result = super().export(spans)
@@ -28,15 +28,15 @@ class _QuietExporter(OTLPSpanExporter):
 
 
 def otlp_exporter(endpoint: str) -> SpanExporter:
-    """``endpoint`` is the base address, as in OTEL_EXPORTER_OTLP_ENDPOINT. Raises ``ValueError``."""
+    """Returns an exporter for a base URL, as in OTEL_EXPORTER_OTLP_ENDPOINT. Raises ``ValueError``."""
     TypeAdapter(HttpUrl).validate_python(endpoint)
     return _QuietExporter(f"{endpoint.rstrip('/')}/v1/traces", timeout=_EXPORT_SECONDS)
 
 
 def tracer_provider(service: str, exporter: SpanExporter) -> TracerProvider:
-    """The spans of one service are gathered in a bounded queue, and exported from a thread of its own."""
+    """Returns a provider that buffers the service's spans in a bounded queue and exports them from a thread."""
     resource = Resource.create({"service.name": service, "service.instance.id": socket.gethostname()})
-    # Its own end at the interpreter's would come after ours, or not at all.
+    # ``tracing.close`` shuts the provider down. The SDK's own exit handler would run later, or not at all.
     provider = TracerProvider(resource=resource, shutdown_on_exit=False)
     provider.add_span_processor(BatchSpanProcessor(exporter))
     return provider

@@ -1,4 +1,4 @@
-"""OpenTelemetry's spans, as the app uses them. Without a tracer, nothing is recorded and no trace is passed on."""
+"""A wrapper around OpenTelemetry spans. Without a tracer, it records nothing and propagates no trace context."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -11,14 +11,14 @@ from app.tracing import names
 from app.tracing.traceparent import context_of, traceparent_of
 
 Attributes = Mapping[str, str | int]
-"""Values by names out of ``app.tracing.names``."""
+"""Span attributes, keyed by the names in ``app.tracing.names``."""
 
 LINKS_MAX = 128
-"""Of one span. A batch of the savers has 50 rows."""
+"""The maximum number of links per span. A saver's batch has 50 events by default."""
 
 
 class Span:
-    """What a block may say about its span."""
+    """The handle through which a ``with`` block annotates its span."""
 
     def __init__(self, span: trace.Span) -> None:
         self._span = span
@@ -26,15 +26,15 @@ class Span:
 
     @property
     def traceparent(self) -> str | None:
-        """What others need to go on with the trace; None if there is none."""
+        """The value that continues this trace elsewhere, or None if there is no trace."""
         return traceparent_of(self._span.get_span_context())
 
     def note(self, attributes: Attributes) -> None:
-        """Adds what was not known when the span began."""
+        """Adds attributes that were not known when the span started."""
         self._span.set_attributes(attributes)
 
     def ends(self, outcome: str, *, is_fault: bool = False) -> None:
-        """What has come out, in one word. A fault is shown as an error."""
+        """Records the outcome in one word. ``is_fault`` marks the span as an error."""
         self.has_outcome = True
         self._span.set_attribute(names.OUTCOME, outcome)
         if is_fault:
@@ -55,16 +55,16 @@ def span(
     parent: object = None,
     links: Iterable[object] = (),
 ) -> SpanBlock:
-    """A span for a ``with`` block. An exception that leaves the block is its outcome, unless there is one already.
+    """Returns a span for a ``with`` block. An escaping exception becomes its outcome, unless one is already set.
 
-    It is a child of ``parent``, a traceparent from elsewhere, or else of the block that it stands in, or else the
-    first one of a new trace. ``links`` are traceparents of what it follows from. Whatever is no traceparent is ignored.
+    The span's parent is the traceparent ``parent``, or else the enclosing span. With neither, it starts a new trace.
+    ``links`` are the traceparents of related spans. Invalid traceparents are ignored.
     """
     if _tracer is None:
         return _UNRECORDED
     remote = context_of(parent)
     context = trace.set_span_in_context(NonRecordingSpan(remote)) if remote.is_valid else None
-    # The text of an exception may quote what it is about, so OpenTelemetry is not to record it.
+    # Do not record exceptions, because their text may quote user data.
     return _with_outcome(
         _tracer.start_as_current_span(
             name, context, kind, attributes, _links(links), record_exception=False, set_status_on_exception=False
@@ -90,11 +90,11 @@ def _with_outcome(block: AbstractContextManager[trace.Span]) -> Iterator[Span]:
 
 
 def current_traceparent() -> str | None:
-    """Of the innermost block; None outside of spans."""
+    """Returns the traceparent of the innermost span, or None outside any span."""
     return None if _tracer is None else traceparent_of(trace.get_current_span().get_span_context())
 
 
 def record_with(tracer: Tracer | None) -> None:
-    """Has spans recorded by ``tracer``, or by none."""
+    """Sets the tracer. None disables recording."""
     global _tracer
     _tracer = tracer

@@ -1,2 +1,1 @@
-"""Webhooks: the end of a scan, sent to the address that its user has named, as the Standard Webhooks specification
-has it."""
+"""Sends a finished scan's status to the user's URL, following the Standard Webhooks specification."""

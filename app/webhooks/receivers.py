@@ -1,8 +1,8 @@
-"""The call of a receiver.
+"""Makes the HTTP request to a webhook receiver.
 
-Only the status line of its answer is read. HTTP clients give no status unless they can parse all headers, and a
-receiver that has taken a webhook must not get it again because of one. No proxy is used: it would resolve the name
-itself, and could connect to an address that nobody has judged.
+Only the response's status line is read. HTTP client libraries return no status if a header is malformed, which would
+resend a webhook that the receiver has accepted. No proxy is used, because a proxy resolves the hostname itself and
+could connect to an unchecked address.
 """
 
 import asyncio
@@ -17,23 +17,23 @@ from app.addresses import WEBHOOK_PORT, AddressRefused, Network, check_receiver
 from app.resolver import PublicLoop
 
 _ANSWER_SECONDS = 15
-"""Wall time of a whole call, from the name's resolution to the answer's status line."""
+"""The total timeout of a call, from the DNS lookup to the status line."""
 
 _NEXT_ADDRESS_SECONDS = 0.25
 """After this time a host's next address is tried as well (RFC 8305)."""
 
 _LINES_MAX = 1000
-"""Of interim answers (1xx), which may come before the final one. A line has up to 64 KiB."""
+"""The maximum number of lines in interim (1xx) responses. Each line may be up to 64 KiB."""
 
 _STATUS_LINE = re.compile(rb"HTTP/1\.[0-9] +([1-9][0-9][0-9])\s")
 
 
 class ReceiverUnavailable(Exception):
-    """There is no answer. The message quotes nothing of the request, or of what came back: both may hold secrets."""
+    """The receiver did not respond. The message quotes neither request nor response, which may contain secrets."""
 
 
 def post(url: str, headers: Mapping[str, str], body: bytes, private: Collection[Network]) -> int:
-    """The status of the receiver's answer. Raises ``AddressRefused`` or ``ReceiverUnavailable``."""
+    """Sends the request and returns the response status. Raises ``AddressRefused`` or ``ReceiverUnavailable``."""
     address = urlsplit(check_receiver(url, private))
     request = _head(address, headers, len(body)) + body
     try:
@@ -42,14 +42,14 @@ def post(url: str, headers: Mapping[str, str], body: bytes, private: Collection[
     except AddressRefused:
         raise
     except TimeoutError:
-        raise ReceiverUnavailable(f"none within {_ANSWER_SECONDS} s") from None
+        raise ReceiverUnavailable(f"timed out after {_ANSWER_SECONDS} s") from None
     except (OSError, ValueError) as error:
         # These come from the resolver, the socket or TLS, which know only the host.
         raise ReceiverUnavailable(f"{type(error).__name__}: {error}") from None
 
 
 def _head(address: SplitResult, headers: Mapping[str, str], length: int) -> bytes:
-    """``check_receiver`` has encoded the address, and the headers are plain ASCII."""
+    """Builds the request head. It needs no escaping: ``check_receiver`` encoded the URL, and the headers are ASCII."""
     target = f"{address.path}?{address.query}" if address.query else address.path
     fields = {"Host": address.netloc, **headers, "Accept": "*/*", "Content-Length": length, "Connection": "close"}
     lines = [f"POST {target} HTTP/1.1", *(f"{name}: {value}" for name, value in fields.items())]
@@ -77,7 +77,10 @@ async def _exchange(host: str, request: bytes) -> int:
 
 
 async def read_status(answer: asyncio.StreamReader) -> int:
-    """Of the final answer (RFC 9112, section 4). Raises ``ReceiverUnavailable``, or ``ValueError`` for a long line."""
+    """Returns the status of the final response (RFC 9112, section 4).
+
+    Raises ``ReceiverUnavailable``, or ``ValueError`` if a line is too long.
+    """
     is_in_interim = False
     for _ in range(_LINES_MAX):
         line = await answer.readline()
@@ -92,4 +95,4 @@ async def read_status(answer: asyncio.StreamReader) -> int:
             if (status := int(found[1])) >= HTTPStatus.OK:
                 return status
             is_in_interim = True
-    raise ReceiverUnavailable("its interim answers do not end")
+    raise ReceiverUnavailable("it sent too many interim (1xx) responses")

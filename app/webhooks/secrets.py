@@ -1,6 +1,6 @@
-"""The users' secrets, by which receivers know that a webhook is ours.
+"""The per-user secrets with which receivers verify webhooks.
 
-Each user's is made of the stack's secret and the user's id, so that none is stored, and none opens another one's.
+Each is derived from the stack's secret and the user id. None needs to be stored, and none reveals another.
 """
 
 import hmac
@@ -10,5 +10,5 @@ PREFIX = "whsec_"
 
 
 def secret_of(user: str, stack_secret: str) -> str:
-    """As receivers are given it."""
+    """Returns the user's signing secret in the Standard Webhooks format."""
     return PREFIX + b64encode(hmac.digest(stack_secret.encode(), user.encode(), "sha256")).decode()

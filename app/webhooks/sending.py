@@ -1,4 +1,4 @@
-"""One try to send a webhook, and what then happens to the message that asked for it."""
+"""Makes one attempt to deliver a webhook, and decides what happens to its message."""
 
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -18,15 +18,15 @@ from app.webhooks.slots import NoSlot, Slots
 
 
 class Webhook(BaseModel):
-    """What the message says. It is all that is needed, because a scan's record is gone after an hour."""
+    """The task's argument. It is self-contained, because the scan's record expires after an hour."""
 
     id: str = Field(pattern=r"^[\x21-\x7e]+$")
-    """The same at each try, and no other end of a scan has it: receivers know repetitions by it."""
+    """Stays the same across retries, and is unique to one completion or failure. Receivers deduplicate by it."""
     task_id: str
     user_id: str
     url: str
     document: str
-    """The scan's status, byte for byte as it is sent."""
+    """The request body: the scan's status, exactly as it is sent."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,14 +36,14 @@ class Sender:
     slots: Slots
 
     def run(self, argument: Any, retries_left: int) -> Decision:
-        """Sends the webhook that a message asks for."""
+        """Sends the webhook in ``argument``."""
         try:
             webhook = Webhook.model_validate(argument)
         except ValidationError as error:
-            return Reject(f"it is no webhook: {error.error_count()} faults")
+            return Reject(f"the message is not a webhook: {error.error_count()} validation errors")
         if not self.stack_secret:
-            # Everybody could sign like that.
-            return _later("there is no secret to sign it with", retries_left)
+            # Anyone could forge a signature that is based on an empty secret.
+            return _later("cannot sign the webhook: WEBHOOK_SECRET is not set", retries_left)
         try:
             host = (urlsplit(check_receiver(webhook.url, self.private)).hostname or "").removesuffix(".")
             with self.slots.take(webhook.user_id, host):
@@ -54,7 +54,7 @@ class Sender:
             return WaitForSlot("its user or its receiver has no free slot", full.wait_seconds)
 
     def _send(self, webhook: Webhook, host: str, retries_left: int) -> Decision:
-        """Reasons are logged, so they name only the host: a path or a query may hold the receiver's secret."""
+        """Sends the webhook. Logged reasons name only the host, because the path or query may contain a secret."""
         headers = signed(webhook, secret_of(webhook.user_id, self.stack_secret), datetime.now(UTC))
         try:
             status = post(webhook.url, headers, webhook.document.encode(), self.private)
@@ -68,7 +68,7 @@ class Sender:
 
 
 def signed(webhook: Webhook, secret: str, now: datetime) -> dict[str, str]:
-    """The headers of a try at this time."""
+    """Returns the signed headers for an attempt at ``now``."""
     return {
         "Content-Type": "application/json",
         "User-Agent": "Eco2-Webhooks",

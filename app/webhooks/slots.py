@@ -1,8 +1,11 @@
-"""How the threads of a worker are shared, so that slow receivers cannot hold them all.
+"""Shares a worker's threads (slots) fairly, so that slow receivers cannot occupy them all.
 
-A fifth of the slots is kept for users and hosts that hold none. Of the rest, a user or a receiver's host gets another
-one only while it holds fewer than are free: one alone may use many, and each gets fewer the more are slow. A user's
-calls to one host get fewer still, which leaves room for the user's other receivers and for the host's other users.
+A fifth of the slots is reserved for users and hosts that hold none. Of the rest, a user or a host gets another slot
+only while it holds fewer than are free. One alone can therefore use many, and each share shrinks as more are slow. One
+user's calls to one host are limited to half of the free slots, which leaves room for the user's other receivers and the
+host's other users.
+
+A webhook without a slot waits in the broker. The wait does not count as an attempt.
 """
 
 import threading
@@ -17,8 +20,10 @@ from app.topology import WEBHOOK_LADDER
 _SHORT_SECONDS, _LONG_SECONDS = (rung.delay.total_seconds() for rung in WEBHOOK_LADDER[:2])
 
 SHORT_WAITS_MAX = 500
-"""So many webhooks of one share come again after the short wait, and the others after the long one. A large backlog
-that came round every few seconds would itself hold up the queue."""
+"""This many webhooks per share retry after the short delay, and the rest after the long one.
+
+A large backlog that returned every few seconds would itself block the queue.
+"""
 
 
 class _Share(NamedTuple):
@@ -29,7 +34,7 @@ class _Share(NamedTuple):
 
 
 class NoSlot(Exception):
-    """The webhook is to ask again after ``wait_seconds``."""
+    """No slot is free. The webhook must try again after ``wait_seconds``."""
 
     def __init__(self, wait_seconds: float) -> None:
         super().__init__(wait_seconds)
@@ -37,11 +42,11 @@ class NoSlot(Exception):
 
 
 class Slots:
-    """Of one process, for its threads."""
+    """The slots of one worker process. It is thread-safe."""
 
     def __init__(self, count: int, clock: Callable[[], float] = time.monotonic) -> None:
         self._free = count - count // 5
-        """Without those that are kept for first calls, so it is negative while these are in use."""
+        """Excludes the slots reserved for first calls, so it is negative while those are in use."""
         self._clock = clock
         self._lock = threading.Lock()
         self._held: Counter[_Share] = Counter()
@@ -50,7 +55,7 @@ class Slots:
 
     @contextmanager
     def take(self, user: str, host: str) -> Iterator[None]:
-        """Holds a slot for a ``with`` block. Raises ``NoSlot`` at once: a thread that waited would hold one, too."""
+        """Holds a slot during a ``with`` block. Raises ``NoSlot`` instead of waiting, which would occupy a thread."""
         parts_of_free = {_Share(user=user): 1, _Share(host=host): 1, _Share(user, host): 0.5}
         shares = Counter(parts_of_free.keys())
         with self._lock:

@@ -1,1 +1,1 @@
-"""scan-worker, reward-worker and webhook-worker: Celery's worker with threads, its health and its metrics."""
+"""scan-worker, reward-worker and webhook-worker: threaded Celery workers with health checks and metrics."""

@@ -9,7 +9,9 @@ from app.worker.kinds import KINDS
 def main() -> int:
     """Runs until SIGTERM; the exit code is Celery's."""
     parser = argparse.ArgumentParser(prog="python -m app.worker", description=__doc__)
-    parser.add_argument("kind", choices=KINDS, help="the scan's steps, rewards and what the timer sends, or webhooks")
+    parser.add_argument(
+        "kind", choices=KINDS, help="what to run: scan steps, rewards and dead-letter replays, or webhooks"
+    )
     kind = KINDS[parser.parse_args().kind]
     return kind.run(kind.queues)
 

@@ -1,4 +1,4 @@
-"""Where ``celery -A app.worker`` looks for the application."""
+"""The module in which ``celery -A app.worker`` finds the application."""
 
 from app.celery import app
 

@@ -1,4 +1,4 @@
-"""Celery's worker as it runs here: watched, bounded, and changed where it would lose a message or fall over one."""
+"""Runs Celery's worker with health checks, a shutdown timeout, and safe handling of malformed messages."""
 
 import logging
 import os
@@ -25,7 +25,7 @@ from app.worker.pool import DrainingPool
 
 logger = logging.getLogger(__name__)
 
-REJECTED = Counter("scan_messages_buried_total", "Messages that no task could be made of: they were dead-lettered.")
+REJECTED = Counter("scan_messages_buried_total", "Messages dead-lettered as invalid or after an unexpected error.")
 
 _BEAT_SECONDS = 2.0
 _RECONNECT_SECONDS = 4
@@ -58,7 +58,7 @@ def run_worker(
 
 
 def _prepare_going_down(celery: ConfirmingCelery, health: ConsumerHealth, patience_seconds: int) -> None:
-    """At SIGTERM Celery takes no more messages and waits for its threads, for ever if one hangs: this bounds it."""
+    """Limits the shutdown time. On SIGTERM, Celery stops consuming and would wait forever for a hung thread."""
 
     def going_down(**_: Any) -> None:
         health.going_down()
@@ -71,7 +71,7 @@ def _prepare_going_down(celery: ConfirmingCelery, health: ConsumerHealth, patien
 
 
 def _leave() -> None:
-    logger.error("tasks are still running: their messages go back to the broker")
+    logger.error("shutdown timed out while tasks are still running; the broker will redeliver their messages")
     os._exit(1)
 
 
@@ -81,14 +81,14 @@ def _read(connection: Any) -> None:
 
 
 def reporting_consumer(health: ConsumerHealth) -> type[Consumer]:
-    """A consumer class that reports to ``health`` and dead-letters what no task can be made of.
+    """Returns a consumer class that reports to ``health`` and dead-letters malformed messages.
 
-    Celery acknowledges a body that it cannot decode, and a message without the headers that it needs ends the worker.
+    Celery's own consumer acknowledges a body that it cannot decode, and exits if a required header is missing.
     """
 
     class ReportingConsumer(Consumer):
         def update_strategies(self) -> None:
-            """Without Celery's built-in tasks, which serve groups, chords and results."""
+            """Removes Celery's built-in tasks, which implement groups, chords and results."""
             super().update_strategies()
             for name in self.strategies.keys() - TASKS.keys():
                 del self.strategies[name]
@@ -111,15 +111,15 @@ def reporting_consumer(health: ConsumerHealth) -> type[Consumer]:
             self._reject(message, f"it cannot be read: {exc!r}")
 
         def on_unknown_message(self, body: Any, message: Message) -> None:
-            self._reject(message, "it is no task's message")
+            self._reject(message, "it is not a task message")
 
         def on_invalid_task(self, body: Any, message: Message, exc: Exception) -> None:
-            self._reject(message, f"no task can be made of it: {exc!r}")
+            self._reject(message, f"it is not a valid task: {exc!r}")
 
         on_unknown_task = on_invalid_task
 
         def _reject(self, message: Message, reason: str) -> None:
-            logger.error("dead-letters a message of %s: %s", message.delivery_info.get("routing_key"), reason)
+            logger.error("dead-lettering a message of %s: %s", message.delivery_info.get("routing_key"), reason)
             if not message.acknowledged:
                 REJECTED.inc()
                 message.reject_log_error(logger, self.connection_errors)
@@ -136,9 +136,9 @@ def reporting_consumer(health: ConsumerHealth) -> type[Consumer]:
 
         def register_with_event_loop(self, hub: Any) -> None:
             super().register_with_event_loop(hub)
-            # Celery takes the loop's timers away when its connection is lost.
+            # Celery removes the loop's timers when it loses the connection.
             hub.call_repeatedly(_BEAT_SECONDS, health.beat)
-            # In place of kombu's reader, which takes one message in each round of the loop.
+            # Replace kombu's reader, which handles only one message per loop iteration.
             connection = self.connection.connection
             hub.add_reader(connection.sock, _read, connection)
 

@@ -1,7 +1,7 @@
-"""The three kinds of workers. Each has its own tasks, settings and user of the broker.
+"""The three kinds of workers. Each has its own tasks, settings and RabbitMQ user.
 
-Each kind imports its own code when it registers its tasks, before it is ready. So scan-worker loads neither gRPC nor
-aiohttp, which would add a fifth to the CPU time of its start.
+Each kind imports its code when it registers its tasks, before it becomes ready. scan-worker therefore loads neither
+gRPC nor aiohttp, which would add a fifth to its startup CPU time.
 """
 
 import atexit
@@ -44,14 +44,14 @@ _REDIS_CONNECTIONS = 64
 @dataclass(frozen=True)
 class Kind:
     service: str
-    """Its name in app/topology.py, and that of its user."""
+    """The service's name in app/topology.py, which is also its RabbitMQ user."""
     queues: tuple[str, ...]
     settings: type[WorkerSettings]
     register: Callable[[ConfirmingCelery, Any], None]
-    """Adds its tasks, given its settings."""
+    """Registers the worker's tasks. The second argument is its settings."""
 
     def run(self, queues: Sequence[str], hostname: str | None = None, **overrides: Any) -> int:
-        """Runs until SIGTERM; the exit code is Celery's. ``overrides`` are settings that win over the environment."""
+        """Runs until SIGTERM and returns Celery's exit code. ``overrides`` take precedence over the environment."""
         settings = self.settings(**overrides)
         startup.configure(self.service, settings)
         celery = create_celery(settings, name=self.service, publishing_connections=settings.broker_pool_size)
@@ -60,11 +60,11 @@ class Kind:
 
 
 def choose(user: str, wanted: Collection[str] | None, excluded: Collection[str]) -> tuple[Kind, list[str]]:
-    """The kind of worker and its queues, for Celery's -Q and -X. Without -Q they are those of the broker's user."""
+    """Returns the worker kind and queues for Celery's -Q and -X. Without -Q, the RabbitMQ user determines them."""
     own = [kind for kind in KINDS.values() if kind.service == user]
     choices = "; ".join(f"{','.join(kind.queues)} as {kind.service}" for kind in KINDS.values())
     if not wanted and not own:
-        raise Unsupported(f"The broker's user {user} is no worker's, so -Q has to name the queues: {choices}.")
+        raise Unsupported(f"The RabbitMQ user {user} is not a worker's user. Choose the queues with -Q: {choices}.")
     queues = [queue for queue in dict.fromkeys(wanted or own[0].queues) if queue not in excluded]
     fitting = [kind for kind in KINDS.values() if set(queues) <= set(kind.queues)]
     if len(fitting) != 1:
@@ -89,7 +89,7 @@ def _register_steps(celery: ConfirmingCelery, settings: ScanWorkerSettings) -> N
     store = StepStore(connect(settings, _REDIS_CONNECTIONS), owner=owner, ttl_seconds=settings.state_ttl_seconds)
     for step in scan_steps(settings, model):
         tasks.register(celery, step.task, partial(run_step, step, store))
-    # By a connection of its own: steps may wait longer for one than their leases last without a sign.
+    # Heartbeats use their own connection, because a wait for a pooled one could outlast the steps' leases.
     life = StepStore(connect(settings, connections=1), owner=owner, ttl_seconds=settings.state_ttl_seconds)
     threading.Thread(target=_show_life, args=(life,), name="sign-of-life", daemon=True).start()
 
@@ -102,7 +102,7 @@ def _show_life(store: StepStore) -> None:
             is_silent = False
         except RedisError as error:
             if not is_silent:
-                logger.warning("cannot show a sign of life: %r", error)
+                logger.warning("cannot write the worker's heartbeat to Redis: %r", error)
             is_silent = True
         time.sleep(SIGN_OF_LIFE_SECONDS / 6)
 
@@ -112,7 +112,7 @@ def _register_rewards(celery: ConfirmingCelery, settings: RewardWorkerSettings) 
     from app.steps.reward import reward_step
 
     reward = reward_step(settings, publisher(celery))
-    # Kafka brings the event of the scan to those who reward it.
+    # With Kafka, this task only records the scan's event, and events-worker grants the reward.
     work = reward.record if settings.event_bus is EventBus.KAFKA else reward.run
     tasks.register(celery, topology.REWARD_TASK, work)
     tasks.register(celery, topology.REPLAY_TASK, replaying(celery, settings))
@@ -123,7 +123,7 @@ def _register_webhooks(celery: ConfirmingCelery, settings: WebhookWorkerSettings
     from app.webhooks.sending import Sender
     from app.webhooks.slots import Slots
 
-    # Else one receiver that is away for long would hold up all others.
+    # Otherwise, one receiver's long outage could fill a retry queue and block all other webhooks.
     celery.waits_for_room = False
     sender = Sender(
         stack_secret=settings.webhook_secret.get_secret_value(),
@@ -134,7 +134,7 @@ def _register_webhooks(celery: ConfirmingCelery, settings: WebhookWorkerSettings
 
 
 def publisher(celery: ConfirmingCelery) -> Callable[["RewardGranted"], None]:
-    """Publishes events to all who keep what was granted."""
+    """Returns a function that publishes a granted reward to the savers."""
     from app.events import CONTENT_TYPE, write_event
 
     def publish(event: "RewardGranted") -> None:

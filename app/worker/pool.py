@@ -1,4 +1,4 @@
-"""The threads of a worker, and the acknowledgements of what they have done."""
+"""The worker's thread pool, which also batches acknowledgements."""
 
 import logging
 import socket
@@ -20,17 +20,17 @@ from app.messaging.amqp_io import corked
 logger = logging.getLogger(__name__)
 
 ACK_DELAY_SECONDS = 0.2
-"""So long an acknowledgement may wait for others. A quorum queue writes to its disk for each that comes alone."""
+"""The longest time that an acknowledgement waits for others. A quorum queue writes to disk for each separate one."""
 
 _LAST_ACKS_SECONDS = 0.5
 """RabbitMQ drops acknowledgements that it has not yet passed to a quorum queue when their channel closes."""
 
 
 class DrainingPool(TaskPool):
-    """When it stops, it keeps the worker's event loop going until the last task has ended.
+    """A thread pool that keeps the worker's event loop running during shutdown, until the last task ends.
 
-    The loop sends the acknowledgements and the heartbeats. Celery's own pool only waits, and all acknowledgements go
-    out in the moment in which the connection is closed: most of them for nothing.
+    The loop sends acknowledgements and heartbeats. Celery's own pool only waits, so its acknowledgements are sent just
+    as the connection closes, and most are lost.
     """
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
@@ -42,20 +42,20 @@ class DrainingPool(TaskPool):
         self._is_stopping = False
 
     def register_with_event_loop(self, loop: Hub) -> None:
-        """With each new connection. Celery may have cancelled the timers of the last one."""
+        """Celery calls this for each new connection, and may have cancelled the previous connection's timers."""
         super().register_with_event_loop(loop)
         self._hub = loop
         self._has_timer = False
 
     def submit(self, work: Callable[..., None], *args: object) -> None:
-        """Has ``work`` done in a thread. A pool that stops does nothing: the message goes to another worker."""
+        """Runs ``work`` in a thread. During shutdown it does nothing, and the broker redelivers the message."""
         if not self._is_stopping:
             running = self.executor.submit(work, *args)
             self._running.add(running)
             running.add_done_callback(self._running.discard)
 
     def acknowledge(self, message: Message) -> None:
-        """From any thread. It does not wait for others where the broker may soon hold messages back for want of it."""
+        """Queues an acknowledgement from any thread. Sends it at once if the prefetch window is more than half full."""
         self._done.append(message)
         if self._is_stopping or 2 * (len(self._running) + len(self._done)) > self.limit:
             self._hub.call_soon(self._send_acknowledgements)
@@ -68,7 +68,7 @@ class DrainingPool(TaskPool):
         self._send_acknowledgements()
 
     def _send_acknowledgements(self) -> None:
-        """Messages of a lost connection are delivered again."""
+        """Sends the queued acknowledgements. It skips those of a lost connection, whose messages are redelivered."""
         done = [self._done.popleft() for _ in range(len(self._done))]
         for connection, messages in groupby(done, attrgetter("channel.connection")):
             if connection is None or not connection.connected:
@@ -78,13 +78,13 @@ class DrainingPool(TaskPool):
                     for message in messages:
                         message.ack()
             except OSError:
-                # The loop reads the end and connects anew. An error from here could break off its cleaning up.
+                # Let the loop see the closed socket and reconnect. Raising here could interrupt its cleanup.
                 with suppress(OSError):
                     connection.sock.shutdown(socket.SHUT_RDWR)
 
     def on_stop(self) -> None:
         self._is_stopping = True
-        # What waits for a thread was not begun; unacknowledged, it goes to another worker.
+        # Cancel tasks that have not started. Their messages are unacknowledged, so another worker gets them.
         self.executor.shutdown(wait=False, cancel_futures=True)
         try:
             self._send_acknowledgements()
@@ -98,6 +98,6 @@ class DrainingPool(TaskPool):
         while self._hub is not None and (end is None or time.monotonic() < end):
             if end is None and not self._running:
                 end = time.monotonic() + _LAST_ACKS_SECONDS
-                # Ends the loop's wait for events.
+                # Wake the loop when the time is up.
                 self._hub.call_later(_LAST_ACKS_SECONDS, lambda: None)
             self._hub.run_once()

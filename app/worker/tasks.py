@@ -1,7 +1,7 @@
-"""Runs tasks: carries out on the broker what running a step has decided.
+"""Runs tasks, and applies each task's decision to its message.
 
-Retries are counted in the message and go through the topology's ladder of retry queues, so that no slot of a worker is
-held meanwhile. After the last one the message is rejected, and the broker dead-letters it.
+The message carries its retry count and waits in the topology's retry queues, so a retry occupies no worker slot. After
+the last retry, the message is rejected and the broker dead-letters it.
 """
 
 import logging
@@ -32,8 +32,8 @@ logger = logging.getLogger(__name__)
 _ID_CHARACTERS = 36
 
 STARTED = Counter("scan_tasks_started_total", "Messages whose task was started.", ["task"])
-ENDED = Counter("scan_tasks_ended_total", "Messages whose task has ended, by what was decided.", ["task", "end"])
-IN_FLIGHT = Gauge("scan_tasks_in_flight", "Tasks that run.", ["task"])
+ENDED = Counter("scan_tasks_ended_total", "Messages whose task has ended, by outcome.", ["task", "end"])
+IN_FLIGHT = Gauge("scan_tasks_in_flight", "Tasks that are running.", ["task"])
 SECONDS = Histogram(
     "scan_task_seconds",
     "Time that a task took, until its outcome was stored.",
@@ -42,30 +42,31 @@ SECONDS = Histogram(
 )
 WAIT_SECONDS = Histogram(
     "scan_task_wait_seconds",
-    "Time from a message's publishing to its task's start, of first tries.",
+    "Time from publishing a message to starting its task, for first attempts.",
     ["task"],
     buckets=(0.0025, 0.005, 0.0075, 0.01, 0.015, 0.02, 0.03, 0.05, 0.075, 0.1, 0.25, 0.5, 1, 5, 30, 120),
 )
-SCANS = Counter("scans_finished_total", "Scans that were completed or failed here.", ["status"])
+SCANS = Counter("scans_finished_total", "Scans that this process completed or failed.", ["status"])
 
 for _task in topology.TASKS:
-    # A series that begins with its first failure hides that one: nothing has increased.
+    # Start each series at 0. Otherwise, Prometheus would not see the first failure as an increase.
     ENDED.labels(_task.name, "failed")
 
 
 def register(celery: ConfirmingCelery, task: topology.Task, work: Callable[[Any, int], Decision]) -> None:
-    """Makes a Celery task of ``work``, which is given the message's argument and the number of retries that are left.
+    """Registers ``work`` as a Celery task. It receives the message's argument and the number of remaining retries.
 
-    A task has as many retries as its ladder has rungs.
+    A task has one retry for each delay in its ladder.
     """
     celery.add_task(task, Strategy=Runner(celery, task, work).strategy)
 
 
 @dataclass(frozen=True)
 class Runner:
-    """Hands the messages of a task to threads as they are.
+    """Passes a task's messages directly to the thread pool.
 
-    Celery's own way there costs CPU for what these tasks do not have: results, events, time limits and signals.
+    Celery's default strategy spends CPU time on features that these tasks lack: results, events, time limits and
+    signals.
     """
 
     celery: ConfirmingCelery
@@ -73,7 +74,7 @@ class Runner:
     work: Callable[[Any, int], Decision]
 
     def strategy(self, task: Task, app: Celery, consumer: Consumer) -> Callable[..., None]:
-        """What Celery's consumer does with each message: https://docs.celeryq.dev/en/stable/userguide/extending.html"""
+        """Returns the consumer's message handler: https://docs.celeryq.dev/en/stable/userguide/extending.html"""
         errors = consumer.connection_errors + consumer.channel_errors
 
         def receive(message: Message, body: Any, ack: Any, reject: Any, callbacks: Any) -> None:
@@ -83,7 +84,7 @@ class Runner:
         return receive
 
     def run(self, message: TaskMessage, acknowledge: Callable[[], object], reject: Callable[[bool], object]) -> None:
-        """In a thread. Both callables may be called there."""
+        """Runs the task in a pool thread. ``acknowledge`` and ``reject`` must be safe to call from that thread."""
         task_id = _task_id(message.argument)
         context = current_task_id.set(task_id)
         try:
@@ -97,30 +98,30 @@ class Runner:
         except exceptions.Reject as rejection:
             reject(bool(rejection.requeue))
         except Exception:
-            # It would else stay with this worker for as long as that lives.
-            logger.exception("dead-letters a message of %s: its task has a fault", self.task.name)
+            # Reject the message, or this worker would hold it until it exits.
+            logger.exception("dead-lettering a message of %s: its task raised an exception", self.task.name)
             REJECTED.inc()
             reject(False)
         finally:
             current_task_id.reset(context)
 
     def carry_out(self, decision: Decision, message: TaskMessage) -> None:
-        """Does with the message what was decided, but for its acknowledgement. Raises ``exceptions.Reject``."""
+        """Applies the decision, except for acknowledging the message. Raises ``exceptions.Reject``."""
         match decision:
             case Succeeded(is_news, argument):
                 logger.info("%s is %s", self.task.name, "done" if is_news else "done already")
                 if following := message.next(argument):
                     self.celery.publish(following)
             case Reject(reason):
-                logger.error("%s is given up: %s", self.task.name, reason)
+                logger.error("%s failed permanently: %s", self.task.name, reason)
                 raise exceptions.Reject(reason, requeue=False)
             case Retry(reason):
                 logger.warning("retry %d of %s: %s", message.retries + 1, self.task.name, reason)
                 self.celery.publish(message.again(message.retries + 1), self.task.ladder[message.retries])
             case Defer(reason, seconds):
-                # Many wait at a time. A line for each would bury the one that says what to repair.
+                # Many messages wait at once. Logging each would bury the line that names the cause.
                 level = logging.DEBUG if isinstance(decision, Wait | WaitForSlot) else logging.INFO
-                logger.log(level, "%s comes again after %g s: %s", self.task.name, seconds, reason)
+                logger.log(level, "%s is deferred for %g s: %s", self.task.name, seconds, reason)
                 rungs = (*self.task.ladder, *(topology.SCAN_WAITS if self.task in topology.SCAN_TASKS else ()))
                 rung = next(rung for rung in rungs if rung.delay.total_seconds() >= seconds)
                 self.celery.publish(message.again(message.retries), rung)
@@ -129,13 +130,13 @@ class Runner:
 
 
 def _task_id(argument: Any) -> str | None:
-    """The scan's id in a message's argument, as far as there is one."""
+    """Returns the scan id in a message's argument, or None."""
     task_id = argument.get("task_id") if isinstance(argument, dict) else argument
     return task_id if isinstance(task_id, str) and len(task_id) <= _ID_CHARACTERS else None
 
 
 def _span(message: TaskMessage, task_id: str | None) -> SpanBlock:
-    """The span of one try. What is published in its course is said to come from it."""
+    """Returns the span of one attempt. Messages published during the attempt become its children."""
     deliveries_before = message.headers.get(DELIVERY_COUNT, 0)
     attributes: dict[str, str | int] = {
         names.STEP: message.task.name,
@@ -160,7 +161,7 @@ def _in_flight(message: TaskMessage) -> Iterator[None]:
 
 
 def _count(task: str, decision: Decision) -> None:
-    """Counts what became of a message, and of its scan if that has ended with it."""
+    """Counts the message's outcome, and the scan's outcome if this message ended the scan."""
     ENDED.labels(task, decision.end).inc()
     match decision:
         case Succeeded(is_news=True) if task == topology.ANSWER.name:

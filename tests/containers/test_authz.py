@@ -111,7 +111,7 @@ def test_a_token_that_is_blocked_is_refused_by_every_container_at_once(
 def test_without_redis_it_goes_on(application: Application, both: list[Authz], jti: str) -> None:
     with application.unreachable(REDIS_PORT, *BOTH):
         code, said = change(application, "block", jti, "--until", in_an_hour(), check=False)
-        assert (code, "has not confirmed" in said) == (1, True)
+        assert (code, "did not confirm" in said) == (1, True)
         assert all(one.is_serving() and one.refuses(OLD) and not one.refuses(jti) for one in both)
 
 
@@ -126,7 +126,7 @@ def test_a_change_while_the_broker_was_away_is_there_after_it(
     with application.unreachable(BROKER_PORT, *BOTH):
         wait_for("all to be stale", lambda: all(stale_seconds()))
         code, said = change(application, "block", jti, "--until", in_an_hour(), check=False)
-        assert (code, "not told" in said) == (1, True)
+        assert (code, "notifying the pods failed" in said) == (1, True)
         assert all(one.is_serving() and one.refuses(OLD) and not one.refuses(jti) for one in both)
     wait_for("all to be in step", lambda: not any(stale_seconds()))
     assert all(one.refuses(jti) for one in both), "what was kept in Redis alone was never heard of"

@@ -135,7 +135,7 @@ def test_a_replay_says_what_it_has_left_out(application: Application, scans: Sca
     assert done.returncode == 1
     assert done.stdout.splitlines() == [
         "done: 1 events, 0 rows changed",
-        "left out, because this release does not know their types: 1",
+        "events skipped because this release does not know their types: 1",
     ]
 
 

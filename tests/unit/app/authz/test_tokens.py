@@ -87,11 +87,11 @@ def test_a_block_lasts_for_as_long_as_the_gateway_takes_the_token() -> None:
     ("words", "given", "message"),
     [
         (["block"], "", "jti --stdin is required"),
-        (["block", "one"], "", "say with --until"),
-        (["block", "one", "--until", "nan"], "", "is no time"),
+        (["block", "one"], "", "pass it with --until"),
+        (["block", "one", "--until", "nan"], "", "is not a finite time"),
         (["block", "one", "--stdin"], "", "not allowed with"),
         (["block", "--stdin"], "opaque-secret", "is not a JWT"),
-        (["block", "--stdin"], jwt(), "say with --until"),
+        (["block", "--stdin"], jwt(), "pass it with --until"),
         (["block", "--stdin"], jwt(exp=1), "has expired"),
     ],
 )

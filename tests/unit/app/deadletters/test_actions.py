@@ -162,7 +162,7 @@ def test_a_limit_holds_over_queues(command: CommandLine, broker: FakeBroker) -> 
 def test_what_a_queue_has_no_room_for_is_told(command: CommandLine, broker: FakeBroker) -> None:
     broker.queues[DEAD_REWARD], broker.full = [reward_letter()], {REWARD}
     assert command("requeue --all --yes") is Exit.REFUSED
-    assert "no room" in command.said[0]
+    assert "queue is full" in command.said[0]
 
 
 def test_what_was_done_is_told_also_when_redis_ends_it(command: CommandLine, broker: FakeBroker) -> None:
@@ -206,7 +206,7 @@ def test_filters_select(words: str, found: int, command: CommandLine, broker: Fa
 def test_a_list_stands_without_redis_unless_it_is_about_errors(command: CommandLine, broker: FakeBroker) -> None:
     broker.queues[DEAD_ANSWER], command.scans.is_away = [scan_letter() for _ in range(250)], True
     assert command("list --limit 250") is Exit.DONE
-    assert command.told.count("not known") == 1, "each page would wait for Redis, and say so"
+    assert command.told.count("cannot read the scans") == 1, "each page would wait for Redis, and say so"
     with pytest.raises(ConnectionError):
         command("list --error model_unavailable")
 

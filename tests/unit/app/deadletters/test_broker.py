@@ -36,7 +36,7 @@ def test_a_refused_message_is_told_from_those_taken(monkeypatch: pytest.MonkeyPa
 
 @pytest.mark.parametrize("answers", [[], [("basic_return", NotFound(), *ITEM), ("basic_ack", 1, False)]])
 def test_a_broker_that_does_not_confirm_or_finds_no_queue_is_given_up(monkeypatch: pytest.MonkeyPatch, answers) -> None:
-    with pytest.raises(BrokerUnavailable, match="has not confirmed"):
+    with pytest.raises(BrokerUnavailable, match="did not confirm"):
         publisher(FakeConnection(monkeypatch, *answers)).publish([ITEM])
 
 

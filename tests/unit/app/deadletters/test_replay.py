@@ -127,7 +127,7 @@ def test_a_publish_that_is_not_confirmed_takes_nothing_away(broker: FakeBroker) 
 def test_a_queue_without_room_ends_the_run(broker: FakeBroker) -> None:
     broker.queues[DEAD] = [reward_letter()]
     broker.full = {REWARD}
-    with pytest.raises(BrokerUnavailable, match="no room"):
+    with pytest.raises(BrokerUnavailable, match="a full queue"):
         replay(broker).of(REWARD)
     assert broker.queues[DEAD]
 

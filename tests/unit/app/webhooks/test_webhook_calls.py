@@ -124,7 +124,7 @@ def test_any_2xx_counts(receiver: Receiver, name: str) -> None:
         (b"HTTP/1.1 500 {request}\r\n\r\n", "answers 500"),
         (b"HTTP/1.1 410 {request}\r\n\r\n", "410"),
         (b"HTTP/1.1 302 Found\r\nLocation: {request}\r\n\r\n", "answers 302"),
-        (b"HTTP/1.1 100 Continue\r\n\r\n" * 1000, "do not end"),
+        (b"HTTP/1.1 100 Continue\r\n\r\n" * 1000, "too many interim"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -146,7 +146,7 @@ def test_a_silent_receiver_is_left_in_time(receiver: Receiver, monkeypatch: pyte
     monkeypatch.setattr(receivers, "_ANSWER_SECONDS", 0.2)
     receiver.answer = b"HTTP/1.1 2"
     receiver.may_close.clear()
-    assert send() == Retry(f"no answer from {HOST}: none within 0.2 s")
+    assert send() == Retry(f"no answer from {HOST}: timed out after 0.2 s")
 
 
 def test_a_certificate_of_another_name_gets_no_webhook(receiver: Receiver) -> None:
