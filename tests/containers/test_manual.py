@@ -162,7 +162,7 @@ def test_the_last_release_runs_with_what_a_newer_one_has_left(run: Run, checkout
     """The newer one has another column and another policy."""
     commit = "git add . && git -c user.name=test -c user.email=test@example.com commit --quiet --message=release"
     run(f"git init --quiet && {commit} && git tag last")
-    versions = checkout / "app" / "character" / "migrations" / "versions"
+    versions = checkout / "app" / "db" / "migrations" / "versions"
     (versions / "m9999_note.py").write_text(NEWER_MIGRATION.format(last=max(versions.glob("m*.py")).name[1:5]))
     source = checkout / "app" / "topology.py"
     before = "_REWARD_TTL = timedelta(hours=24)"
