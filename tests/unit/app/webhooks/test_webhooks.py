@@ -1,7 +1,6 @@
 """Signatures, addresses, and what becomes of a webhook's message."""
 
 import re
-import textwrap
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -52,9 +51,9 @@ def test_each_user_has_a_secret_that_verifies_their_webhooks_alone() -> None:
 
 
 def test_the_manual_tells_how_to_verify_a_webhook() -> None:
-    [code] = re.findall(r"(?s)```python\n(.*?)```", (ROOT / "docs" / "how-to" / "webhooks.md").read_text())
+    [code] = re.findall(r"(?ms)^```python\n(.*?)^```$", (ROOT / "docs" / "how-to" / "webhooks.md").read_text())
     manual: dict[str, Any] = {}
-    exec(textwrap.dedent(code), manual)
+    exec(code, manual)
     webhook, secret = Webhook.model_validate(WEBHOOK), secret_of("minji", "stack")
     headers, body = signed(webhook, secret, datetime.now(UTC)), webhook.document.encode()
     assert manual["is_genuine"](secret, headers, body)
