@@ -51,7 +51,7 @@ def test_each_user_has_a_secret_that_verifies_their_webhooks_alone() -> None:
 
 
 def test_the_manual_tells_how_to_verify_a_webhook() -> None:
-    [code] = re.findall(r"(?ms)^```python\n(.*?)^```$", (ROOT / "docs" / "webhooks.md").read_text())
+    [code] = re.findall(r"(?ms)^```python\n(.*?)^```$", (ROOT / "docs" / "how-to" / "webhooks.md").read_text())
     manual: dict[str, Any] = {}
     exec(code, manual)
     webhook, secret = Webhook.model_validate(WEBHOOK), secret_of("minji", "stack")
