@@ -1,5 +1,5 @@
-# Everything runs from .venv, which is made from requirements.lock; the lab does the rest (`python -m lab --help`).
-# `run`, `stop` and `test` need no more than Python and a container engine.
+# Most targets run in .venv, which is installed from requirements.lock, and call `python -m lab` (see its --help).
+# `run`, `stop` and `test` need only Python and a container engine.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 PYTHON ?= python3
@@ -7,109 +7,109 @@ STACK ?= dev
 VENV := .venv
 RUN := $(VENV)/bin
 
-# One at a time, also where the lab installs packages of its own meanwhile (lab/packages.py).
+# The lock serialises apt calls, including those of the lab (lab/packages.py).
 APT := flock /run/lock/eco2-apt apt-get
 
-# A lock file is whole (--no-deps): where a package asks for an extra of another, pip would find a newer version than the
-# pinned one and refuse it.
+# Lock files are complete, so use --no-deps. Otherwise, if a package requires another package's extra, pip resolves a
+# newer version than the pinned one and then rejects it.
 AS_LOCKED := --require-hashes --no-deps -r
-# pip takes minutes for what uv takes seconds for. System's certificates: a company's proxy may have one of its own.
+# uv is much faster than pip. It uses the system's certificates, because a corporate proxy may have its own CA.
 UV := $(RUN)/uv --quiet --system-certs pip
 
-# Hundreds of modules of Pulumi's SDKs are imported by each of many processes: compiled once, not every time.
+# Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help run stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench compare lint lint-python lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
-help: ## This list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 10
+help: ## Show this list
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
 
-run: python ## The application in containers, without Kubernetes; ends with its address: make run [API_PORT=8000] [MODEL=stand-in]
+run: python ## Start the application in containers, without Kubernetes: make run [API_PORT=8000] [MODEL=stand-in]
 	@$(PYTHON) -m lab run
 
-stop: python ## End these containers; what they have stored stays, but for: make stop DATA=delete
+stop: python ## Stop the containers, and keep their data by default: make stop [DATA=delete]
 	@$(PYTHON) -m lab stop --data '$(DATA)'
 DATA := keep
 
-logs: python ## What these containers say: make logs [SERVICE=scan-api]
+logs: python ## Show the containers' logs: make logs [SERVICE=scan-api]
 	@$(PYTHON) -m lab compose logs $(SERVICE)
 
-accuracy: python ## How many labelled photos the running application gets right: make accuracy PHOTOS=dir
+accuracy: python ## Measure how many labelled photos the running API classifies correctly: make accuracy PHOTOS=dir
 	@$(PYTHON) -m lab accuracy $(if $(PHOTOS),"$$PHOTOS",--help)
 
 python:
-	@$(PYTHON) -c 'import sys; sys.exit("error: Python 3.11 or newer is needed, $(PYTHON) is " + sys.version.split()[0] if sys.version_info < (3, 11) else 0)'
+	@$(PYTHON) -c 'import sys; sys.exit("error: Python 3.11 or newer is needed, but $(PYTHON) is " + sys.version.split()[0] if sys.version_info < (3, 11) else 0)'
 
-up: preflight $(VENV)/deployable ## Stand the stack up on this machine: make up [STACK=dev]
+up: preflight $(VENV)/deployable ## Start the lab (Kubernetes on this machine), and deploy the stack: make up [STACK=dev]
 	@$(RUN)/python -m lab up --stack $(STACK)
 
-down: ## Remove the lab and everything it made, whichever checkout brought it up
+down: ## Remove the lab and its data, even if another checkout started it
 	@$(PYTHON) -m lab down
 
-preview: $(VENV)/deployable ## What an update of the stack would make, without any cluster: make preview [STACK=dev|prod]
+preview: $(VENV)/deployable ## Show the resources that a stack would create, without a cluster: make preview [STACK=dev|prod]
 	@$(RUN)/python -m lab preview --stack $(STACK)
 
-render: $(VENV)/deployable ## The stack's objects as YAML: make render STACK=dev OUT=dir [SET="KEY=VALUE ..."]
+render: $(VENV)/deployable ## Write a stack's Kubernetes objects as YAML: make render STACK=dev OUT=dir [SET="KEY=VALUE ..."]
 	@$(RUN)/python -m lab render --stack $(STACK) --out '$(OUT)' $(addprefix --set=,$(SET))
 
-test: python ## Lint, types, unit tests, and the application in containers as its users see it: minutes
+test: python ## Run the linters, the type check, the unit tests and the container tests
 	@[ -d $(VENV) ] || $(PYTHON) -m lab.wheels
 	@$(MAKE) --no-print-directory --jobs=2 environment application
 	@$(MAKE) --no-print-directory $(SIDE_BY_SIDE) unit lint-python WHICH='$(IN_TEST)'
-	@$(MAKE) --no-print-directory containers WHICH='$(IN_TEST)'  # by itself: people, and tests of what they see, wait for seconds
+	@$(MAKE) --no-print-directory containers WHICH='$(IN_TEST)'  # runs alone, because these tests have short timeouts
 
-test-cluster: preflight ## What needs root, Go, Kubernetes, the operators or Pulumi: make test-cluster [ONLY=network,tls]
+test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls]
 	@$(MAKE) --no-print-directory --jobs=2 images environment checkov $(if $(ONLY),,opentofu)
 	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) manifests previews aws lint-workflows)
 	@$(if $(ONLY)$(TOGETHER),,$(MAKE) --no-print-directory unit containers WHICH=privileged)
 	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(OR_NONE)
 	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
 	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
-# A subject may have tests for one of the stacks alone.
+# A file in ONLY may have tests for only one stack. pytest exits with code 5 if it selects no test.
 OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
 
-# Tests marked `privileged` belong to test-cluster. Where both are asked for, they run with the others, which saves the
-# application a second start.
+# Tests marked `privileged` belong to test-cluster. If `test` is requested too, they run there instead, so that the
+# application starts only once.
 TOGETHER := $(and $(filter test,$(MAKECMDGOALS)),$(filter test-cluster,$(MAKECMDGOALS)))
 IN_TEST := $(if $(TOGETHER),,not privileged)
-# By themselves, `unit` and `containers` run all that this user can.
+# When called directly, `unit` and `containers` run every test that the current user has the privileges for.
 IS_ROOT := $(filter 0,$(shell id -u))
 WHICH := $(if $(IS_ROOT),,not privileged)
 CHOSEN = $(if $(WHICH),-m '$(WHICH)$(if $(MARK), and not long)',$(MARK))
-# The make of macOS cannot keep the output of jobs apart.
+# The version of make on macOS lacks --output-sync.
 SIDE_BY_SIDE := --jobs=2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
 
-test-all: ## All tests, also those of faults that last for minutes
+test-all: ## Run all tests, including the long ones
 	@$(MAKE) --no-print-directory test test-cluster MARK=
 
-# The files of a folder's subjects in ONLY, or the whole folder.
+# Expands to the folder's test files that ONLY names, or to the whole folder.
 files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)
 COMMA := ,
 
-# Programs and images take a quarter of an hour the first time. They need no Python environment, so downloads go on beside
-# them; linters and tests do not, because both cores are busy.
+# The first build of the programs and images takes about 15 minutes. It needs no Python environment, so the downloads
+# run in parallel with it. Linters and tests wait, because the build saturates a 2-core machine.
 images: preflight
 	@$(PYTHON) -m lab images
 
 environment: $(VENV)/installed browser
 
-# Docker builds and pulls by itself.
+# Builds the images in advance for Podman. Docker builds and pulls them on demand.
 application: python
 	@$(PYTHON) -m lab.containers.engine
 
-# A file stays in one process, because its tests share recordings of stacks. Every process collects all tests first.
-unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## The unit tests alone: no container
+# The tests of a file run in one process, because they share recorded stacks. Every process collects all tests first.
+unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## Run the unit tests, which need no containers
 	@$(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 --dist=loadfile $(CHOSEN) tests/unit
 
 privileged-tools: $(RUN)/promtool
 	@$(PYTHON) -m lab.packages iproute2 nftables
 
-# Each process has an application of its own. Most of the time they wait.
-containers: $(VENV)/installed browser ## The application in containers alone: make containers [ONLY=scan,page]
+# Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
+containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page]
 	@$(RUN)/pytest --durations=15 --numprocesses=3 --dist=loadfile $(CHOSEN) $(call files,containers)
 MARK := -m 'not long'
 
-plans: previews manifests ## Previews and rendered objects of both stacks, and what the checkers say of them: no lab
+plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
 
 previews: $(VENV)/installed
 	@$(RUN)/pytest $(MARK) tests/preview
@@ -117,28 +117,28 @@ previews: $(VENV)/installed
 manifests: $(VENV)/installed checkov
 	@$(RUN)/pytest $(MARK) tests/render
 
-aws: $(VENV)/installed opentofu $(if $(MARK),,$(VENV)-ministack/installed) ## What Terraform's AWS provider says of prod's resources, as root; also in an emulator: make aws [MARK=]
+aws: $(VENV)/installed opentofu $(if $(MARK),,$(VENV)-ministack/installed) ## Validate prod's AWS resources with Terraform's provider, as root; MARK= adds an emulator: make aws [MARK=]
 	@$(RUN)/pytest $(MARK) tests/aws
 
 opentofu:
 	@$(PYTHON) -m lab.packages iproute2
 	@$(PYTHON) -m tests.aws.programs
 
-sbom: $(VENV)/installed ## What the app's image is made of, as CycloneDX: make sbom [OUT=.lab/sbom/app.cdx.json]
+sbom: $(VENV)/installed ## Write the app image's software bill of materials (CycloneDX): make sbom [OUT=.lab/sbom/app.cdx.json]
 	@$(RUN)/python -m lab sbom --out '$(OUT)'
 OUT := .lab/sbom/app.cdx.json
 
-chaos: preflight $(VENV)/installed ## Faults under load in the prod stack, as a table: make chaos [ONLY=network-cut,redis-kill]
+chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill]
 	@$(RUN)/python -m lab chaos --only '$(ONLY)'
 
-bench: preflight $(VENV)/installed $(VENV)-bench/installed ## The speed figures beside rivals', in the lab: make bench [ONLY=chain,burst]
+bench: preflight $(VENV)/installed $(VENV)-bench/installed ## Benchmark the stack and its alternatives in the lab: make bench [ONLY=chain,burst]
 	@$(RUN)/python -m tests.bench $(ONLY)
 
-compare: $(VENV)/installed ## The CPU time of a scan beside another commit's, in containers: make compare [WITH=HEAD]
+compare: $(VENV)/installed ## Compare the CPU time of a scan with another commit's, in containers: make compare [WITH=HEAD]
 	@$(RUN)/python -m tests.bench.compare $(WITH)
 WITH := HEAD
 
-lint: lint-python lint-workflows ## Style, types, the direction of imports, and (with Go) the workflows of .github
+lint: lint-python lint-workflows ## Check style, types, import rules and the GitHub workflows (needs Go)
 
 lint-python: $(VENV)/installed
 	@$(RUN)/ruff check .
@@ -157,7 +157,7 @@ MYPY_INSTALLED := MYPYPATH=$(INSTALLED) $(RUN)/mypy --follow-imports=silent --ca
 lint-workflows: $(RUN)/actionlint
 	@$(RUN)/actionlint -shellcheck= -pyflakes=
 
-lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes included
+lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@$(UV) compile $(LOCK_FLAGS) --no-strip-markers --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
 	@{ echo '# For `pulumi install`. Written by `make lock`, without hashes: pip refuses them beside an editable package.'; \
@@ -179,21 +179,21 @@ lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes i
 	mvn --batch-mode --quiet --file lab/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=$$jars && \
 	(cd $$jars && sha256sum *.jar) >lab/kafka/jars.lock && rm -r $$jars
 OF_DJANGO := celery dj-database-url 'django<6' django-celery-beat flower gunicorn 'psycopg[binary]'
-# With its extra alone: an image runs none of the package's own dependencies.
+# Prints the requirements of one extra. The images need none of the package's base dependencies.
 EXTRA := import sys, tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"][sys.argv[1]], sep="\n")
 LOCK_FLAGS := --generate-hashes --no-header --no-emit-index-url --no-emit-find-links
 
 settings: $(VENV)/installed ## Write docs/reference/settings.md, the table of all settings, from Pulumi.yaml
 	@$(RUN)/python -m infra.config.page
 
-vectors: $(VENV)/installed ## Write the vectors of the built-in model's prompts anew: make vectors [MODEL_WEIGHTS=dir]
+vectors: $(VENV)/installed ## Regenerate the vectors of the built-in model's prompts: make vectors [MODEL_WEIGHTS=dir]
 	@$(RUN)/python -m app.builtin_model.vectors
 
-proto: $(VENV)/installed ## Write the Python modules of the gRPC services anew (needs Python 3.11 to 3.13)
+proto: $(VENV)/installed ## Regenerate the Python modules of the gRPC services (needs Python 3.11 to 3.13)
 	@$(RUN)/python -m grpc_tools.protoc -I. --python_out=. --pyi_out=. --grpc_python_out=. app/*/*.proto
 
-# The page's tests look at it in a real browser: Debian's, with a Korean font, where root may install it; else the
-# machine's own; else Playwright's.
+# The web page's tests need a real browser. As root on Debian, install Chromium and a Korean font. Otherwise, use an
+# installed Chromium, or download Playwright's.
 ifneq ($(and $(IS_ROOT),$(shell grep -sx ID=debian /etc/os-release)),)
 browser:
 	@$(PYTHON) -m lab.packages chromium fonts-noto-cjk
@@ -202,19 +202,19 @@ browser: $(VENV)/installed
 	@command -v chromium >/dev/null || $(RUN)/playwright install --only-shell chromium
 endif
 
-# The alerts' tests are run by Prometheus' own tool. Of its package only that: installed, it would start a server.
+# promtool runs the tests of the alert rules. Extract only that binary: installing the package would start a server.
 $(RUN)/promtool: | $(VENV)/installed
 	@$(APT) update --quiet=2 && package=$$(apt-cache search --names-only '^promtool$$' | grep -q . && echo promtool || echo prometheus) && \
 	download=$$(mktemp -d) && chmod 755 $$download && \
 	(cd $$download && apt-get download --quiet=2 --option APT::Sandbox::User=root $$package) && dpkg-deb --extract $$download/*.deb $$download && \
 	install $$download/usr/bin/promtool $@ && rm -r $$download
 
-# A new environment has none; otherwise it is built when its pins change.
+# actionlint is built for a new environment, and whenever its pinned versions change.
 $(RUN)/actionlint: .github/actionlint/go.mod .github/actionlint/go.sum | $(VENV)/installed
 	@CGO_ENABLED=0 GOFLAGS=-trimpath GOWORK=off go build -C $(<D) -ldflags='-s -w' -o $(CURDIR)/$@ github.com/rhysd/actionlint/cmd/actionlint
 	@touch $@
 
-# Rendered manifests are checked by checkov, which goes with none of the versions that the project uses.
+# checkov checks the rendered manifests. It has its own environment, because its dependencies conflict with ours.
 checkov: $(VENV)-checkov/installed
 $(VENV)-checkov/installed: tests/render/requirements.lock | $(VENV)/installed
 	@echo "installing checkov into $(VENV)-checkov ..."
@@ -222,16 +222,16 @@ $(VENV)-checkov/installed: tests/render/requirements.lock | $(VENV)/installed
 	@$(UV) install --python $(VENV)-checkov $(AS_LOCKED) tests/render/requirements.lock
 	@touch $@
 
-# The emulator of AWS. By itself, because it starts containers where it finds the package `docker`.
+# The AWS emulator has its own environment, because it starts containers if it can import the package `docker`.
 $(VENV)-ministack/installed: tests/aws/requirements.lock | $(VENV)/installed
 	@echo "installing MiniStack into $(VENV)-ministack ..."
 	@$(PYTHON) -m venv --clear --without-pip $(VENV)-ministack
 	@$(UV) install --python $(VENV)-ministack $(AS_LOCKED) tests/aws/requirements.lock
 	@touch $@
 
-# The product's rivals, which are none of its dependencies.
+# The libraries that the benchmarks compare with. They are not dependencies of the product.
 $(VENV)-bench/installed: tests/bench/requirements.lock | $(VENV)/installed
-	@echo "installing rivals into $(VENV)-bench ..."
+	@echo "installing the benchmarks' packages into $(VENV)-bench ..."
 	@$(PYTHON) -m venv --clear --without-pip $(VENV)-bench
 	@$(UV) install --python $(VENV)-bench $(AS_LOCKED) tests/bench/requirements.lock
 	@touch $@
@@ -239,12 +239,12 @@ $(VENV)-bench/installed: tests/bench/requirements.lock | $(VENV)/installed
 preflight:
 	@$(PYTHON) -m lab.preflight
 
-# An interrupted install leaves no marker, so the next call begins again. A link is replaced: what it leads to is not ours.
-# pip fetches uv alone, by the lock file's own lines, and uv the rest: first what it takes to preview and deploy.
+# An interrupted install leaves no marker file, so the next call starts again. If .venv is a symlink, only the link is
+# removed. pip installs the locked version of uv, and uv installs the packages that previews and deployments need.
 $(VENV)/deployable: infra/requirements.lock requirements.lock pyproject.toml
 	@echo "installing the Python environment into $(VENV) ..."
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || $(if $(IS_ROOT),$(APT) install --yes --no-install-recommends python3-venv,\
-	{ echo 'error: $(PYTHON) lacks its module venv: install the package python3-venv' >&2; exit 1; })
+	{ echo 'error: $(PYTHON) lacks the venv module. Install the package python3-venv' >&2; exit 1; })
 	@[ ! -L $(VENV) ] || rm $(VENV)
 	@$(PYTHON) -m venv --clear $(VENV)
 	@sed -n '/^uv==/,/[^\\]$$/p' requirements.lock | $(RUN)/pip install --quiet --disable-pip-version-check $(AS_LOCKED) /dev/stdin

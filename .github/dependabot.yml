@@ -1,12 +1,12 @@
-# Moves the pinned actions and the images of compose.yaml, whose tags Pulumi.yaml has to follow (docs/how-to/upgrade.md).
-# The Python packages move by `make lock`, which writes the hashes.
+# Updates the pinned actions and the images in compose.yaml. Update the image tags in Pulumi.yaml to match
+# (docs/how-to/upgrade.md). Python packages are updated by `make lock`, which also writes their hashes.
 version: 2
 updates:
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/setup]
     schedule:
       interval: weekly
-    # A release that was tampered with is mostly found out within days.
+    # Compromised releases are usually discovered within a few days.
     cooldown:
       default-days: 7
     groups:
@@ -18,7 +18,7 @@ updates:
       interval: weekly
     cooldown:
       default-days: 7
-    # A new series of these changes the format of their data, so a person takes that step: see docs/how-to/upgrade.md.
+    # A new release series changes the data format, so upgrade these manually (docs/how-to/upgrade.md).
     ignore:
       - dependency-name: rabbitmq
         update-types: ["version-update:semver-major", "version-update:semver-minor"]

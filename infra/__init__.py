@@ -1,4 +1,4 @@
-"""Pulumi components for message-driven services. Installed, these names are ``from eco2 import ...``."""
+"""Pulumi components for message-driven services. Users import them with ``from eco2 import ...``."""
 
 import runpy
 from importlib import import_module

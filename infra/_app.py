@@ -1,4 +1,4 @@
-"""All that ``infra`` uses of the application. Installed, that is ``eco2.app``, and ``app`` may be a user's package."""
+"""Imports what ``infra`` needs from the application. When installed, it is ``eco2.app``: ``app`` may be a user's."""
 
 # ruff: noqa: F401, I001
 IN_CHECKOUT = __package__ == "infra"

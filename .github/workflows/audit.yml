@@ -1,4 +1,4 @@
-# Known vulnerabilities in the Python packages. A new one needs no pull request to appear, so this runs by itself as well.
+# Checks the Python packages for known vulnerabilities. It also runs weekly, because advisories appear at any time.
 name: Audit
 on:
   pull_request:

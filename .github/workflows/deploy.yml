@@ -1,4 +1,4 @@
-# What is merged goes to dev, then, when somebody has looked at its preview and approved, to prod.
+# Deploys main to dev, and then to prod after a reviewer has approved prod's preview.
 name: Deploy
 on:
   push:
@@ -32,7 +32,7 @@ jobs:
       stack: prod
       environment: prod-preview
 
-  # The environment's required reviewers are asked here.
+  # This job waits for the environment's required reviewers.
   prod:
     needs: prod-preview
     permissions:

@@ -1,4 +1,4 @@
-# Whether what is there is still what was declared. An open issue labelled `drift` means: not in the last look.
+# Compares the live resources with the program. An issue labelled `drift` stays open while the latest check fails.
 name: Drift
 on:
   schedule:
@@ -7,7 +7,7 @@ on:
 
 permissions: {}
 
-# Not that of the updates: of two that wait in a group GitHub drops the older one, and an update must not be dropped for a look.
+# Do not share the deployments' group: GitHub cancels the older of two waiting runs, which could be a deployment.
 concurrency:
   group: drift
 
@@ -45,13 +45,13 @@ jobs:
         shell: bash
     steps:
       - run: |
-          gh label create drift --force --description "What runs is not what was declared"
+          gh label create drift --force --description "Live resources differ from the Pulumi program"
           open=$(gh issue list --label drift --state open --limit 1 --json number --jq '.[].number')
           if [ "$RESULT" = success ]; then
-            [ -z "$open" ] || gh issue close "$open" --comment "No drift any more: $RUN"
+            [ -z "$open" ] || gh issue close "$open" --comment "The drift check passes again: $RUN"
           elif [ -n "$open" ]; then
-            gh issue comment "$open" --body "Still so: $RUN"
+            gh issue comment "$open" --body "The drift check still fails: $RUN"
           else
-            gh issue create --label drift --title "A stack has drifted, or could not be looked at" \
-              --body "Each stack's job says which and how: $RUN"
+            gh issue create --label drift --title "A stack has drifted, or could not be checked" \
+              --body "See the summary of each stack's job: $RUN"
           fi

@@ -1,4 +1,4 @@
-# What a pull request must pass. Those of forks get no rights and no secrets: GitHub gives them none, and nothing here asks for more.
+# Required checks for pull requests. Pull requests from forks run with read-only access and without secrets.
 name: Pull request
 on: pull_request
 
@@ -38,13 +38,13 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # Tests take the releases from the history.
+          # The compatibility tests check out earlier releases.
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      # As root: promtool comes from a package, and some of the lab's own parts are looked at as root sees them.
+      # Root is needed to download promtool with apt, and for the lab's privileged tests.
       - run: sudo env "PATH=$PATH" make unit
 
-  # The whole plan from nothing, with the policies: it needs no account, so that pull requests of forks have it too.
+  # Previews from an empty state, with the policies. It needs no AWS account, so it also runs for forks.
   plan:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
@@ -73,7 +73,7 @@ jobs:
           OUTCOME: ${{ steps.preview.outcome }}
         run: python3 .github/scripts/report.py "Plan of $STACK from an empty state" "$OUTCOME" "$RUNNER_TEMP/plan.txt"
 
-  # What would change in the account, as a comment on the pull request.
+  # Previews against the AWS account, and posts the result as a comment on the pull request.
   # It waits for no other job: if it were skipped, the comment about an earlier commit would stay.
   preview:
     if: >-

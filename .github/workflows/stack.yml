@@ -12,11 +12,11 @@ on:
         type: string
         required: true
       environment:
-        description: Its rules decide who may run this, its variable AWS_ROLE with which rights
+        description: The GitHub environment. Its rules control who may run the job, and AWS_ROLE names the role to assume.
         type: string
         required: true
       drift:
-        description: Look at what is there, and fail when it differs from what was declared
+        description: Refresh the state, and fail if the live resources differ from the program
         type: boolean
         default: false
 

@@ -1,1 +1,1 @@
-"""The command ``eco2``. Nothing in this package is an API."""
+"""Implements the ``eco2`` command. Nothing in this package is a public API."""

@@ -7,14 +7,16 @@ from lab.errors import LabError
 from lab.layout import Checkout
 
 
-def add_stack_options(parser: ArgumentParser, which: str = "any with a Pulumi.<stack>.yaml") -> None:
-    parser.add_argument("--stack", default="dev", help=f"the stack: {which} (default: dev)")
-    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="override a stack setting")
+def add_stack_options(parser: ArgumentParser, which: str = "any stack that has a Pulumi.<stack>.yaml") -> None:
+    parser.add_argument("--stack", default="dev", help=f"the stack to use: {which} (default: dev)")
+    parser.add_argument(
+        "--set", action="append", default=[], metavar="KEY=VALUE", help="override a stack setting; can be repeated"
+    )
 
 
 def stack_name(text: str) -> str:
     if not text or text.startswith("-"):
-        raise ArgumentTypeError("it must be the name of a stack, such as dev")
+        raise ArgumentTypeError("expected the name of a stack, such as dev")
     return text
 
 

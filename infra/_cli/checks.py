@@ -38,7 +38,7 @@ OF_CLUSTER: Mapping[str, Check] = {
     "certificate": settings.check_certificate,
     "backups": backups.check_backup_role,
 }
-"""By subject. Each comes after those whose remedies change what it finds."""
+"""The checks by subject. A check comes after every check whose fix can change its result."""
 
 
 def processors_of(stack: Stack, cluster: Cluster) -> set[str]:
@@ -67,13 +67,13 @@ OF_STACK: Mapping[str, Check] = {
 
 
 def check_all(stack: Stack, cluster: Cluster) -> list[Finding]:
-    """Changes nothing, and raises nothing for a cluster that cannot be read."""
+    """Runs all checks without changing anything. An unreadable cluster produces a finding, not an exception."""
     context = tools.check_context(stack, cluster)
     findings = [tools.check_python(stack), tools.check_pulumi(), context]
     checks = {**OF_CLUSTER, **OF_STACK} if context.state is State.OK else OF_STACK
     for subject, check in checks.items():
         findings += findings_of(subject, check, stack, cluster)
-    # A setting that the program refuses stops each check that asks the program.
+    # An invalid setting makes several checks report the same finding, so remove duplicates.
     return list({finding.line(stack.name): finding for finding in findings}.values())
 
 
@@ -83,6 +83,6 @@ def findings_of(subject: str, check: Check, stack: Stack, cluster: Cluster) -> l
     except SettingsError as error:
         return [failed("settings", str(error))]
     except Forbidden as error:
-        return [warning(subject, f"You have no right to check this. {error}")]
+        return [warning(subject, f"You lack the permission to run this check. {error}")]
     except ClusterError as error:
-        return [failed(subject, f"It could not be checked. {error}")]
+        return [failed(subject, f"The check could not run. {error}")]

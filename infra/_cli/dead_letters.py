@@ -36,13 +36,13 @@ class _Workers:
 
     @property
     def app(self) -> str:
-        """Follows the name of the app's vhost, because two namespaces can have apps of the same name."""
+        """Matches the name of the app's vhost, because two namespaces can have apps with the same name."""
         name, namespace = labels_of(self.deployment)["app.kubernetes.io/name"], namespace_of(self.deployment)
         return _ECO2 if self.is_eco2 else name if name == namespace else f"{namespace}.{name}"
 
     @property
     def rank(self) -> tuple[int, int]:
-        """A pod that is not ready may still run the command."""
+        """Prefers ready pods. A pod that is not ready may still be able to run the command."""
         status = self.deployment.get("status") or {}
         return status.get("readyReplicas", 0), status.get("replicas", 0)
 
@@ -73,7 +73,7 @@ def _place(checkout: Checkout, stack_name: str | None) -> tuple[Cluster, list[st
         return Cluster(), [""]
     stack = load(checkout.folder, stack_name)
     if not stack.is_deployed:
-        raise LabError(f"The stack {stack_name} is not deployed. For the lab, leave out --stack.")
+        raise LabError(f"The stack {stack_name} is not deployed. To use the lab, omit --stack.")
     return stack.cluster(), sorted({path.partition("/")[0] for path in stack.objects("Deployment")})
 
 
@@ -121,7 +121,7 @@ def _words(workers: _Workers, arguments: Namespace) -> list[str]:
 
 
 def _execute(cluster: Cluster, workers: _Workers, words: list[str]) -> subprocess.CompletedProcess[str]:
-    """The output goes straight to the terminal, so a long retry shows its progress."""
+    """Runs the command. Its output goes straight to the terminal, so a long retry shows its progress."""
     deployment = workers.deployment
     target = (f"--namespace={namespace_of(deployment)}", f"deployment/{name_of(deployment)}")
     with cluster.options() as options:

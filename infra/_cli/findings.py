@@ -1,4 +1,4 @@
-"""What a check has found, and how it is printed."""
+"""The result of a check, and its printed form."""
 
 import shlex
 from collections.abc import Mapping
@@ -14,19 +14,19 @@ class State(StrEnum):
 
 @dataclass(frozen=True)
 class Finding:
-    """Setup writes ``settings`` where the stack has not chosen others. Doctor prints them."""
+    """The result of a check. Setup writes ``settings`` unless the stack sets other values. Doctor prints them."""
 
     subject: str
     state: State
     text: str
     """A complete sentence."""
     settings: Mapping[str, str] = field(default_factory=dict)
-    """The values that mend it. A key without a namespace is Eco²'s."""
+    """The settings that fix the problem. A key without a namespace belongs to ``eco2``."""
     command: str = ""
-    """A command that mends it, or shows more."""
+    """A command that fixes the problem or shows details."""
 
     def line(self, stack: str) -> str:
-        """With the remedy, as commands for this stack."""
+        """Returns the printed line, which ends with the fix as commands for this stack."""
         commands = [set_command(stack, key, value) for key, value in self.settings.items()]
         remedy = " && ".join(filter(None, [*commands, self.command]))
         return printable(f"{self.state:<8}{self.subject}: {self.text}" + (f" Run: {remedy}" if remedy else ""))
@@ -54,5 +54,5 @@ def set_command(stack: str, key: str, value: str) -> str:
 
 
 def printable(text: str) -> str:
-    """One line without control characters: a cluster's text must not steer the terminal."""
+    """Replaces control characters with spaces, so that text from a cluster cannot control the terminal."""
     return "".join(character if character.isprintable() else " " for character in text)

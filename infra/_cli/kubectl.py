@@ -1,4 +1,4 @@
-"""Reaches a cluster through the user's kubectl."""
+"""Accesses a cluster through the user's kubectl."""
 
 import json
 import os
@@ -13,7 +13,7 @@ from .subprocesses import ProgramError, call
 Object = dict[str, Any]
 
 _SECONDS = 60
-"""Long enough to log in with a browser, which some kubeconfigs ask for."""
+"""This leaves time for a browser login, which some kubeconfigs require."""
 _TIMEOUT = "--request-timeout=15s"
 
 
@@ -22,18 +22,18 @@ class ClusterError(ProgramError):
 
 
 class Forbidden(ClusterError):
-    """The user has no right to this."""
+    """The user lacks the permission for this request."""
 
 
 class Unreachable(ClusterError):
-    """There is no kubectl, no such context, no answer, or no valid login."""
+    """kubectl or the context is missing, the cluster does not respond, or the login is invalid."""
 
 
 class Cluster:
-    """Each read is made once. All methods raise ``Forbidden`` and ``Unreachable``."""
+    """A cluster whose reads are cached. All methods raise ``Forbidden`` and ``Unreachable``."""
 
     def __init__(self, context: str = "", kubeconfig: str = "", folder: Path | None = None) -> None:
-        """As Pulumi's provider takes them: ``kubeconfig`` is a path, from ``folder`` on, or the file's content."""
+        """As in Pulumi's provider, ``kubeconfig`` is a path relative to ``folder``, or the file's content."""
         self._context, self._kubeconfig, self._folder = context, kubeconfig, folder
         self._answers: dict[tuple[str, ...], Object | None] = {}
 
@@ -41,7 +41,7 @@ class Cluster:
         return self._context or self.run("config", "current-context").strip()
 
     def items(self, resource: str, namespace: str = "") -> list[Object]:
-        """Of one namespace or of all. A resource that the cluster does not know has none."""
+        """Lists a resource in one namespace or in all. An unknown resource type gives an empty list."""
         found = self.read("get", resource, f"--namespace={namespace}" if namespace else "--all-namespaces")
         return list(found["items"]) if found else []
 
@@ -49,7 +49,7 @@ class Cluster:
         return self.read("get", resource, name, *([f"--namespace={namespace}"] if namespace else []))
 
     def read(self, *arguments: str) -> Object | None:
-        """The JSON that a command prints, or None where there is no such object or resource."""
+        """Returns a command's JSON output, or None if the object or resource type does not exist."""
         if arguments not in self._answers:
             try:
                 self._answers[arguments] = json.loads(self.run(*arguments, "--output=json", _TIMEOUT))
@@ -69,17 +69,17 @@ class Cluster:
         return self._answers[path,] or {}
 
     def may(self, verb: str, resource: str) -> bool:
-        """Whether the user has this right in all namespaces."""
+        """Returns whether the user has this permission in all namespaces."""
         try:
             answer = self.run("auth", "can-i", verb, resource, "--all-namespaces", _TIMEOUT)
         except Unreachable as error:
-            # With the answer "no", kubectl fails.
+            # kubectl exits with an error if the answer is "no".
             if not (answer := error.output).startswith("no"):
                 raise
         return answer.startswith("yes")
 
     def run(self, *arguments: str, stdin: str = "", seconds: float = _SECONDS) -> str:
-        """What kubectl prints. It is asked each time."""
+        """Runs kubectl and returns its output, without caching."""
         with self.options() as options:
             try:
                 return call("kubectl", *options, *arguments, stdin=stdin, seconds=seconds)
@@ -89,7 +89,7 @@ class Cluster:
 
     @contextmanager
     def options(self) -> Iterator[list[str]]:
-        """The arguments that make kubectl use this cluster. They hold within the block."""
+        """Yields the arguments that make kubectl use this cluster. They are valid until the block exits."""
         context = [f"--context={self._context}"] if self._context else []
         if not self._kubeconfig:
             yield context

@@ -1,4 +1,4 @@
-"""Which operators a stack installs, and whether their manifests are pinned."""
+"""Determines which operators a stack installs, and checks that their manifests are pinned."""
 
 from collections.abc import Iterator
 from functools import cache
@@ -17,25 +17,25 @@ _INSTALLED_BY = {
     "Monitoring": (PROMETHEUS,),
     "PostgreSQL": (POSTGRES,),
 }
-"""What a program of the library calls."""
+"""Maps each library call to the manifests that it installs."""
 
 
 def installs(stack: Stack) -> list[str]:
-    """The keys of the manifests that the program reads."""
+    """Returns the keys of the manifests that the program reads."""
     if not stack.is_eco2:
         return list(dict.fromkeys(key for called in _installers(stack) for key in _INSTALLED_BY.get(called, ())))
     return manifests_read(lambda key: stack.is_secret(key) or stack.get(key))
 
 
 def _installers(stack: Stack) -> Iterator[str]:
-    """The names that the program calls without ``install_operator=False`` or ``install_operators=False``."""
+    """Yields the names that the program calls without ``install_operator=False`` or ``install_operators=False``."""
     for called, given in calls(stack.folder):
         if "False" not in (given.get("install_operator"), given.get("install_operators")):
             yield called
 
 
 def needed(stack: Stack) -> list[Manifest]:
-    """The manifests that the program reads, with the stack's checksums."""
+    """Returns the manifests that the program reads, with the stack's checksums."""
     return [Manifest(key, stack.get(key), stack.get(f"{key}Sha256"), stack.folder) for key in installs(stack)]
 
 

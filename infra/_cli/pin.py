@@ -2,8 +2,8 @@
 
     python -m infra.manifests pin --stack dev
 
-downloads them, prints their checksums and writes them into the stack's file. Look at what was downloaded before you
-commit that.
+The command downloads the manifests, prints their checksums, and writes the checksums into the stack's file. Review
+the manifests before you commit the change.
 """
 
 import argparse
@@ -40,7 +40,7 @@ def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
 
 
 def typed(stack_file: Path) -> tuple[str, str]:
-    """The text of a file that people type, and its encoding. Raises ``ManifestError`` where it is no stack file."""
+    """Returns a stack file's text and encoding. Raises ``ManifestError`` if it is not valid YAML."""
     content = stack_file.read_bytes()
     marks = {codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16", codecs.BOM_UTF8: "utf-8-sig"}
     encoding = next((name for mark, name in marks.items() if content.startswith(mark)), "utf-8")
@@ -51,17 +51,17 @@ def typed(stack_file: Path) -> tuple[str, str]:
         line = content.count(b"\n", 0, error.start) + 1
         raise ManifestError(f"{stack_file}, line {line}: this is not UTF-8. Save the file in that encoding.") from None
     except yaml.YAMLError as error:
-        raise ManifestError(f"{stack_file} is no YAML: {error}") from None
+        raise ManifestError(f"{stack_file} is not valid YAML: {error}") from None
     return text, encoding
 
 
 def with_value(stack_file: str, key: str, value: str) -> str:
-    """The stack file's text with one value set; edited as text, so that its comments stay."""
+    """Returns the stack file's text with one value set. It edits the text to preserve comments."""
     settings = re.search(r"^config:.*\n(?:\s*#.*\n|\s*\n)*( +)", stack_file, re.MULTILINE)
     line = f'{settings[1] if settings else "  "}{key}: "{value}"'
     changed, count = re.subn(rf"^ +{re.escape(key)}:.*$", line, stack_file, flags=re.MULTILINE)
     if not count:
-        # At the end of the file there may be another section, the encryption salt.
+        # Do not append: the file may end with another key, such as the encryption salt.
         changed, count = re.subn(r"^config:.*$", f"config:\n{line}", stack_file, count=1, flags=re.MULTILINE)
     return changed if count else f"config:\n{line}\n{stack_file}"
 

@@ -1,4 +1,4 @@
-"""What Eco²'s program makes of a stack's settings, found out by the program's own code."""
+"""Evaluates a stack's settings with the code of Eco²'s own program."""
 
 import asyncio
 import contextlib
@@ -16,9 +16,9 @@ _SECRET = "https://secret.invalid/0123456789"
 _PASSWORD = "0" * 16
 _IMAGE = "unset:0"
 _LATER = {"appImage": _IMAGE, "modelImage": _IMAGE, "imageDigests": "optional"}
-"""Images have checks of their own."""
+"""Placeholders for the image settings, which have their own checks."""
 _UNLESS_SET = {**dict.fromkeys(PASSWORDS, _PASSWORD), MODEL_KEY: ""}
-"""So have missing secrets."""
+"""Placeholders for missing secrets, which also have their own check."""
 _AWS = {
     "awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003",
     "awsClusterSecurityGroupId": "sg-00000001",
@@ -27,21 +27,24 @@ _AWS = {
 
 
 def read(stack: Stack) -> settings.Settings:
-    """With stand-ins for secrets, and for what other checks ask for. Raises ``SettingsError``."""
+    """Loads the settings, with placeholders for secrets and for values that other checks cover.
+
+    Raises ``SettingsError``.
+    """
     missing = {key: value for key, value in (_UNLESS_SET | _AWS).items() if not stack.is_chosen(key)}
     later = {key: value for key, value in _LATER.items() if key == "imageDigests" or not stack.get(key)}
     filled = stack.with_settings(missing | later)
     values = {key: as_text(value) for key, value in {**filled.declared, **filled.config}.items()}
     secrets = [key for key in filled.config if filled.is_secret(key)]
     values |= {key: _SECRET if key.endswith("Url") else _PASSWORD for key in secrets}
-    # A plain password would be checked later, by a task that nobody waits for.
+    # A plaintext password would be validated later, in a task that nothing awaits.
     values |= {f"eco2:{key}": _PASSWORD for key in PASSWORDS}
     return _loaded(tuple(values.items()), tuple(secrets))
 
 
 @cache
 def _loaded(values: tuple[tuple[str, str], ...], secrets: tuple[str, ...]) -> settings.Settings:
-    # Without an engine, Pulumi prints the program's warnings. The checks have their own.
+    # Without an engine, Pulumi prints the program's warnings, which would duplicate those of the checks.
     with contextlib.redirect_stderr(io.StringIO()):
         return asyncio.run(_load(dict(values), list(secrets)))
 
@@ -56,5 +59,8 @@ async def _load(values: dict[str, str], secrets: list[str]) -> settings.Settings
 
 
 def images_run(stack: Stack) -> dict[str, str]:
-    """The images of Eco²'s stack by key; "" for one that is not set, or is its manifest's. Raises ``SettingsError``."""
+    """Returns the images of Eco²'s stack by key.
+
+    The value is "" if the image is unset or comes from a manifest. Raises ``SettingsError``.
+    """
     return {key: stack.get(key) for key in read(stack).images_run()}

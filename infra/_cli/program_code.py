@@ -1,4 +1,4 @@
-"""What the program of the project in a folder names and calls, found out without running it."""
+"""Inspects the names and calls in a project's Pulumi program without running it."""
 
 import ast
 from collections.abc import Iterator
@@ -17,7 +17,7 @@ def names(folder: Path, name: str) -> bool:
 
 
 def calls(folder: Path) -> Iterator[tuple[str, dict[str | None, str]]]:
-    """For each call in the program, the last part of the called name, and the code of its keyword arguments."""
+    """Yields the last part of the called name and the source of the keyword arguments, for each call."""
     for call in (node for node in _nodes(folder) if isinstance(node, ast.Call)):
         yield ast.unparse(call.func).rpartition(".")[2], {one.arg: ast.unparse(one.value) for one in call.keywords}
 
@@ -33,9 +33,9 @@ def scalers(folder: Path) -> set[str]:
 
 
 def _nodes(folder: Path) -> list[ast.AST]:
-    """Of the program's Python files, without those in folders below it.
+    """Returns the syntax nodes of the program's Python files, without those in subfolders.
 
-    Raises ``LabError`` for a file that is no valid Python, unless nothing imports it: Pulumi would not mind that one.
+    Raises ``LabError`` for a syntax error, unless nothing imports the file, in which case Pulumi ignores it too.
     """
     main = folder / read(folder / "Pulumi.yaml").get("main", ".")
     nodes: list[ast.AST] = []
@@ -60,7 +60,7 @@ def _code(file: Path) -> bytes:
 
 
 def _imported(nodes: list[ast.AST]) -> Iterator[str]:
-    """Each part of each name in an import statement."""
+    """Yields each part of each name in an import statement."""
     for node in nodes:
         if isinstance(node, ast.alias):
             yield from node.name.split(".")

@@ -1,4 +1,4 @@
-"""Pulumi projects outside of this repository, whose programs and policy packs use the installed components."""
+"""Creates and updates Pulumi projects that use the installed package."""
 
 import re
 import shutil
@@ -23,7 +23,7 @@ IMAGE = "image"
 
 _DOCKERFILE = "Dockerfile"
 _IGNORED = (".env", ".lab/")
-"""Passwords, and what the lab writes."""
+"""The passwords and the lab's data must stay out of Git."""
 
 
 def init(checkout: Checkout, into: Path, example: str) -> list[Path]:
@@ -36,17 +36,17 @@ def init(checkout: Checkout, into: Path, example: str) -> list[Path]:
 def update(checkout: Checkout, folder: Path) -> list[Path]:
     """Make an existing project require this version of Eco², and return the written files. Raises ``LabError``."""
     if not (folder / "Pulumi.yaml").is_file():
-        raise LabError(f"{folder} has no Pulumi.yaml. Name the project's folder, or leave out --update to create one")
+        raise LabError(f"{folder} has no Pulumi.yaml. Pass the project's folder, or omit --update to create a project")
     if folder.resolve() == checkout.root:
         raise LabError(f"{folder} is a checkout of Eco², which deploys its own code. Update it with Git")
     return _pin(folder, Wheel.of(checkout), aws=True)
 
 
 def create(checkout: Checkout, into: Path, example: str, name: str = "") -> list[Path]:
-    """Write a project, called like its folder unless ``name`` is given, and return its files.
+    """Write a project, named after its folder unless ``name`` is given, and return its files.
 
-    The project has no environment of its own yet: Pulumi runs it with the Python on PATH.
-    Raises ``LabError``, and writes nothing, where one of them exists.
+    The project has no environment of its own yet, so Pulumi runs it with the Python on PATH. If one of the files
+    exists, this writes nothing and raises ``LabError``.
     """
     copies = _copies(checkout.root, checkout.root / EXAMPLES[example])
     project = _project(_read(checkout.root / "Pulumi.yaml"), name or into.resolve().name)
@@ -56,11 +56,11 @@ def create(checkout: Checkout, into: Path, example: str, name: str = "") -> list
         Path("Pulumi.yaml"): _yaml(project),
         Path(PACK): _yaml({**_read(checkout.root / PACK), "runtime": "python"}),
     }
-    # A checkout's own program and policy pack import its folders, which an installed package has below `eco2`.
+    # A checkout's program and policy pack import top-level folders, which the package installs under `eco2`.
     for file in [file for file in copies if file.name == "__main__.py"]:
         texts[file] = re.sub(r"(?m)^from (?=(infra|policies)\b)", "from eco2.", copies.pop(file).read_text("utf-8"))
     if there := sorted(str(file) for file in [*texts, *copies] if (into / file).exists()):
-        raise LabError(f"{into} has {', '.join(there)} already: nothing was written. Choose another folder")
+        raise LabError(f"{into} already has {', '.join(there)}, so nothing was written. Choose another folder")
     for file in [*texts, *copies]:
         (into / file).parent.mkdir(parents=True, exist_ok=True)
     for file, original in copies.items():
@@ -87,7 +87,7 @@ def ensure(checkout: Checkout) -> None:
 
 
 def image_key(folder: Path) -> str:
-    """The full key of the setting ``image``, if the folder has a Dockerfile and its project declares that; or ""."""
+    """Return the full key of the setting ``image``, or "" unless the project declares it and has a Dockerfile."""
     file = folder / "Pulumi.yaml"
     project = read(file) if file.is_file() and (folder / _DOCKERFILE).is_file() else {}
     key = f"{project.get('name')}:{IMAGE}"
@@ -95,7 +95,7 @@ def image_key(folder: Path) -> str:
 
 
 def _pin(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
-    """Git must take the wheel even if a parent folder ignores wheels. Neither Git nor Docker takes the environment."""
+    """Pin the wheel and have Git track it even if a parent folder ignores wheels. Git and Docker ignore the venv."""
     files = requirements.pin(folder, wheel, aws=aws)
     _add_lines(folder / ".gitignore", ".venv/", "!eco2_async-*.whl")
     if (folder / _DOCKERFILE).is_file():
@@ -111,7 +111,7 @@ def _add_lines(file: Path, *lines: str) -> None:
 
 
 def _copies(root: Path, example: Path) -> dict[Path, Path]:
-    """The files that a project gets as they are, by their paths in it."""
+    """Return the files to copy into a project, keyed by their paths in the project."""
     if example == root:
         files = [*root.glob("Pulumi.*.yaml"), *(file for file in root.glob("stacks/*.py") if file.stem != "__init__")]
     else:
@@ -126,7 +126,7 @@ def _copies(root: Path, example: Path) -> dict[Path, Path]:
 
 
 def _project(product: Mapping[str, Any], name: str) -> dict[str, Any]:
-    """Its name and the provider's settings. The defaults of all others come with the components."""
+    """Return Pulumi.yaml with the name and the provider's settings. The components supply all other defaults."""
     return {
         "name": re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or product["name"],
         "runtime": "python",

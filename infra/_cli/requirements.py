@@ -141,7 +141,7 @@ def _virtualenv(folder: Path) -> Path | None:
 
 
 def _requirements(folder: Path) -> Path:
-    """Pulumi looks for the file beside the program, not beside ``Pulumi.yaml``."""
+    """Return the path of requirements.txt. Pulumi looks for it beside the program, not beside ``Pulumi.yaml``."""
     main: Path = folder / read(folder / "Pulumi.yaml").get("main", ".")
     return (main.parent if main.is_file() else main) / _FILE
 

@@ -1,13 +1,14 @@
-"""Gives brokers and databases that are made anew the volumes of those that were lost, and the brokers their Secrets.
+"""Reattaches retained volumes to recreated brokers and databases, and restores the brokers' Secrets.
 
-    python -m infra.restore save FILE     before anything happens: FILE holds secrets
-    python -m infra.restore bind FILE     after the loss, with the namespaces there and nothing running in them
+    python -m infra.restore save FILE     run this in advance; FILE contains secrets
+    python -m infra.restore bind FILE     run this after the loss, while the namespaces exist and are empty
     pulumi up --refresh
 
-Needs kubectl with the cluster's administrator. Volumes outlive their claims where the StorageClass' reclaim policy is
-Retain, as of gp3. The brokers' Secrets do not: on the volumes is the first user's password as it was, and the brokers
-would be told another one. Namespaces that are gone as well are made first, by `pulumi up --target '**::namespace*'`.
-What `pulumi destroy` takes away is no loss: it deletes the queues from the brokers before the brokers.
+You need kubectl and cluster-admin permissions. Volumes outlive their claims if the StorageClass has the reclaim policy
+Retain, as gp3 does. The brokers' Secrets must be saved, because the volumes hold the default user's old password and
+the operator would generate a new one. If the namespaces are gone too, first run `pulumi up --target '**::namespace*'`.
+
+This cannot undo `pulumi destroy`, which deletes the queues before it deletes the brokers.
 """
 
 import argparse
@@ -26,25 +27,25 @@ from .kubectl import Cluster, ClusterError
 from .kubectl import Object as Object
 
 SECRETS = (f"{CLUSTER}-erlang-cookie", f"{CLUSTER}-default-user")
-"""The cluster operator makes them, and keeps those that it finds."""
+"""The cluster operator creates these Secrets only if they do not exist."""
 KEEP_DATA = (RABBITMQ, REDIS, POSTGRES)
 GONE_SECONDS = 120
 
 
 class RestoreError(Exception):
-    """Why nothing was done, or no more than what was told."""
+    """The command stopped. It has made only the changes that it has printed."""
 
 
 def portable(secret: Object) -> Object:
-    """A Secret without what belongs to the cluster that it comes from."""
+    """Returns a Secret without the metadata that is specific to its cluster."""
     metadata = {key: secret["metadata"].get(key) for key in ("name", "namespace", "labels")}
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": secret["type"], "data": secret["data"]}
 
 
 def left_behind(volumes: Iterable[Object], claims: Iterable[Object]) -> list[Object]:
-    """Volumes whose claim was in one of this stack's namespaces, where none has its name now.
+    """Returns the volumes whose claim was in one of this stack's namespaces and no longer exists.
 
-    Their phase would not do: it changes seconds after the claim has gone, and tells nothing of a claim made anew.
+    A volume's phase is unreliable: it changes seconds after the claim is deleted, and ignores a recreated claim.
     """
     there = {(claim["metadata"]["namespace"], claim["metadata"]["name"]) for claim in claims}
     had = [(volume, volume["spec"].get("claimRef", {})) for volume in volumes]
@@ -52,13 +53,13 @@ def left_behind(volumes: Iterable[Object], claims: Iterable[Object]) -> list[Obj
         volume
         for volume, claim in had
         if claim.get("namespace") in KEEP_DATA and (claim["namespace"], claim["name"]) not in there
-        # CloudNativePG would take a claim without its marks for a new one, and start an empty database on it.
+        # CloudNativePG would treat a claim without its metadata as new, and initialise an empty database on it.
         if not claim["name"].startswith(f"{POSTGRES_CLUSTER}-")
     ]
 
 
 def newest(volumes: Iterable[Object]) -> list[Object]:
-    """One volume a claim: an older one was left behind by a stack before."""
+    """Returns the newest volume for each claim. Older volumes belong to earlier stacks."""
     by_claim: dict[tuple[str, str], Object] = {}
     for volume in sorted(volumes, key=lambda one: str(one["metadata"]["creationTimestamp"])):
         claim = volume["spec"]["claimRef"]
@@ -67,7 +68,7 @@ def newest(volumes: Iterable[Object]) -> list[Object]:
 
 
 def claim_of(volume: Object) -> Object:
-    """The claim that had the volume, for the same volume again."""
+    """Returns a claim with the volume's former claim name that binds to the same volume."""
     spec, claim = volume["spec"], volume["spec"]["claimRef"]
     return {
         "apiVersion": "v1",
@@ -86,7 +87,7 @@ def save(file: Path) -> None:
     secrets = json.loads(kubectl("get", "secret", *SECRETS, f"--namespace={RABBITMQ}", "--output=json"))["items"]
     with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as output:
         json.dump({"apiVersion": "v1", "kind": "List", "items": [portable(secret) for secret in secrets]}, output)
-    say(f"{file} has {' and '.join(SECRETS)}: keep it where secrets are kept")
+    say(f"Saved {' and '.join(SECRETS)} to {file}. Store this file securely: it contains secrets.")
 
 
 def bind(file: Path) -> None:
@@ -94,19 +95,19 @@ def bind(file: Path) -> None:
     wait_until_gone()
     volumes = newest(left_behind(found("persistentvolumes"), found("persistentvolumeclaims")))
     if not volumes:
-        raise RestoreError(f"no volume was left behind in {', '.join(KEEP_DATA)}: there is nothing to bind")
+        raise RestoreError(f"found no retained volume from {', '.join(KEEP_DATA)}, so there is nothing to bind")
     create(secrets)
     for volume in volumes:
         claim = claim_of(volume)
-        # A volume remembers its claim by a number that no other one will ever have.
+        # The volume refers to its old claim by UID, which no new claim can match.
         free = json.dumps({"spec": {"claimRef": None}})
         kubectl("patch", "persistentvolume", volume["metadata"]["name"], "--type=merge", f"--patch={free}")
         create(claim)
-        say(f"{claim['metadata']['namespace']}/{claim['metadata']['name']} has {volume['metadata']['name']}")
+        say(f"{claim['metadata']['namespace']}/{claim['metadata']['name']} is bound to {volume['metadata']['name']}")
 
 
 def wait_until_gone() -> None:
-    """Kubernetes deletes what a lost cluster owned in the background: its Secrets may outlast its volumes' claims."""
+    """Waits for garbage collection, because a deleted RabbitmqCluster's Secrets may outlast its claims."""
     try:
         kubectl(
             "wait",
@@ -117,7 +118,7 @@ def wait_until_gone() -> None:
             f"--timeout={GONE_SECONDS}s",
         )
     except RestoreError as error:
-        raise RestoreError(f"brokers are there, with Secrets and claims that stay as they are: {error}") from error
+        raise RestoreError(f"the brokers' Secrets or claims still exist, so nothing was changed: {error}") from error
 
 
 def found(kind: str) -> list[Object]:
@@ -126,7 +127,7 @@ def found(kind: str) -> list[Object]:
 
 
 def create(manifest: Object) -> None:
-    """Refused where it is there already: a running stack keeps what it has."""
+    """Creates an object. It fails if the object exists, which protects a running stack."""
     kubectl("create", "--filename=-", stdin=json.dumps(manifest))
 
 

@@ -1,4 +1,4 @@
-"""A stack as its files and its state describe it. Reading it needs no passphrase, and shows no secret."""
+"""Reads a stack from its files and its state. This needs no passphrase and reveals no secret."""
 
 import json
 import os
@@ -20,34 +20,34 @@ from .subprocesses import ProgramError, call
 
 _ENCRYPTED = {"secure": ""}
 _SECRET_MARK = "4dabf18193072939515e22adb298388d"
-"""The key by which Pulumi's state marks a value as special, such as a secret."""
+"""The key with which Pulumi's state marks a special value, such as a secret."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Stack:
-    """Methods take a key with or without its namespace; without one, it is Eco²'s."""
+    """A Pulumi stack. Its methods take keys with or without a namespace, which defaults to ``eco2``."""
 
     name: str
     folder: Path
-    """Of Pulumi.yaml."""
+    """The folder that contains Pulumi.yaml."""
     file: Path
     config: Mapping[str, Any] = field(default_factory=dict)
-    """What the stack has chosen, by full key."""
+    """The values that the stack sets, by full key."""
     declared: Mapping[str, Any] = field(default_factory=dict)
-    """The values that the project's Pulumi.yaml gives, by full key."""
+    """The values in the project's Pulumi.yaml, by full key."""
     exists: bool = False
-    """Pulumi's backend knows it."""
+    """Whether the stack exists in Pulumi's backend."""
     resources: tuple[Mapping[str, Any], ...] = ()
-    """As in `pulumi stack export`."""
+    """The resources, in the format of `pulumi stack export`."""
     is_eco2: bool = True
-    """Its program is Eco²'s own, and not another one that uses the library."""
+    """Whether the program is Eco²'s own, as opposed to another program that uses the library."""
     image_key: str = ""
     """Full key of the setting ``image`` of a project that has a Dockerfile."""
     architectures: frozenset[str] = frozenset()
     """Processor architectures that the user has named for nodes that do not exist yet."""
 
     def get(self, key: str) -> str:
-        """The chosen value or else the default, as Pulumi gives it to the program. A secret reads as ""."""
+        """Returns the stack's value or the default, as Pulumi passes it to the program. A secret reads as ""."""
         key = full_key(key)
         default = defaults().get(key.removeprefix("eco2:"), "")
         return "" if self.is_secret(key) else as_text(self.config.get(key, self.declared.get(key, default)))
@@ -65,48 +65,48 @@ class Stack:
         return full_key(key) in self.config
 
     def is_secret(self, key: str) -> bool:
-        """Whether it is set, and encrypted."""
+        """Returns whether the key is set and encrypted."""
         value = self.config.get(full_key(key))
         return isinstance(value, Mapping) and "secure" in value
 
     def has(self, key: str) -> bool:
-        """Whether it has a value that is not empty, secret or not."""
+        """Returns whether the key has a secret or non-empty value."""
         return self.is_secret(key) or bool(self.get(key))
 
     def with_settings(self, values: Mapping[str, str], secrets: Iterable[str] = ()) -> "Stack":
-        """The stack as it would be. Nothing is written."""
+        """Returns a copy of the stack with these settings. Nothing is written."""
         more = {**values, **dict.fromkeys(secrets, _ENCRYPTED)}
         return replace(self, config={**self.config, **{full_key(key): value for key, value in more.items()}})
 
     def names(self, name: str) -> bool:
-        """Whether the code of the program has this name, such as that of a component."""
+        """Returns whether the program's code uses this name, for example a component's."""
         return names(self.folder, name)
 
     @property
     def is_deployed(self) -> bool:
-        """It has objects in a cluster, also after an update that has failed half way."""
+        """Whether the stack has objects in a cluster, even from a partly failed update."""
         return any(one["type"].startswith("kubernetes:") and one.get("custom") for one in self.resources)
 
     @property
     def outputs(self) -> dict[str, Any]:
-        """Those that are no secrets."""
+        """The stack's outputs, without secrets."""
         root = next((one for one in self.resources if one["type"] == "pulumi:pulumi:Stack"), {})
         found = root.get("outputs") or {}
         return {key: value for key, value in found.items() if not (isinstance(value, dict) and _SECRET_MARK in value)}
 
     def objects(self, kind: str) -> list[str]:
-        """The stack's Kubernetes objects of a kind, each as NAMESPACE/NAME or NAME."""
+        """Returns the stack's Kubernetes objects of a kind, each as NAMESPACE/NAME or NAME."""
         of_kind = (one for one in self.resources if one["type"].startswith("kubernetes:") and "id" in one)
         return [one["id"] for one in of_kind if one["type"].endswith(f":{kind}")]
 
     def pulumi(self, *arguments: str, stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
-        """What a command of Pulumi prints for this stack. Raises ``ProgramError``."""
+        """Runs a Pulumi command for this stack and returns its output. Raises ``ProgramError``."""
         quiet = {"PULUMI_SKIP_UPDATE_CHECK": "true", **(environment or {})}
         words = (*arguments, "--stack", self.name, "--non-interactive", "--color=never")
         return call("pulumi", *words, folder=self.folder, stdin=stdin, environment=quiet)
 
     def cluster(self) -> Cluster:
-        """The one that Pulumi's provider would use."""
+        """Returns the cluster that Pulumi's Kubernetes provider would use."""
         context, kubeconfig = (self._revealed(f"kubernetes:{key}") for key in ("context", "kubeconfig"))
         return Cluster(context, kubeconfig, self.folder)
 
@@ -117,7 +117,7 @@ class Stack:
 
 
 _LIBRARY_DEFAULTS = ("eco2:storageClass", "eco2:rabbitmqNodeDomain", "eco2:prometheusNamespace")
-"""Empty in the library's ``Cluster``, unlike in Eco²'s Pulumi.yaml."""
+"""These settings default to "" in the library's ``Cluster``, unlike in Eco²'s Pulumi.yaml."""
 
 
 def as_text(value: object) -> str:
@@ -127,10 +127,12 @@ def as_text(value: object) -> str:
 
 
 def load(folder: Path, name: str, file: Path | None = None) -> Stack:
-    """The stack of the project in or above a folder. ``file`` takes the place of its own. Raises ``LabError``."""
+    """Loads a stack of the project in or above a folder. ``file`` overrides its stack file. Raises ``LabError``."""
     root = next((one for one in (folder, *folder.parents) if (one / "Pulumi.yaml").is_file()), None)
     if root is None:
-        raise LabError(f"{folder} has no Pulumi.yaml. Go to the project's folder, or write a project with `eco2 init`.")
+        raise LabError(
+            f"{folder} has no Pulumi.yaml. Go to the project's folder, or create a project with `eco2 init`."
+        )
     project = read(root / "Pulumi.yaml")
     own = root / project.get("stackConfigDir", ".") / f"Pulumi.{name.rpartition('/')[2]}.yaml"
     file = Path(os.path.abspath(file or own))
@@ -177,7 +179,7 @@ def _with_state(stack: Stack) -> Stack:
 
 
 def _with_environments(stack: Stack) -> Stack:
-    """What the stack's environments of Pulumi ESC set counts as chosen."""
+    """Adds the values from the stack's Pulumi ESC environments, as if the stack had set them."""
     listed = json.loads(stack.pulumi("config", "--json", "--open", f"--config-file={stack.file}"))
     values = {key: _ENCRYPTED if one["secret"] else one.get("value", "") for key, one in listed.items()}
     inherited = {key: value for key, value in values.items() if key not in stack.declared or value != stack.get(key)}

@@ -1,4 +1,4 @@
-"""Reads Pulumi's stack files, and names the secrets in them."""
+"""Reads Pulumi's stack files, and defines the keys of their secrets."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -17,19 +17,19 @@ BACKUP_SECRETS = ("backupAccessKeyId", "backupSecretAccessKey")
 """Keys of the secrets that a stack has only with ``backupUrl``."""
 
 RECEIVERS = {"webhook": "alertWebhookUrl", "slack": "alertSlackUrl"}
-"""Keys of the secrets that say where alerts go, by the kind of receiver."""
+"""Keys of the secret URLs of alert receivers, by the kind of receiver."""
 
 WEBHOOK_SECRET = "webhookSecret"
-"""A stack that sets it has webhooks."""
+"""Setting this secret enables webhooks."""
 
 CLUSTER, TOPOLOGY = "clusterOperatorManifest", "topologyOperatorManifest"
 PROMETHEUS, POSTGRES = "prometheusOperatorManifest", "postgresOperatorManifest"
 
 
 def read(file: Path) -> dict[str, Any]:
-    """A stack file's content, whichever encoding and line ends it was saved with.
+    """Returns a stack file's content. It accepts UTF-8 and UTF-16, with any line endings.
 
-    Raises ``LabError`` with the line and the cause where it is no stack file.
+    Raises ``LabError`` with the line and the cause if the file is invalid.
     """
     typed = file.read_bytes()
     try:
@@ -41,7 +41,9 @@ def read(file: Path) -> dict[str, Any]:
         line = typed.count(b"\n", 0, error.position) + 1
         raise LabError(f"{file}, line {line}: this is not UTF-8; save the file in that encoding") from None
     if not isinstance(content, dict) or not isinstance(content.get("config") or {}, dict):
-        raise LabError(f"{file} has no settings: they are lines such as `  {NAMESPACE}:apiReplicas: 2` below `config:`")
+        raise LabError(
+            f"{file} is not a valid stack file. Put settings below `config:`, as in `  {NAMESPACE}:apiReplicas: 2`"
+        )
     return content
 
 
@@ -59,6 +61,6 @@ def manifests_read(value: Callable[[str], object]) -> list[str]:
 
 
 def manifests_to_pin(config: Mapping[str, object]) -> list[str]:
-    """Adds CloudNativePG if the file names its manifest or checksum, which is how a program of the library asks."""
+    """Returns the manifests to pin. A library program opts in to CloudNativePG by setting its manifest or checksum."""
     is_named = any(f"{NAMESPACE}:{POSTGRES}{end}" in config for end in ("", "Sha256"))
     return list(dict.fromkeys([*manifests_read(lambda key: config.get(f"{NAMESPACE}:{key}")), *[POSTGRES] * is_named]))

@@ -22,7 +22,7 @@ class ProgramError(LabError):
     def __init__(self, message: str, errors: str = "", output: str = "") -> None:
         super().__init__(message)
         self.errors, self.output = errors, output
-        """All that it has printed on stderr, and on stdout."""
+        """The program's complete stderr and stdout."""
 
 
 def call(
@@ -33,7 +33,7 @@ def call(
     environment: Mapping[str, str] | None = None,
     seconds: float = 120,
 ) -> str:
-    """What the program prints on stdout. It keeps the terminal, so Ctrl-C ends it too. Raises ``ProgramError``."""
+    """Runs a program and returns its stdout. Ctrl-C also interrupts the program. Raises ``ProgramError``."""
     path = _path_of(program)
     try:
         words = [path, *arguments]
@@ -68,7 +68,7 @@ def _path_of(program: str) -> str:
 
 
 def _reason(errors: str) -> str:
-    """From the last line that begins with "error", or else the last line. Those before are retries and warnings."""
+    """Returns stderr from the last line that begins with "error", or else the last line. This skips retry messages."""
     lines = [line.strip() for line in errors.splitlines() if line.strip()]
     start = max((number for number, line in enumerate(lines) if line.lower().startswith("error")), default=-1)
     return printable(" ".join(lines[start:]).removeprefix("error: "))[:_LONGEST_REASON]

@@ -218,7 +218,7 @@ def test_setup_does_not_take_the_stacks_own_operators_for_the_clusters(user: New
 
 @pytest.mark.usefixtures("deployed", "stand_in")
 def test_doctor_finds_nothing_wrong_and_sends_a_scan(user: Newcomer) -> None:
-    assert "was answered" in user.typed("eco2 doctor --stack dev").stdout
+    assert "reward decision completed" in user.typed("eco2 doctor --stack dev").stdout
 
 
 @pytest.mark.usefixtures("deployed")

@@ -1,8 +1,8 @@
 name: Set up
-description: The Python packages that previews and updates need, where the program and the policies look for them
+description: Installs the Python environment that the Pulumi program and the policies use
 outputs:
   pulumi-version:
-    description: The version of Pulumi's Python package, which its command line must have too
+    description: The version of Pulumi's Python SDK. Install the same version of the CLI.
     value: ${{ steps.versions.outputs.pulumi }}
 runs:
   using: composite

@@ -1,4 +1,4 @@
-"""Measure how many labelled photos the running API gets right."""
+"""Measure how many labelled photos the running API classifies correctly."""
 
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
@@ -9,9 +9,14 @@ EXAMPLE = "photos"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    about = "contains a folder of photos per category, such as 금속류, or a labels.csv with columns file and accepted"
+    about = (
+        "a folder that has one subfolder of photos per category, such as 금속류, or a labels.csv with the columns file "
+        "and accepted"
+    )
     parser.add_argument("photos", type=Path, metavar="FOLDER", help=about)
-    parser.add_argument("--url", help="the API's address (default: that of `run`); set TOKEN to send an access token")
+    parser.add_argument(
+        "--url", help="the API's address (default: the API that `run` started); set TOKEN to send an access token"
+    )
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:

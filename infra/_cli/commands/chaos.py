@@ -12,7 +12,12 @@ EXAMPLE = "--only redis-kill --short"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("--only", default="", metavar="FAULT,...", help="default: all; an unknown name lists them")
+    parser.add_argument(
+        "--only",
+        default="",
+        metavar="FAULT,...",
+        help="the faults to inject (default: all); pass an unknown name to list them",
+    )
     parser.add_argument("--rate", type=float, default=2.0, help="scans per second, at most 50 (default: 2)")
     parser.add_argument("--short", action="store_true", help="shorten the faults, as the tests do")
     # Earlier releases took the options after `--`.

@@ -8,7 +8,7 @@ EXAMPLE = "logs --follow"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("words", nargs=REMAINDER, metavar="ARGUMENT", help="the arguments of `docker compose`")
+    parser.add_argument("words", nargs=REMAINDER, metavar="ARGUMENT", help="the arguments to pass to `docker compose`")
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:

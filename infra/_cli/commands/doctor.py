@@ -1,6 +1,6 @@
 """Check a stack and its cluster, and report how to fix problems.
 
-If the stack is deployed, doctor also sends a scan. The exit code is 0 only if no check fails.
+If the stack is deployed, doctor also sends a test scan. The exit code is 0 only if no check fails.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -15,8 +15,8 @@ EXAMPLE = "--stack dev"
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("--stack", default="dev", type=stack_name, metavar="NAME", help="the stack (default: dev)")
-    add("--no-scan", action="store_true", help="do not send a scan, which costs two calls of the model")
+    add("--stack", default="dev", type=stack_name, metavar="NAME", help="the stack to check (default: dev)")
+    add("--no-scan", action="store_true", help="skip the test scan, which makes two model calls")
     add("--photo", type=Path, metavar="FILE", help="scan this photo instead of the sample")
     add("--url", help="the API's address (default: a kubectl port-forward); set TOKEN to send an access token")
     add("--config-file", type=Path, metavar="FILE", help="read this file instead of Pulumi.<stack>.yaml")

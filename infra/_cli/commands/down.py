@@ -1,4 +1,4 @@
-"""Remove the lab, whichever folder has started it."""
+"""Remove the lab and its data, even if another folder started it."""
 
 from argparse import Namespace
 

@@ -1,6 +1,6 @@
-"""Print the variables for the lab's kubectl and pulumi.
+"""Print the variables that point kubectl and pulumi at the lab.
 
-Load them into a shell with: eval "$(eco2 env)"
+Load them into a shell with `eval "$(eco2 env)"`.
 """
 
 from argparse import Namespace

@@ -11,14 +11,17 @@ EXAMPLE = "shop --example celery"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("folder", nargs="?", type=Path, default=Path(), help="where to create it (default: here)")
+    parser.add_argument(
+        "folder", nargs="?", type=Path, default=Path(), help="the project's folder (default: the current folder)"
+    )
     about = (
-        "stack: Eco²'s own stack (the default); celery: a Celery application; django: a Django project with Celery "
+        "the template. stack: Eco²'s own stack (the default); celery: a Celery application; django: a Django project "
+        "with Celery "
         "and PostgreSQL; queues: a service with two queues"
     )
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--example", choices=EXAMPLES, default="stack", help=about)
-    choice.add_argument("--update", action="store_true", help="make an existing project require this version of Eco²")
+    choice.add_argument("--update", action="store_true", help="update an existing project to this version of Eco²")
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:
@@ -34,6 +37,6 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
     # Not on stdout, which scripts read as the list of files.
     sys.stderr.write(
         f"\nNext{there}:\n"
-        "  eco2 setup --stack dev && pulumi up     on the cluster of the current kube context\n"
-        "  eco2 up                                 in a Kubernetes on this machine\n"
+        "  eco2 setup --stack dev && pulumi up     deploy to the cluster of the current kube context\n"
+        "  eco2 up                                 deploy to the lab, a Kubernetes cluster on this machine\n"
     )

@@ -1,4 +1,4 @@
-"""Kill or start a node, or cut or heal its network."""
+"""Kill or start a lab node, or cut or restore its network."""
 
 from argparse import ArgumentParser, Namespace
 
@@ -8,7 +8,11 @@ EXAMPLE = "kill data-1"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("fault", choices=("kill", "start", "cut", "heal"), help="what to do with the node")
+    parser.add_argument(
+        "fault",
+        choices=("kill", "start", "cut", "heal"),
+        help="kill or start the node; cut disconnects it, and heal reconnects it",
+    )
     parser.add_argument("name", help="the node's name, as `kubectl get nodes` shows it")
 
 

@@ -1,4 +1,7 @@
-"""Show the resources that a stack would create, without a cluster."""
+"""Show the resources that a stack would create, without a cluster.
+
+The preview starts from an empty state with placeholder secrets, and checks the policies. It needs no account.
+"""
 
 from argparse import Namespace
 

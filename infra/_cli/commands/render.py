@@ -1,4 +1,8 @@
-"""Write a stack's Kubernetes objects as YAML, without a cluster."""
+"""Write a stack's Kubernetes objects as YAML, without a cluster.
+
+The output contains no secrets, and includes scripts that create the Secrets and apply the files in order. A later run
+deletes the generated files that are no longer needed, and keeps your own files.
+"""
 
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
@@ -13,7 +17,11 @@ EXAMPLE = "--out objects"
 def add_arguments(parser: ArgumentParser) -> None:
     add_stack_options(parser)
     parser.add_argument(
-        "--out", required=True, type=Path, metavar="DIR", help="a new or empty folder, or a past output"
+        "--out",
+        required=True,
+        type=Path,
+        metavar="DIR",
+        help="the output folder: new, empty, or written by an earlier render",
     )
     parser.add_argument("--stack-file", type=Path, metavar="FILE", help="read this file instead of Pulumi.<stack>.yaml")
 

@@ -1,4 +1,4 @@
-"""Write the app image's bill of materials, as CycloneDX."""
+"""Write the app image's software bill of materials (CycloneDX)."""
 
 from argparse import ArgumentParser, Namespace
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Show what runs in the lab.
+"""Show the status of the lab.
 
 The exit code is 0 only if this folder's lab is completely up.
 """

@@ -8,7 +8,9 @@ EXAMPLE = "--data delete"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("--data", choices=("keep", "delete"), default="keep", help="their stored data (default: keep)")
+    parser.add_argument(
+        "--data", choices=("keep", "delete"), default="keep", help="keep or delete the stored data (default: keep)"
+    )
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:

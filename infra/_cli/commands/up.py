@@ -1,4 +1,13 @@
-"""Start or update the lab, and deploy the stack."""
+"""Start or update the lab, and deploy the stack.
+
+A folder with a Pulumi.yaml deploys its own program. Any other folder deploys Eco². The command builds the images and
+add-ons that the program needs, such as CloudNativePG, Prometheus, KEDA and metrics-server. It ends by printing the
+stack's output `try_it`, if there is one.
+
+If the folder has a Dockerfile and Pulumi.yaml declares the setting `image`, the command builds that image and sets the
+setting. The build respects .dockerignore and never copies .lab. Its base image must be python:3.13-slim, for which the
+lab substitutes Debian's Python 3.13. Pods are replaced only if the image has changed.
+"""
 
 from argparse import ArgumentParser, Namespace
 

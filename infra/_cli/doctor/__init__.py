@@ -1,1 +1,1 @@
-"""``eco2 doctor``: what it finds out about a deployed stack, beyond the checks that it shares with setup."""
+"""The checks of a deployed stack that ``eco2 doctor`` runs in addition to those it shares with setup."""

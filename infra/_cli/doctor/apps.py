@@ -1,4 +1,4 @@
-"""The migration, the web process and the routes of each Celery app in a stack."""
+"""Checks the migration, the web process and the routes of each Celery app in a stack."""
 
 from collections.abc import Iterator
 from http import HTTPStatus
@@ -45,7 +45,7 @@ def _migration(stack: Stack, job: Object) -> Finding:
 
 
 def _has_ready_pod(snapshot: Snapshot, service: Object) -> bool:
-    """Without one, the check of the pods has reported the cause."""
+    """Returns whether the Service has a ready pod. If it has none, the pod check has already reported why."""
     wanted = service["spec"]["selector"].items()
     own = (pod for pod in snapshot.of("Pod") if namespace_of(pod) == namespace_of(service))
     return any(is_ready(pod) and wanted <= labels_of(pod).items() for pod in own)
@@ -92,7 +92,7 @@ def _ingress(cluster: Cluster, snapshot: Snapshot, ingress: Object) -> Finding:
 
 
 def _lacks_secret(cluster: Cluster, namespace: str, name: str) -> bool:
-    """False if the user may not read Secrets."""
+    """Returns whether the Secret is missing, or False if the user may not read Secrets."""
     try:
         return not cluster.run("get", "secret", name, f"--namespace={namespace}", "--ignore-not-found", "--output=name")
     except ClusterError:
@@ -109,5 +109,7 @@ def _http_route(snapshot: Snapshot, route: Object) -> Finding:
         return failed("route", f"{called} is refused by its Gateway: {why}", command=describe(route))
     if not conditions:
         state = failed if snapshot.age(route) > _ADDRESS_SECONDS else warning
-        return state("route", f"No Gateway has accepted {path_of(route)}. Check its name.", command=describe(route))
+        return state(
+            "route", f"No Gateway has accepted {path_of(route)}. Check the Gateway's name.", command=describe(route)
+        )
     return ok("route", f"{called} is accepted by its Gateway.")

@@ -1,4 +1,4 @@
-"""What stands in the way of messages: topology objects that are not ready, alarms, and queues that nobody consumes."""
+"""Checks the brokers for unready topology objects, resource alarms, and queues without consumers."""
 
 import json
 import re
@@ -13,10 +13,10 @@ from .remedies import describe, quoted, update
 from .snapshot import PATIENCE_SECONDS, TOPOLOGY, Snapshot, condition, is_ready, listed, path_of
 
 CONSUMES = "eco2.dev/consumes"
-"""The annotation by which a Deployment names its queues."""
+"""The annotation that lists the queues a Deployment consumes."""
 
 _DEAD, _ARCHIVED = "dlq.", "archive."
-"""How the names of the queues begin that are only read on demand."""
+"""Name prefixes of the queues that have no permanent consumer."""
 _ALARM = re.compile(r"(?P<resource>Memory|Free disk space) alarm on node rabbit@(?P<pod>[^.\s]+)")
 
 
@@ -26,10 +26,10 @@ class Brokers:
     cluster: Cluster
     snapshot: Snapshot
     excused: Collection[str]
-    """The workloads, as NAMESPACE/NAME, of which other findings say why they do not work."""
+    """The workloads, as NAMESPACE/NAME, whose failure another finding already explains."""
 
     def findings(self) -> Iterator[Finding]:
-        """Of each broker that the stack has, or has a vhost on."""
+        """Checks each broker that the stack owns or has a vhost on."""
         own = {path_of(one): one for one in self.snapshot.of("RabbitmqCluster")}
         for broker in sorted({*own, *map(_broker_of, self.snapshot.of("Vhost"))}):
             try:
@@ -58,7 +58,7 @@ class Brokers:
 
     def _away(self, broker: str, own: Object | None, pods: str) -> Finding:
         if own is None:
-            return failed("broker", f"{broker} does not work: {pods} Check its name, or ask its owner.")
+            return failed("broker", f"{broker} is unavailable: {pods} Check the broker's name, or contact its owner.")
         reconciled = condition(own, "ReconcileSuccess")
         why = quoted(reconciled.get("message", "")) if reconciled.get("status") == "False" else pods
         state = failed if self.snapshot.age(own) > PATIENCE_SECONDS else warning
@@ -78,18 +78,18 @@ class Brokers:
                 size = "eco2:rabbitmqStorage" if self.stack.is_eco2 else "its storage"
             yield failed(
                 "broker",
-                f"A {kind} alarm on {listed(pods)} blocks all publishers. Empty long queues, or raise {size}.",
+                f"A {kind} alarm on {listed(pods)} blocks all publishers. Drain the long queues, or raise {size}.",
                 command=f"kubectl -n {namespace_of(pod)} exec {pods[0]} -c rabbitmq -- {look}",
             )
 
     def _topology(self, objects: list[Object]) -> Iterator[Finding]:
-        """One line, about the object that most of the others may wait for."""
+        """Yields one finding, about the unready object that the others most likely depend on."""
         unready = [one for one in objects if not is_ready(one)]
         overdue = [one for one in unready if self.snapshot.age(one) > PATIENCE_SECONDS]
         if overdue:
             first = min(overdue, key=lambda one: list(TOPOLOGY).index(one["kind"]))
-            why = condition(first, "Ready").get("message") or "the topology operator has not reported on it"
-            others = f" Nor are {len(unready) - 1} more." if len(unready) > 1 else ""
+            why = condition(first, "Ready").get("message") or "the topology operator has not reported a status"
+            others = f" Other unready objects: {len(unready) - 1}." if len(unready) > 1 else ""
             text = f"{first['kind']} {path_of(first)} is not ready: {quoted(why)}{others}"
             yield failed("topology", text, command=describe(first))
         elif unready:
@@ -118,7 +118,7 @@ class Brokers:
             yield warning("queues", text, command=command if not app or self.stack.names("CeleryApp") else "")
 
     def _consumers(self, broker: str, vhost: str) -> dict[str, list[Object]]:
-        """The Deployments of each work queue. A Deployment's Permission has its name, and tells its vhost."""
+        """Returns the Deployments of each work queue. The Permission with a Deployment's name identifies its vhost."""
         found = defaultdict(list)
         for deployment in self.snapshot.of("Deployment"):
             rights = self.snapshot.find("Permission", path_of(deployment))
@@ -133,7 +133,9 @@ class Brokers:
 
     def _unconsumed(self, names: list[str], deployment: Object, queues: Mapping[str, Object]) -> Finding:
         if lost := [name for name in names if name not in queues]:
-            text = f"The broker lacks {listed(lost)}. The topology operator declares queues again when it restarts."
+            text = (
+                f"The broker lacks {listed(lost)}. Restart the topology operator, which then declares the queues again."
+            )
             return failed("queues", text)
         text = f"There is no consumer of {listed(names)}"
         text += f" (waiting messages: {sum(_count(queues[name], 'messages') for name in names)})"
@@ -141,16 +143,16 @@ class Brokers:
             text += f", because {path_of(deployment)} is scaled to zero."
             return failed("queues", text, command=update(self.stack, refresh=True))
         logs = f"kubectl -n {namespace_of(deployment)} logs deploy/{name_of(deployment)} --tail=100"
-        return failed("queues", f"{text}. The log of {path_of(deployment)} may say why.", command=logs)
+        return failed("queues", f"{text}. Check the log of {path_of(deployment)}.", command=logs)
 
     def _ask(self, pod: Object, *command: str) -> str:
-        """By the broker's own tools, which need no password."""
+        """Runs one of RabbitMQ's CLI tools in the broker's pod, where it needs no password."""
         where = (f"--namespace={namespace_of(pod)}", name_of(pod), "--container=rabbitmq")
         return self.cluster.run("exec", *where, "--", *command, "--quiet", "--timeout=30", "--formatter=json")
 
 
 def is_meant_to_rest(stack: Stack, snapshot: Snapshot, workload: Object) -> bool:
-    """Whether it has no pods because KEDA or the program wants none."""
+    """Returns whether KEDA or the program has deliberately scaled the workload to zero."""
     scaler = snapshot.find("ScaledObject", path_of(workload))
     states = (one for one in stack.resources if one.get("id") == path_of(workload))
     is_declared = any(one.get("inputs", {}).get("spec", {}).get("replicas") == 0 for one in states)
@@ -168,5 +170,5 @@ def _is_broker(pod: Object, name: str) -> bool:
 
 
 def _count(queue: Object, what: str) -> int:
-    """A queue without a leader has "" for its numbers."""
+    """Returns a queue's counter. RabbitMQ reports "" for a queue without a leader."""
     return int(queue.get(what) or 0)

@@ -1,4 +1,4 @@
-"""Says what stands in the way of a stack, and how to mend it."""
+"""Runs doctor's checks and prints their findings."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -23,7 +23,7 @@ def doctor(
     url: str | None = None,
     config_file: Path | None = None,
 ) -> int:
-    """Prints each finding as soon as it is known. The exit code is 1 if one has failed. Raises ``LabError``."""
+    """Prints each finding as soon as it is known. Returns 1 if a check has failed. Raises ``LabError``."""
     stack = load(folder, stack_name, config_file)
     order = trial.order(photo, url) if scan and stack.is_eco2 else None
     states = []
@@ -40,12 +40,12 @@ def examine(stack: Stack, cluster: Cluster, order: trial.Order | None) -> Iterat
     if deployed.has_failed([one for one in shared if one.subject == CONTEXT]):
         return
     if not stack.is_deployed:
-        yield warning("stack", "It has not been deployed.", command=update(stack))
+        yield warning("stack", "The stack has not been deployed.", command=update(stack))
         return
     try:
         objects = snapshot.take(stack, cluster)
     except ClusterError as error:
-        yield failed("stack", f"Its objects cannot be read. {error}")
+        yield failed("stack", f"The stack's objects cannot be read. {error}")
         return
     obstacles = deployed.obstacles(stack, cluster, objects)
     balancers = list(deployed.load_balancers(objects))
@@ -53,9 +53,9 @@ def examine(stack: Stack, cluster: Cluster, order: trial.Order | None) -> Iterat
     yield from apps.findings(stack, cluster, objects)
     if deployed.has_failed(obstacles):
         if order:
-            yield warning(trial.SUBJECT, "None was sent. Mend what has failed first.")
+            yield warning(trial.SUBJECT, "No scan was sent. Fix the failed checks first.")
     elif stack.is_eco2 and not stack.outputs and not deployed.has_failed(balancers):
-        text = "Its first update has not ended. Wait for it, or start it again if it has failed."
+        text = "The stack's first update has not finished. Wait for it, or run it again if it has failed."
         yield failed("stack", text, command=update(stack))
     elif order:
         yield _scan(trial.Trial(stack, cluster, order))
@@ -64,5 +64,5 @@ def examine(stack: Stack, cluster: Cluster, order: trial.Order | None) -> Iterat
 def _scan(one: trial.Trial) -> Finding:
     if hindrance := one.hindrance():
         return hindrance
-    say(f"Sending a scan, which costs two calls of the model, and following it for up to {one.seconds:g} s ...")
+    say(f"Sending a test scan (two model calls), and waiting up to {one.seconds:g} s for its result ...")
     return one.run()

@@ -1,4 +1,4 @@
-"""What stands in the way of a deployed stack: the causes, without what follows from them."""
+"""Finds the root causes of a deployed stack's problems, and omits their consequences."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -12,12 +12,12 @@ from .remedies import describe, quoted, update
 from .snapshot import PATIENCE_SECONDS, Snapshot, condition, is_ready, listed, path_of
 
 _START_SECONDS = 120
-"""So long a pod may take to become ready."""
+"""How long a pod may take to become ready."""
 _BALANCER_SECONDS = 180
 
 
 def obstacles(stack: Stack, cluster: Cluster, snapshot: Snapshot) -> list[Finding]:
-    """From the bottom up: volumes, pods, brokers. A pod that is merely not ready counts if nothing explains it."""
+    """Checks volumes, then pods, then brokers. An unready pod is reported only if nothing else explains it."""
     examiner = pods.Examiner(stack, cluster, snapshot)
     waiting = pods.waiting(snapshot)
     pending = _pending_claims(snapshot, waiting)
@@ -52,7 +52,7 @@ def load_balancers(snapshot: Snapshot) -> Iterator[Finding]:
             yield ok("load balancer", f"{path_of(service)} has the address {address}.")
             continue
         refusals = snapshot.events(service, "SyncLoadBalancerFailed", "FailedBuildModel", "FailedDeployModel")
-        why = quoted(refusals[0]) if refusals else "the cluster may have no controller for load balancers."
+        why = quoted(refusals[0]) if refusals else "the cluster may have no load balancer controller."
         other = " Without one, set eco2:apiServiceType to ClusterIP." if name_of(service) == "scan-api" else ""
         state = failed if refusals or snapshot.age(service) > _BALANCER_SECONDS else warning
         text = f"{path_of(service)} has no address: {why}{'' if refusals else other}"
@@ -69,7 +69,7 @@ def _claims_of(pod: Object) -> set[str]:
 
 
 def _pending_claims(snapshot: Snapshot, waiting: list[Object]) -> list[Object]:
-    """Those that hold up a pod. A claim that waits for its pod to get a node is no cause."""
+    """Returns the unbound claims that block a pod, except those that only wait for the pod to be scheduled."""
     needed = {claim for pod in waiting for claim in _claims_of(pod)}
     no_node = {
         claim
@@ -83,7 +83,7 @@ def _pending_claims(snapshot: Snapshot, waiting: list[Object]) -> list[Object]:
 
 
 def _volumes(snapshot: Snapshot, pending: list[Object]) -> Iterator[Finding]:
-    """One line for each StorageClass."""
+    """Yields one finding for each StorageClass."""
     by_class = defaultdict(list)
     for claim in pending:
         by_class[claim["spec"].get("storageClassName", "")].append(claim)
@@ -94,18 +94,18 @@ def _volumes(snapshot: Snapshot, pending: list[Object]) -> Iterator[Finding]:
         if refusals:
             why = quoted(refusals[0])
         elif provisioner:
-            why = f"the provisioner {provisioner} has not made it."
+            why = f"the provisioner {provisioner} has not created it."
         else:
-            why = "no volume fits it."
+            why = "no volume matches the claim."
         state = failed if refusals or snapshot.age(oldest) > PATIENCE_SECONDS else warning
-        remedy = f"Mend or create the StorageClass {storage_class}." if storage_class else "It has no StorageClass."
+        remedy = f"Fix or create the StorageClass {storage_class}." if storage_class else "It has no StorageClass."
         text = f"{listed(map(path_of, claims))}: The volume is pending: {why} {remedy}"
-        text += " Another eco2:storageClass holds only for claims that are made anew."
+        text += " Changing eco2:storageClass affects only new claims."
         yield state("volumes", text, command=describe(oldest))
 
 
 def _stopped_workloads(stack: Stack, snapshot: Snapshot, with_waiting_pods: set[str]) -> dict[str, Finding]:
-    """Those that lack pods, by NAMESPACE/NAME."""
+    """Returns a finding for each workload that lacks pods, keyed by NAMESPACE/NAME."""
     again = update(stack, refresh=True)
     workloads = snapshot.of("Deployment", "StatefulSet", "Job")
     gone = {*stack.objects("Deployment"), *stack.objects("StatefulSet")} - set(map(path_of, workloads))
@@ -113,7 +113,7 @@ def _stopped_workloads(stack: Stack, snapshot: Snapshot, with_waiting_pods: set[
     for one in workloads:
         path, ended = path_of(one), condition(one, "Failed")
         if refusal := _refusal(snapshot, one):
-            found[path] = failed("workloads", f"{path} may not make pods: {quoted(refusal)}", command=describe(one))
+            found[path] = failed("workloads", f"{path} cannot create pods: {quoted(refusal)}", command=describe(one))
         elif ended.get("status") == "True" and path not in with_waiting_pods:
             text = f"The job {path} has failed: {quoted(ended.get('message', ''))} An update runs it again."
             found[path] = failed("workloads", text, command=update(stack))
@@ -123,12 +123,12 @@ def _stopped_workloads(stack: Stack, snapshot: Snapshot, with_waiting_pods: set[
 
 
 def _consumes(workload: Object) -> bool:
-    """Then its queues are named with it."""
+    """Returns whether the workload consumes queues. If so, the queue check reports it."""
     return CONSUMES in workload["metadata"].get("annotations", {})
 
 
 def _refusal(snapshot: Snapshot, workload: Object) -> str:
-    """Why the API server does not admit its pods, such as a quota."""
+    """Returns why the API server rejects the workload's pods, for example an exceeded quota."""
     status = workload["status"]
     if workload["kind"] == "Deployment":
         return str(condition(workload, "ReplicaFailure").get("message", ""))
@@ -140,9 +140,9 @@ def _refusal(snapshot: Snapshot, workload: Object) -> str:
 
 
 def _refused_by_operators(snapshot: Snapshot) -> Iterator[Finding]:
-    """KEDA's, CloudNativePG's and Strimzi's objects."""
+    """Reports unready objects of KEDA, CloudNativePG and Strimzi."""
     for one in snapshot.of("ScaledObject", "Cluster", "Kafka"):
         if not is_ready(one) and snapshot.age(one) > _START_SECONDS:
             said = (condition(one, "Ready") or condition(one, "NotReady")).get("message")
-            why = quoted(said or "its operator has not reported on it")
+            why = quoted(said or "its operator has not reported a status")
             yield failed("operators", f"{one['kind']} {path_of(one)} is not ready: {why}", command=describe(one))

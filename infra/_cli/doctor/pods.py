@@ -1,4 +1,4 @@
-"""Why a stack's pods do not run."""
+"""Diagnoses why a stack's pods are not running."""
 
 import re
 from collections import defaultdict
@@ -18,21 +18,21 @@ _NOT_PREPARED = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _MISSING = re.compile(r'(?P<kind>secret|configmap) "(?P<name>[^"]+)" not found')
 _EXCEPTION = re.compile(r"[\w.]+(Error|Exception): ")
 _RECENT_SECONDS = 300
-"""A container that has ended twice, the last time within so long, and is not ready again, counts as crashing."""
+"""An unready container counts as crashing if it has restarted twice, most recently within this time."""
 
 
 @dataclass(frozen=True)
 class Fault:
-    """Pods with equal faults share a line, which has the first one's command."""
+    """A pod's problem. Pods with equal faults share one finding, which shows the first pod's command."""
 
     what: str
     remedy: str = ""
     command: str = field(default="", compare=False)
-    """Empty: the one that describes the pod."""
+    """Defaults to ``kubectl describe`` for the pod."""
 
 
 def waiting(snapshot: Snapshot) -> list[Object]:
-    """The pods that should run and are not ready. Evicted ones have successors, and so may a job's failed ones."""
+    """Returns the pods that should run but are not ready. It skips evicted pods and those of successful Jobs."""
 
     def is_due(pod: Object) -> bool:
         if job := snapshot.find("Job", workload_of(pod)):
@@ -43,7 +43,7 @@ def waiting(snapshot: Snapshot) -> list[Object]:
 
 
 def workload_of(pod: Object) -> str:
-    """NAMESPACE/NAME of its Deployment, of another owner, or of the pod itself."""
+    """Returns NAMESPACE/NAME of the pod's Deployment or other owner, or of the pod itself if it has no owner."""
     owner = next(iter(pod["metadata"].get("ownerReferences") or ()), pod["metadata"])
     return f"{namespace_of(pod)}/{owner['name']}".removesuffix(f"-{labels_of(pod).get('pod-template-hash')}")
 
@@ -53,7 +53,7 @@ def is_of_deployment(pod: Object) -> bool:
 
 
 def findings(faulty: Iterable[tuple[Object, Fault]]) -> list[Finding]:
-    """One for each fault."""
+    """Returns one finding for each distinct fault."""
     groups: dict[Fault, list[Object]] = defaultdict(list)
     for pod, fault in faulty:
         groups[fault].append(pod)
@@ -74,7 +74,7 @@ class Examiner:
     snapshot: Snapshot
 
     def fault(self, pod: Object) -> Fault | None:
-        """None where Kubernetes has no complaint."""
+        """Returns the pod's fault, or None if Kubernetes reports none."""
         scheduled = condition(pod, "PodScheduled")
         if scheduled.get("status") == "False":
             return self._unscheduled(pod, scheduled.get("message", ""))
@@ -83,19 +83,19 @@ class Examiner:
                 return found
         has_begun = any("waiting" not in one["state"] for one in _containers(pod))
         complaints = [] if has_begun else self.snapshot.events(pod, *_NOT_PREPARED)
-        # Mounts and sandboxes often fail once, while the node has not heard of a new Secret or has no address free.
+        # Mounts and sandboxes often fail once, until the node sees a new Secret or has a free IP address.
         is_lasting = self.snapshot.age(pod) > PATIENCE_SECONDS
         return self._not_started(pod, complaints[0]) if complaints and is_lasting else None
 
     def unready(self, pod: Object) -> Fault:
-        """What can be said of a pod without a fault."""
+        """Describes an unready pod for which Kubernetes reports no fault."""
         running = next((one for one in _containers(pod) if "running" in one["state"] and not one["ready"]), None)
         if running is None:
-            return Fault("A pod is not ready. It may still pull its image, or its node may be away.")
-        return Fault(f"A pod runs and is not ready.{self._log_end(pod, running)}", command=_logs(pod, running))
+            return Fault("A pod is not ready. It may still be pulling its image, or its node may be unavailable.")
+        return Fault(f"A pod is running but is not ready.{self._log_end(pod, running)}", command=_logs(pod, running))
 
     def _unscheduled(self, pod: Object, message: str) -> Fault:
-        # What follows says that no other pod can be pushed out.
+        # Drop the rest of the message, which only says that preemption would not help.
         why = re.split(r"\. (?:no new claims to deallocate, )?preemption:", message)[0]
         has_domain = any(one.get("key") == "domain" for one in pod["spec"].get("tolerations", ()))
         if "Insufficient" in why:
@@ -121,21 +121,21 @@ class Examiner:
     def _not_pulled(self, pod: Object, container: Object) -> Fault:
         image = _image(pod["spec"], container["name"])
         wait = container["state"]["waiting"]
-        # Between two tries, kubelet puts this before the registry's answer.
+        # Between retries, the kubelet adds this prefix to the registry's error.
         why = wait.get("message", "").removeprefix(f'Back-off pulling image "{image}"')
         why = why.removeprefix(": ").removeprefix("ErrImagePull: ") or self._pull_error(pod) or wait["reason"]
         what = f"The image {image} cannot be pulled: {quoted(why)}"
         if changed := image_setting(self.stack, self._declared_image(pod, container["name"], image)):
-            return Fault(what, f"It is not the one in {changed}.", update(self.stack, refresh=True))
+            return Fault(what, f"It differs from the image in {changed}.", update(self.stack, refresh=True))
         key = image_setting(self.stack, image) or setting_of(workload_of(pod), "Image")
-        return Fault(what, f"Push it and let the nodes pull it, or correct {key or 'its name'}.")
+        return Fault(what, f"Push the image and give the nodes access to it, or correct {key or 'its name'}.")
 
     def _pull_error(self, pod: Object) -> str:
-        """Older kubelets keep the registry's answer in an event alone."""
+        """Returns the registry's error from an event, which is the only place where older kubelets report it."""
         return next((one for one in self.snapshot.events(pod, "Failed") if one.startswith("Failed to pull")), "")
 
     def _declared_image(self, pod: Object, container: str, running: str) -> str:
-        """The image of the last update, if the pod has one that no setting names."""
+        """Returns the image of the last update, if the pod runs an image that no setting names."""
         if image_setting(self.stack, running):
             return ""
         states = (one for one in self.stack.resources if one.get("id") == workload_of(pod))
@@ -148,11 +148,11 @@ class Examiner:
         kind = "Secret" if missing["kind"] == "secret" else "ConfigMap"
         what = f"A pod lacks the {kind} {missing['name']}."
         if f"{namespace_of(pod)}/{missing['name']}" in self.stack.objects(kind):
-            return Fault(what, "It is the stack's own, and has been deleted.", update(self.stack, refresh=True))
+            return Fault(what, "The stack created it, and it has since been deleted.", update(self.stack, refresh=True))
         return Fault(what, f"Create it in the namespace {namespace_of(pod)}.")
 
     def _crash_of(self, pod: Object, container: Object) -> Object | None:
-        """How the container has ended, if it crashes."""
+        """Returns the container's termination state if it is crashing, or else None."""
         if container["ready"]:
             return None
         state, before = container["state"], container.get("lastState", {}).get("terminated")
@@ -167,19 +167,19 @@ class Examiner:
     def _crashing(self, pod: Object, container: Object, end: Object) -> Fault:
         if end.get("reason") == "OOMKilled":
             remedy = f"Raise the memory limit in {resources_setting(self.stack, workload_of(pod))}."
-            return Fault("A container crashes for lack of memory.", remedy)
+            return Fault("A container runs out of memory (OOMKilled).", remedy)
         previous = "running" in container["state"]
         if lines := end.get("message", "").strip().splitlines():
-            last_words = f" It says: {quoted(_last_error(lines))}"
+            last_words = f" Its last error: {quoted(_last_error(lines))}"
         else:
             last_words = self._log_end(pod, container, previous=previous)
         is_killed = any("probe" in one for one in self.snapshot.events(pod, "Killing")[:1])
         how = "is restarted because it fails its probe" if is_killed else f"crashes with exit code {end['exitCode']}"
-        remedy = "Build the image for the nodes' processor." if "exec format error" in last_words else ""
+        remedy = "Build the image for the nodes' architecture." if "exec format error" in last_words else ""
         return Fault(f"A container {how}.{last_words}", remedy, _logs(pod, container, previous=previous))
 
     def _log_end(self, pod: Object, container: Object, *, previous: bool = False) -> str:
-        """A sentence, or "" if the log is empty or cannot be read."""
+        """Returns a sentence that quotes the last log line, or "" if the log is empty or unreadable."""
         with suppress(ClusterError):
             words = _logs(pod, container, previous=previous).split()[1:]
             if lines := self.cluster.run(*words, "--tail=5", "--limit-bytes=100000").strip().splitlines():
@@ -198,7 +198,7 @@ def _containers(pod: Object) -> list[Object]:
 
 
 def _image(spec: Object, container: str) -> str:
-    """As it was asked for. A container's status has it as the runtime spells it."""
+    """Returns the image from the spec, because the container runtime may rewrite the name in the status."""
     containers = (*spec.get("initContainers", ()), *spec.get("containers", ()))
     return next((str(one["image"]) for one in containers if one["name"] == container), "")
 

@@ -1,4 +1,4 @@
-"""A port of this machine that leads to a Service."""
+"""Forwards a local port to a Service."""
 
 import re
 import shutil
@@ -17,7 +17,7 @@ _LISTENS = re.compile(r"Forwarding from (127\.0\.0\.1:\d+) ")
 
 @contextmanager
 def forwarded(cluster: Cluster, service: Object) -> Iterator[str]:
-    """HOST:PORT, for the time of the block. Raises ``ClusterError``."""
+    """Yields the local HOST:PORT, which stays open until the block exits. Raises ``ClusterError``."""
     target = (f"--namespace={namespace_of(service)}", f"service/{name_of(service)}")
     port = service["spec"]["ports"][0]["port"]
     with cluster.options() as options:
@@ -38,7 +38,7 @@ def _address(output: IO[str]) -> str:
     settled = threading.Event()
 
     def read() -> None:
-        """To the end: kubectl prints a line for each connection, and would stop at a full pipe."""
+        """Reads all output, because kubectl prints a line for each connection and would block on a full pipe."""
         with output:
             for line in output:
                 if not settled.is_set():

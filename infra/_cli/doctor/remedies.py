@@ -1,4 +1,4 @@
-"""The settings and commands that mend what is wrong with a deployed stack, and how the cluster's words are quoted."""
+"""Builds the settings and commands that doctor suggests, and formats quotes from the cluster."""
 
 import json
 import re
@@ -24,7 +24,7 @@ _COMPONENTS = {
     "messaging-topology-operator": "topologyOperator",
     "cnpg-controller-manager": "postgresOperator",
 }
-"""How the settings of a workload begin, where that is not its own name."""
+"""The prefix of a workload's settings, if it differs from the workload's name."""
 
 
 def update(stack: Stack, *, refresh: bool = False) -> str:
@@ -32,14 +32,14 @@ def update(stack: Stack, *, refresh: bool = False) -> str:
 
 
 def describe(one: Object) -> str:
-    """With the group of a custom resource, whose kind alone may be ambiguous."""
+    """Returns a ``kubectl describe`` command. It includes a custom resource's group, as kinds can be ambiguous."""
     group = one["apiVersion"].rpartition("/")[0]
     kind = one["kind"].lower() + (f".{group}" if "." in group else "")
     return f"kubectl -n {namespace_of(one)} describe {kind} {name_of(one)}"
 
 
 def setting_of(workload: str, ending: str) -> str:
-    """The full key of a setting such as ``workerResources``, or "". ``workload`` is NAMESPACE/NAME."""
+    """Returns the full key of a setting such as ``workerResources``, or "". ``workload`` is NAMESPACE/NAME."""
     name = workload.partition("/")[2]
     key = _COMPONENTS.get(name, re.sub(r"-(\w)", lambda found: found[1].upper(), name)) + ending
     return full_key(key) if key in defaults() else ""
@@ -50,19 +50,19 @@ def resources_setting(stack: Stack, workload: str) -> str:
 
 
 def image_setting(stack: Stack, image: str) -> str:
-    """The full key of the setting that names this image, or ""."""
+    """Returns the full key of the setting that names this image, or ""."""
     keys = (stack.image_key, "appImage", *(key for key in defaults() if key.endswith("Image")))
     return next((full_key(key) for key in keys if key and image and stack.get(key) == image), "")
 
 
 def quoted(text: str) -> str:
-    """Words of the cluster as the end of a sentence: bounded, and without the login of a URL."""
+    """Formats text from the cluster to end a sentence. It truncates the text and removes credentials from URLs."""
     words = _LOGIN.sub("...@", " ".join(text.split())).rstrip(".")
     return f"{words}." if len(words) <= _LONGEST_QUOTE else f"{words[:_LONGEST_QUOTE]}..."
 
 
 def log_message(line: str) -> str:
-    """Of a line that is JSON, as those of Eco² and of the operators are, the message and the error."""
+    """Extracts the message and the error from a JSON log line. Other lines are returned unchanged."""
     with suppress(ValueError):
         if isinstance(entry := json.loads(line), dict):
             parts = (str(entry.get(key) or "").strip() for key in ("message", "msg", "error", "exception"))

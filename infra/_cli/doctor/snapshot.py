@@ -1,4 +1,4 @@
-"""A stack's objects as the cluster has them at one moment."""
+"""Takes a snapshot of a stack's objects in the cluster."""
 
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -11,7 +11,7 @@ from ..kubectl import Cluster, Object, is_true, labels_of, name_of, namespace_of
 from ..stack import Stack
 
 PATIENCE_SECONDS = 30
-"""So long an object may wait for its controller before that is a fault."""
+"""How long an object may wait for its controller before doctor reports a failure."""
 
 TOPOLOGY = {
     "Vhost": "vhosts",
@@ -22,7 +22,7 @@ TOPOLOGY = {
     "User": "users",
     "Permission": "permissions",
 }
-"""The kinds of the topology operator, each with its resource."""
+"""Maps the topology operator's kinds to their resource names."""
 
 _BUILT_IN = ("pods", "persistentvolumeclaims", "services", "events", "deployments", "statefulsets", "jobs")
 _OF_OPERATORS = (
@@ -32,7 +32,7 @@ _OF_OPERATORS = (
     "kafkas.kafka.strimzi.io",
 )
 _ROUTES = {"Ingress": "ingresses.networking.k8s.io", "HTTPRoute": "httproutes.gateway.networking.k8s.io"}
-"""Read only for a stack that has them."""
+"""These are read only if the stack has objects of the kind."""
 _READS_AT_A_TIME = 4
 
 
@@ -42,7 +42,7 @@ class Snapshot:
     time: datetime
 
     def of(self, *kinds: str) -> list[Object]:
-        """Without those that are being deleted."""
+        """Returns the objects of these kinds, except those that are being deleted."""
         return [one for one in self.objects if one["kind"] in kinds and "deletionTimestamp" not in one["metadata"]]
 
     def find(self, kind: str, path: str) -> Object | None:
@@ -55,17 +55,17 @@ class Snapshot:
         return (self.time - datetime.fromisoformat(timestamp)).total_seconds()
 
     def events(self, about: Object, *reasons: str) -> list[str]:
-        """The messages with one of these reasons, the newest first. Those about an earlier namesake do not count."""
+        """Returns the messages of the object's events with these reasons, newest first. It matches by UID, not name."""
         own = (one for one in self.of("Event") if one["involvedObject"].get("uid") == about["metadata"]["uid"])
         chosen = sorted((one for one in own if one.get("reason") in reasons), key=_last_seen, reverse=True)
         return [one.get("message", "") for one in chosen]
 
 
 def take(stack: Stack, cluster: Cluster) -> Snapshot:
-    """All that is in the stack's own namespaces, and what the library has labelled in those of others.
+    """Reads all objects in the stack's namespaces, and those with the library's label in other namespaces.
 
-    Pulumi's state lacks the very objects that an update waits for, so it only tells where to look.
-    Raises ``ClusterError``.
+    Pulumi's state lacks the objects that an update is still waiting for, so it only supplies the namespaces. Raises
+    ``ClusterError``.
     """
     own = set(stack.objects("Namespace"))
     ids = (one.get("id", "") for one in stack.resources if one["type"].startswith("kubernetes:"))
@@ -84,7 +84,7 @@ def path_of(one: Object) -> str:
 
 
 def condition(one: Object, name: str) -> Object:
-    """Empty where the object has no such condition."""
+    """Returns the object's condition with this name, or an empty dict."""
     return next((found for found in (one.get("status") or {}).get("conditions") or () if found["type"] == name), {})
 
 
@@ -93,7 +93,7 @@ def is_ready(one: Object) -> bool:
 
 
 def listed(names: Iterable[str], most: int = 4) -> str:
-    """As in a sentence, each name once."""
+    """Joins distinct names for use in a sentence, and abbreviates a long list."""
     words = sorted(set(names))
     if len(words) > most + 1:
         words[most:] = [f"{len(words) - most} more"]

@@ -1,4 +1,4 @@
-"""Sends one scan through a deployed stack, and says where it ends."""
+"""Sends a test scan through a deployed stack, and reports its result or the step at which it stopped."""
 
 import json
 import os
@@ -23,21 +23,21 @@ from .remedies import quoted, update
 
 SUBJECT = "scan"
 USER = "eco2-doctor"
-"""Whose the scans are where the stack checks no tokens."""
+"""The user ID of the scan if the stack does not check tokens."""
 PHOTO = Checkout.here().root / "examples" / "photos" / "cup.jpg"
-"""Of waste that has a rule, so that both calls of the model are made, and that earns no character."""
+"""This item has a disposal rule, so the scan makes both model calls. It earns no character."""
 SCAN_SECONDS = 120
-"""Longer than all tries to connect to a model that does not answer."""
+"""This exceeds the total time of all connection attempts to an unreachable model."""
 
 _POLL_SECONDS = 0.5
 _LOOK_SECONDS = 5
-"""Between two looks into the log, while the scan waits for the model."""
+"""The interval between log reads while the scan waits for the model."""
 _ANSWER_SECONDS = 30
 _PHOTO_BYTES = 10 * 1024 * 1024
 STEPS = {"scan": "vision", "analyze": "rule", "answer": "answer"}
 
 REFUSES, ANSWERS_AGAIN = "cannot be used, and its scans wait: ", "answers again"
-"""What scan-worker logs when the model begins and ends to refuse all calls."""
+"""Parts of the messages that scan-worker logs when the model starts and stops refusing all calls."""
 MODEL_REMEDIES = {
     "the API key is not valid": "Correct eco2:modelApiKey.",
     "no credit left": "Add credit at the provider.",
@@ -45,33 +45,33 @@ MODEL_REMEDIES = {
     "the base URL or the model's name is wrong": "Check eco2:modelBaseUrl, eco2:modelVision and eco2:modelAnswer.",
     "does not support pictures": "Choose another model in eco2:modelVision and eco2:modelAnswer.",
 }
-"""By words of scan-worker's log."""
+"""Maps a phrase in scan-worker's log to the suggested fix."""
 NO_CONNECTION = ("the call failed", "no answer within")
 _API_REMEDIES = {
-    "unauthorized": "Put a valid access token of eco2:authIssuer into the variable TOKEN.",
-    "forbidden": "The token's audience has to be eco2:authAudience.",
+    "unauthorized": "Set the environment variable TOKEN to a valid access token from eco2:authIssuer.",
+    "forbidden": "The token's audience must match eco2:authAudience.",
     "keys-unavailable": "Check eco2:authJwksUri, eco2:authJwksCidrs and eco2:authJwksPodPort.",
-    "redis-unavailable": "Check that Redis runs, and that names resolve (eco2:dnsPods, eco2:dnsCidrs).",
+    "redis-unavailable": "Check that Redis is running and that DNS works (eco2:dnsPods, eco2:dnsCidrs).",
 }
 
 
 @dataclass(frozen=True, kw_only=True)
 class Order:
-    """What to send, and how."""
+    """The photo to send, and the address and token to use."""
 
     photo: bytes = field(repr=False)
     url: str
-    """Empty: through kubectl."""
+    """If this is empty, doctor uses a kubectl port-forward."""
     token: str = field(repr=False)
 
 
 def order(photo: Path | None, url: str | None) -> Order:
-    """From the command line and the variable TOKEN. Raises ``LabError``."""
+    """Builds the order from the options and the environment variable TOKEN. Raises ``LabError``."""
     token = os.environ.get("TOKEN", "").strip().removeprefix("Bearer ")
     if not (token.isascii() and token.isprintable()):
-        raise LabError("TOKEN has characters that no access token has")
+        raise LabError("TOKEN contains non-ASCII or control characters. Set it to the access token only")
     if url and not _is_address(url):
-        raise LabError("--url takes the API's address without a login, such as https://api.example.com")
+        raise LabError("--url must be an HTTP or HTTPS URL without credentials, such as https://api.example.com")
     file = (photo or PHOTO).expanduser()
     try:
         with file.open("rb") as source:
@@ -79,7 +79,7 @@ def order(photo: Path | None, url: str | None) -> Order:
     except OSError as error:
         raise LabError(f"the photo {file} cannot be read: {error.strerror}") from None
     if len(content) > _PHOTO_BYTES:
-        raise LabError(f"the photo {file} has more than 10 MB")
+        raise LabError(f"the photo {file} is larger than 10 MB. Choose a smaller one")
     return Order(photo=content, url=url or "", token=token)
 
 
@@ -91,7 +91,7 @@ def _is_address(url: str) -> bool:
 
 
 class _Refused(Exception):
-    """The API has not answered as it does when all is well."""
+    """The API has returned an error or an unexpected response."""
 
 
 @dataclass(frozen=True)
@@ -102,9 +102,9 @@ class Trial:
     seconds: float = SCAN_SECONDS
 
     def hindrance(self) -> Finding | None:
-        """Why no scan can be sent."""
+        """Returns a warning if no scan can be sent, or else None."""
         if self.stack.has("authIssuer") and not self.order.token:
-            text = "None was sent, because the stack checks tokens. Put an access token into the variable TOKEN."
+            text = "No scan was sent, because the stack checks tokens. Set the variable TOKEN to an access token."
             return warning(SUBJECT, text)
         return None
 
@@ -119,11 +119,11 @@ class Trial:
             where = self.order.url or "the forwarded port"
             return failed(SUBJECT, f"The API does not answer at {where}: {quoted(str(error) or repr(error))}")
         except ClusterError as error:
-            return failed(SUBJECT, f"The API cannot be reached. {error} Name its address with --url.")
+            return failed(SUBJECT, f"The API cannot be reached. {error} Pass its address with --url.")
 
     @contextmanager
     def _client(self) -> Iterator[httpx.Client]:
-        # A TOKEN that was meant for something else is not sent to a stack that asks for none.
+        # TOKEN may be meant for another service, so send it only to a stack that checks tokens.
         has_token = self.order.token and (self.stack.has("authIssuer") or self.stack.has("gatewayNamespace"))
         user = {"Authorization": f"Bearer {self.order.token}"} if has_token else {}
         with (
@@ -132,7 +132,7 @@ class Trial:
                 base_url=url,
                 headers={"X-User-ID": USER, **user},
                 timeout=_ANSWER_SECONDS,
-                # kubectl has verified the cluster, and no certificate is for the forwarded port's address.
+                # kubectl has verified the cluster, and the API's certificate cannot match the forwarded address.
                 verify=bool(self.order.url),
                 trust_env=urlsplit(url).hostname not in ("localhost", "127.0.0.1", "::1"),
             ) as client,
@@ -146,7 +146,7 @@ class Trial:
             return
         if (service := self.cluster.get("service", "scan-api", "scan")) is None:
             raise _Refused(f"The Service scan/scan-api is missing. Run: {update(self.stack, refresh=True)}")
-        # Behind a load balancer that ends TLS, port 443 leads to plain HTTP.
+        # If the load balancer terminates TLS, the Service's port 443 targets plain HTTP.
         scheme = "https" if service["spec"]["ports"][0].get("targetPort") == "https" else "http"
         with forwarded(self.cluster, service) as address:
             yield f"{scheme}://{address}"
@@ -157,7 +157,7 @@ class Trial:
             status = _document(client.get(f"task/{task_id}/status"))
             took, result = time.monotonic() - begun, status.get("result") or {}
             if result and result["reward"]["status"] != "pending":
-                return ok(SUBJECT, f"The photo was answered, and its reward decided, in {took:.1f} s.")
+                return ok(SUBJECT, f"The test scan and its reward decision completed in {took:.1f} s.")
             if status["status"] == "failed":
                 return self._failure(task_id, status)
             if status.get("waiting") and time.monotonic() >= next_look:
@@ -170,7 +170,7 @@ class Trial:
 
     def _failure(self, task_id: str, status: Object) -> Finding:
         code, said = status["error"]["code"], self._complaint(task_id)
-        verb = f"failed as {code}"
+        verb = f"failed with {code}"
         if code == "model_rejected":
             return self._at_step(status, verb, "The model refuses the photo. Try another one with --photo.")
         return self._at_step(status, verb, _explained(said), said)
@@ -178,32 +178,37 @@ class Trial:
     def _stall(self, task_id: str, status: Object) -> Finding:
         within = f"within {self.seconds:g} s"
         if status["status"] == "completed":
-            text = f"The photo was answered, but its reward was not decided {within}. Check Character and PostgreSQL."
+            text = f"The scan was answered, but its reward was not decided {within}. Check Character and PostgreSQL."
             said = _explained(self._complaint(task_id, "reward-worker"))
             return failed(SUBJECT, f"{text} {said}".rstrip(), command=_logs("reward-worker"))
         if status["status"] == "queued":
-            text = f"It was accepted, but no worker took it {within}. The API may not reach the broker, or others wait."
+            text = (
+                f"The scan was accepted, but no worker started it {within}. The API may be unable to reach the "
+                "broker, or the queue may have a backlog."
+            )
             return failed(SUBJECT, text, command=_logs("scan-api"))
         said = self._complaint(task_id)
-        why = "The model is busy, and has told it to wait." if status.get("waiting") else _explained(said)
-        return self._at_step(status, f"has not got on {within}", why, said)
+        why = (
+            "The model is busy and has asked the worker to retry later." if status.get("waiting") else _explained(said)
+        )
+        return self._at_step(status, f"made no progress {within}", why, said)
 
     def _at_step(self, status: Object, verb: str, why: str, said: str = "") -> Finding:
-        """``said`` is what scan-worker has logged."""
+        """Returns the finding for a scan that stopped at a step. ``said`` is scan-worker's log message."""
         remedy = next((remedy for words, remedy in MODEL_REMEDIES.items() if words in said), "")
         if any(words in said for words in NO_CONNECTION):
-            external = "Check eco2:modelBaseUrl, and that eco2:modelCidrs and eco2:modelPodPort let the workers out."
+            external = "Check eco2:modelBaseUrl, and that eco2:modelCidrs and eco2:modelPodPort allow the connection."
             remedy = "Check the pods of scan/builtin-model." if self.stack.get("model") == "builtin" else external
         command = _logs("scan-worker")
         if remedy == MODEL_REMEDIES["the API key is not valid"]:
             secret = f"pulumi config set --stack {shlex.quote(self.stack.name)} --secret eco2:modelApiKey"
             command = f"{secret} && {update(self.stack)}"
         step = STEPS.get(status["step"], status["step"])
-        text = " ".join(filter(None, (f"At the step {step}, it {verb}.", why, remedy)))
+        text = " ".join(filter(None, (f"At the {step} step, the scan {verb}.", why, remedy)))
         return failed(SUBJECT, text, command=command)
 
     def _refusal_of_model(self) -> str:
-        """A worker logs it once, not with each scan."""
+        """Returns why the model refuses all calls, or "". A worker logs the reason once, not for each scan."""
         messages = (one["message"] for one in self._log("scan-worker"))
         last = next((one for one in messages if REFUSES in one or one.endswith(ANSWERS_AGAIN)), "")
         return last.partition(REFUSES)[2]
@@ -213,7 +218,7 @@ class Trial:
         return next((one["message"] for one in own if one.get("level") in ("WARNING", "ERROR")), "")
 
     def _log(self, worker: str) -> list[Object]:
-        """The last entries of all its pods, the newest first. None if they cannot be read."""
+        """Returns the latest log entries of the worker's pods, newest first. It is empty if they are unreadable."""
         entries = []
         with suppress(ClusterError):
             for line in self.cluster.run(*_logs(worker, 2000).split()[1:]).splitlines():
@@ -230,11 +235,11 @@ def _logs(component: str, lines: int = 100) -> str:
 def _explained(said: str) -> str:
     if any(words in said for words in NO_CONNECTION):
         return f"The model cannot be reached, or does not answer: {quoted(said)}"
-    return f"The worker says: {quoted(said)}" if said else ""
+    return f"The worker logged: {quoted(said)}" if said else ""
 
 
 def _document(response: httpx.Response) -> Object:
-    """Raises ``_Refused``."""
+    """Returns the body of a successful API response. Raises ``_Refused``."""
     try:
         document = response.json()
     except ValueError:
@@ -245,4 +250,6 @@ def _document(response: httpx.Response) -> Object:
         case {"type": str(kind), "detail": str(detail)}:
             remedy = _API_REMEDIES.get(kind.rpartition(":")[2], "")
             raise _Refused(f"The API answers {response.status_code}: {quoted(detail)} {remedy}".rstrip())
-    raise _Refused(f"{response.url} answers {response.status_code}, and not as Eco²'s API does.")
+    raise _Refused(
+        f"{response.url} answers {response.status_code} with a body that is not from Eco²'s API. Check the address."
+    )

@@ -1,1 +1,1 @@
-"""A stack's images: what their registries say of them, and building those of its own code."""
+"""Checks a stack's images in their registries, and builds the images of its own code."""

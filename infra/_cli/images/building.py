@@ -21,7 +21,7 @@ from .local import LocalCluster, recognise
 from .registry import Denied, Image, NotFound, NotLoggedIn, Reference, RegistryError, host_in, login_command, look_up
 
 UNBUILT = f"localhost/not-built-yet:0@sha256:{'0' * 64}"
-"""Stands for an image while the stack makes its registry: the program does not run without the name of one."""
+"""A placeholder for use while the stack creates its registry, because the program requires an image name."""
 
 _APP_REPOSITORY = "eco2-app"
 _OWN_TAG = re.compile(r"(?:app|model)-([0-9a-f]{12})(?:-[a-z0-9]+)+")
@@ -33,7 +33,7 @@ _MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 @dataclass(frozen=True)
 class Source:
-    """What an image is built from."""
+    """The files from which an image is built."""
 
     key: str
     """The setting that names the image, with its namespace."""
@@ -41,13 +41,13 @@ class Source:
     dockerfile: Path
     repository: str = _APP_REPOSITORY
     kind: str = "app"
-    """What its tags begin with."""
+    """The prefix of the image's tags."""
 
     def tag(self, processors: Collection[str]) -> str:
         return "-".join([self.kind, sources.checksum(self.context, self.dockerfile), *sorted(processors)])
 
     def has_changed_since(self, tag: str) -> bool:
-        """False for a tag that somebody else has given."""
+        """Returns whether the files have changed since the tag was built, or False if setup did not create it."""
         found = _OWN_TAG.fullmatch(tag)
         return found is not None and found[1] != sources.checksum(self.context, self.dockerfile)
 
@@ -56,7 +56,7 @@ class Source:
 class Build:
     source: Source
     reference: str
-    """NAME:TAG. The tag follows from the files and the processors."""
+    """NAME:TAG. The tag is derived from the files and the architectures."""
     processors: tuple[str, ...]
 
     @property
@@ -71,7 +71,7 @@ class Build:
         return f"build {self.source.dockerfile} for {' and '.join(self.processors)}"
 
     def is_done(self, image: str) -> bool:
-        """Whether ``image`` is what this build would make, and the nodes can still get it."""
+        """Returns whether ``image`` is the result of this build and is still available to the nodes."""
         try:
             return image.startswith(f"{self.reference}@") and bool(look_up(Reference.parse(image)))
         except RegistryError:
@@ -80,19 +80,19 @@ class Build:
     def run(self) -> str:
         """Returns NAME:TAG@DIGEST. Builds nothing if the registry has the tag. Raises ``LabError``."""
         if image := self._pushed():
-            say(f"The registry has {self.reference} already.")
+            say(f"The registry already has {self.reference}.")
         else:
             self._run_steps(running_engine())
             image = look_up(Reference.parse(self.reference))
         if lacking := sorted(set(self.processors) - image.processors):
             raise LabError(
-                f"{self.reference} does not run on {' and '.join(lacking)}. Its Dockerfile has to begin with an image "
-                "for that processor. Mend that, and delete this tag in the registry."
+                f"{self.reference} does not run on {' and '.join(lacking)}. Use a base image for that architecture in "
+                "the Dockerfile, and delete this tag from the registry."
             )
         return f"{self.reference}@{image.digest}"
 
     def _pushed(self) -> Image | None:
-        """Fails before a build of minutes where its result could not be pushed."""
+        """Returns the image if the registry has it. It fails before the slow build if a push is impossible."""
         reference = Reference.parse(self.reference)
         try:
             return look_up(reference)
@@ -105,35 +105,35 @@ class Build:
 
     def _run_steps(self, engine: str) -> None:
         if engine == "podman" and len(self.processors) > 1:
-            # Podman would add to the list that an earlier attempt has left.
+            # Otherwise Podman would append to the manifest list of an earlier attempt.
             with suppress(ProgramError):
                 call(engine, "manifest", "rm", self.reference)
         for command, advice in self.steps(engine):
             if not show(engine, *command):
-                raise LabError(f"{engine} has failed for {self.reference}, as it says above. {advice}".strip())
+                raise LabError(f"{engine} failed for {self.reference}. Its error is printed above. {advice}".strip())
 
     def steps(self, engine: str) -> Iterator[tuple[list[str], str]]:
-        """The engine's arguments for each step, and what may help if it fails."""
+        """Yields the engine's arguments for each step, with advice in case the step fails."""
         image, reference, is_mixed = self.reference, Reference.parse(self.reference), len(self.processors) > 1
         platforms = ",".join(f"linux/{processor}" for processor in self.processors)
         what = [f"--platform={platforms}", f"--file={self.source.dockerfile}", str(self.source.context)]
         machine = platform.machine().lower()
         foreign = " and ".join(one for one in self.processors if one != _MACHINES.get(machine, machine))
-        to_build = f"A build for {foreign} on this machine needs QEMU's emulation (binfmt_misc)." if foreign else ""
+        to_build = f"Building for {foreign} on this machine needs QEMU emulation (binfmt_misc)." if foreign else ""
         to_push = (
-            f"The repository {reference.name} has to exist, unless its registry makes it, and your login has to be "
-            f"allowed to push: {login_command(reference.host, engine)}"
+            f"Check that the repository {reference.name} exists or is created on push, and that your login may push "
+            f"to it: {login_command(reference.host, engine)}"
         )
         if engine == "docker" and is_mixed:
             builder = (
-                "For several processors, Docker needs the containerd image store, or `docker buildx create --use`."
+                "For several architectures, Docker needs the containerd image store, or `docker buildx create --use`."
             )
             yield ["buildx", "build", "--push", f"--tag={image}", *what], f"{builder} {to_build} {to_push}"
             return
-        # Podman's cache tells processors apart only by the image that a stage begins with.
+        # Podman's cache distinguishes architectures only by a stage's base image, and `scratch` has none.
         if engine == "podman" and re.search(rb"(?im)^\s*FROM\s.*\bscratch\b", self.source.dockerfile.read_bytes()):
             what.insert(0, "--no-cache")
-        # Docker takes plain HTTP from localhost by itself.
+        # Docker accepts plain HTTP from localhost without a flag.
         plain = ["--tls-verify=false"] if engine == "podman" and reference.is_local else []
         yield ["build", f"--manifest={image}" if is_mixed else f"--tag={image}", *what], to_build
         if is_mixed:
@@ -157,7 +157,7 @@ class LocalBuild(Build):
     def run(self) -> str:
         """Returns NAME:TAG, because a loaded image has no registry digest. Raises ``LabError``."""
         if self.cluster.has(self.reference):
-            say(f"The nodes have {self.reference} already.")
+            say(f"The nodes already have {self.reference}.")
         else:
             self._run_steps(self.cluster.engine())
             self.cluster.load(self.reference)
@@ -168,7 +168,7 @@ class LocalBuild(Build):
 
 
 def own_sources(stack: Stack) -> list[Source]:
-    """Of the images that nobody publishes: Eco²'s app and model, and that of the project's Dockerfile."""
+    """Returns the sources of the images that must be built: Eco²'s app and model, and the project's Dockerfile."""
     app, found = Checkout.here().root / "app", []
     if stack.is_eco2 or stack.names("AppService"):
         found.append(Source("eco2:appImage", app, app / "Dockerfile"))
@@ -181,12 +181,12 @@ def own_sources(stack: Stack) -> list[Source]:
 
 
 def missing(stack: Stack) -> list[str]:
-    """The keys of those of them that the stack does not name yet."""
+    """Returns the keys of the stack's own images that are not set yet."""
     return [one.key for one in own_sources(stack) if not stack.has(one.key) or stack.get(one.key) == UNBUILT]
 
 
 def awaits_registry(stack: Stack) -> bool:
-    """The stack makes a repository on AWS, and has not done so yet."""
+    """Returns whether the stack declares an ECR repository that it has not created yet."""
     return stack.is_eco2 and stack.has("awsClusterName") and stack.has("awsRepository") and not _ecr_repository(stack)
 
 
@@ -233,24 +233,24 @@ def plan(
             reference = f"{_LOADED_HOST}/{source.repository}:{source.tag(built_for)}"
             builds.append(LocalBuild(source, reference, built_for, local))
         elif not awaits_registry(stack):
-            raise LabError(f"{source.key} has to be built. Say where to push it: --registry HOST/PATH")
+            raise LabError(f"{source.key} must be built. Pass --registry HOST/PATH to choose where to push it.")
     return builds
 
 
 def check_registry(registry: str) -> str:
-    """What the names of images may begin with. Raises ``LabError``."""
+    """Validates the value of ``--registry``, and returns it as a prefix for image names. Raises ``LabError``."""
     prefix = registry.strip().rstrip("/")
     with suppress(LabError):
         if host_in(f"{prefix}/") and Reference.parse(f"{prefix}/{_APP_REPOSITORY}"):
             return prefix
     raise LabError(
-        f"{registry!r} is no registry. Give its host and your path there, in lower case and without https:// or a tag, "
+        f"{registry!r} is not a valid registry. Pass its host and your path in lower case, without https:// or a tag, "
         "such as ghcr.io/NAME, docker.io/NAME or localhost:5001."
     )
 
 
 def _wanted(stack: Stack, rebuild: bool, local: LocalCluster | None) -> list[Source]:
-    """A loaded image is wanted again if the cluster lacks it, for example because it has been recreated."""
+    """Returns the sources to build, including loaded images that the cluster has lost, for example by recreation."""
 
     def is_lost(image: str) -> bool:
         return is_loaded(image) and not (local and local.has(image))
@@ -260,7 +260,11 @@ def _wanted(stack: Stack, rebuild: bool, local: LocalCluster | None) -> list[Sou
 
 
 def _repository(stack: Stack, source: Source, registry: str) -> str:
-    """The one that the user names, that the image is in, that the stack has made, or that its twin was pushed to."""
+    """Returns the repository to push to.
+
+    In order, it tries ``--registry``, the current image's repository, the stack's ECR repository, and the repository of
+    the stack's other image.
+    """
     if registry:
         return f"{check_registry(registry).removesuffix(f'/{source.repository}')}/{source.repository}"
     if present := _present(stack, source):
@@ -270,12 +274,12 @@ def _repository(stack: Stack, source: Source, registry: str) -> str:
 
 
 def _present(stack: Stack, source: Source) -> Reference | None:
-    """A name without a host may be that of an image which was loaded into the nodes: it does not go to Docker Hub."""
+    """Returns the current image's reference. A name without a host may be a loaded image, so it returns None."""
     image = stack.get(source.key)
     return Reference.parse(image) if image != UNBUILT and host_in(image) and not is_loaded(image) else None
 
 
 def _ecr_repository(stack: Stack) -> str:
-    """From the resource: an update with --target need not write the stack's outputs."""
+    """Reads the URL from the resource, because an update with --target may not write the stack's outputs."""
     made = (one for one in stack.resources if "eco2:registry:Registry$aws:ecr/repository:" in one.get("urn", ""))
     return next((str((one.get("outputs") or {}).get("repositoryUrl", "")) for one in made), "")

@@ -1,4 +1,4 @@
-"""Checks the images of a stack: that each exists, runs on the nodes' processors, and is named by its digest."""
+"""Checks that each image of a stack exists, supports the nodes' architectures, and is pinned to a digest."""
 
 import shlex
 import threading
@@ -35,16 +35,16 @@ _OF_COMPONENTS = {
     "Monitoring": ("prometheusImage", _RELOADER),
     "AlertReceivers": ("alertmanagerImage",),
 }
-"""Another program than Eco²'s cannot be asked what it runs. The components that its files call say it."""
+"""The image settings by component. A user's program cannot be queried, so its calls determine its images."""
 _OF_CLOUDS = (".amazonaws.com", ".amazonaws.com.cn", ".azurecr.io", ".pkg.dev", "gcr.io")
-"""Registries to which a cloud's nodes log in by themselves."""
+"""Registries to which a cloud's nodes authenticate automatically."""
 _AT_ONCE = 16
 
 _parsing = threading.Lock()
 
 
 def needed(stack: Stack) -> list[str]:
-    """The full keys of the images that the stack runs. Raises ``SettingsError``."""
+    """Returns the full keys of the images that the stack runs. Raises ``SettingsError``."""
     own = [source.key for source in building.own_sources(stack)]
     if stack.is_eco2:
         keys = list(program.images_run(stack))
@@ -73,11 +73,11 @@ def running_images(stack: Stack, cluster: Cluster) -> set[str]:
 def check_images(
     stack: Stack, processors: Collection[str], running: Collection[str] = (), local: LocalCluster | None = None
 ) -> list[Finding]:
-    """One finding for each. Its settings only add a digest, or hold the place of an image that cannot be pushed yet."""
+    """Returns one finding per image. Its settings only add a digest, or a placeholder for an unpushed image."""
     try:
         keys = needed(stack)
     except SettingsError:
-        return [warning("images", "They are checked once the program takes the stack's settings.")]
+        return [warning("images", "The images cannot be checked until the stack's settings are valid.")]
     checks = [_Check(stack, key, frozenset(processors), running, local) for key in keys]
     return for_each(_Check.finding, checks, at_once=_AT_ONCE)
 
@@ -152,10 +152,10 @@ class _Check:
         if self.key in building.missing(self.stack):
             return self._unbuilt()
         if self.stack.is_secret(self.key):
-            return warning(self._subject, "It is a secret, so it is not checked.")
+            return warning(self._subject, "The image's name is a secret, so it is not checked.")
         text = self.stack.get(self.key) or self._in_manifest()
         if not text:
-            return self._unknown(text, "Its name is not known until its operator's manifest is pinned and can be read.")
+            return self._unknown(text, "The image is unknown until its operator's manifest is pinned and readable.")
         try:
             return self._of_loaded(text) if building.is_loaded(text) else self._of(text, Reference.parse(text))
         except LabError as error:
@@ -164,7 +164,7 @@ class _Check:
     def _unbuilt(self) -> Finding:
         if building.awaits_registry(self.stack):
             registry = f"pulumi up --stack {shlex.quote(self.stack.name)} --target '**eco2:registry:Registry**'"
-            text = "It cannot be pushed until the stack has made its repository in ECR, which an update does alone."
+            text = "The image cannot be pushed until a targeted update has created the stack's ECR repository."
             place = {} if self.stack.has(self.key) else {self.key: building.UNBUILT}
             return failed(self._subject, text, place, f"{registry} && {self._setup}")
         where = " --registry HOST/PATH" if building.needs_registry(self.stack, local=self.local) else ""
@@ -190,7 +190,7 @@ class _Check:
     def _of(self, text: str, reference: Reference) -> Finding:
         policy = self.stack.get("imagePullPolicy")
         if policy == "Never" and not self._lacks_required_digest(text):
-            return ok(self._subject, f"{text} has to be on the nodes: imagePullPolicy is Never.")
+            return ok(self._subject, f"{text} must already be on the nodes, because imagePullPolicy is Never.")
         try:
             image = look_up(reference)
         except NotFound as error:
@@ -205,11 +205,11 @@ class _Check:
 
     def _of_found(self, text: str, reference: Reference, image: Image) -> Finding:
         if lacking := sorted(self.processors - image.processors):
-            has = " and ".join(sorted(image.processors)) or "no processor with Linux"
-            sentence = f"{text} is for {has}, and there are nodes with {' and '.join(lacking)}."
+            has = " and ".join(sorted(image.processors)) or "no Linux architecture"
+            sentence = f"{text} is built for {has}, but some nodes are {' and '.join(lacking)}."
             return failed(self._subject, sentence, command=f"{self._setup} --rebuild" if self._source else "")
         if not reference.digest:
-            restart = " With the digest, the next update restarts its pods." if self.stack.is_deployed else ""
+            restart = " Adding the digest restarts its pods on the next update." if self.stack.is_deployed else ""
             sentence = f"The image has no digest, so the content of its tag may change.{restart}"
             report = failed if self._lacks_required_digest(text) else warning
             return self._unless_running(text, report(self._subject, sentence, {self.key: f"{text}@{image.digest}"}))
@@ -218,10 +218,10 @@ class _Check:
         if image.is_private and not self.stack.is_deployed and not reference.host.endswith(_OF_CLOUDS):
             return warning(
                 self._subject,
-                "The image needs a login, and the stack gives its pods none. Make the repository public, unless the "
-                f"nodes have a login of their own for {reference.host}.",
+                "The image needs a login, and the stack sets no pull secret. Make the repository public, unless the "
+                f"nodes have their own credentials for {reference.host}.",
             )
-        return ok(self._subject, f"{text.partition('@')[0]} is in its registry, by its digest.")
+        return ok(self._subject, f"{text.partition('@')[0]} is in its registry, and is pinned to a digest.")
 
     def _unless_running(self, text: str, finding: Finding) -> Finding:
         """Drops a warning about an image that a node runs. Its settings stay, so setup still pins the digest."""
@@ -242,7 +242,7 @@ class _Check:
         return None
 
     def _other_release(self, reference: Reference) -> str:
-        """A pinned image stays when its manifest is changed."""
+        """Returns the manifest's image if its tag differs. Changing a manifest does not update a pinned image."""
         text = self._in_manifest()
         with suppress(LabError):
             released = Reference.parse(text)
@@ -251,7 +251,7 @@ class _Check:
         return ""
 
     def _unknown(self, text: str, sentence: str, command: str = "") -> Finding:
-        """The nodes may reach what this machine does not."""
+        """Reports an image that cannot be checked. It usually only warns, because the nodes may still reach it."""
         if self._lacks_required_digest(text):
             return failed(self._subject, f"{sentence} imageDigests requires its digest.", command=command)
         return self._unless_running(text, warning(self._subject, sentence, command=command))
@@ -260,7 +260,7 @@ class _Check:
         return "@" not in text and self.stack.get("imageDigests") == REQUIRED
 
     def _in_manifest(self) -> str:
-        """The image that an operator runs unless the stack names one; "" for other keys, or without the manifest."""
+        """Returns an operator's default image from its manifest, or "" for other keys or an unreadable manifest."""
         key = "prometheusOperatorManifest" if self.key == _RELOADER else self._subject.replace("Image", "Manifest")
         if not key.endswith("OperatorManifest"):
             return ""
@@ -275,6 +275,6 @@ class _Check:
 
 @cache
 def _container(manifest: Manifest) -> KubernetesObject:
-    """The operator's. The largest manifest takes a second to parse, and two images are named in it."""
+    """Returns the operator's container. It is cached, because a large manifest is slow to parse and is read twice."""
     deployments = [one for one in manifest.objects() if one["kind"] == "Deployment"]
     return dict(deployments[0]["spec"]["template"]["spec"]["containers"][0])

@@ -10,12 +10,12 @@ _SECONDS = 30
 
 
 def engine_name() -> str:
-    """Returns the engine to name in a command that the user is to run."""
+    """Returns the engine to use in commands that are suggested to the user."""
     return "podman" if shutil.which("podman") and not shutil.which("docker") else "docker"
 
 
 def running_engine() -> str:
-    """Returns the first engine that answers. Raises ``LabError``."""
+    """Returns the first engine that responds. Raises ``LabError``."""
     silences = []
     for engine in ("docker", "podman"):
         try:
@@ -27,6 +27,6 @@ def running_engine() -> str:
         else:
             return engine
     raise LabError(
-        f"Neither Docker nor Podman answers ({'; '.join(silences)}). Start one of them, or build the image elsewhere "
-        "and name it with --image SETTING=NAME:TAG."
+        f"Neither Docker nor Podman is available ({'; '.join(silences)}). Start one of them, or build the image "
+        "elsewhere and pass it with --image SETTING=NAME:TAG."
     )

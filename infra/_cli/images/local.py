@@ -157,7 +157,7 @@ class _DockerDesktop(LocalCluster):
 
 
 def recognise(cluster: Cluster) -> LocalCluster | None:
-    """Returns None for any other cluster. It goes by the nodes, because users rename contexts."""
+    """Identifies a local cluster by its nodes, because users rename contexts. Returns None for other clusters."""
     try:
         nodes = cluster.items("nodes")
         names = [name_of(node) for node in nodes]

@@ -1,4 +1,4 @@
-"""The logins that `docker login` and `podman login` have stored, in their files or with a credential helper."""
+"""Reads the credentials that `docker login` and `podman login` store in files or credential helpers."""
 
 import base64
 import json
@@ -16,7 +16,7 @@ DOCKER_HUB = "docker.io"
 _HUB_AS_STORED = "https://index.docker.io/v1/"
 _IDENTITY_TOKEN = "<token>"
 _HELPER_SECONDS = 60
-"""A keychain may ask for its own password."""
+"""This is long because a keychain may prompt for its password."""
 
 
 class LoginError(LabError):
@@ -30,19 +30,19 @@ class Login:
 
     @property
     def is_identity_token(self) -> bool:
-        """The secret is a refresh token of OAuth 2, as Azure's registries give."""
+        """Whether the secret is an OAuth 2 refresh token, as issued by Azure's registries."""
         return self.user == _IDENTITY_TOKEN
 
 
 def stored_logins(host: str, repository: str) -> Iterator[Login]:
-    """Docker's for this registry, then Podman's. Raises ``LoginError``."""
+    """Yields the stored logins for this registry: first Docker's, then Podman's. Raises ``LoginError``."""
     for file in _files():
         try:
             login = _of_file(json.loads(file.read_bytes() or "{}"), host, repository)
         except (FileNotFoundError, NotADirectoryError, PermissionError):
             continue
         except (OSError, ValueError, AttributeError, TypeError):
-            raise LoginError(f"{file} is not what `docker login` writes. Mend it, or delete it and log in.") from None
+            raise LoginError(f"{file} is not a valid login file. Fix it, or delete it and log in again.") from None
         if login:
             yield login
 
@@ -65,7 +65,7 @@ def _of_file(content: Mapping[str, Any], host: str, repository: str) -> Login | 
     if helper and (login := _of_helper(helper, host)):
         return login
     entries = {_scope(key): entry for key, entry in (content.get("auths") or {}).items()}
-    # Podman also keeps logins for a part of a registry. The narrowest one holds.
+    # Podman also stores logins for a path within a registry. The most specific one applies.
     fitting = [scope for scope in entries if f"{host}/{repository}/".startswith(f"{scope}/")]
     entry = entries[max(fitting, key=len)] if fitting else {}
     if entry.get("identitytoken"):
@@ -75,7 +75,7 @@ def _of_file(content: Mapping[str, Any], host: str, repository: str) -> Login | 
 
 
 def _scope(key: str) -> str:
-    """HOST or HOST/PATH. A key that is a URL stands for its whole host."""
+    """Normalises a key to HOST or HOST/PATH. A key that is a URL applies to its whole host."""
     scope = key.partition("://")[2].partition("/")[0] if "://" in key else key.rstrip("/")
     return DOCKER_HUB if scope in ("index.docker.io", "registry-1.docker.io") else scope
 
@@ -88,9 +88,9 @@ def _of_helper(name: str, host: str) -> Login | None:
         )
         return Login(answer["Username"], answer["Secret"]) if answer["Secret"] else None
     except ProgramError as error:
-        # A helper that has no login for the host fails, and says so on stdout.
+        # A helper without a login for the host exits with code 1, and prints its message on stdout.
         if str(error).endswith("exit code 1"):
             return None
         raise LoginError(f"The login for {host} cannot be read: {error}") from None
     except (ValueError, KeyError, TypeError):
-        raise LoginError(f"The login for {host} cannot be read: {program} has printed no login.") from None
+        raise LoginError(f"The login for {host} cannot be read: {program} returned no credentials.") from None

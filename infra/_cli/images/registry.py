@@ -1,4 +1,4 @@
-"""Asks a registry for an image's digest and processors, by the OCI distribution specification. It only reads."""
+"""A read-only OCI distribution client that looks up an image's digest and architectures."""
 
 import base64
 import hashlib
@@ -48,28 +48,28 @@ _loading = threading.Lock()
 
 
 class RegistryError(LabError):
-    """The registry has not said whether it has the image."""
+    """The image could not be looked up."""
 
 
 class NotFound(RegistryError):
-    """It has no such image."""
+    """The registry has no such image."""
 
 
 class Denied(RegistryError):
-    """It does not show the image. Some registries answer so for a repository that does not exist."""
+    """The registry denies access. Some registries also do this for a repository that does not exist."""
 
 
 class NotLoggedIn(Denied):
-    """It wants a login, and there is none that it takes."""
+    """The registry requires a login, and accepts none of the stored ones."""
 
 
 class _TooManyRequests(RegistryError):
-    """With a login, the limit may be higher."""
+    """The registry's rate limit is exceeded. It may be higher with a login."""
 
 
 @dataclass(frozen=True)
 class Reference:
-    """The parts of an image's name, with those that Docker and Kubernetes add to a short one."""
+    """The parts of an image's name, including the defaults that Docker and Kubernetes add to a short name."""
 
     host: str
     repository: str
@@ -83,8 +83,8 @@ class Reference:
         found = _REST.fullmatch(text.partition("/")[2] if host else text)
         if found is None or (host and not _HOST.fullmatch(host)):
             raise LabError(
-                f"{text!r} is no name of an image. It has to be like registry.example/team/app:1.2, with the path in "
-                "lower case, and may end with @sha256: and 64 digits."
+                f"{text!r} is not a valid image name. Use a name like registry.example/team/app:1.2, with the path in "
+                "lower case. It may end with @sha256: and 64 hexadecimal digits."
             )
         host = DOCKER_HUB if host in ("", "index.docker.io") else host
         repository = f"library/{found[1]}" if host == DOCKER_HUB and "/" not in found[1] else found[1]
@@ -96,7 +96,7 @@ class Reference:
 
     @property
     def is_local(self) -> bool:
-        """Its registry is on this machine. No other one may speak plain HTTP."""
+        """Whether the registry is on this machine. Only such a registry may use plain HTTP."""
         return _is_loopback(self.hostname)
 
     @property
@@ -107,14 +107,14 @@ class Reference:
 @dataclass(frozen=True)
 class Image:
     digest: str
-    """Of the index, if it has one: that digest is good for all of its processors."""
+    """The digest of the image index, if there is one, because that digest covers all architectures."""
     processors: frozenset[str]
-    """Those on which it runs with Linux, named as in the nodes' label kubernetes.io/arch."""
+    """The image's Linux architectures, named as in the node label kubernetes.io/arch."""
     is_private: bool = False
 
 
 def host_in(text: str) -> str:
-    """The registry that an image's name begins with, or ""."""
+    """Returns the registry host in an image's name, or ""."""
     first, slash, _ = text.partition("/")
     return first if slash and (first == "localhost" or re.search(r"[.:A-Z]", first)) else ""
 
@@ -127,23 +127,23 @@ def login_command(host: str, engine: str = "docker") -> str:
 
 @cache
 def look_up(reference: Reference) -> Image:
-    """Asks without a login first, as a node would. What is found is kept. Raises ``RegistryError``."""
+    """Looks up an image, anonymously first as a node would. Results are cached. Raises ``RegistryError``."""
     try:
         with httpx.Client(
             verify=(trust := _trust(reference.host)),
             mounts={f"all://*{LOCALHOST_DOMAIN}": _LoopbackTransport(verify=trust)},
             timeout=httpx.Timeout(_ANSWER_SECONDS, connect=_CONNECT_SECONDS),
-            # A proxy would take localhost for itself.
+            # A proxy would resolve localhost to its own host.
             trust_env=not reference.is_local,
             event_hooks={"request": [lambda request: _check_encryption(reference, request.url)]},
         ) as client:
             return _with_any_login(_Repository(client, reference))
-    except (httpx.HTTPError, httpx.InvalidURL, ImportError) as error:  # A SOCKS proxy needs a further package.
+    except (httpx.HTTPError, httpx.InvalidURL, ImportError) as error:  # A SOCKS proxy needs an extra package.
         raise RegistryError(_why_unreachable(reference.host, error)) from None
     except LoginError as error:
         raise NotLoggedIn(str(error)) from None
     except (ValueError, LookupError, TypeError, AttributeError):
-        raise RegistryError(f"{reference.host} does not answer like a registry of images.") from None
+        raise RegistryError(f"{reference.host} does not respond like a container registry. Check the host.") from None
 
 
 class _LoopbackTransport(httpx.HTTPTransport):
@@ -181,7 +181,7 @@ def _with_any_login(repository: "_Repository") -> Image:
 class _Answer:
     status: int
     url: httpx.URL
-    """After redirects."""
+    """The final URL, after redirects."""
     challenge: str
     body: bytes
 
@@ -200,7 +200,7 @@ class _Repository:
         body = self._read(f"manifests/{self.reference.digest or self.reference.tag or 'latest'}")
         digest, manifest = f"sha256:{hashlib.sha256(body).hexdigest()}", json.loads(body)
         if self.reference.digest not in ("", digest):
-            raise RegistryError(f"{self.reference.host} has sent another image than the one with this digest.")
+            raise RegistryError(f"{self.reference.host} returned an image that does not match the requested digest.")
         if "manifests" in manifest:
             platforms = [entry.get("platform") or {} for entry in manifest["manifests"]]
         elif re.fullmatch(_DIGEST, config := manifest["config"]["digest"]):
@@ -211,7 +211,7 @@ class _Repository:
 
     def _read(self, path: str) -> bytes:
         answer = self._get(path)
-        # A server to which the registry has redirected gets no login.
+        # Never send credentials to a server that the registry has redirected to.
         if answer.status == 401 and answer.url.netloc == self._url.netloc and not self._authorization:
             self._was_challenged = True
             self._authorization = self._authorize(answer.challenge)
@@ -221,7 +221,7 @@ class _Repository:
         return self._body(answer, judges_login=self._authorization.startswith("Basic"))
 
     def _get(self, path: str) -> _Answer:
-        """httpx sends the authorization to no other origin."""
+        """Sends a GET request. httpx drops the Authorization header on a redirect to another origin."""
         headers = {"Accept": ", ".join(_MANIFESTS)}
         headers |= {"Authorization": self._authorization} if self._authorization else {}
         try:
@@ -233,7 +233,7 @@ class _Repository:
         return self._get(path)
 
     def _authorize(self, challenge: str) -> str:
-        """The header that answers it. A registry that wants tokens names the server that takes its logins."""
+        """Returns the Authorization header for a challenge. A Bearer challenge names the server that issues tokens."""
         scheme, parameters = parse_challenge(challenge)
         login = self._login
         if scheme != "bearer":
@@ -247,7 +247,7 @@ class _Repository:
             headers = {"Authorization": _basic(login)} if login else {}
             answer = self._ask("GET", realm.copy_merge_params(wish), headers=headers, follow_redirects=True)
         granted = json.loads(self._body(answer, judges_login=True))
-        # httpx would put a token that cannot be a header into its error.
+        # httpx would include a token that is not a valid header value in its error message.
         if not re.fullmatch(r"[!-~]+", token := granted.get("token") or granted["access_token"]):
             raise ValueError
         return f"Bearer {token}"
@@ -258,7 +258,7 @@ class _Repository:
             for piece in response.iter_bytes():
                 body += piece
                 if len(body) > _MOST_BYTES or time.monotonic() > deadline:
-                    raise RegistryError(f"The answer of {self.reference.host} is too long for that of a registry.")
+                    raise RegistryError(f"The response of {self.reference.host} is too large or too slow.")
         return _Answer(response.status_code, response.url, response.headers.get("WWW-Authenticate", ""), bytes(body))
 
     def _body(self, answer: _Answer, *, judges_login: bool) -> bytes:
@@ -269,23 +269,25 @@ class _Repository:
                     f"{host} answers 403 without asking for a login, so it may not be a registry. On macOS, AirPlay "
                     "uses port 5000: run the registry on another port, such as 5001."
                 )
-            raise Denied(f"{host} answers 403: it does not have this name, or refuses this machine.")
+            raise Denied(f"{host} answers 403: the image does not exist, or this machine is refused.")
         if answer.status in (401, 403):
             if self._login is None:
-                raise NotLoggedIn(f"{host} wants a login for this name, or does not have it, and none is stored.")
+                raise NotLoggedIn(f"{host} requires a login and none is stored, or the image does not exist.")
             # Some registries answer 403 for a missing tag, so only 401 shows that a login is bad.
             if judges_login and answer.status == 401:
                 raise NotLoggedIn(f"{host} refuses the stored login, which may have expired.")
-            raise Denied(f"{host} does not have this name, or does not show it to the stored login.")
+            raise Denied(f"{host} does not have this image, or the stored login may not read it.")
         if answer.status == 429:
-            raise _TooManyRequests(f"{host} has had too many requests from here. Log in to it, or try again later.")
+            raise _TooManyRequests(
+                f"{host} reports too many requests from this machine. Log in to it, or try again later."
+            )
         if answer.status != 200:
             raise RegistryError(f"{host} answers with the status {answer.status}.")
         return answer.body
 
 
 def parse_challenge(header: str) -> tuple[str, dict[str, str]]:
-    """The scheme and the parameters of a header WWW-Authenticate, both with names in lower case."""
+    """Returns the scheme and the parameters of a WWW-Authenticate header, with names in lower case."""
     scheme, _, rest = header.strip().partition(" ")
     pairs = (item.partition("=") for item in parse_http_list(rest))
     return scheme.lower(), {name.strip().lower(): value.strip().strip('"') for name, _, value in pairs}
@@ -297,7 +299,7 @@ def _basic(login: Login) -> str:
 
 def _check_encryption(reference: Reference, url: httpx.URL) -> None:
     if url.scheme != "https" and not (reference.is_local and _is_loopback(url.host)):
-        raise RegistryError(f"{reference.host} refers to {printable(url.host)} without HTTPS, which is not followed.")
+        raise RegistryError(f"{reference.host} redirects to {printable(url.host)} without HTTPS, which is not allowed.")
 
 
 def _is_loopback(host: str) -> bool:
@@ -307,7 +309,7 @@ def _is_loopback(host: str) -> bool:
 
 
 def _trust(host: str) -> ssl.SSLContext:
-    """The public authorities, the machine's, those of SSL_CERT_FILE, and those that Docker has for this host."""
+    """Trusts the public CAs, the system's CAs, SSL_CERT_FILE, and the CAs that Docker has for this host."""
     files = [str(file) for folder in _AUTHORITIES for file in Path(os.path.expanduser(folder), host).glob("*.crt")]
     with _loading:
         return _trusting(*filter(None, [os.environ.get("SSL_CERT_FILE"), *files]))
@@ -315,7 +317,7 @@ def _trust(host: str) -> ssl.SSLContext:
 
 @cache
 def _trusting(*files: str) -> ssl.SSLContext:
-    """Loading the authorities takes longer than asking a registry."""
+    """Returns a cached context, because loading the CAs takes longer than a registry request."""
     context = httpx.create_ssl_context(trust_env=False)
     context.load_default_certs()
     for file in files:
@@ -333,9 +335,9 @@ def _is_untrusted(error: Exception) -> bool:
 def _why_unreachable(host: str, error: Exception) -> str:
     reason = printable(re.sub(r"\[[^]]*\] | \(_ssl\.c:[0-9]+\)", "", str(error)))[:200].rstrip(".")
     if _is_untrusted(error):
-        return f"{host} is not trusted ({reason}). For a private authority, set SSL_CERT_FILE to its certificate."
+        return f"{host} is not trusted ({reason}). For a private CA, set SSL_CERT_FILE to its certificate."
     if "[SSL" in str(error):
-        return f"{host} does not speak HTTPS ({reason}). Only a registry on localhost may do without."
+        return f"{host} does not support HTTPS ({reason}). Only a registry on localhost may use plain HTTP."
     if isinstance(error, httpx.TimeoutException):
-        return f"{host} does not answer this machine in time."
+        return f"The request to {host} timed out."
     return f"{host} cannot be reached from this machine ({reason})."

@@ -1,4 +1,4 @@
-"""A checksum of the files that an image is built from, so that the same files get the same tag."""
+"""Computes a checksum of an image's source files, so that the same files produce the same tag."""
 
 import hashlib
 import os
@@ -15,7 +15,7 @@ _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 
 
 class Ignored:
-    """What a .dockerignore keeps from a build. In doubt it keeps nothing: a change must never go unnoticed."""
+    """The rules of a .dockerignore. Unsupported patterns exclude nothing, so that no change goes unnoticed."""
 
     def __init__(self, text: str) -> None:
         self._rules: list[tuple[re.Pattern[str], bool]] = []
@@ -30,7 +30,7 @@ class Ignored:
                 self._rules.append((_expression("**"), True))
 
     def has(self, path: str) -> bool:
-        """The last rule that matches the path, or a folder above it, decides."""
+        """Returns whether the path is ignored. The last rule that matches it or a parent folder decides."""
         return next((not is_exception for rule, is_exception in reversed(self._rules) if rule.fullmatch(path)), False)
 
     def has_all_below(self, folder: str) -> bool:
@@ -41,7 +41,7 @@ class Ignored:
 
 
 def checksum(context: Path, dockerfile: Path) -> str:
-    """Of the Dockerfile, and of the names and contents of the context's files. Raises ``LabError``."""
+    """Hashes the Dockerfile, and the names and contents of the build context's files. Raises ``LabError``."""
     try:
         whole = hashlib.sha256(dockerfile.read_bytes())
         for path in _files(context, _ignore_files(context, dockerfile)):
@@ -57,7 +57,7 @@ def _expression(pattern: str) -> re.Pattern[str]:
 
 
 def _ignore_files(context: Path, dockerfile: Path) -> list[Ignored]:
-    """The one that Docker would take, and those that Podman may take in its place."""
+    """Returns the ignore files that Docker or Podman may use."""
     docker = [Path(f"{dockerfile}.dockerignore"), context / ".dockerignore"]
     files = [*docker, Path(f"{dockerfile}.containerignore"), context / ".containerignore"]
     found = [Ignored(file.read_text("utf-8-sig", "replace")) for file in files if file.is_file()]

@@ -1,4 +1,4 @@
-"""Asks the user. Without a terminal, it collects the flags that would have answered."""
+"""Prompts the user. Without a terminal, it collects the options that would answer the questions."""
 
 import codecs
 import getpass
@@ -19,7 +19,7 @@ class Asker:
         self._open: list[str] = []
 
     def text(self, question: str, flag: str, *, default: str = "", choices: Sequence[str] = ()) -> str:
-        """Returns "" for a question that stays open."""
+        """Asks a question. Without a terminal, it records the question and returns ""."""
         if not self.has_terminal:
             self._open.append(f"{question} {flag}")
             return ""
@@ -30,13 +30,13 @@ class Asker:
                 return answer
 
     def secret(self, question: str, variable: str, flag: str = "") -> str:
-        """From the environment or the terminal. Returns "" for a question that stays open."""
+        """Reads a secret from the environment or the terminal. Returns "" if neither is available."""
         if given := os.environ.get(variable, "").strip():
             return given
         if not self._wants_secrets:
             return "https://not-asked.invalid"
         if not self.has_terminal:
-            self._open.append(f"{question} {f'{flag}, or the' if flag else 'The'} variable {variable}")
+            self._open.append(f"{question} {f'{flag}, or set' if flag else 'Set'} the variable {variable}")
             return ""
         while not (answer := _typed(f"{question} ", is_hidden=True).strip()):
             continue
@@ -44,27 +44,29 @@ class Asker:
 
     def passphrase(self, *, is_new: bool) -> str:
         question = (
-            "Which passphrase is to encrypt the stack's secrets?" if is_new else "What is the stack's passphrase?"
+            "Which passphrase should encrypt the stack's secrets?" if is_new else "What is the stack's passphrase?"
         )
         if not self.has_terminal:
-            self._open.append(f"{question} The variable PULUMI_CONFIG_PASSPHRASE or PULUMI_CONFIG_PASSPHRASE_FILE")
+            self._open.append(f"{question} Set PULUMI_CONFIG_PASSPHRASE or PULUMI_CONFIG_PASSPHRASE_FILE")
             return ""
         while True:
             answer = _typed(f"{question} ", is_hidden=True)
             if not is_new or answer == _typed("Type it again: ", is_hidden=True):
                 return answer
-            say("The two differ.")
+            say("The passphrases do not match.")
 
     def agrees(self) -> bool:
         if not self.has_terminal:
-            raise LabError("There is no terminal to ask whether to go ahead, so nothing was written. Add --yes.")
+            raise LabError("Setup cannot ask for confirmation without a terminal, so nothing was written. Add --yes.")
         return _typed("Go ahead? [y/N] ").strip().lower() in ("y", "yes")
 
     def insist(self) -> None:
-        """Raises ``LabError`` with all questions that are open."""
+        """Raises ``LabError`` if any question is unanswered, and lists all of them."""
         if self._open:
             listed = "".join(f"\n  {question}" for question in self._open)
-            raise LabError(f"There is no terminal to ask, so nothing was written. These answer the questions:{listed}")
+            raise LabError(
+                f"Setup cannot prompt without a terminal, so nothing was written. Answer with these options:{listed}"
+            )
 
 
 def _typed(prompt: str, *, is_hidden: bool = False) -> str:
@@ -75,7 +77,7 @@ def _typed(prompt: str, *, is_hidden: bool = False) -> str:
 
 
 def text_of(name: str, flag: str) -> str:
-    """Of a file, or of stdin for "-", as editors and PowerShell write it. Raises ``LabError``."""
+    """Reads a UTF-8 or UTF-16 file, or stdin if the name is "-". Raises ``LabError``."""
     try:
         if name != "-":
             with Path(name).expanduser().open("rb") as file:
@@ -87,10 +89,10 @@ def text_of(name: str, flag: str) -> str:
         is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
         text = content.decode("utf-16" if is_wide else "utf-8-sig").strip()
     except OSError as error:
-        # Without the name: it may be the secret itself, given by mistake.
-        raise LabError(f"The file of {flag} cannot be read: {error.strerror}.") from None
+        # Omit the name: the user may have passed the secret itself by mistake.
+        raise LabError(f"The file passed to {flag} cannot be read: {error.strerror}.") from None
     except UnicodeDecodeError:
-        raise LabError(f"The file of {flag} is no text in UTF-8 or UTF-16.") from None
+        raise LabError(f"The file passed to {flag} is not UTF-8 or UTF-16 text.") from None
     if not text or len(content) > _LARGEST_FILE:
-        raise LabError(f"The file of {flag} is {'too large' if text else 'empty'}.")
+        raise LabError(f"The file passed to {flag} is {'too large' if text else 'empty'}.")
     return text

@@ -1,4 +1,4 @@
-"""`eco2 setup`: makes a stack's settings fit the cluster, so that `pulumi up` works."""
+"""Runs `eco2 setup`, which adapts a stack's settings to the cluster so that `pulumi up` works."""
 
 import json
 import os
@@ -67,7 +67,7 @@ def run(stack: Stack, options: Options, asker: Asker) -> int:
     say("\n".join(["", *(finding.line(stack.name) for finding in findings), ""]))
     policies.follow(plan, cluster, [build.reference for build in builds])
     steps = _steps(plan, policies, builds)
-    say("\n".join(steps) if steps else f"There is nothing to change: {stack.file.name} stays as it is.")
+    say("\n".join(steps) if steps else f"No changes are needed in {stack.file.name}.")
     has_failed = any(finding.state is State.FAILED for finding in findings)
     if has_failed and not options.force:
         say(_refusal(stack, findings, has_steps=bool(steps)))
@@ -81,7 +81,7 @@ def run(stack: Stack, options: Options, asker: Asker) -> int:
             return 1
         _carry_out(plan, policies, builds, options, asker)
     next_step = awaited or f"pulumi up --stack {shlex.quote(stack.name)}"
-    say(f"\nNext{', so that the stack has a registry to push to' if awaited else ''}: {next_step}")
+    say(f"\nNext{', to create the registry' if awaited else ''}: {next_step}")
     return 0
 
 
@@ -95,7 +95,7 @@ def _reached(stack: Stack) -> Cluster:
 
 
 def mend(plan: Plan, cluster: Cluster, by_subject: Mapping[str, checks.Check]) -> None:
-    """A check is repeated until it has no remedy left that can be taken: one remedy may call for the next."""
+    """Repeats each check until it has no applicable fix left, because one fix may require another."""
     for subject, check in by_subject.items():
         while any([plan.mend(finding) for finding in checks.findings_of(subject, check, plan.stack, cluster)]):
             continue
@@ -105,7 +105,7 @@ def _builds(plan: Plan, cluster: Cluster, options: Options, asker: Asker) -> lis
     local = building.loadable(plan.stack, cluster, checks.processors_of(plan.stack, cluster))
     has_work = building.has_work(plan.stack, options.registry, options.rebuild, local)
     if has_work and not checks.processors_of(plan.stack, cluster):
-        question = "No node shows its processor architecture. For which one should the images be built?"
+        question = "No node reports its architecture. Which architecture should the images be built for?"
         flag, usual = f"--architecture {'|'.join(ARCHITECTURES)}", building.USUAL_PROCESSOR
         plan.expect_architectures(asker.text(question, flag, default=usual, choices=ARCHITECTURES))
     stack, registry = plan.stack, options.registry
@@ -120,7 +120,7 @@ def _builds(plan: Plan, cluster: Cluster, options: Options, asker: Asker) -> lis
 
 
 def _ask_for_registry(keys: Sequence[str], cluster: Cluster, asker: Asker) -> str:
-    question = "To which registry, such as ghcr.io/NAME, should setup push the images? The nodes pull them from it."
+    question = "Which registry should setup push the images to (for example ghcr.io/NAME)? The nodes pull from it."
     if recognise(cluster):
         question = f"Images that need a digest (eco2:imageDigests) or two architectures cannot be loaded. {question}"
     flags = ("--model-image" if key == "eco2:modelImage" else "--app-image" for key in keys)
@@ -128,7 +128,7 @@ def _ask_for_registry(keys: Sequence[str], cluster: Cluster, asker: Asker) -> st
 
 
 def _remaining(stack: Stack, cluster: Cluster, builds: Sequence[Build]) -> tuple[list[Finding], str]:
-    """What the checks say of the planned stack, and the commands that make its registry if it waits for that."""
+    """Returns the findings for the planned stack, and the commands that create its registry if it needs one."""
     built = {build.key for build in builds}
     waiting = set(building.missing(stack)) - built if building.awaits_registry(stack) else set()
     findings = checks.check_all(stack.with_settings({build.key: build.reference for build in builds}), cluster)
@@ -143,7 +143,7 @@ def _steps(plan: Plan, policies: PolicyFile, builds: Sequence[Build]) -> list[st
     if settings := list(plan.lines()):
         steps += [f"Setup will write into {stack.file.name}:", *settings]
     if rules := policies.lines():
-        steps += [f"Setup will tell the policies that you accept this, in {policies.path}:", *rules]
+        steps += [f"Setup will update the policy configuration in {policies.path}:", *rules]
     return steps + [f"Setup will {build}." for build in builds]
 
 
@@ -151,14 +151,14 @@ def _refusal(stack: Stack, findings: Sequence[Finding], *, has_steps: bool) -> s
     failures = [finding for finding in findings if finding.state is State.FAILED]
     text = f"\nThese checks have failed: {', '.join(dict.fromkeys(finding.subject for finding in failures))}."
     if has_steps:
-        text += " Nothing was written. Mend them and run setup again, or add --force."
+        text += " Nothing was written. Fix them and run setup again, or add --force."
     if not stack.exists and any(finding.settings for finding in failures):
-        text += f" `pulumi config set` needs the stack: pulumi stack init {shlex.quote(stack.name)}"
+        text += f" Before you run `pulumi config set`, create the stack: pulumi stack init {shlex.quote(stack.name)}"
     return text
 
 
 def _carry_out(plan: Plan, policies: PolicyFile, builds: Sequence[Build], options: Options, asker: Asker) -> None:
-    """The settings come before the builds, so that a build which fails loses no answer."""
+    """Writes the settings and then builds the images, so that a failed build does not lose the user's answers."""
     stack = plan.before
     environment = _passphrase(stack, options, asker) if plan.secrets or not stack.exists else {}
     if stack.exists:
@@ -168,16 +168,16 @@ def _carry_out(plan: Plan, policies: PolicyFile, builds: Sequence[Build], option
         stack.pulumi("stack", "init", *provider, environment=environment)
     if plan.values or plan.secrets:
         write(stack, plan.values, plan.secrets, environment)
-        say(f"{stack.file.name} is written.")
+        say(f"Wrote {stack.file.name}.")
     policies.write()
     for build in builds:
         image = build.run()
         write(stack, {build.key: image}, {}, environment)
-        say(f"{build.key} is {image}.")
+        say(f"Set {build.key} to {image}.")
 
 
 def _passphrase(stack: Stack, options: Options, asker: Asker) -> dict[str, str]:
-    """Asked here, because each of Pulumi's commands would ask again."""
+    """Asks for the passphrase once, because otherwise every Pulumi command would ask for it."""
     if _PASSPHRASE in os.environ or os.environ.get(f"{_PASSPHRASE}_FILE"):
         return {}
     content = read(stack.file) if stack.file.is_file() else {}
@@ -194,6 +194,6 @@ def _passphrase(stack: Stack, options: Options, asker: Asker) -> dict[str, str]:
 
 
 def _is_in_pulumi_cloud(stack: Stack) -> bool:
-    """It encrypts secrets by itself. All other backends have schemes such as file: and s3:."""
+    """Returns whether the backend is Pulumi Cloud, which needs no passphrase. Others use schemes such as s3:."""
     backend = json.loads(call("pulumi", "whoami", "--json", "--non-interactive", folder=stack.folder))
     return str(backend.get("url", "")).startswith(("https://", "http://"))

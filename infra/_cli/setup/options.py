@@ -1,4 +1,4 @@
-"""The options of setup. It imports nothing heavy: every command of `eco2` builds its parser."""
+"""The options of setup. Keep the imports light, because every `eco2` command imports this module."""
 
 import argparse
 from dataclasses import dataclass, field, fields
@@ -14,7 +14,7 @@ BACKUP_VARIABLES = ("ECO2_BACKUP_ACCESS_KEY_ID", "ECO2_BACKUP_SECRET_ACCESS_KEY"
 
 @dataclass(frozen=True, kw_only=True)
 class Options:
-    """The fields are named like the flags. An empty one was not given."""
+    """Each field is named after its option, and is empty if the option was not given."""
 
     stack: str
     yes: bool = False

@@ -1,4 +1,4 @@
-"""What setup is going to write, and what it must never write."""
+"""Collects the settings that setup will write, and protects those that it must not change."""
 
 import shlex
 import tempfile
@@ -15,12 +15,12 @@ from ..stack import Stack
 from ..stack_file import PASSWORDS
 
 SHIPPED_AWS = {"aws:region": "ap-northeast-2", "eco2:awsClusterName": "eco2-prod"}
-"""What Pulumi.prod.yaml comes with. Nobody has chosen it until the stack has subnets."""
+"""The initial values in Pulumi.prod.yaml. Setup may replace them until the stack has subnets."""
 SHIPPED_NODES = {"eco2:rabbitmqNodeDomain": "data"}
-"""What the stack file of the Celery example comes with. Nobody has chosen it until the stack has an image."""
+"""The initial values in the Celery example's stack file. Setup may replace them until the stack has an image."""
 
 _NONE_YET = ("authIssuer", "apiCertificateArn", "apiUrl", "backupUrl", "alertWebhookUrl", "Image", "Sha256")
-"""Ends of the keys whose empty value only says that there is none yet."""
+"""Suffixes of the keys for which an empty value means "not set yet", so that setup may fill them in."""
 _FIXED = (
     "storageClass",
     "rabbitmqNodeDomain",
@@ -39,14 +39,14 @@ _FIXED = (
     "rdsInstanceClass",
     *PASSWORDS,
 )
-"""On a deployed stack, another value of these can delete data or lock the services out of them."""
+"""Changing one of these on a deployed stack can delete data or lock the services out of it."""
 
 
 class Plan:
     def __init__(self, stack: Stack) -> None:
         self.before = stack
         self.values: dict[str, str] = {}
-        """By full key, as are the next two."""
+        """The planned values by full key. ``secrets`` and ``_reasons`` use the same keys."""
         self.secrets: dict[str, str] = {}
         self._reasons: dict[str, str] = {}
         self.asked_for: set[str] = set()
@@ -54,11 +54,11 @@ class Plan:
 
     @property
     def stack(self) -> Stack:
-        """As it will be."""
+        """The stack with the planned settings applied."""
         return self.before.with_settings(self.values, self.secrets)
 
     def choose(self, key: str, value: str, flag: str) -> None:
-        """What the user asks for. Raises ``LabError`` where the stack has chosen something else."""
+        """Plans a value that the user has requested. Raises ``LabError`` if the stack already has another value."""
         key, stack = full_key(key), self.stack
         has = stack.get(key)
         is_same = has == value or has.startswith(f"{value}@sha256:")
@@ -71,7 +71,7 @@ class Plan:
             self.values[key] = value
 
     def mend(self, finding: Finding) -> bool:
-        """Takes the remedy, unless a part of it contradicts what is chosen. Returns whether that changes anything."""
+        """Applies the finding's fix unless it conflicts with a chosen value. Returns whether anything changed."""
         values = {full_key(key): value for key, value in finding.settings.items()}
         stack = self.stack
         values = {key: value for key, value in values.items() if value != stack.get(key) or not stack.is_chosen(key)}
@@ -89,7 +89,7 @@ class Plan:
         self.before = replace(self.before, architectures=frozenset(filter(None, names.split(","))))
 
     def keep_secret(self, key: str, value: str) -> None:
-        """Never in place of one that the stack has."""
+        """Plans a secret, unless the stack already has one for this key."""
         if self._is_open(full_key(key)):
             self.secrets[full_key(key)] = value
             self.values.pop(full_key(key), None)
@@ -110,11 +110,14 @@ class Plan:
         if stack.is_deployed and key.removeprefix("eco2:") in _FIXED:
             return (
                 f"{flag}: the stack is deployed with {key} {stack.get(key)!r}, and another value can delete data. "
-                f"Read what docs/reference/settings.md says of it. If you mean it, run: {command}"
+                f"Read its description in docs/reference/settings.md. To change it anyway, run: {command}"
             )
         create = "" if stack.exists else f"pulumi stack init {shlex.quote(stack.name)} && "
         has = "a secret" if stack.is_secret(key) else repr(stack.get(key))
-        return f"{flag}: {stack.file.name} has {has} for {key}, and setup replaces nothing. Run: {create}{command}"
+        return (
+            f"{flag}: {stack.file.name} has {has} for {key}, and setup does not overwrite settings. Run: "
+            f"{create}{command}"
+        )
 
     def lines(self) -> Iterator[str]:
         for key, value in self.values.items():
@@ -125,10 +128,10 @@ class Plan:
 
 
 def write(stack: Stack, values: Mapping[str, str], secrets: Mapping[str, str], environment: Mapping[str, str]) -> None:
-    """All or nothing: Pulumi edits a copy of the stack's file. Raises ``ProgramError``."""
+    """Writes all values or none, by having Pulumi edit a copy of the stack's file. Raises ``ProgramError``."""
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder, stack.file.name)
-        # Pulumi would add empty lines to the comments of a file with Windows' line ends.
+        # Pulumi would add empty lines to the comments of a file with CRLF line endings.
         text, encoding = typed(stack.file) if stack.file.is_file() else ("", "utf-8")
         if text:
             copy.write_bytes(text.replace("\r\n", "\n").encode())

@@ -1,4 +1,4 @@
-"""Tells the policies, in policies/<stack>.json, of what setup writes into the stack's file."""
+"""Keeps policies/<stack>.json consistent with the settings that setup writes."""
 
 import json
 from collections.abc import Iterable, Iterator
@@ -20,7 +20,7 @@ _LEVEL = "enforcementLevel"
 
 
 class PolicyFile:
-    """A stack without such a file gets none. Only what a plan changes is told, so a later edit of the file stays."""
+    """Edits an existing policy file only for the settings that a plan changes, so manual edits are kept."""
 
     def __init__(self, stack: Stack) -> None:
         self.path = Path("policies", f"{stack.name.rpartition('/')[2]}.json")
@@ -31,7 +31,7 @@ class PolicyFile:
         try:
             rules = json.loads(self._file.read_bytes()) if self._file.is_file() else {}
         except ValueError as error:
-            raise LabError(f"{self._file} is no JSON: {error}") from None
+            raise LabError(f"{self._file} is not valid JSON: {error}") from None
         if not isinstance(rules, dict):
             raise LabError(f"{self._file} must be an object with the names of rules as its keys.")
         return rules
@@ -86,7 +86,7 @@ class PolicyFile:
             listed.append(value)
 
     def lines(self) -> list[str]:
-        """The rules that change."""
+        """Returns one line for each rule that changes."""
         changed = [rule for rule in self._before | self._rules if self._before.get(rule) != self._rules.get(rule)]
         return [f"  {rule}: {json.dumps(self._rules.get(rule, 'no exceptions'))}" for rule in changed]
 
@@ -97,7 +97,7 @@ class PolicyFile:
 
 
 def _named_images(plan: Plan) -> Iterator[str]:
-    """Those that the user names. The policies know the others, or have to be told by whoever has chosen them."""
+    """Yields the images that the user has passed to setup. The policy file is not updated for other images."""
     for key, image in plan.values.items():
         if key in plan.asked_for and (key.endswith("Image") or key == plan.before.image_key):
             yield from filter(None, [image])

@@ -1,4 +1,4 @@
-"""What only the user knows: from flags, or else from questions."""
+"""Collects the settings that only the user knows, from options or by prompting."""
 
 import json
 import os
@@ -28,16 +28,18 @@ from .plan import Plan
 
 _SECRETS = (*PASSWORDS, MODEL_KEY, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET, "secretKey", "token")
 _OF_ECO2 = ("model", "issuer", "audience", "jwks", "certificate", "api_url", "backup", "alerts")
-"""What the names of the options begin with that a program of the library has no use for."""
+"""Prefixes of the options that apply only to Eco²'s own stack."""
 _LARGEST_DOCUMENT = 1024 * 1024
 
 
 def take_settings(plan: Plan, options: Options) -> None:
-    """Those flags that name a setting, and its value. Raises ``LabError`` and ``SettingsError``."""
+    """Adds the options that directly set a setting to the plan. Raises ``LabError`` and ``SettingsError``."""
     stack = plan.before
     if not stack.is_eco2:
         for name in (name for name, value in vars(options).items() if value and name.startswith(_OF_ECO2)):
-            raise LabError(f"--{name.replace('_', '-')} is for Eco²'s own stack, and this project has another program.")
+            raise LabError(
+                f"--{name.replace('_', '-')} applies only to Eco²'s own stack, not to this project's program."
+            )
     for key, value, flag in _settings(stack, options):
         if value and (key.endswith("Image") or key == stack.image_key):
             check_image(flag, value)
@@ -58,32 +60,35 @@ def _settings(stack: Stack, options: Options) -> Iterator[tuple[str, str, str]]:
         for text in texts:
             name, equals, value = text.partition("=")
             if not name or not equals:
-                raise LabError(f"{flag} takes the name of a setting, an equals sign and a value.")
+                raise LabError(f"{flag} takes SETTING=VALUE.")
             key = _key(stack, name, f"{flag} {name}")
             if flag == "--image" and not (key.endswith("Image") or key == stack.image_key):
-                raise LabError(f"--image {name}: this setting is no image. Use --set.")
+                raise LabError(f"--image {name}: this setting is not an image. Use --set.")
             yield key, value, f"{flag} {name}"
 
 
 def _key(stack: Stack, name: str, flag: str) -> str:
-    """Raises ``LabError`` for what the engine would ignore without a word, and for secrets."""
+    """Returns a setting's full key. Raises ``LabError`` for secrets, and for unknown keys, which Pulumi ignores."""
     if stack.image_key and name == stack.image_key.partition(":")[2]:
         return stack.image_key
     key, known = full_key(name), config_keys()
     namespace, _, short = key.partition(":")
     by_hand = f"pulumi config set --stack {stack.name}"
     if short in _SECRETS:
-        raise LabError(f"{flag}: others can read a command line, so it takes no secret. Run: {by_hand} --secret {key}")
+        raise LabError(
+            f"{flag}: secrets are not accepted on the command line, where others can read them. Run: {by_hand} "
+            f"--secret {key}"
+        )
     if namespace == "eco2" and short not in known:
         near = get_close_matches(short, known, 1)
-        raise LabError(f"{flag}: there is no such setting" + (f"; is it {near[0]}?" if near else "."))
+        raise LabError(f"{flag}: there is no such setting" + (f". Did you mean {near[0]}?" if near else "."))
     if namespace == "eco2" and known[short] not in (str, int, bool):
-        raise LabError(f"{flag}: this setting has parts. Run: {by_hand} --path {key}.PART VALUE")
+        raise LabError(f"{flag}: this setting is an object. Run: {by_hand} --path {key}.PART VALUE")
     return key
 
 
 class Questions:
-    """Each method asks only what the stack has not answered. They raise ``LabError`` and ``SettingsError``."""
+    """Asks for the settings that the stack lacks. The methods raise ``LabError`` and ``SettingsError``."""
 
     def __init__(self, plan: Plan, options: Options, asker: Asker, *, is_local: bool) -> None:
         self._plan, self._options, self._asker, self._is_local = plan, options, asker, is_local
@@ -100,7 +105,7 @@ class Questions:
         self._alerts()
 
     def _is_due(self, *keys: str) -> bool:
-        """A deployed stack is not asked: the checks say what it lacks."""
+        """Returns whether to ask. Only new production stacks are asked; the checks report what a deployed one lacks."""
         stack = self._plan.stack
         return is_production(stack) and not stack.is_deployed and not any(map(stack.is_chosen, keys))
 
@@ -115,7 +120,9 @@ class Questions:
         if (options.model_image or self._is_local) and not plan.stack.is_chosen("model") and not is_external:
             plan.choose("model", "builtin", "--model")
         if not plan.stack.is_chosen("model") and not is_external:
-            question = "Which model answers: the built-in one on the cluster's CPUs, or an external one with a key?"
+            question = (
+                "Which model should the stack use: the built-in one (CPU only), or an external one with an API key?"
+            )
             if not (kind := self._asker.text(question, "--model builtin|external", choices=flags.MODELS)):
                 return
             plan.choose("model", kind, "--model")
@@ -125,14 +132,14 @@ class Questions:
         if plan.stack.get("model") != "external":
             if options.model_url or options.model_key_file:
                 raise LabError(
-                    "--model-url and --model-key-file are for an external model, and the stack's is builtin."
+                    "--model-url and --model-key-file need an external model, but the stack uses the built-in one."
                 )
         elif not plan.stack.is_chosen(MODEL_KEY):
-            question = "What is the model's key (any word, if it takes none)?"
+            question = "What is the model's API key (any word, if it needs none)?"
             self._key(MODEL_KEY, question, flags.MODEL_KEY_VARIABLE, "--model-key-file", options.model_key_file)
         elif options.model_key_file:
             command = f"pulumi config set --stack {plan.stack.name} --secret eco2:{MODEL_KEY}"
-            say(f"The stack keeps the model's key that it has. For another one, run: {command}")
+            say(f"The stack already has an API key for the model. To replace it, run: {command}")
 
     def _key(self, key: str, question: str, variable: str, flag: str = "", file: str = "") -> None:
         if value := text_of(file, flag) if file else self._asker.secret(question, variable, flag):
@@ -141,7 +148,7 @@ class Questions:
 
     def _issuer(self) -> None:
         plan, options = self._plan, self._options
-        question = "Whose tokens are good: what is the `iss` of your identity provider?"
+        question = "What is the issuer URL (`iss` claim) of your identity provider?"
         is_due = self._is_due("authIssuer", "gatewayNamespace")
         self._answer("authIssuer", options.issuer, "--issuer", question, is_due=is_due)
         if options.audience:
@@ -153,11 +160,11 @@ class Questions:
         if not (issuer := plan.stack.get("authIssuer")):
             return
         if not plan.stack.has("authAudience") and (
-            name := self._asker.text("What is the tokens' `aud`?", "--audience")
+            name := self._asker.text("What is the tokens' audience (`aud` claim)?", "--audience")
         ):
             plan.choose("authAudience", name, "--audience")
         if not plan.stack.has("authJwksUri") and not plan.stack.has("authJwks"):
-            question = f"{issuer} does not say where its keys are. What is their URL?"
+            question = f"The keys of {issuer} could not be discovered. What is its JWKS URL?"
             if address := keys_address(issuer) or self._asker.text(question, "--jwks-uri or --jwks-file"):
                 plan.choose("authJwksUri", address, "--jwks-uri")
 
@@ -167,12 +174,12 @@ class Questions:
             if plan.stack.has("awsClusterName"):
                 question = "What is the ARN of the API's certificate in AWS Certificate Manager?"
             else:
-                question = "Which certificate has the API? A Secret can be named only after the first update."
+                question = "Which Secret holds the API's TLS certificate? Answer none until after the first update."
             given = self._asker.text(question, f"--certificate …|{NONE}", default=NONE)
         key = "apiCertificateArn" if given == NONE or given.startswith("arn:") else "gatewayTlsSecret"
         self._answer(key, given, "--certificate", "", is_due=False)
         is_due = given not in ("", NONE) and not plan.stack.is_chosen("apiUrl")
-        question = "Which address do clients call, with the name in the certificate?"
+        question = "What is the API's public URL? Its hostname must match the certificate."
         self._answer("apiUrl", self._options.api_url, "--api-url", question, is_due=is_due)
 
     def _backups(self) -> None:
@@ -183,10 +190,10 @@ class Questions:
             plan.choose("awsBackups", "true", "--backup-url")
         is_possible = plan.stack.is_on("highAvailability") and not plan.stack.has("postgresHost")
         is_due = is_possible and self._is_due("backupUrl", "rdsInstanceClass") and not plan.stack.is_on("awsBackups")
-        question = "Where do PostgreSQL's backups go: s3://BUCKET/PATH, in a bucket that exists?"
+        question = "Where should PostgreSQL's backups go (s3://BUCKET/PATH, in an existing bucket)?"
         self._answer("backupUrl", options.backup_url, "--backup-url", question, is_due=is_due)
         is_typed = is_due and not options.backup_url and plan.stack.has("backupUrl")
-        question = "What is the address of the S3 service, unless it is that of AWS?"
+        question = "What is the S3 endpoint URL (none for Amazon S3)?"
         is_due = is_typed and not plan.stack.is_chosen("backupEndpoint")
         self._answer("backupEndpoint", options.backup_endpoint, "--backup-endpoint", question, is_due=is_due)
         self._answer("backupRoleArn", options.backup_role, "--backup-role", "", is_due=False)
@@ -210,7 +217,7 @@ class Questions:
         plan, kind = self._plan, self._options.alerts
         if not kind and plan.stack.is_on("monitoringOperator") and self._is_due(*RECEIVERS.values()):
             flag = f"--alerts {'|'.join(flags.ALERTS)}"
-            kind = self._asker.text("Who is told of alerts?", flag, default=NONE, choices=flags.ALERTS)
+            kind = self._asker.text("Where should alerts be sent?", flag, default=NONE, choices=flags.ALERTS)
         if kind == NONE:
             if not any(map(plan.stack.is_chosen, RECEIVERS.values())):
                 plan.choose(RECEIVERS["webhook"], "", "--alerts")
@@ -218,14 +225,14 @@ class Questions:
             self._receiver(RECEIVERS[kind])
 
     def _receiver(self, key: str) -> None:
-        """The NetworkPolicies let Alertmanager call public addresses on port 443, unless the stack says more."""
+        """Sets the receiver's URL, and opens its port and namespace. By default, only public port 443 is allowed."""
         if not (url := self._asker.secret("What is the receiver's URL?", flags.ALERT_URL_VARIABLE)):
             return
         try:
             parts = urlsplit(url)
             port = parts.port or {"http": 80, "https": 443}[parts.scheme]
         except (KeyError, ValueError):
-            raise LabError("The receiver of alerts needs a URL that begins with https:// or http://.") from None
+            raise LabError("The alert receiver's URL must begin with https:// or http://.") from None
         self._plan.keep_secret(key, url)
         service = SERVICE_HOST.fullmatch(parts.hostname or "")
         needed = {"alertReceiverPorts": str(port), "alertReceiverNamespace": service["namespace"] if service else ""}
@@ -238,11 +245,11 @@ def _compact(document: str) -> str:
     try:
         return json.dumps(json.loads(document), separators=(",", ":"))
     except ValueError as error:
-        raise LabError(f"The file of --jwks-file is no JSON: {error}.") from None
+        raise LabError(f"The file passed to --jwks-file is not valid JSON: {error}.") from None
 
 
 def keys_address(issuer: str) -> str:
-    """By OpenID Connect Discovery, or "". Raises ``LabError`` if the issuer calls itself otherwise."""
+    """Returns the JWKS URL from OpenID Connect Discovery, or "". Raises ``LabError`` if the issuer differs."""
     if not issuer.startswith("https://"):
         return ""
     try:
@@ -252,5 +259,5 @@ def keys_address(issuer: str) -> str:
     except (OSError, HTTPException, ValueError, LookupError, TypeError):
         return ""
     if called != issuer:
-        raise LabError(printable(f"The tokens of {issuer} have the `iss` {called}, so all would be refused. Use that."))
+        raise LabError(printable(f"{issuer} issues tokens with the `iss` {called}. Pass that value to --issuer."))
     return address

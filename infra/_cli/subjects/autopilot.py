@@ -1,4 +1,4 @@
-"""What GKE Autopilot rejects or changes in the stack's pods."""
+"""Reports what GKE Autopilot rejects or changes in the stack's pods."""
 
 from collections.abc import Iterator
 

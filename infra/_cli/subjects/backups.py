@@ -1,4 +1,4 @@
-"""Whether PostgreSQL's pods can get the IAM role with which they write backups."""
+"""Checks that PostgreSQL's pods can assume the IAM role for backups."""
 
 from collections.abc import Iterator
 

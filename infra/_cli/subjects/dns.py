@@ -1,4 +1,4 @@
-"""Whether the stack's NetworkPolicies let pods reach the DNS servers that they really use.
+"""Checks that the stack's NetworkPolicies let pods reach the DNS servers that they actually use.
 
 The kubelet writes a pod's /etc/resolv.conf, so its configuration is the source. A running kube-dns proves nothing:
 with Cloud DNS, GKE keeps it running unused.
@@ -30,7 +30,7 @@ _AFTER_API_SERVICE = 9
 
 @dataclass
 class _Needs:
-    """What the NetworkPolicies have to allow."""
+    """The DNS traffic that the NetworkPolicies must allow."""
 
     pods: list[tuple[str, Mapping[str, str], Mapping[str, str]]] = field(default_factory=list)
     """The namespace, the selector and all labels of each kind of DNS pod."""

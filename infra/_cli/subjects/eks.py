@@ -1,4 +1,4 @@
-"""Whether the cluster is one of Amazon EKS, and what the stack's resources on AWS have to know of it."""
+"""Checks the stack's AWS settings against the EKS cluster."""
 
 import json
 import re
@@ -29,13 +29,15 @@ def check_eks(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     if not (stack.is_eco2 and stack.has(_NAME)):
         return
     if not is_eks(cluster):
-        text = f"The stack is for the EKS cluster {stack.get(_NAME)}, and {cluster.context()} is not one of EKS."
+        text = f"The stack is for the EKS cluster {stack.get(_NAME)}, but {cluster.context()} is not an EKS cluster."
         without_aws = {_NAME: ""} | ({"awsBackups": "false"} if stack.is_on("awsBackups") else {})
         yield failed("aws", text, None if stack.resources else without_aws)
         return
     found, _ = _identity(cluster)
     if other := {key: value for key, value in found.items() if value and value != stack.get(key)}:
-        text = f"The stack is for {stack.get(_NAME)} in {stack.get(_REGION)}, and the context is of another cluster."
+        text = (
+            f"The stack is for {stack.get(_NAME)} in {stack.get(_REGION)}, but the context points to another cluster."
+        )
         yield failed("aws", text, None if stack.resources else other)
         return
     yield _network(stack, cluster)
@@ -71,7 +73,7 @@ def _auto_mode(stack: Stack) -> Iterator[Finding]:
 
 
 def _identity(cluster: Cluster) -> tuple[dict[str, str], str]:
-    """Name and region, and the profile of the login, from a kubeconfig as the AWS CLI or eksctl writes it."""
+    """Returns the cluster's name and region, and the AWS profile, from a kubeconfig of the AWS CLI or eksctl."""
     config = cluster.read("config", "view", "--minify") or {}
     entry = (config.get("clusters") or [{}])[0]
     login = (config.get("users") or [{}])[0].get("user", {}).get("exec") or {}
@@ -113,11 +115,11 @@ def _network(stack: Stack, cluster: Cluster) -> Finding:
             found[_SUBNETS] = ",".join(private[:ZONES])
     except ProgramError as error:
         return failed("aws", f"The network of {name} could not be read. {error}", command=by_hand)
-    return failed("aws", f"The stack does not know the network of {name}.", {key: found[key] for key in missing})
+    return failed("aws", f"The stack lacks the network settings of {name}.", {key: found[key] for key in missing})
 
 
 def _one_in_each_zone(subnets: list[Object]) -> list[str]:
-    """Private ones: they give no public addresses, and are not marked for public load balancers."""
+    """Returns one private subnet per zone: one that assigns no public IPs and has no public load balancer tag."""
     by_zone: dict[str, str] = {}
     for subnet in sorted(subnets, key=lambda one: (one["AvailabilityZone"], one["SubnetId"])):
         tags = {tag["Key"] for tag in subnet.get("Tags") or ()}
@@ -127,7 +129,7 @@ def _one_in_each_zone(subnets: list[Object]) -> list[str]:
 
 
 def _parts_of_cluster(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """Only before the first update: afterwards, the add-ons that are there may be the stack's own."""
+    """Checks the existing add-ons. Call it only before the first update, which may install add-ons itself."""
     add_ons = {
         "awsEbsCsi": ("the EBS driver", has_ebs_driver(cluster)),
         "awsPodIdentityAgent": ("the pod identity agent", bool(daemon_set(cluster, _AGENT))),
@@ -138,7 +140,7 @@ def _parts_of_cluster(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
             yield failed("aws", f"The cluster has {called}, and the stack would install it again.", {key: "false"})
     account = cluster.get("serviceaccounts", "aws-node", "kube-system") or {"metadata": {}}
     if "eks.amazonaws.com/role-arn" in account["metadata"].get("annotations", {}) and stack.is_on("awsCniOnNodes"):
-        text = "vpc-cni has a role of its own, so the data nodes need no right to change the network."
+        text = "vpc-cni has its own IAM role, so the data nodes do not need the CNI permissions."
         yield warning("aws", text, {"awsCniOnNodes": "false"})
     if stack.get("apiServiceType") == "LoadBalancer" and deployment_of(cluster, AWS_CONTROLLER_NAME):
         yield from _load_balancer(stack, cluster)
@@ -146,7 +148,7 @@ def _parts_of_cluster(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
 
 def _load_balancer(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     if not stack.is_chosen("apiLoadBalancerClass"):
-        text = "The cluster has the AWS Load Balancer Controller, and the stack does not name it."
+        text = "The cluster has the AWS Load Balancer Controller, but the stack does not use it."
         yield warning("aws", text, {"apiLoadBalancerClass": AWS_CONTROLLER})
     # A load balancer can reach pods directly only if vpc-cni gives them addresses of the VPC.
     can_target_pods = stack.get("apiLoadBalancerClass") == AWS_CONTROLLER and daemon_set(cluster, "aws-node")

@@ -1,4 +1,4 @@
-"""What the stack's NetworkPolicies have to allow in this cluster. A remedy never takes away what is chosen."""
+"""Checks what the stack's NetworkPolicies must allow in this cluster. A fix never removes a chosen value."""
 
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address, ip_network
@@ -29,7 +29,7 @@ def with_ports(stack: Stack, key: str, needed: Iterable[int]) -> dict[str, str]:
 
 
 def outside(stack: Stack, key: str, addresses: Iterable[str]) -> list[str]:
-    """The addresses that are in none of a setting's ranges."""
+    """Returns the addresses that are outside all of a setting's CIDR ranges."""
     ranges = [ip_network(one) for one in cidrs(key, stack.get(key))] if stack.get(key) else []
     return [address for address in addresses if not any(ip_address(address) in one for one in ranges)]
 
@@ -49,7 +49,7 @@ def pods_behind(service: Object, cluster: Cluster) -> list[Object]:
 
 
 def target_ports(service: Object, port: int, pods: list[Object]) -> set[int]:
-    """The ports of the pods to which a port of their Service leads."""
+    """Returns the pod ports that a Service port targets."""
     targets = {one.get("targetPort", port) for one in service["spec"].get("ports") or () if one["port"] == port}
     declared = (one for pod in pods for container in pod["spec"]["containers"] for one in container.get("ports") or ())
     named = {one["containerPort"] for one in declared if one.get("name") in targets}
@@ -79,7 +79,7 @@ def _how_to_enforce(cluster: Cluster) -> str:
 
 
 def check_api_server(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """The ranges are never narrowed: a managed cluster replaces its API servers, and they get other addresses."""
+    """Checks access to the API server. It never narrows the ranges, because managed API servers change address."""
     service = cluster.get("services", "kubernetes", "default") or {"spec": {}}
     slices = cluster.items("endpointslices", "default")
     slices = [one for one in slices if labels_of(one).get("kubernetes.io/service-name") == "kubernetes"]
@@ -93,7 +93,7 @@ def check_api_server(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         remedy |= extended(stack, "kubernetesApiCidrs", ranges)
     where = f"the API server at {', '.join(addresses)}, port {' and '.join(map(str, ports))}"
     if remedy:
-        yield failed("api server", f"The NetworkPolicies would keep the operators from {where}.", remedy)
+        yield failed("api server", f"The NetworkPolicies would block the operators' access to {where}.", remedy)
     elif _is_hidden_by_cilium(cluster, servers):
         text = (
             "The API server runs on a node, which no address range matches in Cilium, so the operators will not "
@@ -118,20 +118,20 @@ def check_webhooks(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     workloads = (*cluster.items("deployments"), *cluster.items("daemonsets"))
     agent = next((one for one in workloads if name_of(one) == "konnectivity-agent"), None)
     if agent and stack.get("webhookNamespace") != namespace_of(agent):
-        text = "The API server calls webhooks through the pods of konnectivity, which the NetworkPolicies would refuse."
+        text = "The API server calls webhooks through the konnectivity pods, which the NetworkPolicies would block."
         yield failed("webhooks", text, {"webhookNamespace": namespace_of(agent)})
     else:
         yield ok("webhooks", "The API server may call the operators' webhooks.")
 
 
 def check_called_services(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """A NetworkPolicy names the port of the pods, which may differ from that of their Service."""
+    """Checks access to in-cluster Services. A NetworkPolicy needs the pods' port, which may not be the Service's."""
     for key, port_key in _CALLED.items():
         try:
             url = urlsplit(stack.get(key))
             port = url.port or (443 if url.scheme == "https" else 80)
         except ValueError as error:
-            yield failed(key, f"It is no URL: {error}.")
+            yield failed(key, f"The value is not a valid URL: {error}.")
             continue
         host = SERVICE_HOST.fullmatch(url.hostname or "")
         if host is None or (key == "modelBaseUrl" and stack.get("model") == "builtin"):
@@ -149,7 +149,7 @@ def check_called_services(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
 
 
 def check_load_balancer(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """No object says whether a cluster makes load balancers, so this looks for signs of it."""
+    """Looks for signs of a load balancer controller, because Kubernetes has no API that reports one."""
     if stack.get("apiServiceType") != "LoadBalancer":
         return
     clouds = {node["spec"].get("providerID", "").partition(":")[0] for node in cluster.items("nodes")} - {"", "kind"}
@@ -159,10 +159,10 @@ def check_load_balancer(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         text = f"The class {AWS_CONTROLLER} needs the AWS Load Balancer Controller, which was not found. Install it."
         yield failed("load balancer", text)
     elif clouds or has_one or has_metallb or is_eks(cluster) or is_gke(cluster):
-        yield ok("load balancer", "The cluster has a cloud provider, or makes load balancers.")
+        yield ok("load balancer", "The cluster has a cloud provider or a load balancer controller.")
     else:
         text = (
-            "Nothing shows that the cluster makes load balancers, and `pulumi up` waits for one. Install a controller "
-            "for them, or set eco2:apiServiceType to ClusterIP."
+            "No load balancer controller was found, and `pulumi up` would wait for one. Install a controller, or set "
+            "eco2:apiServiceType to ClusterIP."
         )
         yield warning("load balancer", text)

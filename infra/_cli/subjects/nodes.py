@@ -1,4 +1,4 @@
-"""Where pods and their volumes go."""
+"""Checks the nodes and the StorageClass that the stack's pods and volumes need."""
 
 from collections.abc import Iterator
 
@@ -9,7 +9,7 @@ from ..stack import Stack
 from .platforms import AUTO_MODE_DRIVER, adds_nodes, has_driver, has_node_pool, is_auto_mode, open_node_pools
 
 REPLICAS_OF_STORES = 3
-"""With high availability, each on a node of its own."""
+"""With high availability, each replica needs its own node."""
 
 _DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 _EBS = "ebs.csi.aws.com"
@@ -33,12 +33,15 @@ def check_storage(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     wanted, default = stack.get("storageClass"), _default_class(classes)
     if makes_storage_class(stack):
         if wanted in classes and wanted not in stack.objects("StorageClass"):
-            text = f"The stack would create the class {wanted}, which exists. Set another name as eco2:storageClass."
+            text = (
+                f"The stack would create the StorageClass {wanted}, which exists. Set eco2:storageClass to another "
+                "name."
+            )
             yield failed("storage", text, None if stack.is_deployed else {"storageClass": f"eco2-{wanted}"})
         else:
-            yield ok("storage", f"The stack creates the class {wanted}.")
+            yield ok("storage", f"The stack creates the StorageClass {wanted}.")
     elif (used := classes.get(wanted or default)) and not _obstacle(used, cluster):
-        yield ok("storage", f"Volumes are of the class {name_of(used)}.")
+        yield ok("storage", f"Volumes use the StorageClass {name_of(used)}.")
     elif used:
         yield failed("storage", _obstacle(used, cluster))
     else:
@@ -65,18 +68,18 @@ def _obstacle(storage_class: Object, cluster: Cluster) -> str:
 
 
 def _default_class(classes: dict[str, Object]) -> str:
-    """Of several, Kubernetes takes the newest."""
+    """Returns the default class. If several are marked, Kubernetes uses the newest."""
     marked = [one for one in classes.values() if one["metadata"].get("annotations", {}).get(_DEFAULT_CLASS) == "true"]
     return name_of(max(marked, key=lambda one: one["metadata"].get("creationTimestamp", ""))) if marked else ""
 
 
 def _without_class(stack: Stack, there: list[str], default: str) -> Finding:
     wanted = stack.get("storageClass")
-    lacks = f"The cluster has no class {wanted}." if wanted else "The cluster has no default class."
+    lacks = f"The cluster has no StorageClass {wanted}." if wanted else "The cluster has no default StorageClass."
     if stack.is_deployed:
         return failed("storage", f"{lacks} Create it: the class of a deployed stack's volumes cannot be changed.")
     if not there:
-        return failed("storage", "The cluster has no StorageClass. Install a provisioner of volumes.")
+        return failed("storage", "The cluster has no StorageClass. Install a volume provisioner.")
     if default or len(there) == 1:
         return failed("storage", lacks, {"storageClass": default or there[0]})
     command = f"eco2 setup --stack {stack.name} --storage-class NAME"
@@ -84,7 +87,7 @@ def _without_class(stack: Stack, there: list[str], default: str) -> Finding:
 
 
 def _barriers(node: Object) -> set[str]:
-    """The taints that keep pods away, without those that say that a node is not well at the moment."""
+    """Returns the taints that block scheduling, except those for temporary node conditions."""
     taints = (one for one in node["spec"].get("taints") or () if one["effect"] != "PreferNoSchedule")
     lasting = (one for one in taints if not one["key"].startswith("node.kubernetes.io/"))
     return {f"{one['key']}={one.get('value', '')}:{one['effect']}" for one in lasting}
@@ -95,7 +98,7 @@ def _is_of_domain(node: Object, domain: str) -> bool:
 
 
 def other_nodes(stack: Stack, cluster: Cluster) -> list[Object]:
-    """Those that take every pod but the brokers."""
+    """Returns the nodes that can run the stack's pods other than the brokers."""
     domain = stack.get("rabbitmqNodeDomain")
     nodes = (node for node in cluster.items("nodes") if labels_of(node).get("kubernetes.io/os") != "windows")
     return [node for node in nodes if not _barriers(node) and not _is_of_domain(node, domain)]
@@ -110,7 +113,7 @@ def processors(stack: Stack, cluster: Cluster) -> set[str]:
 
 
 def may_get_nodes(cluster: Cluster) -> bool:
-    """Whether counting the nodes says nothing. A cluster without any may have an autoscaler that scales from zero."""
+    """Returns whether the cluster may add nodes. A cluster without nodes may have an autoscaler."""
     return not cluster.items("nodes") or adds_nodes(cluster)
 
 
@@ -132,12 +135,12 @@ def check_data_nodes(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         text = f"Each broker needs a node {which}. The cluster has {len(usable)} of {brokers}, and must add the rest."
         yield warning(subject, text)
     elif len(usable) < brokers:
-        text = f"Each broker needs a node {which}. Brokers: {brokers}; such nodes: {len(usable)}."
+        text = f"Each broker needs a node {which}. The cluster has {len(usable)} of {brokers}."
         fewer = "" if stack.is_deployed or brokers == 1 else " Add nodes, or lower eco2:rabbitmqReplicas."
         yield failed(subject, text + fewer, command=f"kubectl label node NAME {DOMAIN}={domain}" if domain else "")
     elif untainted := [name_of(node) for node in usable if domain and not _barriers(node)]:
         command = f"kubectl taint node {' '.join(untainted)} {taint}"
-        yield warning(subject, "Pods of others may run on the brokers' nodes.", command=command)
+        yield warning(subject, "The brokers' nodes have no taint, so other pods may run on them.", command=command)
     else:
         names = ", ".join(map(name_of, usable)) if domain else "any node"
         yield ok(subject, f"The brokers may run on {names}.")
@@ -155,14 +158,14 @@ def check_other_nodes(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         yield warning("nodes", text + ("" if processors(stack, cluster) else unchecked))
     elif len(nodes) < least:
         why = " for highAvailability" if least > 1 else ""
-        text = f"Nodes without a taint, beside those of the brokers: {len(nodes)}. The stack needs {least}{why}."
+        text = f"Untainted nodes, excluding the brokers' nodes: {len(nodes)}. The stack needs {least}{why}."
         yield failed("nodes", text, command="kubectl describe nodes")
     elif away := [name_of(node) for node in cluster.items("nodes") if not _takes_pods(node)]:
-        text = f"These are not ready, or are cordoned: {', '.join(away)}."
+        text = f"These nodes are not ready or are cordoned: {', '.join(away)}."
         yield warning("nodes", text, command=f"kubectl describe node {away[0]}")
     else:
         kinds = " and ".join(sorted(processors(stack, cluster))) or "unknown"
-        yield ok("nodes", f"Nodes for the application: {len(nodes)}. Their processor is {kinds}.")
+        yield ok("nodes", f"Nodes for the application: {len(nodes)}. Their architecture is {kinds}.")
 
 
 def _takes_pods(node: Object) -> bool:

@@ -1,7 +1,7 @@
-"""What a cluster can have only once: operators and namespaces.
+"""Checks for conflicts over operators and namespaces, which a cluster can have only once.
 
-What the stack has made itself is never taken for the cluster's, and a deployed stack gets no setting that changes who
-owns an operator. Uninstalling one deletes all that it runs.
+Objects that the stack has created never count as conflicts. A deployed stack never gets a setting that changes who owns
+an operator, because uninstalling an operator deletes everything that it manages.
 """
 
 import re
@@ -41,7 +41,7 @@ def _is_of_others(stack: Stack, cluster: Cluster, resource: str) -> bool:
 
 
 def deployment_of(cluster: Cluster, word: str) -> Object | None:
-    """By its name, or by the labels that Helm charts give it whatever their release is called."""
+    """Finds a Deployment by its name or by its Helm labels, which do not depend on the release's name."""
     for one in cluster.items("deployments"):
         labels = labels_of(one)
         names = (name_of(one), labels.get("app.kubernetes.io/name", ""), labels.get("app.kubernetes.io/component", ""))
@@ -62,27 +62,29 @@ def _tagged_version(deployment: Object) -> str:
 
 
 def _twice(stack: Stack, subject: str, settings: Mapping[str, str], in_program: str) -> Finding:
-    text = "The cluster has this already, and the stack would install it again."
+    text = "The cluster already has this operator, and the stack would install it again."
     if stack.is_deployed:
-        return failed(subject, f"{text} If an update of this stack was cut off, import or delete what it has left.")
+        return failed(subject, f"{text} If an update of this stack was interrupted, import or delete its leftovers.")
     if not stack.is_eco2:
         return failed(subject, f"{text} In the program, {in_program}.")
     return failed(subject, text, settings)
 
 
 def _without_operator(subject: str, definition: str) -> Finding:
-    text = f"The cluster has the definition {definition}, but not its operator. Install that, or delete the definition."
+    text = f"The cluster has the CRD {definition}, but not its operator. Install the operator, or delete the CRD."
     return failed(subject, text)
 
 
 def _where(stack: Stack, subject: str, operator: Object | None, key: str, *, is_setting: bool = True) -> Finding:
-    """Of an operator that the stack uses and does not install."""
+    """Checks the namespace of an operator that the stack uses but does not install."""
     if operator is None:
-        return failed(subject, "The stack needs this in the cluster, and no Deployment of it was found. Install it.")
+        return failed(subject, "The stack needs this operator, but its Deployment was not found. Install it.")
     namespace = namespace_of(operator)
     if is_setting and stack.get(key) != namespace:
-        return failed(subject, f"It runs in {namespace}, which the NetworkPolicies would refuse.", {key: namespace})
-    return ok(subject, f"The stack uses the cluster's, in {namespace}.")
+        return failed(
+            subject, f"The operator runs in {namespace}, which the NetworkPolicies would block.", {key: namespace}
+        )
+    return ok(subject, f"The stack uses the cluster's operator in {namespace}.")
 
 
 def check_rabbitmq(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
@@ -94,17 +96,17 @@ def check_rabbitmq(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
             yield _where(stack, subject, operator, key, is_setting=stack.is_eco2)
             yield from _beside_rabbitmq_operators(stack, cluster, subject, operator)
     elif not of_others:
-        yield ok(subject, "The stack has its own.")
+        yield ok(subject, "The stack installs its own operators.")
     elif operator is None or not _is_defined(cluster, _BROKERS):
         text = (
-            f"The cluster has the definition {of_others[0]}, but not both the cluster operator and the topology "
-            "operator. Install what is missing: the stack installs both or neither."
+            f"The cluster has the CRD {of_others[0]}, but lacks the cluster operator or the topology operator. "
+            "Install the missing one: the stack installs both or neither."
         )
         yield failed(subject, text)
     else:
         namespace = namespace_of(operator)
         settings = {"rabbitmqOperators": "existing"} | ({key: namespace} if namespace != stack.get(key) else {})
-        arguments = f'give RabbitMQ install_operators=False, operators_namespace="{namespace}"'
+        arguments = f'pass install_operators=False, operators_namespace="{namespace}" to RabbitMQ'
         yield _twice(stack, subject, settings, arguments)
         yield from _beside_rabbitmq_operators(stack, cluster, subject, operator)
 
@@ -122,7 +124,7 @@ def _beside_rabbitmq_operators(
 
 
 def _topology_version(stack: Stack, operator: Object) -> Iterator[Finding]:
-    """The stack has to create its users' passwords from version 1.20 on, and must not do so before."""
+    """Checks the version. The stack must create its users' passwords from version 1.20 on, but not before."""
     subject, key = "topology operator", "topologyOperatorVersion"
     version, image = _tagged_version(operator), _image(operator)
     if version and needs_passwords(version_of(version)) != needs_passwords(version_of(stack.get(key))):
@@ -136,23 +138,23 @@ def _in_another_namespace(cluster: Cluster, topology: Object) -> Iterator[Findin
     operator = deployment_of(cluster, "rabbitmq-cluster-operator")
     if operator and namespace_of(operator) != namespace_of(topology):
         text = (
-            f"It runs in {namespace_of(operator)}, but the brokers accept only operators in {namespace_of(topology)}. "
-            "Newer releases call the management API: add a NetworkPolicy that opens the brokers' port "
-            f"{MANAGEMENT_PORT} to it."
+            f"The operator runs in {namespace_of(operator)}, but the brokers accept only operators in "
+            f"{namespace_of(topology)}. Newer releases call the management API: add a NetworkPolicy that opens the "
+            f"brokers' port {MANAGEMENT_PORT} to it."
         )
         yield warning("cluster operator", text)
 
 
 def _unshared(cluster: Cluster, subject: str, operator: Object) -> Iterator[Finding]:
-    """The topology operator of another stack of Eco² reaches only that stack's broker, unless it is shared."""
+    """Reports another Eco² stack's topology operator, which reaches only that stack's broker unless it is shared."""
     policy = cluster.get("networkpolicies", TOPOLOGY_OPERATOR.name, namespace_of(operator))
     if policy is None or labels_of(policy).get("app.kubernetes.io/part-of") != PART_OF:
         return
     peers = (peer for rule in policy["spec"].get("egress") or () for peer in rule.get("to") or ())
     if {"namespaceSelector": {}} not in peers:
         text = (
-            "They are another stack's, and may call only its broker. In that stack, set eco2:rabbitmqOperators to "
-            "shared and run `pulumi up`."
+            "The operators belong to another stack, and may call only its broker. In that stack, set "
+            "eco2:rabbitmqOperators to shared and run `pulumi up`."
         )
         yield failed(subject, text)
 
@@ -171,7 +173,11 @@ def check_existing_broker(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     else:
         both = ",".join(dict.fromkeys([*allowed, *namespaces.APP]))
         command = f"kubectl -n {namespace} annotate --overwrite rabbitmqcluster {name} {quote(f'{annotation}={both}')}"
-        yield failed("broker", f"{namespace}/{name} takes no queues from the stack's namespaces.", command=command)
+        yield failed(
+            "broker",
+            f"{namespace}/{name} does not allow topology objects from the stack's namespaces.",
+            command=command,
+        )
 
 
 def check_postgres(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
@@ -194,14 +200,14 @@ def check_postgres(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         if stack.is_eco2:
             yield _where(stack, subject, operator, key)
     elif not is_of_others:
-        yield ok(subject, "The stack has its own.")
+        yield ok(subject, "The stack installs its own operator.")
     elif operator is None:
         yield _without_operator(subject, _DATABASES)
     else:
         namespace = namespace_of(operator)
         settings = {"postgresOperator": "existing"} | ({key: namespace} if namespace != stack.get(key) else {})
         yield _twice(
-            stack, subject, settings, f'give PostgreSQL install_operator=False, operator_namespace="{namespace}"'
+            stack, subject, settings, f'pass install_operator=False, operator_namespace="{namespace}" to PostgreSQL'
         )
 
 
@@ -213,11 +219,11 @@ def check_prometheus(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     subject = "prometheus"
     is_there = _is_of_others(stack, cluster, _PROMETHEUSES)
     if PROMETHEUS in installs(stack):
-        twice = _twice(stack, subject, {"monitoringOperator": "false"}, "leave Monitoring out")
-        yield twice if is_there else ok(subject, "The stack has its own.")
+        twice = _twice(stack, subject, {"monitoringOperator": "false"}, "remove Monitoring")
+        yield twice if is_there else ok(subject, "The stack installs its own Prometheus.")
     elif is_there or _is_defined(cluster, _PROMETHEUSES):
         finding = _of_cluster(stack, cluster.items(_PROMETHEUSES))
-        # A program of the library declares no monitors until it is told of a Prometheus.
+        # A program that uses the library declares no monitors until prometheusNamespace is set.
         if finding.settings or stack.has("prometheusNamespace"):
             yield finding
     elif stack.has("prometheusNamespace") and (stack.is_eco2 or stack.is_chosen("prometheusNamespace")):
@@ -225,22 +231,22 @@ def check_prometheus(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
 
 
 def _of_cluster(stack: Stack, servers: list[Object]) -> Finding:
-    """Only an empty selector of namespaces finds monitors in all of them."""
+    """Checks the cluster's Prometheus. Only an empty namespace selector finds monitors in all namespaces."""
     wide = [one for one in servers if one["spec"].get("serviceMonitorNamespaceSelector") == {}]
     named = [one for one in servers if namespace_of(one) == stack.get("prometheusNamespace")]
     server = next(iter([one for one in named if one in wide or stack.is_chosen("prometheusNamespace")] or wide), None)
     if server is None:
-        return warning("prometheus", "No Prometheus of the cluster looks for monitors in all namespaces.")
+        return warning("prometheus", "No Prometheus in the cluster selects monitors in all namespaces.")
     release = (server["spec"].get("serviceMonitorSelector") or {}).get("matchLabels", {}).get("release")
     fitting = {"prometheusNamespace": namespace_of(server), "prometheusRelease": release}
     called = f"{namespace_of(server)}/{name_of(server)}"
     if remedy := {key: value for key, value in fitting.items() if value and value != stack.get(key)}:
-        return warning("prometheus", f"The cluster's Prometheus {called} would not measure the stack.", remedy)
-    return ok("prometheus", f"The stack uses the cluster's, {called}.")
+        return warning("prometheus", f"The cluster's Prometheus {called} would not scrape the stack.", remedy)
+    return ok("prometheus", f"The stack uses the cluster's Prometheus, {called}.")
 
 
 def check_add_ons(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """Those that some settings need, and that the stack never installs."""
+    """Checks the add-ons that some settings need and that the stack never installs."""
     scaling = {stack.get("workerScaling"), stack.get("apiScaling")}
     if not stack.is_eco2:
         scaling |= scalers(stack.folder)
@@ -248,14 +254,16 @@ def check_add_ons(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         keda = deployment_of(cluster, "keda-operator")
         version = labels_of(keda).get("app.kubernetes.io/version", "") if keda else ""
         if () < version_of(version) < _OLDEST_KEDA:
-            yield failed("keda", f"KEDA is {version}. Install {'.'.join(map(str, _OLDEST_KEDA))} or later.")
+            yield failed(
+                "keda", f"The cluster runs KEDA {version}. Install {'.'.join(map(str, _OLDEST_KEDA))} or later."
+            )
         else:
             yield _where(stack, "keda", keda, "kedaNamespace")
     if "hpa" in scaling:
         if is_true(cluster.get("apiservices", "v1beta1.metrics.k8s.io") or {}, "Available"):
-            yield ok("metrics-server", "The cluster measures the CPU of pods.")
+            yield ok("metrics-server", "The metrics API is available.")
         else:
-            yield failed("metrics-server", "Scaling by hpa needs metrics-server, which does not answer. Install it.")
+            yield failed("metrics-server", "Scaling by hpa needs metrics-server, which is unavailable. Install it.")
     if stack.get("eventBus") == "kafka" and not stack.has("kafkaBootstrap"):
         yield _where(stack, "strimzi", deployment_of(cluster, "strimzi-cluster-operator"), "strimziNamespace")
     if stack.is_on("topologyWebhooks") and not _is_defined(cluster, "certificates.cert-manager.io"):
@@ -267,7 +275,7 @@ def check_add_ons(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
 
 
 def check_namespaces(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """A program of the library chooses its own names, so only those of Eco²'s stack are known."""
+    """Checks the namespaces of Eco²'s own stack. Those of other programs are unknown."""
     if not stack.is_eco2:
         return
     settings = program.read(stack)
@@ -281,7 +289,10 @@ def check_namespaces(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     }
     of_others = {name_of(one) for one in cluster.items("namespaces")} - set(stack.objects("Namespace"))
     if taken := [name for name, is_needed in needed.items() if is_needed and name in of_others]:
-        text = f"The stack would create {', '.join(taken)}, which the cluster has. Free them, or use another cluster."
+        text = (
+            f"These namespaces already exist: {', '.join(taken)}. The stack creates them, so remove them or use "
+            "another cluster."
+        )
         yield failed("namespaces", text)
     else:
-        yield ok("namespaces", "Nobody else has the stack's namespaces.")
+        yield ok("namespaces", "The stack's namespaces do not conflict with existing ones.")

@@ -26,7 +26,10 @@ def is_gke(cluster: Cluster) -> bool:
 
 
 def is_autopilot(cluster: Cluster) -> bool:
-    """Uses the node names, or a webhook if there are no nodes. Standard clusters have the API auto.gke.io too."""
+    """Detects Autopilot by node names, or by a webhook if there are no nodes.
+
+    The auto.gke.io API is no evidence, because Standard clusters have it too.
+    """
     if not is_gke(cluster):
         return False
     if nodes := cluster.items("nodes"):

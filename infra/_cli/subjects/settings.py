@@ -1,4 +1,4 @@
-"""What the stack's file has to have: secrets, and what a stack needs before users come."""
+"""Checks the stack's settings, its secrets, and its readiness for production."""
 
 from collections.abc import Iterator
 
@@ -16,7 +16,7 @@ _USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
 
 
 def is_production(stack: Stack) -> bool:
-    """As for the program's own warnings: a stack that protects its data."""
+    """Returns whether the stack sets protectData, which also enables the program's own production warnings."""
     return stack.is_eco2 and stack.is_on("protectData")
 
 
@@ -29,7 +29,7 @@ def check_settings(stack: Stack) -> Iterator[Finding]:
         except SettingsError as error:
             yield failed("settings", str(error))
         else:
-            yield ok("settings", "The program takes them.")
+            yield ok("settings", "The settings are valid.")
 
 
 def check_secrets(stack: Stack) -> Iterator[Finding]:
@@ -40,12 +40,12 @@ def check_secrets(stack: Stack) -> Iterator[Finding]:
     plain = [key for key in (*needed, *RECEIVERS.values()) if stack.is_chosen(key) and stack.get(key)]
     by_hand = f"pulumi config set --stack {stack.name} --secret eco2:"
     if stack.is_deployed and (lost := [key for key in missing if key in PASSWORDS]):
-        text = f"The stack is deployed, and its file lacks {', '.join(lost)}. Set what the stores were deployed with."
+        text = f"The stack is deployed, but its file lacks {', '.join(lost)}. Set the values that it was deployed with."
         yield failed("secrets", text, command=by_hand + lost[0])
     elif missing:
         yield failed("secrets", f"The stack lacks {', '.join(missing)}.", command=f"eco2 setup --stack {stack.name}")
     elif plain:
-        yield warning("secrets", f"Everybody can read {', '.join(plain)} in the file.", command=by_hand + plain[0])
+        yield warning("secrets", f"The stack's file has {', '.join(plain)} in plain text.", command=by_hand + plain[0])
     else:
         yield ok("secrets", f"{', '.join(needed)} are set.")
 
@@ -56,22 +56,24 @@ def check_production(stack: Stack) -> Iterator[Finding]:
     settings, setup = program.read(stack), f"eco2 setup --stack {stack.name}"
     if settings.own_gateway is not None:
         if stack.has("authIssuer"):
-            yield ok("issuer", f"Callers need a token of {stack.get('authIssuer')}.")
+            yield ok("issuer", f"Callers need a token from {stack.get('authIssuer')}.")
         else:
-            yield warning("issuer", "The API believes every user id.", command=f"{setup} --issuer URL --audience NAME")
+            yield warning(
+                "issuer", ("The API does not authenticate callers."), command=f"{setup} --issuer URL --audience NAME"
+            )
         if not settings._has_tls:
-            yield warning("certificate", "The API takes plain HTTP.", command=f"{setup} --certificate ARN_OR_SECRET")
+            yield warning("certificate", "The API serves plain HTTP.", command=f"{setup} --certificate ARN_OR_SECRET")
         elif stack.has("apiCertificateArn"):
-            yield ok("certificate", "The load balancer takes HTTPS.")
+            yield ok("certificate", "The load balancer serves HTTPS.")
     if unset := {key: value for key, value in _USER_LIMITS.items() if not stack.is_chosen(key)}:
-        yield warning("user limits", "One user may send any number of scans.", unset)
+        yield warning("user limits", "Users have no limit on the number of scans.", unset)
     else:
-        yield ok("user limits", "The stack has chosen them.")
+        yield ok("user limits", "The per-user limits are set.")
     yield from _backups(stack, has_own_postgres=settings._has_own_postgres)
     if settings.alerting.receivers is not None:
         yield ok("alerts", "Alerts have a receiver.")
     elif settings.monitoring.operator:
-        yield warning("alerts", "Alerts reach nobody.", command=f"{setup} --alerts slack")
+        yield warning("alerts", "Alerts have no receiver.", command=f"{setup} --alerts slack")
 
 
 def can_use_aws_backups(stack: Stack) -> bool:
@@ -85,7 +87,9 @@ def _backups(stack: Stack, *, has_own_postgres: bool) -> Iterator[Finding]:
         return  # check_backup_role reports on these.
     text = "PostgreSQL has no scheduled backups."
     if stack.has("backupUrl") or stack.is_on("awsBackups"):
-        yield ok("backups", f"PostgreSQL is backed up to {stack.get('backupUrl') or 'a bucket of the stack'}.")
+        yield ok(
+            "backups", f"PostgreSQL is backed up to {stack.get('backupUrl') or 'a bucket that the stack creates'}."
+        )
     elif can_use_aws_backups(stack):
         text += " The stack can create a bucket and a role for them: read docs/how-to/aws.md#backups first."
         yield warning("backups", text, command=set_command(stack.name, "awsBackups", "true"))
@@ -97,31 +101,31 @@ def _backups(stack: Stack, *, has_own_postgres: bool) -> Iterator[Finding]:
 def check_availability(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
     if not is_production(stack):
         return
-    subject, text = "high availability", "The death of one node can be an outage."
+    subject, text = "high availability", "The failure of one node can cause an outage."
     if stack.is_on("highAvailability"):
-        yield ok(subject, "It is switched on.")
+        yield ok(subject, "High availability is enabled.")
     elif is_autopilot(cluster):
         yield warning(subject, f"{text} GKE Autopilot rejects the pods of eco2:highAvailability.")
     elif stack.is_deployed:
         yield warning(subject, f"{text} docs/how-to/high-availability.md has the steps for a running stack.")
     elif (nodes := len(other_nodes(stack, cluster))) < REPLICAS_OF_STORES and not adds_nodes(cluster):
-        yield warning(subject, f"{text} It takes {REPLICAS_OF_STORES} nodes for the stores; the cluster has {nodes}.")
+        yield warning(subject, f"{text} High availability needs {REPLICAS_OF_STORES} nodes; the cluster has {nodes}.")
     else:
         yield warning(subject, text, {"highAvailability": "true"})
 
 
 def check_certificate(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
-    """The gateway's pods wait for their Secret, and the update waits for them."""
+    """Checks the TLS Secret. Without it, the gateway's pods cannot start and the update hangs."""
     if not (name := stack.get("gatewayTlsSecret")):
         return
     if not stack.is_deployed:
         text = (
             f"The Secret {name} belongs in the namespace scan, which the first update creates. Deploy with "
-            "--certificate none, create the Secret, and name it then."
+            "--certificate none, create the Secret, and then run setup with its name."
         )
         yield failed("certificate", text)
     elif cluster.run("get", "secrets", name, "--namespace=scan", "--ignore-not-found", "--output=name").strip():
-        yield ok("certificate", f"The gateway takes HTTPS, with the Secret {name}.")
+        yield ok("certificate", f"The gateway serves HTTPS with the Secret {name}.")
     else:
         command = f"kubectl -n scan create secret tls {name} --cert FILE --key FILE"
         yield failed("certificate", f"The namespace scan has no Secret {name}.", command=command)

@@ -1,4 +1,4 @@
-"""The programs on this machine, the way to the cluster, and the user's rights there."""
+"""Checks the local tools, the kube context, and the user's permissions in the cluster."""
 
 import re
 import shutil
@@ -21,7 +21,7 @@ _CREATED = ("namespaces", "customresourcedefinitions", "clusterroles", "clusterr
 
 
 def version_of(text: str) -> tuple[int, ...]:
-    """The first two numbers of a version such as v1.33.4-eks-1a2b, or () if the text has none."""
+    """Returns the first two numbers of a version such as v1.33.4-eks-1a2b, or () if the text has none."""
     found = re.search(r"(\d+)\.(\d+)", text)
     return tuple(map(int, found.groups())) if found else ()
 
@@ -62,24 +62,24 @@ def server_version(cluster: Cluster) -> str:
 
 
 def check_context(stack: Stack, cluster: Cluster) -> Finding:
-    """Fails where the other checks would read no cluster, or the wrong one."""
+    """Fails if the context is unreachable, or points to a cluster other than the stack's."""
     contexts = "kubectl config get-contexts"
     try:
         server_version(cluster)
         context = cluster.context()
     except ClusterError as error:
-        return failed(CONTEXT, f"No cluster answers. {error}", command=contexts)
+        return failed(CONTEXT, f"The cluster is unreachable. {error}", command=contexts)
     if _is_elsewhere(stack, cluster):
         text = (
             f"The stack is deployed, but {context} has none of its namespaces. Choose the context of its cluster, "
             "or run `pulumi refresh` if they have been deleted."
         )
         return failed(CONTEXT, text, command=contexts)
-    return ok(CONTEXT, f"{context} answers.")
+    return ok(CONTEXT, f"{context} is reachable.")
 
 
 def _is_elsewhere(stack: Stack, cluster: Cluster) -> bool:
-    """By their UIDs: the cluster of another stack has namespaces of the same names."""
+    """Compares the namespaces by UID, because another stack's cluster has namespaces with the same names."""
     spaces = (one for one in stack.resources if one["type"] == "kubernetes:core/v1:Namespace")
     own = {(one.get("outputs") or {}).get("metadata", {}).get("uid") for one in spaces} - {None}
     try:
@@ -93,4 +93,4 @@ def check_rights(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
         text = f"You may not create {', '.join(refused)}. `pulumi up` needs the role cluster-admin."
         yield (warning if stack.is_deployed or not stack.is_eco2 else failed)("rights", text)
     else:
-        yield ok("rights", "You may create namespaces, definitions, cluster roles and priority classes.")
+        yield ok("rights", "You may create namespaces, CRDs, cluster roles and priority classes.")

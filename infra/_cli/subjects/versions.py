@@ -1,4 +1,4 @@
-"""Whether the stack and its operators support the cluster's version of Kubernetes."""
+"""Checks that the stack and its operators support the cluster's Kubernetes version."""
 
 from collections.abc import Iterator
 

@@ -105,7 +105,7 @@ def test_dev_is_complete_after_one_run_and_a_second_changes_nothing(
     before = user.files()
     for words in (DEV, "--stack dev", "--stack dev --rebuild"):
         assert user.setup(words) == 0
-        assert "There is nothing to change" in capsys.readouterr().out
+        assert "No changes are needed" in capsys.readouterr().out
     assert (user.files(), len(user.built)) == (before, 2)
 
 
@@ -174,14 +174,14 @@ def test_a_write_that_fails_half_way_leaves_the_file_as_it_was(user: User, pulum
     ("words", "said"),
     [
         ("--set rabbitmqReplicas=3", "pulumi config set --stack dev eco2:rabbitmqReplicas 3"),
-        ("--set redisPassword=0123456789abcdef", "takes no secret"),
-        ("--set workerReplica=3", "is it workerReplicas?"),
+        ("--set redisPassword=0123456789abcdef", "secrets are not accepted"),
+        ("--set workerReplica=3", "Did you mean workerReplicas?"),
         ("--set apiResources=1", "--path"),
         ("--set model=external", "contradicts another option"),
-        ("--image logLevel=a:1", "is no image"),
+        ("--image logLevel=a:1", "is not an image"),
         ("--app-image eco2-app:latest", "a tag other than latest"),
-        ("--model-url https://model.example", "for an external model"),
-        ("--registry https://registry.example", "is no registry"),
+        ("--model-url https://model.example", "need an external model"),
+        ("--registry https://registry.example", "is not a valid registry"),
     ],
 )
 def test_a_flag_that_cannot_be_followed_is_an_error(user: User, words: str, said: str) -> None:
@@ -221,7 +221,7 @@ def test_a_stack_file_of_windows_keeps_its_encoding_and_line_ends(user: User) ->
 def test_a_celery_project_gets_its_image_and_nothing_of_eco2s_own(user: User, tmp_path: Path) -> None:
     user.folder = clusters.project(tmp_path / "celery", "celery")
     (user.folder / "operator.yaml").write_text(json.dumps(OPERATOR))
-    with pytest.raises(LabError, match="--model is for Eco²'s own stack"):
+    with pytest.raises(LabError, match="--model applies only to Eco²'s own stack"):
         user.setup(DEV)
     assert user.setup("--stack dev --yes --registry registry.example/me") == 0
     assert user.built == ["shop:image"]
@@ -310,7 +310,7 @@ def test_an_issuer_says_where_its_keys_are_and_what_it_is_called(monkeypatch: py
     monkeypatch.setattr("urllib.request.urlopen", lambda url, timeout: io.BytesIO(pages.get(url, b"<html>")))
     assert questions.keys_address("https://id.example/") == "https://id.example/jwks"
     assert questions.keys_address("https://other.example") == ""
-    with pytest.raises(LabError, match="all would be refused"):
+    with pytest.raises(LabError, match="Pass that value to --issuer"):
         questions.keys_address("https://id.example")
 
 

@@ -114,8 +114,8 @@ def test_a_stack_file_says_the_same_however_it_was_saved(encoding: str, line_end
         (b"config:\n  eco2:a: 1\n\teco2:b: 2\n", "line 3: found character '\\\\t'"),
         (b"config:\n  eco2:a: [1\n", "line 3: expected"),
         ("config:\n  # 우리 것\n".encode("cp949"), "line 2: this is not UTF-8"),
-        (b"config:\n  eco2:apiReplicas:2\n", "has no settings: .* eco2:apiReplicas: 2"),
-        (b"- eco2:apiReplicas\n", "has no settings"),
+        (b"config:\n  eco2:apiReplicas:2\n", "is not a valid stack file.* eco2:apiReplicas: 2"),
+        (b"- eco2:apiReplicas\n", "is not a valid stack file"),
     ],
 )
 def test_what_is_no_stack_file_is_named_with_its_line_and_cause(typed: bytes, message: str, tmp_path: Path) -> None:

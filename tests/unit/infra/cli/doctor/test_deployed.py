@@ -176,7 +176,7 @@ def test_a_provisioner_gets_some_time_and_an_earlier_claim_does_not_count(world:
     claim["metadata"]["annotations"] = {"volume.kubernetes.io/storage-provisioner": "ebs.csi.aws.com"}
     world.event(claim, "ProvisioningFailed", "out of date", uid="another")
     world.stop("redis")["status"] = {"phase": "Pending"}
-    world.failure("ebs.csi.aws.com has not made it")
+    world.failure("ebs.csi.aws.com has not created it")
     claim["metadata"]["creationTimestamp"] = ago(3)
     assert [line.split()[0] for line in world.complaints()] == ["warning"]
 
@@ -206,7 +206,7 @@ def test_an_image_that_was_set_by_hand_is_set_back(world: World) -> None:
     pod = world.stop("scan-api", waits("ImagePullBackOff", 'Back-off pulling image "other:2"'))
     pod["spec"]["containers"][0]["image"] = "other:2"
     world.event(pod, "Failed", 'Failed to pull image "other:2": 401 Unauthorized')
-    world.failure("401 Unauthorized", "not the one in eco2:appImage", "pulumi up --stack dev --refresh")
+    world.failure("401 Unauthorized", "differs from the image in eco2:appImage", "pulumi up --stack dev --refresh")
 
 
 def test_the_image_of_a_library_project_has_its_own_setting(world: World) -> None:
@@ -238,7 +238,7 @@ def test_a_crash_is_named_at_every_moment_of_its_loop(world: World, state: Objec
 
 def test_a_crash_for_lack_of_memory_names_the_limit(world: World) -> None:
     world.stop("reward-worker", waits("CrashLoopBackOff"), lastState=ended(137, "OOMKilled"))
-    world.failure("lack of memory", "eco2:rewardWorkerResources")
+    world.failure("out of memory", "eco2:rewardWorkerResources")
 
 
 def test_failed_pods_count_only_while_their_job_has_not_succeeded(world: World) -> None:
@@ -270,7 +270,7 @@ def test_a_quota_and_a_deleted_deployment_are_both_named(world: World) -> None:
     world.objects.remove(world.find("Deployment", "reward-worker"))
     gone, quota = world.complaints()
     assert "lacks scan/reward-worker" in gone
-    assert "scan/scan-api may not make pods" in quota
+    assert "scan/scan-api cannot create pods" in quota
     assert "exceeded quota" in quota
 
 
@@ -279,7 +279,11 @@ def test_topology_objects_are_one_line_about_the_first(world: World) -> None:
         world.add("Binding", f"rabbitmq/{name}", BROKER)
     refusal = {"type": "Ready", "status": "False", "message": "failed to declare queue"}
     world.add("Queue", "rabbitmq/orders", BROKER, {"conditions": [refusal]})
-    world.failure("Queue rabbitmq/orders is not ready: failed to declare queue", "2 more", "queue.rabbitmq.com orders")
+    world.failure(
+        "Queue rabbitmq/orders is not ready: failed to declare queue",
+        "Other unready objects: 2",
+        "queue.rabbitmq.com orders",
+    )
 
 
 @pytest.mark.parametrize(
@@ -348,7 +352,7 @@ def test_in_a_namespace_of_others_only_labelled_objects_count(world: World) -> N
 
 def test_a_first_update_that_has_not_ended_fails(world: World) -> None:
     world.outputs = {}
-    world.failure("first update has not ended")
+    world.failure("first update has not finished")
     assert world.complaints(is_eco2=False) == []
 
 
@@ -358,7 +362,7 @@ def test_no_scan_is_sent_into_a_known_fault(world: World) -> None:
     assert (last.subject, last.state, last.text) == (
         "scan",
         State.WARNING,
-        "None was sent. Mend what has failed first.",
+        "No scan was sent. Fix the failed checks first.",
     )
 
 
@@ -369,6 +373,6 @@ def test_the_exit_code_tells_failures_from_warnings(
     monkeypatch.setattr(Stack, "cluster", lambda self: world)
     monkeypatch.setattr(command, "load", lambda *_: stack)
     assert command.doctor(Path(), "dev") == 0
-    assert "It has not been deployed. Run: pulumi up --stack dev\nFailed: 0. Warnings: 1." in capsys.readouterr().out
+    assert "has not been deployed. Run: pulumi up --stack dev\nFailed: 0. Warnings: 1." in capsys.readouterr().out
     stack = replace(stack, resources=tuple(world.resources))
     assert command.doctor(Path(), "dev") == 1

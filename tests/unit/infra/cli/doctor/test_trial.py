@@ -119,14 +119,14 @@ def test_a_stack_with_an_issuer_needs_a_token(api: Api, monkeypatch: pytest.Monk
     monkeypatch.setenv("TOKEN", "ey.abc\r\n")
     api.acceptance = (401, {"type": "urn:eco2:problem:unauthorized", "detail": "Jwt is expired."})
     assert prepared(api.url, **ISSUER).hindrance() is None
-    assert "401: Jwt is expired. Put a valid access token" in failure(prepared(api.url, **ISSUER))
+    assert "401: Jwt is expired. Set the environment variable TOKEN" in failure(prepared(api.url, **ISSUER))
     assert api.posts[0][0]["Authorization"] == "Bearer ey.abc"
 
 
 def test_a_refused_key_is_named_at_once(api: Api) -> None:
     api.states = [status("processing", "scan", waiting=WAITING)]
     line = failure(prepared(api.url, Logs(refusal(Cause.KEY), task_id="an earlier scan"), seconds=3600))
-    assert "At the step vision, it waits" in line
+    assert "At the vision step, the scan waits" in line
     assert "--secret eco2:modelApiKey && pulumi up" in line
 
 
@@ -149,8 +149,8 @@ def test_a_model_that_is_away_is_named_with_its_settings(api: Api) -> None:
 @pytest.mark.parametrize(
     ("last", "words"),
     [
-        (status("queued", "pending"), "no worker took it"),
-        (status("processing", "analyze"), "At the step rule, it has not got on"),
+        (status("queued", "pending"), "no worker started it"),
+        (status("processing", "analyze"), "At the rule step, the scan made no progress"),
         (completed("pending"), "its reward was not decided"),
     ],
 )
@@ -161,7 +161,7 @@ def test_a_scan_that_stalls_is_given_up_with_its_step(api: Api, last: Object, wo
 
 def test_another_server_and_none_are_told_apart(api: Api) -> None:
     api.acceptance = (200, ["hello"])
-    assert "not as Eco²'s API does" in failure(prepared(api.url))
+    assert "not from Eco²'s API" in failure(prepared(api.url))
     with Api() as closed:
         url = closed.url
     assert f"does not answer at {url}" in failure(prepared(url))
@@ -184,12 +184,12 @@ def test_the_forwarded_port_ends_with_the_scan(api: Api, tmp_path: Path, monkeyp
 
 def test_a_port_that_may_not_be_forwarded_says_why(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     kubectl(tmp_path, monkeypatch, "sys.exit('error: cannot create resource pods/portforward')")
-    assert "pods/portforward. Name its address with --url." in failure(prepared(None))
+    assert "pods/portforward. Pass its address with --url." in failure(prepared(None))
 
 
 @pytest.mark.parametrize("url", ["api.example", "ftp://api.example", "https://me:secret@api.example", "http://a:b"])
 def test_what_is_no_address_of_an_api_is_refused(url: str) -> None:
-    with pytest.raises(LabError, match="--url takes"):
+    with pytest.raises(LabError, match="--url must be"):
         trial.order(None, url)
 
 
@@ -198,7 +198,7 @@ def test_a_photo_that_cannot_be_sent_is_refused(tmp_path: Path) -> None:
     with pytest.raises(LabError, match="cannot be read: No such file"):
         trial.order(photo, None)
     photo.write_bytes(bytes(10 * 1024 * 1024 + 1))
-    with pytest.raises(LabError, match="more than 10 MB"):
+    with pytest.raises(LabError, match="larger than 10 MB"):
         trial.order(photo, None)
 
 

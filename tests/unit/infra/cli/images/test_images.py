@@ -101,7 +101,7 @@ def test_nothing_goes_to_docker_hub_unasked(settings: dict[str, str]) -> None:
 
 @pytest.mark.parametrize("registry", ["me", "https://ghcr.io/me", "ghcr.io/Me", "ghcr.io/me:1", "--push"])
 def test_what_is_no_registry_is_refused(registry: str) -> None:
-    with pytest.raises(LabError, match="is no registry"):
+    with pytest.raises(LabError, match="is not a valid registry"):
         building.plan(ECO2, ["amd64"], registry)
 
 
@@ -181,7 +181,7 @@ class TestWithRegistry:
         registry.put("app", "1", "arm64")
         found = finding(ECO2.with_settings({"appImage": f"{registry.host}/app:1"}), "appImage", "amd64", "arm64")
         assert (found.state, found.settings, found.command) == (State.FAILED, {}, "eco2 setup --stack dev --rebuild")
-        assert "is for arm64, and there are nodes with amd64" in found.text
+        assert "is built for arm64, but some nodes are amd64" in found.text
 
     def test_a_private_image_needs_a_login_here_and_on_the_nodes(self, private: Registry, tmp_path: Path) -> None:
         name, digest = f"{private.host}/redis:8", private.put("redis", "8", "amd64")
@@ -210,7 +210,7 @@ class TestWithRegistry:
     ) -> None:
         monkeypatch.setenv("PATH", "")
         [build] = building.plan(shop, ["amd64"], registry.host)
-        with pytest.raises(LabError, match="Neither Docker nor Podman answers"):
+        with pytest.raises(LabError, match="Neither Docker nor Podman is available"):
             build.run()
         digest = registry.put("my-shop", Reference.parse(build.reference).tag, "amd64")
         assert build.run() == f"{build.reference}@{digest}"
@@ -221,7 +221,7 @@ class TestWithRegistry:
 
     def test_a_missing_login_is_named_before_the_build(self, private: Registry, shop: Stack) -> None:
         [build] = building.plan(shop, ["amd64"], private.host)
-        with pytest.raises(LabError, match=f"none is stored. Run: (docker|podman) login {private.host}"):
+        with pytest.raises(LabError, match=f"none is stored.* Run: (docker|podman) login {private.host}"):
             build.run()
 
 
@@ -262,6 +262,6 @@ class TestWithPodman:
     def test_a_failed_build_pushes_nothing(self, private: Registry, shop: Stack) -> None:
         (shop.folder / "Dockerfile").write_text("FROM scratch\nCOPY absent /\n")
         [build] = building.plan(shop, ["amd64"], private.host)
-        with pytest.raises(LabError, match="podman has failed"):
+        with pytest.raises(LabError, match="podman failed"):
             build.run()
         assert private.tags("my-shop") == []

@@ -64,9 +64,9 @@ def test_a_hosts_helper_comes_before_the_store(file: Path) -> None:
     ("content", "message"),
     [
         ('{"credsStore": "absent"}', "docker-credential-absent is not installed"),
-        ('{"credsStore": "odd"}', "docker-credential-odd has printed no login"),
-        ('{"auths": {"a.example": {"auth": "the-secret"}}}', "config.json is not what"),
-        ("{the-secret", "config.json is not what"),
+        ('{"credsStore": "odd"}', "docker-credential-odd returned no credentials"),
+        ('{"auths": {"a.example": {"auth": "the-secret"}}}', "config.json is not a valid login file"),
+        ("{the-secret", "config.json is not a valid login file"),
     ],
 )
 def test_what_cannot_be_read_is_named_and_not_shown(file: Path, content: str, message: str) -> None:

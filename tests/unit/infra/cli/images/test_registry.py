@@ -61,7 +61,7 @@ def test_a_name_is_read_as_docker_reads_it(text: str, parts: tuple[str, str, str
     ["", "ghcr.io/Me/app:1", "https://ghcr.io/app", "app:1 ", "app@sha256:12", "a.io/../b", "me@a.io/b", "a:1\n"],
 )
 def test_what_is_no_name_is_refused(text: str) -> None:
-    with pytest.raises(LabError, match="is no name of an image"):
+    with pytest.raises(LabError, match="is not a valid image name"):
         Reference.parse(text)
 
 
@@ -135,7 +135,7 @@ class TestRealRegistry:
         registry.put("app", "1", "amd64")
         monkeypatch.setattr(client, "_is_loopback", lambda _: False)
         monkeypatch.setenv("no_proxy", "*")
-        with pytest.raises(RegistryError, match="does not speak HTTPS"):
+        with pytest.raises(RegistryError, match="does not support HTTPS"):
             found(f"{registry.host}/app:1")
 
 
@@ -296,11 +296,11 @@ def test_the_login_raises_the_limit_of_requests(serve: Serve, tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("status", "body", "version", "message"),
     [
-        (200, b"<html>Log in to the hotel's network</html>", ":1", "does not answer like a registry"),
-        (200, b"[]", ":1", "does not answer like a registry"),
-        (200, b'{"config": {"digest": "../x"}}', ":1", "does not answer like a registry"),
-        (200, b" " * 5_000_000, ":1", "too long"),
-        (200, INDEX, f"@{DIGEST}", "another image"),
+        (200, b"<html>Log in to the hotel's network</html>", ":1", "does not respond like a container registry"),
+        (200, b"[]", ":1", "does not respond like a container registry"),
+        (200, b'{"config": {"digest": "../x"}}', ":1", "does not respond like a container registry"),
+        (200, b" " * 5_000_000, ":1", "too large"),
+        (200, INDEX, f"@{DIGEST}", "does not match the requested digest"),
         (503, b"", ":1", "status 503"),
     ],
     ids=["page", "list", "config", "long", "digest", "status"],
@@ -318,5 +318,5 @@ def test_a_registry_that_is_silent_or_away_is_named(monkeypatch: pytest.MonkeyPa
         with pytest.raises(RegistryError, match=r"cannot be reached from this machine \(Connection refused\)"):
             found(name)
         held.listen()
-        with pytest.raises(RegistryError, match="does not answer this machine in time"):
+        with pytest.raises(RegistryError, match="timed out"):
             found(name)
