@@ -1,4 +1,4 @@
-"""The installed package runs an ordinary Celery project in the lab, as docs/how-to/install.md has it."""
+"""The installed package runs an ordinary Celery project in the lab, as in docs/tutorials/celery-app.md."""
 
 import json
 import math

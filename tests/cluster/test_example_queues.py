@@ -1,4 +1,4 @@
-"""The installed package runs a service with two queues of its own in the lab, as docs/how-to/install.md has it."""
+"""The installed package runs the example `queues`, a service with two queues, in the lab."""
 
 from collections.abc import Iterator
 
