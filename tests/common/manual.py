@@ -9,7 +9,10 @@ from collections.abc import Iterator, Mapping
 
 from tests.common.clients import ROOT
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+_USAGE_ONLY = ROOT / "docs" / "reference" / "commands.md"
+"""This generated page prints usage lines, not commands to run. test_command_line.py parses its examples."""
+
+PAGES = [ROOT / "README.md", *sorted(set((ROOT / "docs").rglob("*.md")) - {_USAGE_ONLY})]
 
 _BLOCK = re.compile(r"(?ms)^```\w*\n(.*?)^```$")
 _PROMPT = re.compile(r"(?m)^\$ (.+?)(?:\s+#\s.*)?$")
