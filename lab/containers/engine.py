@@ -9,16 +9,15 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
+from infra._cli.images.engines import problem_with
 from lab.builder.building import build_application
-from lab.commands import CommandError, end_all, run, succeeds
+from lab.commands import end_all, succeeds
 from lab.containers.compose import Compose, DockerCompose
 from lab.containers.podman import installed_podman
 from lab.containers.variables import NAME, model, profiles
 from lab.errors import LabError
 from lab.layout import Checkout
 from lab.preflight import distribution
-
-_ANSWER_SECONDS = 20
 
 
 def find_engine(checkout: Checkout) -> Compose:
@@ -46,16 +45,8 @@ def _needs_podman() -> bool:
 
 def _docker_problem() -> str:
     """What to do about Docker; empty if it can run Compose files."""
-    try:
-        # Unlike `docker info --format`, this fails without an engine in every version of the client.
-        run(["docker", "version", "--format", "{{.Server.Version}}"], timeout_seconds=_ANSWER_SECONDS)
-    except FileNotFoundError:
-        return "install Docker (there is no docker command)"
-    except CommandError as error:
-        reason = str(error).strip().splitlines()[-1].strip()
-        if "permission denied" in reason.lower():
-            return f"join the group `docker` with `sudo usermod -aG docker $USER`, and log in again ({reason})"
-        return f"start Docker ({reason})"
+    if problem := problem_with("docker"):
+        return problem
     return "" if succeeds(["docker", "compose", "version"]) else "install Docker's Compose plugin"
 
 

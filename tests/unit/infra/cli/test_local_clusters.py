@@ -85,6 +85,8 @@ class Laptop:
         match words:
             case []:
                 return f"{engine} version 1"
+            case ["version", "{{.Server.Version}}"] if engine == "docker":
+                return "1"
             case ["info"]:
                 return self.system
             case ["images"]:
