@@ -5,15 +5,16 @@ runtime:
   name: python
   options:
     toolchain: pip
-    # `pulumi install` fills it from stacks/requirements.txt, and `make` from the lock files.
+    # `pulumi install` installs stacks/requirements.txt into it; `make` installs the lock files.
     virtualenv: .venv
 
-# Every key with its default, read by infra/config/settings.py. The stack files hold what differs between stacks.
-# A key without a default must be set: pulumi config set [--secret] <key> <value>
+# All settings and their defaults. infra/config/settings.py reads them, and each stack file holds its overrides.
+# A setting without a default is required: pulumi config set [--secret] <key> <value>
+# After you edit this section, run `make settings`. Each comment that follows a blank line becomes a heading there.
 config:
-  # The provider, the same for every stack. A rotated password is written into its Secret in place: replaced, the Secret
-  # would be missing for a moment. With enablePatchForce, the plugin (from 4.29 on) sets back a field that someone has
-  # changed by hand, when it updates that object; see docs/how-to/operations.md.
+  # Provider options for every stack. Secrets are updated in place, because a replaced Secret is briefly missing.
+  # With enablePatchForce (plugin 4.29 or later), updating an object overwrites manual changes to its fields.
+  # See docs/how-to/operations.md.
   kubernetes:enableSecretMutable:
     value: "true"
   kubernetes:enableConfigMapMutable:
@@ -24,435 +25,555 @@ config:
   # images
   appImage:
     type: string
-    description: Image built from app/Dockerfile, with a tag or digest; all services of the app run it
+    description: Image that all of the application's services run, with a tag or digest. Build it from `app/Dockerfile`.
   gatewayImage:
     type: string
     default: envoyproxy/envoy:distroless-v1.40.2@sha256:09ca6f2140a61ad8df11779a4a30d52b48433d444466328494f9188c9c35eded
-    description: Image of Envoy, the gateway
+    description: Envoy image for the gateway.
   rabbitmqImage:
     type: string
     default: rabbitmq:4.2.9-management
-    description: Image of the brokers; docs/how-to/upgrade.md says which versions brokers with data can move to
+    description: >-
+      RabbitMQ image. Before you change it on a running stack, check the supported upgrade paths in
+      docs/how-to/upgrade.md.
   redisImage:
     type: string
     default: redis:8.2.10
-    description: Image of Redis
+    description: Redis image.
   postgresImage:
     type: string
     default: postgres:17.12
-    description: Image of PostgreSQL, 17 or later, whose sort order does not change with the image's C library
+    description: >-
+      PostgreSQL image for the single server, version 17 or later. These versions have a sort order that does not depend
+      on the image's C library.
   postgresClusterImage:
     type: string
     default: ghcr.io/cloudnative-pg/postgresql:17.12-system-trixie
-    description: Image of PostgreSQL with highAvailability, made for CloudNativePG and with Barman Cloud; a tag that begins with no version means 17
+    description: >-
+      PostgreSQL image used with `highAvailability`. It must be built for CloudNativePG and include Barman Cloud. A tag
+      that does not start with a version is treated as version 17.
   postgresOperatorImage:
     type: string
     default: ""
-    description: Image of CloudNativePG's operator, empty for the one in its manifest
+    description: Image of the CloudNativePG operator. Leave empty to use the image in the operator's manifest.
   kafkaConnectImage:
     type: string
     default: quay.io/debezium/connect:3.7.1.Final
-    description: Image of Kafka Connect with Debezium, for eventBus kafka
+    description: Kafka Connect image that includes Debezium. Used when `eventBus` is `kafka`.
   modelImage:
     type: string
     default: ""
-    description: Image built from app/builtin_model/Dockerfile, with a tag or digest; must be set for model builtin
+    description: >-
+      Image of the built-in model, with a tag or digest. Build it from `app/builtin_model/Dockerfile`. Required when
+      `model` is `builtin`.
   imageDigests:
     type: string
     default: optional
-    description: required refuses images that are named by a tag alone; or optional
+    description: >-
+      Whether images must be pinned by digest. `required` rejects an image that has only a tag; `optional` accepts it.
   imagePullPolicy:
     type: string
     default: Always
-    description: Always, IfNotPresent or Never, for every container; with Always a node asks the registry whether it may have the image, with IfNotPresent pods start without the registry
+    description: >-
+      Pull policy of every container: `Always`, `IfNotPresent` or `Never`. With `Always`, the registry authorises every
+      pod start. With `IfNotPresent`, pods can start from a cached image while the registry is unavailable.
   clusterOperatorImage:
     type: string
     default: ""
-    description: Image of the RabbitMQ cluster operator, empty for the one in its manifest
+    description: Image of the RabbitMQ cluster operator. Leave empty to use the image in the operator's manifest.
   topologyOperatorImage:
     type: string
     default: ""
-    description: Image of the RabbitMQ topology operator, empty for the one in its manifest
+    description: Image of the RabbitMQ topology operator. Leave empty to use the image in the operator's manifest.
   prometheusImage:
     type: string
     default: quay.io/prometheus/prometheus:v3.13.4
-    description: Image of Prometheus
+    description: Prometheus image. If you change its version, change `prometheusVersion` too.
   prometheusOperatorImage:
     type: string
     default: ""
-    description: Image of prometheus-operator, empty for the one in its manifest
+    description: Image of prometheus-operator. Leave empty to use the image in the operator's manifest.
   prometheusConfigReloaderImage:
     type: string
     default: ""
-    description: Image of what reloads Prometheus' configuration, of the operator's version; empty for the one in the operator's manifest
+    description: >-
+      Image of the sidecar that reloads the Prometheus configuration. Its version must match prometheus-operator. Leave
+      empty to use the image in the operator's manifest.
   alertmanagerImage:
     type: string
     default: quay.io/prometheus/alertmanager:v0.28.1
-    description: Image of Alertmanager, which runs only with alertWebhookUrl or alertSlackUrl
+    description: >-
+      Alertmanager image. Alertmanager runs only if `alertWebhookUrl` or `alertSlackUrl` is set. If you change its
+      version, change `alertmanagerVersion` too.
   redisExporterImage:
     type: string
     default: oliver006/redis_exporter:v1.69.0
-    description: Image of the exporter of Redis' metrics
+    description: Image of the Prometheus exporter for Redis.
   postgresExporterImage:
     type: string
     default: quay.io/prometheuscommunity/postgres-exporter:v0.17.1
-    description: Image of the exporter of PostgreSQL's metrics
+    description: Image of the Prometheus exporter for the single PostgreSQL server.
 
   # operators
   clusterOperatorManifest:
     type: string
     default: https://github.com/rabbitmq/cluster-operator/releases/download/v2.16.0/cluster-operator.yml
-    description: URL or file of the cluster operator's manifest; a relative file starts at the project's root
+    description: URL or path of the RabbitMQ cluster operator's manifest. A relative path starts at the project root.
   clusterOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it
+    description: >-
+      SHA-256 checksum of `clusterOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      sets it.
   topologyOperatorManifest:
     type: string
     default: https://github.com/rabbitmq/messaging-topology-operator/releases/download/v1.16.0/messaging-topology-operator.yaml
-    description: URL or file of the topology operator's manifest; the -with-certmanager one for topologyWebhooks
+    description: >-
+      URL or path of the RabbitMQ topology operator's manifest. A relative path starts at the project root. With
+      `topologyWebhooks`, use the manifest whose name ends in `-with-certmanager.yaml`.
   topologyOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it
+    description: >-
+      SHA-256 checksum of `topologyOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      sets it.
   topologyWebhooks:
     type: boolean
     default: false
-    description: Keep the admission webhooks and certificates in the manifests of both RabbitMQ operators; needs cert-manager in the cluster
+    description: >-
+      Install the admission webhooks and certificates that the manifests of the two RabbitMQ operators contain. Requires
+      cert-manager in the cluster.
   topologyOperatorVersion:
     type: string
     default: ""
-    description: Version of a topology operator that the stack does not install, such as 1.20.1; empty means older than 1.20. `eco2 setup` writes it
+    description: >-
+      Version of the cluster's RabbitMQ topology operator, such as 1.20.1, when the stack does not install it. Empty
+      means older than 1.20. `eco2 setup` sets it.
   postgresOperator:
     type: string
     default: own
-    description: With highAvailability, own installs CloudNativePG's operator and existing uses the cluster's; removing an own operator deletes every database of CloudNativePG
+    description: >-
+      Which CloudNativePG operator to use with `highAvailability`. `own` installs one; `existing` uses the cluster's.
+      Warning: changing from `own` to `existing` uninstalls the stack's operator, which deletes every CloudNativePG
+      database in the cluster.
   postgresOperatorNamespace:
     type: string
     default: cnpg-system
-    description: Where the operator runs, for postgresOperator existing
+    description: Namespace of the cluster's CloudNativePG operator. Used when `postgresOperator` is `existing`.
   postgresOperatorManifest:
     type: string
     default: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.2/cnpg-1.30.2.yaml
-    description: URL or file of the manifest of CloudNativePG's operator; a relative file starts at the project's root
+    description: URL or path of the CloudNativePG operator's manifest. A relative path starts at the project root.
   postgresOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it once highAvailability is set
+    description: >-
+      SHA-256 checksum of `postgresOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      sets it once `highAvailability` is on.
   prometheusOperatorManifest:
     type: string
     default: https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.85.0/bundle.yaml
-    description: URL or file of prometheus-operator's manifest; a relative file starts at the project's root
+    description: URL or path of prometheus-operator's manifest. A relative path starts at the project root.
   prometheusOperatorManifestSha256:
     type: string
     default: ""
-    description: Checksum of that manifest; `eco2 setup` or `python -m infra.manifests pin --stack <stack>` writes it
+    description: >-
+      SHA-256 checksum of `prometheusOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      sets it.
 
   # network
   clientCidrs:
     type: string
     default: 0.0.0.0/0
-    description: Address ranges of the clients that may call the API, separated by commas; a load balancer gets them as its source ranges. Not used with gatewayNamespace, whose gateway chooses the clients
+    description: >-
+      Comma-separated CIDR ranges of the clients that may call the API. A load balancer uses them as its source ranges.
+      Not used with `gatewayNamespace`, because the cluster's gateway then controls access.
   nodeCidrs:
     type: string
     default: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10
-    description: Address ranges of the nodes and of the API's load balancer, from which pods see its clients come; for apiServiceType LoadBalancer with clientCidrs
+    description: >-
+      Comma-separated CIDR ranges of the nodes and of the API's load balancer. Pods see client traffic arrive from these
+      addresses. Used when `apiServiceType` is `LoadBalancer` and `clientCidrs` restricts the clients.
   gatewayNamespace:
     type: string
     default: ""
-    description: Namespace of a gateway of the cluster, whose pods may call the API and authz; it takes the place of the stack's own. Empty for none
+    description: >-
+      Namespace of an existing gateway that replaces the stack's Envoy gateway. Its pods may call the API and authz.
+      Leave empty to deploy the stack's gateway.
   kubernetesApiCidrs:
     type: string
     default: 0.0.0.0/0
-    description: Address ranges of the Kubernetes API servers and of their Service, for the operators, the brokers, Prometheus, CloudNativePG's instances and Kafka; network plugins judge by one or the other
+    description: >-
+      Comma-separated CIDR ranges of the Kubernetes API, which the operators, RabbitMQ, Prometheus, CloudNativePG and
+      Kafka call. Include both the API servers and their Service, because network plugins differ in which address they
+      check.
   kubernetesApiPorts:
     type: string
     default: 443,6443
-    description: Ports of the Kubernetes API's Service and of its servers, separated by commas
+    description: Comma-separated ports of the Kubernetes API. Include those of both the Service and the API servers.
   webhookNamespace:
     type: string
     default: ""
-    description: Namespace of the pods through which the Kubernetes API calls webhooks, for topologyWebhooks and for CloudNativePG with highAvailability; empty where it calls them itself
+    description: >-
+      Namespace of the proxy pods through which the Kubernetes API server calls admission webhooks. Used with
+      `topologyWebhooks` or `highAvailability`. Leave empty if the API server calls webhooks directly.
   dnsPods:
     type: string
     default: kube-system/k8s-app=kube-dns
-    description: DNS servers of the cluster, as namespace/label=value, separated by commas
+    description: The cluster's DNS pods, as comma-separated selectors of the form `namespace/label=value`.
   dnsCidrs:
     type: string
     default: ""
-    description: Address ranges of DNS servers that are no pods or listen on their node, such as NodeLocal DNSCache; empty for none
+    description: >-
+      Comma-separated CIDR ranges of DNS servers that are not pods or that listen on the node, such as NodeLocal
+      DNSCache.
   dnsPorts:
     type: string
     default: "53"
-    description: Ports on which the DNS servers themselves listen, separated by commas
+    description: >-
+      Comma-separated ports on which the DNS servers listen. Give the ports of the pods, not of their Service.
   modelCidrs:
     type: string
     default: 0.0.0.0/0
-    description: Address ranges of a model outside of the cluster; one that is a Service is found by its namespace
+    description: >-
+      Comma-separated CIDR ranges in which workers may reach `modelBaseUrl`. Not needed if that URL names a Service in
+      the cluster.
   modelPodPort:
     type: integer
     default: 0
-    description: Port of the model's pods, where it is a Service of the cluster with another port; 0 for the port in modelBaseUrl
+    description: >-
+      Port of the pods behind `modelBaseUrl`, if that URL names a Service in the cluster whose pods listen on a
+      different port. 0 uses the port in the URL.
   authJwksCidrs:
     type: string
     default: 0.0.0.0/0
-    description: Address ranges of the server of authJwksUri outside of the cluster; one that is a Service is found by its namespace
+    description: >-
+      Comma-separated CIDR ranges in which the gateway may reach `authJwksUri`. Not needed if that URL names a Service
+      in the cluster.
   authJwksPodPort:
     type: integer
     default: 0
-    description: Port of that server's pods, where it is a Service of the cluster with another port; 0 for the port in authJwksUri
+    description: >-
+      Port of the pods behind `authJwksUri`, if that URL names a Service in the cluster whose pods listen on a different
+      port. 0 uses the port in the URL.
   otlpCidrs:
     type: string
     default: 10.0.0.0/8
-    description: Address ranges of a collector of traces outside of the cluster; one that is a Service is found by its namespace
+    description: >-
+      Comma-separated CIDR ranges in which pods may reach the trace collector at `otlpEndpoint`. Not needed if that URL
+      names a Service in the cluster.
   otlpPodPort:
     type: integer
     default: 0
-    description: Port of the collector's pods, where it is a Service of the cluster with another port; 0 for the port in otlpEndpoint
+    description: >-
+      Port of the pods behind `otlpEndpoint`, if that URL names a Service in the cluster whose pods listen on a
+      different port. 0 uses the port in the URL.
   storeCidrs:
     type: string
     default: 10.0.0.0/8
-    description: Address ranges of an external Redis, PostgreSQL and Kafka; a PostgreSQL or Kafka that is a Service is found by its namespace
+    description: >-
+      Comma-separated CIDR ranges in which pods may reach an external Redis, PostgreSQL or Kafka. Not needed for a
+      PostgreSQL or Kafka that is a Service in the cluster.
   prometheusNamespace:
     type: string
     default: monitoring
-    description: Namespace of the cluster's own Prometheus, without monitoringOperator
+    description: >-
+      Namespace of the cluster's Prometheus, which is allowed to scrape the stack. Used when `monitoringOperator` is
+      false.
   kedaNamespace:
     type: string
     default: keda
-    description: Namespace of the cluster's KEDA, for workerScaling keda
+    description: Namespace of the cluster's KEDA. Used when `workerScaling` is `keda`.
   strimziNamespace:
     type: string
     default: strimzi
-    description: Namespace of the cluster's Strimzi operator, for eventBus kafka without kafkaBootstrap
+    description: >-
+      Namespace of the cluster's Strimzi operator. Used when `eventBus` is `kafka` and `kafkaBootstrap` is empty.
   istio:
     type: boolean
     default: false
-    description: Istio puts sidecars into the app's pods, and they may reach istiod; needs Istio's CNI plugin
+    description: >-
+      Enable Istio sidecar injection for the application's pods, and allow them to reach istiod. Requires the Istio CNI
+      plugin.
 
   # storage
   storageClass:
     type: string
     default: gp3
-    description: StorageClass of all volumes of the stack
+    description: StorageClass of all of the stack's volumes.
   storePriorityClass:
     type: string
     default: ""
     description: >-
-      An existing PriorityClass for the pods that have a volume. Empty: the stack creates the class eco2-stores with
-      the value 1000000, so that these pods can evict stateless ones from a full node
+      Existing PriorityClass for the pods that have a volume. If empty, the stack creates the class `eco2-stores` with
+      the value 1000000, so that these pods can evict stateless pods from a full node.
   protectData:
     type: boolean
     default: false
-    description: Refuse to delete namespaces, the RabbitmqCluster, the vhost, its queues, Redis and PostgreSQL
+    description: >-
+      Make Pulumi refuse to delete the resources that hold data, including the namespaces, the RabbitMQ cluster, its
+      vhost and queues, Redis and PostgreSQL.
 
-  # availability
+  # high availability
   highAvailability:
     type: boolean
     default: false
-    description: Redis and PostgreSQL with replicas that take over, and at least two pods of each service; needs three nodes beside those of the brokers; docs/how-to/high-availability.md has the steps for a running stack
+    description: >-
+      Run Redis and PostgreSQL with replicas and automatic failover, and at least two pods of each service. Requires
+      three nodes in addition to the RabbitMQ nodes. To enable it on a running stack, follow
+      docs/how-to/high-availability.md.
   moveStores:
     type: string
     default: ""
-    description: For one update of a running stack, forward takes its data along into highAvailability and back returns to the single stores; docs/how-to/high-availability.md has the steps
+    description: >-
+      Set this for the one update that changes `highAvailability` on a running stack. `forward` moves the data to the
+      replicated Redis and PostgreSQL; `back` returns to the single servers. Follow docs/how-to/high-availability.md.
 
   # backups
   backupUrl:
     type: string
     default: ""
-    description: Bucket and path for PostgreSQL's backups, such as s3://my-backups/prod, empty at first and this stack's alone; needs highAvailability. Empty for no backups, or for the bucket that awsBackups creates
+    description: >-
+      S3 bucket and path for PostgreSQL backups, such as `s3://my-backups/prod`. The path must start out empty, and no
+      other stack may write to it. Requires `highAvailability`. If empty, there are no backups unless `awsBackups` is
+      on.
   backupEndpoint:
     type: string
     default: ""
-    description: Address of the S3 service, empty for that of AWS
+    description: URL of the S3-compatible service that stores the backups. Leave empty for Amazon S3.
   backupAccessKeyId:
     type: string
     default: ""
-    description: Access key for the bucket, set with --secret; without keys the pods' IAM role is used
+    description: Access key ID for the backup bucket. Set it with `--secret`. Without keys, the pods use their IAM role.
   backupSecretAccessKey:
     type: string
     default: ""
-    description: Secret key for the bucket, set with --secret
+    description: Secret access key for the backup bucket. Set it with `--secret`.
   backupRoleArn:
     type: string
     default: ""
-    description: IAM role for the ServiceAccount postgres/postgres-ha on EKS, in place of keys; needs an OIDC provider (IRSA). awsBackups creates a role instead
+    description: >-
+      ARN of an IAM role for backups on EKS, used instead of keys. The ServiceAccount `postgres/postgres-ha` assumes it,
+      which requires an OIDC provider (IRSA). To let the stack create a role, use `awsBackups` instead.
   backupCidrs:
     type: string
     default: 0.0.0.0/0
-    description: Address ranges of the S3 service, unless backupEndpoint names a Service of the cluster
+    description: >-
+      Comma-separated CIDR ranges in which PostgreSQL may reach the S3 service. Not needed if `backupEndpoint` is a
+      Service in the cluster.
   backupSchedule:
     type: string
     default: 0 3 * * *
-    description: When a base backup is made, as five fields of cron in UTC; the first one is made at once
+    description: Schedule of base backups, as a five-field cron expression in UTC. The first backup starts immediately.
   backupRetentionDays:
     type: integer
     default: 30
-    description: Any moment of so many days can be restored
+    description: Length of the point-in-time recovery window, in days.
   backupMaxAgeHours:
     type: integer
     default: 26
-    description: An alert fires when the last good base backup is older
+    description: >-
+      `BackupTooOld` fires when the last successful base backup is older than this many hours.
   restoreUrl:
     type: string
     default: ""
-    description: The backupUrl of another stack, from whose backups a new stack's database starts; it is read with backupEndpoint and the backups' keys or role
+    description: >-
+      The `backupUrl` of another stack. A new stack initialises its database from the backups there, using
+      `backupEndpoint` and the same credentials as for its own backups.
   restoreTime:
     type: string
     default: ""
-    description: The moment that restoreUrl returns to, such as 2026-03-01T14:30:00Z; empty for the end of the archive
+    description: >-
+      Point in time to recover from `restoreUrl`, such as `2026-03-01T14:30:00Z`. Leave empty to recover to the end of
+      the archive.
 
-  # brokers
+  # RabbitMQ
   rabbitmqNodeDomain:
     type: string
     default: data
-    description: Brokers run on the nodes labelled and tainted domain=<this>, everything else on the others; empty for any
+    description: >-
+      Reserves nodes for RabbitMQ. Brokers run on the nodes that have the label and taint `domain=VALUE`, and all other
+      pods avoid those nodes. Set it to an empty string to run brokers on any node.
   rabbitmqReplicas:
     type: integer
     default: 1
-    description: Number of brokers, odd
+    description: >-
+      Number of RabbitMQ brokers. It must be odd, and cannot be reduced later. Three brokers tolerate the loss of one.
   rabbitmqStorage:
     type: string
     default: 10Gi
-    description: Volume of each broker, at least twice its memory limit; below 1.5 times the limit of free disk all publishers are blocked
+    description: >-
+      Volume size of each RabbitMQ broker. It must be at least twice the broker's memory limit, because RabbitMQ blocks
+      publishers when free disk space falls below 1.5 times that limit.
   rabbitmqResources:
     type: object
     default: {}
-    description: CPU and memory of each broker, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out. The operator keeps a fifth of the memory limit free
+    description: >-
+      CPU and memory of each RabbitMQ broker, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
+      An omitted field falls back to its own setting, such as `rabbitmqCpuRequest`. The operator reserves a fifth of the
+      memory limit as headroom.
   rabbitmqCpuRequest:
     type: string
     default: 500m
-    description: CPU request of each broker; older way to set rabbitmqResources.cpuRequest
+    description: CPU request of each RabbitMQ broker, in cores. `rabbitmqResources.cpuRequest` overrides it.
   rabbitmqCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of each broker; older way to set rabbitmqResources.cpuLimit
+    description: CPU limit of each RabbitMQ broker, in cores. `rabbitmqResources.cpuLimit` overrides it.
   rabbitmqMemoryRequest:
     type: string
     default: 1Gi
-    description: Memory request of each broker; older way to set rabbitmqResources.memoryRequest
+    description: Memory request of each RabbitMQ broker, in bytes. `rabbitmqResources.memoryRequest` overrides it.
   rabbitmqMemoryLimit:
     type: string
     default: 2Gi
-    description: Memory limit of each broker; older way to set rabbitmqResources.memoryLimit
+    description: Memory limit of each RabbitMQ broker, in bytes. `rabbitmqResources.memoryLimit` overrides it.
   rabbitmqDelayStartSeconds:
     type: integer
     default: 3
-    description: Seconds that a broker waits for its DNS name before it starts; the operator's own 30 s, for DNS servers that cache missing names, would be half of a restart
+    description: >-
+      Seconds that a broker waits for its DNS record before it starts. Raise it if your DNS servers cache negative
+      answers. The operator's default of 30 seconds would roughly double the time of a restart.
   rabbitmqTerminationGraceSeconds:
     type: integer
     default: 60
-    description: Seconds that a broker may take to hand over its queues before it is killed, which loses no message; the operator's own default is a week
+    description: >-
+      Seconds that a stopping broker has to hand over its queues before it is killed. Killing it loses no messages. The
+      operator's default is a week.
   rabbitmqTlsSecret:
     type: string
     default: ""
-    description: Secret in the namespace rabbitmq with the brokers' tls.crt and tls.key, which you make and renew; AMQP then goes by TLS alone. Empty for plain
+    description: >-
+      Name of a Secret in the `rabbitmq` namespace that holds the brokers' `tls.crt` and `tls.key`. You create and renew
+      it. When set, the brokers accept AMQP only over TLS.
   rabbitmqTlsCa:
     type: string
     default: ""
-    description: PEM certificates of who has signed tls.crt, and of who will sign the next one; public, and given to every client. Needs rabbitmqTlsSecret or rabbitmqExisting
+    description: >-
+      PEM certificates of the CAs that clients trust for RabbitMQ. Before you change CAs, include both the current and
+      the next one. The value is not secret. Requires `rabbitmqTlsSecret` or `rabbitmqExisting`.
   rabbitmqOperators:
     type: string
     default: own
-    description: own installs RabbitMQ's two operators; shared also lets them reach the brokers of other stacks; existing uses those that the cluster has. Going to existing uninstalls the stack's own, which deletes every broker of the cluster
+    description: >-
+      Which RabbitMQ operators to use. `own` installs them, `shared` installs them and also lets them reach the brokers
+      of other stacks, and `existing` uses the cluster's. Warning: changing to `existing` uninstalls the stack's
+      operators, which deletes every RabbitmqCluster in the cluster.
   rabbitmqOperatorsNamespace:
     type: string
     default: rabbitmq-system
-    description: Namespace of the cluster's topology operator, for rabbitmqOperators existing
+    description: Namespace of the cluster's RabbitMQ topology operator. Used when `rabbitmqOperators` is `existing`.
   rabbitmqExisting:
     type: string
     default: ""
-    description: Name of a RabbitmqCluster that the cluster has, with both operators; the stack then has neither broker nor operators of its own. Empty for none. Choose before the first update
+    description: >-
+      Name of an existing RabbitmqCluster to use. The stack then deploys neither brokers nor RabbitMQ operators, so the
+      cluster must have both operators. Set it before the first update.
   rabbitmqExistingNamespace:
     type: string
     default: ""
-    description: Namespace of rabbitmqExisting
+    description: Namespace of the RabbitmqCluster that `rabbitmqExisting` names.
   rabbitmqExistingNetworkPolicies:
     type: boolean
     default: false
-    description: NetworkPolicies protect rabbitmqExisting, so the stack adds one that lets its pods in; for brokers without any, that one would shut out all other clients
+    description: >-
+      Set to true if NetworkPolicies already protect `rabbitmqExisting`. The stack then adds a policy that admits its
+      own pods. On brokers without policies, that policy would block all other clients.
 
   # Redis
   redisPassword:
     type: string
     secret: true
-    description: Password of Redis, at least 16 characters
+    description: Redis password, at least 16 characters.
   redisStorage:
     type: string
     default: 5Gi
-    description: Volume of Redis, at least twice redisMaxMemory; while the append-only file is rewritten there are two
+    description: >-
+      Volume size of each Redis server. It must be at least twice `redisMaxMemory`, because two copies of the
+      append-only file exist during a rewrite.
   redisResources:
     type: object
     default: {}
-    description: CPU and memory of Redis, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each Redis server, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
+      omitted field falls back to its own setting, such as `redisCpuRequest`.
   redisCpuRequest:
     type: string
     default: 200m
-    description: CPU request of Redis; older way to set redisResources.cpuRequest
+    description: CPU request of each Redis server, in cores. `redisResources.cpuRequest` overrides it.
   redisCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of Redis; older way to set redisResources.cpuLimit
+    description: CPU limit of each Redis server, in cores. `redisResources.cpuLimit` overrides it.
   redisMemoryRequest:
     type: string
     default: 256Mi
-    description: Memory request of Redis; older way to set redisResources.memoryRequest
+    description: Memory request of each Redis server, in bytes. `redisResources.memoryRequest` overrides it.
   redisMemoryLimit:
     type: string
     default: 1Gi
-    description: Memory limit of Redis; older way to set redisResources.memoryLimit
+    description: Memory limit of each Redis server, in bytes. `redisResources.memoryLimit` overrides it.
   redisMaxMemory:
     type: string
     default: 640Mi
-    description: What Redis may hold; at most three quarters of its memory limit, because it forks to rewrite its file
+    description: >-
+      Maximum size of the data in Redis. It must not exceed three quarters of the memory limit of Redis, which forks to
+      rewrite its append-only file.
   redisWaitAof:
     type: boolean
     default: false
-    description: Answer 202 only after Redis has written the scan to disk, which costs an fsync each; without it a power loss of Redis' node may lose the last second of scans
+    description: >-
+      Answer 202 only after Redis has written the scan to disk. This costs one fsync per scan. If false, a power failure
+      on the Redis node can lose the last second of scans.
 
   # PostgreSQL
   postgresHost:
     type: string
     default: ""
-    description: Name of an external server, whose database character the user postgres owns; empty for one in the cluster
+    description: >-
+      Hostname of an external PostgreSQL server. It must have a database `character` that the user `postgres` owns.
+      Leave empty to run PostgreSQL in the cluster.
   postgresPassword:
     type: string
     secret: true
-    description: Password of PostgreSQL's user postgres, at least 16 characters
+    description: Password of the PostgreSQL user `postgres`, at least 16 characters.
   postgresStorage:
     type: string
     default: 5Gi
-    description: Volume of PostgreSQL
+    description: Volume size of each PostgreSQL server.
   postgresResources:
     type: object
     default: {}
-    description: CPU and memory of PostgreSQL, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each PostgreSQL server, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and
+      `memoryLimit`. An omitted field falls back to its own setting, such as `postgresCpuRequest`.
   postgresCpuRequest:
     type: string
     default: 200m
-    description: CPU request of PostgreSQL; older way to set postgresResources.cpuRequest
+    description: CPU request of each PostgreSQL server, in cores. `postgresResources.cpuRequest` overrides it.
   postgresCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of PostgreSQL; older way to set postgresResources.cpuLimit
+    description: CPU limit of each PostgreSQL server, in cores. `postgresResources.cpuLimit` overrides it.
   postgresMemoryRequest:
     type: string
     default: 256Mi
-    description: Memory request of PostgreSQL; older way to set postgresResources.memoryRequest
+    description: Memory request of each PostgreSQL server, in bytes. `postgresResources.memoryRequest` overrides it.
   postgresMemoryLimit:
     type: string
     default: 1Gi
-    description: Memory limit of PostgreSQL; older way to set postgresResources.memoryLimit
+    description: Memory limit of each PostgreSQL server, in bytes. `postgresResources.memoryLimit` overrides it.
   postgresMaxConnections:
     type: integer
     default: 100
-    description: Connections that PostgreSQL takes; each Character pod keeps up to 11, other pods a few
+    description: >-
+      Maximum number of PostgreSQL connections. Each Character pod uses up to 11, and other pods use a few each.
 
-  # gateway
+  # gateway and authentication
   gatewayReplicas:
     type: integer
     default: 1
-    description: Number of gateway pods
+    description: Number of gateway (Envoy) pods.
   gatewayResources:
     type: object
     default:
@@ -460,177 +581,219 @@ config:
       cpuLimit: "2"
       memoryRequest: 128Mi
       memoryLimit: 1Gi
-    description: CPU and memory of a gateway pod. It has a thread for each core of the CPU limit, and refuses requests above three quarters of the memory limit
+    description: >-
+      CPU and memory of each gateway pod. Envoy runs one thread per core of the CPU limit, and rejects requests when it
+      uses more than three quarters of the memory limit.
   authIssuer:
     type: string
     default: ""
-    description: Whose tokens are good, as their `iss` says; POSTs and requests for /me then need such a token. Empty to believe the user id in X-User-ID, whoever sends it
+    description: >-
+      Issuer (`iss` claim) of the tokens that the gateway accepts. When set, POST requests and requests for `/me` need a
+      valid token. If empty, there is no authentication: the API trusts the `X-User-ID` header from any caller.
   authAudience:
     type: string
     default: ""
-    description: The audience that tokens must have, for authIssuer
+    description: Audience that tokens must have. Required with `authIssuer`.
   authAudienceClaim:
     type: string
     default: aud
-    description: The claim that holds authAudience, aud or client_id (Amazon Cognito's access tokens)
+    description: >-
+      Token claim that must contain `authAudience`: `aud`, or `client_id` for Amazon Cognito access tokens.
   authJwksUri:
     type: string
     default: ""
-    description: Where the issuer publishes its keys, the `jwks_uri` of its /.well-known/openid-configuration; for authIssuer, unless authJwks has them
+    description: >-
+      URL of the token issuer's public keys. Use the `jwks_uri` from its `/.well-known/openid-configuration`.
+      `authIssuer` requires either this or `authJwks`.
   authJwks:
     type: string
     default: ""
-    description: The issuer's public keys themselves, a JSON Web Key Set, in place of authJwksUri
+    description: The token issuer's public keys as a JSON Web Key Set. An alternative to `authJwksUri`.
   corsOrigins:
     type: string
     default: ""
-    description: Origins whose pages may call the API from a browser, like https://app.example.com, separated by commas; empty for none
+    description: Comma-separated origins that may call the API from a browser, such as `https://app.example.com`.
   gatewayTlsSecret:
     type: string
     default: ""
-    description: Secret of type kubernetes.io/tls in the namespace scan, which you make and renew; clients then reach the gateway by HTTPS on port 443 only. Empty for none
+    description: >-
+      Name of a `kubernetes.io/tls` Secret in the `scan` namespace. You create and renew it. When set, the gateway
+      serves clients only over HTTPS, on port 443.
 
   # API
   apiReplicas:
     type: integer
     default: 1
-    description: Number of API pods
+    description: Number of API pods. With `apiScaling`, this is the minimum.
   apiServiceType:
     type: string
     default: ClusterIP
-    description: ClusterIP or LoadBalancer
+    description: >-
+      Type of the Service that clients call: `ClusterIP` (reachable only inside the cluster) or `LoadBalancer`.
   apiUrl:
     type: string
     default: ""
-    description: Address that clients call, like https://api.example.com, for the outputs; you make its DNS record. Empty for the Service's own address
+    description: >-
+      Public URL of the API, such as `https://api.example.com`. It appears in the stack's outputs; you create the DNS
+      record. If empty, the outputs use the Service's address.
   apiCertificateArn:
     type: string
     default: ""
-    description: ARN of a certificate in AWS Certificate Manager; the load balancer then takes HTTPS on port 443, and nothing on port 80. Empty for none
+    description: >-
+      ARN of a certificate in AWS Certificate Manager. When set, the load balancer serves HTTPS on port 443 and closes
+      port 80.
   apiLoadBalancerClass:
     type: string
     default: ""
-    description: Controller that makes the load balancer, like service.k8s.aws/nlb for the AWS Load Balancer Controller; Kubernetes refuses to change it while the load balancer exists. Empty for the cluster's default
+    description: >-
+      Class of the API's load balancer, such as `service.k8s.aws/nlb` for the AWS Load Balancer Controller. Kubernetes
+      rejects a change while the load balancer exists. Leave empty for the cluster's default.
   apiLoadBalancerScheme:
     type: string
     default: ""
-    description: On AWS, internet-facing or internal; another scheme takes another load balancer, with another address (docs/how-to/aws.md). Empty to keep the scheme, or to take the controller's default
+    description: >-
+      Scheme of the API's load balancer on AWS: `internet-facing` or `internal`. A different scheme needs a new load
+      balancer with a new address; see docs/how-to/aws.md. If empty, an existing load balancer keeps its scheme and a
+      new one gets the controller's default.
   apiLoadBalancerTargets:
     type: string
     default: ""
-    description: Set to ip to have the AWS Load Balancer Controller send clients straight to the gateway's pods, with readiness gates; a change keeps the address but interrupts traffic (docs/how-to/aws.md). Empty for the controller's default, which is the nodes
+    description: >-
+      Set to `ip` to make the AWS Load Balancer Controller send traffic directly to the gateway pods, with readiness
+      gates. If empty, traffic goes through the nodes. A change keeps the address but interrupts traffic; see
+      docs/how-to/aws.md.
   apiServiceAnnotations:
     type: object
     default: {}
-    description: Annotations of the Service that clients call; they take the place of the stack's own with the same names
+    description: Annotations for the Service that clients call. They override the stack's annotations of the same name.
   apiResources:
     type: object
     default: {}
-    description: CPU and memory of an API pod, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out. Beside its event loop it prepares two photos at a time, and decoding large ones takes up to 600 MB
+    description: >-
+      CPU and memory of each API pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
+      omitted field falls back to its own setting, such as `apiCpuRequest`. A pod decodes two photos at a time, and
+      large photos need up to 600 MB.
   apiCpuRequest:
     type: string
     default: 250m
-    description: CPU request of an API pod; older way to set apiResources.cpuRequest
+    description: CPU request of each API pod, in cores. `apiResources.cpuRequest` overrides it.
   apiCpuLimit:
     type: string
     default: "2"
-    description: CPU limit of an API pod; older way to set apiResources.cpuLimit
+    description: CPU limit of each API pod, in cores. `apiResources.cpuLimit` overrides it.
   apiMemoryRequest:
     type: string
     default: 256Mi
-    description: Memory request of an API pod; older way to set apiResources.memoryRequest
+    description: Memory request of each API pod, in bytes. `apiResources.memoryRequest` overrides it.
   apiMemoryLimit:
     type: string
     default: 1Gi
-    description: Memory limit of an API pod; older way to set apiResources.memoryLimit
+    description: Memory limit of each API pod, in bytes. `apiResources.memoryLimit` overrides it.
   outboxMaxEntries:
     type: integer
     default: 5000
-    description: Scans that may wait for the broker, in Redis; more are answered with 429
+    description: >-
+      Maximum number of accepted scans that wait in Redis to be published to RabbitMQ. Beyond it, the API answers 429.
   userOpenScans:
     type: integer
     default: 0
-    description: Scans that one user may have open at the same time; more are answered with 429. 0 for no limit
+    description: Maximum number of unfinished scans per user. Beyond it, the API answers 429. 0 means no limit.
   userScansPerDay:
     type: integer
     default: 0
-    description: Scans that one user may start within 24 hours; more are answered with 429. 0 for no limit
+    description: >-
+      Maximum number of scans that a user may start in 24 hours. Beyond it, the API answers 429. 0 means no limit.
   stateTtlSeconds:
     type: integer
     default: 3600
-    description: Seconds that a scan's state is kept after its last change
+    description: Seconds for which a scan's status and result are kept after its last change. At least 60.
   apiScaling:
     type: string
     default: none
-    description: none, or hpa by CPU (needs metrics-server); apiReplicas are then the least
+    description: >-
+      Autoscaler of the API pods: `none`, or `hpa` to scale by CPU usage. `hpa` requires metrics-server.
   apiMaxReplicas:
     type: integer
     default: 6
-    description: Most API pods that apiScaling may make
+    description: Maximum number of API pods when `apiScaling` is `hpa`.
   apiCpuTarget:
     type: integer
     default: 70
-    description: Percent of their CPU request that API pods use on average, for apiScaling
+    description: Target CPU usage of the API pods, in percent of their CPU request. Used when `apiScaling` is `hpa`.
 
-  # workers
+  # scan workers
   workerReplicas:
     type: integer
     default: 2
-    description: Number of worker pods
+    description: Number of scan worker pods. With `workerScaling`, this is the minimum.
   workerConcurrency:
     type: integer
     default: 500
-    description: Scans that one worker pod holds at the same time, a thread for each; nearly all of them wait for the model
+    description: >-
+      Number of scans that each scan worker pod processes at once, with one thread per scan. It can be high because the
+      threads mostly wait for the model.
   workerResources:
     type: object
     default: {}
-    description: CPU and memory of a worker pod, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each scan worker pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
+      An omitted field falls back to its own setting, such as `workerCpuRequest`.
   workerCpuRequest:
     type: string
     default: 500m
-    description: CPU request of a worker pod; older way to set workerResources.cpuRequest
+    description: CPU request of each scan worker pod, in cores. `workerResources.cpuRequest` overrides it.
   workerCpuLimit:
     type: string
     default: "2"
-    description: CPU limit of a worker pod; older way to set workerResources.cpuLimit
+    description: CPU limit of each scan worker pod, in cores. `workerResources.cpuLimit` overrides it.
   workerMemoryRequest:
     type: string
     default: 1Gi
-    description: Memory request of a worker pod; older way to set workerResources.memoryRequest
+    description: Memory request of each scan worker pod, in bytes. `workerResources.memoryRequest` overrides it.
   workerMemoryLimit:
     type: string
     default: 4Gi
-    description: Memory limit of a worker pod; older way to set workerResources.memoryLimit
+    description: Memory limit of each scan worker pod, in bytes. `workerResources.memoryLimit` overrides it.
   workerScaling:
     type: string
     default: none
-    description: none, hpa by CPU (needs metrics-server, and a quick model, because workers that wait use no CPU), or keda by the length of queues (needs KEDA 2.16 or later); workerReplicas are then the least
+    description: >-
+      Autoscaler of the scan worker pods: `none`, `keda` or `hpa`. `keda` scales by queue length and requires KEDA 2.16
+      or later. `hpa` scales by CPU usage and requires metrics-server; it suits only a fast model, because waiting
+      workers use no CPU.
   workerMaxReplicas:
     type: integer
     default: 6
-    description: Most worker pods that workerScaling may make
+    description: Maximum number of scan worker pods when `workerScaling` is `keda` or `hpa`.
   workerCpuTarget:
     type: integer
     default: 70
-    description: Percent of their CPU request that worker pods use on average, for workerScaling hpa
+    description: >-
+      Target CPU usage of the scan worker pods, in percent of their CPU request. Used when `workerScaling` is `hpa`.
   workerMessagesPerPod:
     type: integer
     default: 400
-    description: Scans that wait or are worked on for each worker pod, for workerScaling keda; at most workerConcurrency, and less because a new pod takes a while
+    description: >-
+      Target number of queued and running scans per worker pod when `workerScaling` is `keda`. It must not exceed
+      `workerConcurrency`. Keep it lower, because a new pod takes time to start.
 
   # webhooks
   webhookSecret:
     type: string
     default: ""
-    description: Secret of which the users' secrets for webhooks are made, at least 16 characters, to be set with --secret; another one changes all of them. Empty for no webhooks
+    description: >-
+      Master secret from which each user's webhook signing secret is derived, at least 16 characters. Set it with
+      `--secret`. Changing it changes every user's secret. If empty, webhooks are disabled.
   webhookPrivateCidrs:
     type: string
     default: ""
-    description: Ranges of private addresses that webhooks may go to all the same, separated by commas. Every user may then have them sent there
+    description: >-
+      Comma-separated private CIDR ranges to which webhooks may be sent. By default, only public addresses are allowed.
+      Every user can send webhooks to the ranges that you list.
   webhookWorkerReplicas:
     type: integer
     default: 1
-    description: Number of webhook worker pods
+    description: Number of webhook worker pods.
   webhookWorkerResources:
     type: object
     default:
@@ -638,213 +801,243 @@ config:
       cpuLimit: "1"
       memoryRequest: 128Mi
       memoryLimit: 512Mi
-    description: CPU and memory of a webhook worker pod
+    description: CPU and memory of each webhook worker pod.
 
   # rewards
   rewardWorkerReplicas:
     type: integer
     default: 1
-    description: Number of reward worker pods
+    description: Number of reward worker pods.
   rewardWorkerResources:
     type: object
     default: {}
-    description: CPU and memory of a reward worker pod, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each reward worker pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and
+      `memoryLimit`. An omitted field falls back to its own setting, such as `rewardWorkerCpuRequest`.
   rewardWorkerCpuRequest:
     type: string
     default: 100m
-    description: CPU request of a reward worker pod; older way to set rewardWorkerResources.cpuRequest
+    description: CPU request of each reward worker pod, in cores. `rewardWorkerResources.cpuRequest` overrides it.
   rewardWorkerCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of a reward worker pod; older way to set rewardWorkerResources.cpuLimit
+    description: CPU limit of each reward worker pod, in cores. `rewardWorkerResources.cpuLimit` overrides it.
   rewardWorkerMemoryRequest:
     type: string
     default: 128Mi
-    description: Memory request of a reward worker pod; older way to set rewardWorkerResources.memoryRequest
+    description: Memory request of each reward worker pod, in bytes. `rewardWorkerResources.memoryRequest` overrides it.
   rewardWorkerMemoryLimit:
     type: string
     default: 512Mi
-    description: Memory limit of a reward worker pod; older way to set rewardWorkerResources.memoryLimit
+    description: Memory limit of each reward worker pod, in bytes. `rewardWorkerResources.memoryLimit` overrides it.
   deadletterReplaySeconds:
     type: integer
     default: 300
-    description: Seconds between two attempts to put dead letters of rewards back; after three attempts a message is archived
+    description: Seconds between automatic replays of dead-lettered rewards. A message is archived after three replays.
   celeryBeatResources:
     type: object
     default: {}
-    description: CPU and memory of the timer, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of the celery-beat scheduler pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and
+      `memoryLimit`. An omitted field falls back to its own setting, such as `celeryBeatCpuRequest`.
   celeryBeatCpuRequest:
     type: string
     default: 20m
-    description: CPU request of the timer; older way to set celeryBeatResources.cpuRequest
+    description: CPU request of the celery-beat scheduler pod, in cores. `celeryBeatResources.cpuRequest` overrides it.
   celeryBeatCpuLimit:
     type: string
     default: 500m
-    description: CPU limit of the timer; older way to set celeryBeatResources.cpuLimit
+    description: CPU limit of the celery-beat scheduler pod, in cores. `celeryBeatResources.cpuLimit` overrides it.
   celeryBeatMemoryRequest:
     type: string
     default: 96Mi
-    description: Memory request of the timer; older way to set celeryBeatResources.memoryRequest
+    description: >-
+      Memory request of the celery-beat scheduler pod, in bytes. `celeryBeatResources.memoryRequest` overrides it.
   celeryBeatMemoryLimit:
     type: string
     default: 256Mi
-    description: Memory limit of the timer; older way to set celeryBeatResources.memoryLimit
+    description: >-
+      Memory limit of the celery-beat scheduler pod, in bytes. `celeryBeatResources.memoryLimit` overrides it.
 
-  # Character
+  # Character service
   characterReplicas:
     type: integer
     default: 1
-    description: Number of Character pods
+    description: Number of pods of the Character service, which grants rewards.
   eventRetentionDays:
     type: integer
     default: 0
-    description: Days after which events leave the event store; 0 keeps them for ever
+    description: Days for which events stay in the event store. 0 keeps them forever.
   characterResources:
     type: object
     default: {}
-    description: CPU and memory of a Character pod, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each Character pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
+      An omitted field falls back to its own setting, such as `characterCpuRequest`.
   characterCpuRequest:
     type: string
     default: 100m
-    description: CPU request of a Character pod; older way to set characterResources.cpuRequest
+    description: CPU request of each Character pod, in cores. `characterResources.cpuRequest` overrides it.
   characterCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of a Character pod; older way to set characterResources.cpuLimit
+    description: CPU limit of each Character pod, in cores. `characterResources.cpuLimit` overrides it.
   characterMemoryRequest:
     type: string
     default: 128Mi
-    description: Memory request of a Character pod; older way to set characterResources.memoryRequest
+    description: Memory request of each Character pod, in bytes. `characterResources.memoryRequest` overrides it.
   characterMemoryLimit:
     type: string
     default: 512Mi
-    description: Memory limit of a Character pod; older way to set characterResources.memoryLimit
+    description: Memory limit of each Character pod, in bytes. `characterResources.memoryLimit` overrides it.
   saverReplicas:
     type: integer
     default: 1
-    description: Number of pods of character-worker and of users-worker
+    description: >-
+      Number of pods of each of the two workers that save rewards to PostgreSQL, character-worker and users-worker.
   saverResources:
     type: object
     default: {}
-    description: CPU and memory of a pod of character-worker or users-worker, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each character-worker and users-worker pod, in the fields `cpuRequest`, `cpuLimit`,
+      `memoryRequest` and `memoryLimit`. An omitted field falls back to its own setting, such as `saverCpuRequest`.
   saverCpuRequest:
     type: string
     default: 50m
-    description: CPU request of a pod of character-worker or users-worker; older way to set saverResources.cpuRequest
+    description: >-
+      CPU request of each character-worker and users-worker pod, in cores. `saverResources.cpuRequest` overrides it.
   saverCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of a pod of character-worker or users-worker; older way to set saverResources.cpuLimit
+    description: >-
+      CPU limit of each character-worker and users-worker pod, in cores. `saverResources.cpuLimit` overrides it.
   saverMemoryRequest:
     type: string
     default: 128Mi
-    description: Memory request of a pod of character-worker or users-worker; older way to set saverResources.memoryRequest
+    description: >-
+      Memory request of each character-worker and users-worker pod, in bytes. `saverResources.memoryRequest` overrides
+      it.
   saverMemoryLimit:
     type: string
     default: 512Mi
-    description: Memory limit of a pod of character-worker or users-worker; older way to set saverResources.memoryLimit
+    description: >-
+      Memory limit of each character-worker and users-worker pod, in bytes. `saverResources.memoryLimit` overrides it.
 
-  # events by Kafka
+  # events and Kafka
   eventBus:
     type: string
     default: rabbitmq
-    description: What brings events to those who work on them, rabbitmq or kafka (docs/how-to/events.md)
+    description: >-
+      Transport that delivers events to their consumers: `rabbitmq` or `kafka`. See docs/how-to/events.md.
   kafkaBootstrap:
     type: string
     default: ""
-    description: Servers of a Kafka that is there, like kafka.kafka.svc:9092, separated by commas; empty for one that the stack declares, which needs Strimzi's operator
+    description: >-
+      Comma-separated bootstrap servers of an existing Kafka, such as `kafka.kafka.svc:9092`. If empty and `eventBus` is
+      `kafka`, the stack deploys Kafka, which requires the Strimzi operator.
   kafkaSecret:
     type: string
     default: ""
-    description: Secret in the namespace events by which clients of kafkaBootstrap use TLS, with ca.crt, user.crt and user.key; empty for a Kafka without TLS
+    description: >-
+      Name of a Secret in the `events` namespace with `ca.crt`, `user.crt` and `user.key`, for TLS connections to
+      `kafkaBootstrap`. Leave empty to connect without TLS.
   kafkaVersion:
     type: string
     default: 4.3.1
-    description: Version of the Kafka that Strimzi runs, which its operator must support; its first two numbers are the format of the metadata unless kafkaMetadataVersion is set
+    description: Kafka version that Strimzi runs. The installed Strimzi operator must support it.
   kafkaMetadataVersion:
     type: string
     default: ""
-    description: Format of Kafka's metadata, such as 4.2; empty for that of kafkaVersion. Brokers cannot go back below it, so keep the old one until a new kafkaVersion has proved itself
+    description: >-
+      Version of Kafka's metadata format, such as 4.2. If empty, it follows the major and minor version of
+      `kafkaVersion`. Brokers cannot be downgraded below it, so keep the old value until you trust a new `kafkaVersion`.
   kafkaReplicas:
     type: integer
     default: 3
-    description: Kafka brokers; up to three of them have a copy of each topic
+    description: >-
+      Number of Kafka brokers, which must be odd if the stack deploys them. Each topic is replicated to up to three
+      brokers.
   kafkaStorage:
     type: string
     default: 10Gi
-    description: Volume of each Kafka broker
+    description: Volume size of each Kafka broker.
   kafkaResources:
     type: object
     default: {cpuRequest: 250m, cpuLimit: "2", memoryRequest: 1Gi, memoryLimit: 1Gi}
-    description: CPU and memory of a Kafka broker, as cpuRequest, cpuLimit, memoryRequest and memoryLimit
+    description: CPU and memory of each Kafka broker.
   kafkaConnectResources:
     type: object
     default: {cpuRequest: 100m, cpuLimit: "1", memoryRequest: 768Mi, memoryLimit: 768Mi}
-    description: CPU and memory of Kafka Connect, which runs Debezium, as cpuRequest, cpuLimit, memoryRequest and memoryLimit
+    description: CPU and memory of each Kafka Connect pod, which runs Debezium.
   eventsWorkerReplicas:
     type: integer
     default: 1
-    description: Pods that work on the events in Kafka; more than 3 have nothing to do
+    description: Number of events-worker pods, which consume events from Kafka. More than 3 pods add no throughput.
   eventsWorkerResources:
     type: object
     default: {cpuRequest: 50m, cpuLimit: "1", memoryRequest: 128Mi, memoryLimit: 512Mi}
-    description: CPU and memory of such a pod, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the pod that watches over Debezium has as much
+    description: CPU and memory of each events-worker pod, and of the `outbox` pod that supervises Debezium.
 
-  # authorisation
+  # token block list
   authzReplicas:
     type: integer
     default: 1
-    description: Number of authz pods
+    description: Number of pods of authz, the service that rejects blocked tokens.
   authzResources:
     type: object
     default: {}
-    description: CPU and memory of an authz pod, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each authz pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
+      omitted field falls back to its own setting, such as `authzCpuRequest`.
   authzCpuRequest:
     type: string
     default: 50m
-    description: CPU request of an authz pod; older way to set authzResources.cpuRequest
+    description: CPU request of each authz pod, in cores. `authzResources.cpuRequest` overrides it.
   authzCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of an authz pod; older way to set authzResources.cpuLimit
+    description: CPU limit of each authz pod, in cores. `authzResources.cpuLimit` overrides it.
   authzMemoryRequest:
     type: string
     default: 96Mi
-    description: Memory request of an authz pod; older way to set authzResources.memoryRequest
+    description: Memory request of each authz pod, in bytes. `authzResources.memoryRequest` overrides it.
   authzMemoryLimit:
     type: string
     default: 256Mi
-    description: Memory limit of an authz pod; older way to set authzResources.memoryLimit
+    description: Memory limit of each authz pod, in bytes. `authzResources.memoryLimit` overrides it.
 
   # model
   model:
     type: string
     default: external
-    description: external for the endpoint that the next four keys describe, or builtin for a model in the cluster that needs modelImage and no key
+    description: >-
+      Which model classifies photos. `external` calls the endpoint at `modelBaseUrl` and requires `modelApiKey`.
+      `builtin` runs a model in the cluster and requires `modelImage`.
   modelBaseUrl:
     type: string
     default: https://api.openai.com/v1
-    description: Base URL of an OpenAI-compatible endpoint; it may have a query, such as Azure's api-version
+    description: >-
+      Base URL of the external model's OpenAI-compatible API. It may include a query, such as Azure's `api-version`.
   modelApiKey:
     type: string
     default: unset
-    description: Key for that endpoint; model external needs it, and in a stack's file it is set with --secret
+    description: API key for `modelBaseUrl`. Required when `model` is `external`. Set it with `--secret`.
   modelVision:
     type: string
     default: gpt-5.2
-    description: Model that classifies the photo
+    description: Name of the external model that classifies the photo.
   modelAnswer:
     type: string
     default: gpt-5.2
-    description: Model that writes the answer
+    description: Name of the external model that writes the answer.
   modelReplicas:
     type: integer
     default: 1
-    description: Number of pods of the built-in model
+    description: Number of pods of the built-in model.
   modelThreads:
     type: integer
     default: 1
-    description: Photos that one pod of the built-in model works on at the same time; each takes a core
+    description: Number of photos that each pod of the built-in model processes at once. Each photo uses one core.
   modelResources:
     type: object
     default:
@@ -852,176 +1045,220 @@ config:
       cpuLimit: "2"
       memoryRequest: 768Mi
       memoryLimit: 1280Mi
-    description: CPU and memory of a pod of the built-in model; what a stack leaves out stays as it is here
+    description: CPU and memory of each pod of the built-in model.
 
   # monitoring
   monitoringOperator:
     type: boolean
     default: true
-    description: Install prometheus-operator and a Prometheus; false where the cluster has both already. Monitors, rules and dashboards are made either way
+    description: >-
+      Install prometheus-operator and Prometheus. Set to false if the cluster already has both. The stack creates its
+      ServiceMonitors, alert rules and dashboards either way.
   prometheusRelease:
     type: string
     default: prometheus
-    description: Label release by which a Prometheus finds monitors and rules; the name of the Helm release of kube-prometheus-stack
+    description: >-
+      Value of the `release` label by which Prometheus selects ServiceMonitors and rules. With kube-prometheus-stack,
+      use the name of its Helm release.
   prometheusVersion:
     type: string
     default: 3.13.4
-    description: Version of Prometheus in its image, by which the operator chooses flags
+    description: Version of Prometheus in `prometheusImage`. The operator uses it to choose command-line flags.
   prometheusRetentionDays:
     type: integer
     default: 15
-    description: Days that measurements are kept, 3 or more
+    description: Days for which Prometheus keeps metrics. At least 3, the longest window of an alert.
   prometheusStorage:
     type: string
     default: 10Gi
-    description: Volume of Prometheus; 6,000 series every 15 s take 70 MB a day
+    description: Volume size of each Prometheus pod. 6,000 series scraped every 15 seconds need about 70 MB per day.
   prometheusResources:
     type: object
     default: {}
-    description: CPU and memory of Prometheus, as cpuRequest, cpuLimit, memoryRequest and memoryLimit; the next four keys say what it leaves out
+    description: >-
+      CPU and memory of each Prometheus pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
+      An omitted field falls back to its own setting, such as `prometheusCpuRequest`.
   prometheusCpuRequest:
     type: string
     default: 100m
-    description: CPU request of Prometheus; older way to set prometheusResources.cpuRequest
+    description: CPU request of each Prometheus pod, in cores. `prometheusResources.cpuRequest` overrides it.
   prometheusCpuLimit:
     type: string
     default: "1"
-    description: CPU limit of Prometheus; older way to set prometheusResources.cpuLimit
+    description: CPU limit of each Prometheus pod, in cores. `prometheusResources.cpuLimit` overrides it.
   prometheusMemoryRequest:
     type: string
     default: 256Mi
-    description: Memory request of Prometheus; older way to set prometheusResources.memoryRequest
+    description: Memory request of each Prometheus pod, in bytes. `prometheusResources.memoryRequest` overrides it.
   prometheusMemoryLimit:
     type: string
     default: 1Gi
-    description: Memory limit of Prometheus; older way to set prometheusResources.memoryLimit
+    description: Memory limit of each Prometheus pod, in bytes. `prometheusResources.memoryLimit` overrides it.
 
   # alerts
   alertQueueMessages:
     type: integer
     default: 1000
-    description: Messages in one work queue above which it is told; more than workerReplicas times workerConcurrency
+    description: >-
+      `QueueTooLong` fires when a work queue holds more than this many messages, and `EventsWait` when more events wait
+      in Kafka. Set it above `workerReplicas` × `workerConcurrency`. The dev and prod stack files set 2000.
   alertUnackedMessages:
     type: integer
     default: 100
-    description: Unacknowledged messages of all work queues above which it is told; more than the workers' slots, so that it means workers which do not get on
+    description: >-
+      `TooManyUnacked` fires when the work queues together have more than this many unacknowledged messages. Set it
+      above `workerReplicas` × `workerConcurrency`. The default suits only a small worker pool; the dev and prod stack
+      files set 1500.
   alertActiveTasks:
     type: integer
     default: 50
-    description: Running tasks above which it is told; just below workerReplicas times workerConcurrency
+    description: >-
+      `WorkersFull` fires when more than this many tasks are running. Set it just below `workerReplicas` ×
+      `workerConcurrency`. The default suits only a small worker pool; the dev and prod stack files set 950.
   alertFailuresPerMinute:
     type: integer
     default: 10
-    description: Failed tasks and rejected messages a minute above which it is told
+    description: >-
+      `TasksFail` fires when failed tasks and rejected messages together exceed this many per minute.
   alertOutboxSeconds:
     type: integer
     default: 120
-    description: Age in seconds of the oldest scan that the broker has not got above which it is told; longer than a broker's restart
+    description: >-
+      `OutboxWaits` fires when an accepted scan has waited more than this many seconds to be published to RabbitMQ. Keep
+      it longer than a broker restart.
   alertRewardPendingSeconds:
     type: integer
     default: 300
-    description: Seconds that rewards may wait for Character before it is told; longer than the page waits, shorter than the retries and a replay
+    description: >-
+      `RewardsPending` fires when rewards have been waiting for this many seconds. Keep it longer than the web page
+      waits for a reward, and shorter than all retries plus one replay.
   alertReplaySeconds:
     type: integer
     default: 1200
-    description: Seconds that dead letters which are replayed by themselves may be there before it is told; enough for three replays and their retries
+    description: >-
+      `DeadLettersStay` fires when an automatically replayed dead-letter queue has not been empty for this many seconds.
+      Allow enough time for three replays and their retries.
   alertRunbooks:
     type: string
     default: docs/runbooks.md
-    description: "URL of docs/runbooks.md, as alerts name it; the alert's name follows as #anchor"
+    description: URL at which you publish docs/runbooks.md. Each alert links to it, with the alert's name as the anchor.
   alertWebhookUrl:
     type: string
     default: ""
-    description: URL that gets every alert as Alertmanager's JSON; in a stack's file it is set with --secret; empty for none
+    description: URL that receives every alert as Alertmanager's webhook JSON. Set it with `--secret`.
   alertSlackUrl:
     type: string
     default: ""
-    description: Incoming webhook of Slack that gets every alert; in a stack's file it is set with --secret; empty for none
+    description: URL of a Slack incoming webhook that receives every alert. Set it with `--secret`.
   alertReceiverPorts:
     type: string
     default: "443"
-    description: Ports of those receivers, separated by commas; for a Service of the cluster, the port of its pods
+    description: >-
+      Comma-separated ports on which Alertmanager may call its receivers. For a Service in the cluster, give the port of
+      its pods.
   alertReceiverCidrs:
     type: string
     default: ""
-    description: Address ranges of those receivers; without these and alertReceiverNamespace they may have any public address
+    description: >-
+      Comma-separated CIDR ranges in which Alertmanager may call its receivers. If this and `alertReceiverNamespace` are
+      both empty, it may call any public address.
   alertReceiverNamespace:
     type: string
     default: ""
-    description: Namespace of a receiver that is a Service of the cluster
+    description: Namespace of an alert receiver that is a Service in the cluster.
   alertmanagerVersion:
     type: string
     default: 0.28.1
-    description: Version of Alertmanager in its image, by which the operator chooses flags
+    description: Version of Alertmanager in `alertmanagerImage`. The operator uses it to choose command-line flags.
 
   # AWS
   awsClusterName:
     type: string
     default: ""
-    description: Name of the EKS cluster that gets data nodes, volumes and a registry; empty for no AWS
+    description: >-
+      Name of the existing EKS cluster. When set, the stack creates a node group for RabbitMQ, EBS storage and an ECR
+      repository. Leave empty to create no AWS resources.
   awsVpcId:
     type: string
     default: ""
-    description: VPC of that cluster, for ElastiCache and RDS alone
+    description: ID of the EKS cluster's VPC. Required only for ElastiCache and RDS.
   awsSubnetIds:
     type: string
     default: ""
-    description: Three or more private subnets with a way out, one in each zone, separated by commas; an update with other ones is refused (docs/how-to/aws.md)
+    description: >-
+      Comma-separated IDs of three or more private subnets with outbound access, each in a different availability zone.
+      An update that changes them is rejected; see docs/how-to/aws.md.
   awsClusterSecurityGroupId:
     type: string
     default: ""
-    description: Security group that EKS made for the cluster, which its nodes and pods are in
+    description: ID of the cluster security group that EKS created for the nodes and pods.
   awsDataInstanceType:
     type: string
     default: m7i.large
-    description: Instance type of the data nodes
+    description: EC2 instance type of the RabbitMQ nodes.
   awsDataAmiType:
     type: string
     default: AL2023_x86_64_STANDARD
-    description: AMI type of the data nodes, for the processor of the instance type and of the images; an update with another one is refused (docs/how-to/aws.md)
+    description: >-
+      AMI type of the RabbitMQ nodes. It must match the CPU architecture of `awsDataInstanceType` and of the images. An
+      update that changes it is rejected; see docs/how-to/aws.md.
   awsDataDiskGib:
     type: integer
     default: 50
-    description: GiB of a data node's root disk, for images and logs; the brokers have volumes of their own
+    description: >-
+      Root disk size of each RabbitMQ node, in GiB. It holds images and logs; the brokers have their own volumes.
   awsCniOnNodes:
     type: boolean
     default: true
-    description: Give the data nodes the CNI's rights; false where the vpc-cni add-on has a role of its own
+    description: >-
+      Give the RabbitMQ nodes the IAM permissions of the VPC CNI. Set to false if the vpc-cni add-on has its own role.
   awsEbsCsi:
     type: boolean
     default: true
-    description: Install the EBS driver and the storage class; false where the cluster has both
+    description: Install the EBS CSI driver and create the StorageClass. Set to false if the cluster already has both.
   awsPodIdentityAgent:
     type: boolean
     default: true
-    description: Install EKS' pod identity agent; false where the cluster has it
+    description: Install the EKS Pod Identity agent. Set to false if the cluster already has it.
   awsBackups:
     type: boolean
     default: false
-    description: Back up PostgreSQL to S3 without keys; creates an IAM role, its Pod Identity association and, unless backupUrl is set, a bucket. Needs highAvailability
+    description: >-
+      Back up PostgreSQL to S3 without access keys. The stack creates an IAM role, its Pod Identity association and,
+      unless `backupUrl` is set, a bucket. Requires `highAvailability`.
   awsRepository:
     type: string
     default: eco2-app
-    description: Name of the ECR repository for the app's image; empty for none
+    description: >-
+      Name of the ECR repository to create for the application's image. Set it to an empty string to create none.
   elasticacheTokenUpdate:
     type: string
     default: ""
-    description: How ElastiCache takes a new redisPassword, ROTATE beside the old one and then SET alone (docs/how-to/aws.md); empty changes nothing
+    description: >-
+      How ElastiCache applies a new `redisPassword`. First use `ROTATE`, which accepts both passwords, then `SET`, which
+      accepts only the new one. Empty keeps the current strategy. See docs/how-to/aws.md.
   elasticacheNodeType:
     type: string
     default: ""
-    description: Node type of ElastiCache instead of Redis in the cluster, like cache.m7g.large; empty for the latter
+    description: >-
+      ElastiCache node type, such as `cache.m7g.large`. When set, the stack uses ElastiCache instead of running Redis in
+      the cluster.
   rdsInstanceClass:
     type: string
     default: ""
-    description: Class of an RDS instance instead of PostgreSQL in the cluster, like db.m7g.large; empty for the latter
+    description: >-
+      RDS instance class, such as `db.m7g.large`. When set, the stack uses RDS instead of running PostgreSQL in the
+      cluster.
 
   # logs and traces
   logLevel:
     type: string
     default: INFO
-    description: DEBUG, INFO, WARNING or ERROR
+    description: >-
+      Log level of the application's services: `DEBUG`, `INFO`, `WARNING` or `ERROR`.
   otlpEndpoint:
     type: string
     default: ""
-    description: Collector that takes traces by OTLP over HTTP, like http://collector.tracing.svc:4318; empty for none
+    description: >-
+      URL of a collector that accepts traces as OTLP over HTTP, such as `http://collector.tracing.svc:4318`. If empty,
+      tracing is disabled.

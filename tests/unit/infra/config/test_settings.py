@@ -8,7 +8,7 @@ import pulumi
 import pytest
 
 from infra.config import settings
-from infra.config.page import PAGE, page
+from infra.config.page import _COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
 from infra.library.checks import SettingsError
@@ -50,7 +50,10 @@ def test_a_stack_file_sets_no_key_that_does_not_exist(stack: str) -> None:
 def test_the_page_of_settings_is_as_pulumi_yaml_says() -> None:
     written = PAGE.read_text()
     assert written == page((ROOT / "Pulumi.yaml").read_text()), "run `make settings`"
-    assert re.findall(r"(?m)^\| `(\w+)` \|", written) == list(SCHEMA)
+    listed = re.findall(r"(?m)^\| `(\w+)` \|", written)
+    assert listed[:12] == list(_COMMON)
+    assert listed[12:] == list(SCHEMA)
+    assert "(../how-to/high-availability.md)" in written, "a page that a description names becomes a link"
 
 
 def test_a_misspelt_key_is_told_with_the_one_that_may_be_meant() -> None:

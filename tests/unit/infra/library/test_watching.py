@@ -177,7 +177,7 @@ def test_prometheus_reads_the_rules_and_every_query_of_the_dashboards(tmp_path: 
 
 
 def test_the_page_lists_each_alert_with_its_severity_and_its_wait() -> None:
-    page = (ROOT / "docs" / "monitoring.md").read_text()
+    page = (ROOT / "docs" / "reference" / "metrics.md").read_text()
     listed = re.findall(r"(?m)^\| `(\w+)` \| (critical|warning) \| .+ \| (\w+) \|$", page)
     declared = (*alerts(), *test_store_alerts.alerts())
     assert set(listed) == {(one["alert"], one["labels"]["severity"], one["for"]) for one in declared}
