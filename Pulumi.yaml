@@ -206,7 +206,7 @@ config:
     description: >-
       Comma-separated CIDR ranges of the Kubernetes API, which the operators, RabbitMQ, Prometheus, CloudNativePG and
       Kafka call. Include both the API servers and their Service, because network plugins differ in which address they
-      check.
+      check. The default allows every address, because managed clusters replace their API servers.
   kubernetesApiPorts:
     type: string
     default: 443,6443
@@ -393,7 +393,8 @@ config:
     default: data
     description: >-
       Reserves nodes for RabbitMQ. Brokers run on the nodes that have the label and taint `domain=VALUE`, and all other
-      pods avoid those nodes. Set it to an empty string to run brokers on any node.
+      pods avoid those nodes. Set it to an empty string to run brokers on any node. On AWS, a change replaces the nodes
+      and restarts the brokers one at a time.
   rabbitmqReplicas:
     type: integer
     default: 1
@@ -665,7 +666,9 @@ config:
   apiServiceAnnotations:
     type: object
     default: {}
-    description: Annotations for the Service that clients call. They override the stack's annotations of the same name.
+    description: >-
+      Annotations for the Service that clients call. They override the stack's annotations of the same name. Set one
+      with `--path` and a key such as `'eco2:apiServiceAnnotations["example.com/name"]'`.
   apiResources:
     type: object
     default: {}
