@@ -1,9 +1,9 @@
-# One broker, one API pod, two workers: a cluster on one machine (kind, or a node labelled domain=data).
-# `eco2 setup --stack dev` adds images, secrets, checksums, and what depends on the cluster (docs/how-to/production.md).
+# A small stack for one machine: one broker, one API pod and two workers. Use kind, or label a node domain=data.
+# `eco2 setup --stack dev` adds images, secrets, checksums and cluster-specific settings (docs/how-to/production.md).
 config:
   eco2:rabbitmqReplicas: 1
   eco2:rabbitmqStorage: 10Gi
-  # Requests for a node of two cores, with room for an update's new pods beside the old ones.
+  # These requests fit a 2-core node and leave room for the extra pods of a rolling update.
   eco2:workerCpuRequest: 150m
   eco2:postgresCpuRequest: 100m
   eco2:rewardWorkerCpuRequest: 50m
@@ -13,14 +13,14 @@ config:
   eco2:saverCpuRequest: 20m
   eco2:authzCpuRequest: 20m
   eco2:gatewayResources: {cpuRequest: 20m}
-  # For model builtin, which needs modelImage in place of modelApiKey.
+  # Used when model is builtin.
   eco2:modelResources: {cpuRequest: 50m, memoryRequest: 640Mi}
-  # For eventBus kafka.
+  # Used when eventBus is kafka.
   eco2:kafkaReplicas: 1
   eco2:kafkaResources: {cpuRequest: 50m}
   eco2:kafkaConnectResources: {cpuRequest: 50m}
   eco2:eventsWorkerResources: {cpuRequest: 20m}
-  # Alerts: two workers of 500 slots. Reward worker and savers hold a few hundred messages more when they are busy.
+  # Thresholds for two workers of 500 threads. Under load, the other consumers hold a few hundred more messages.
   eco2:alertQueueMessages: 2000
   eco2:alertUnackedMessages: 1500
   eco2:alertActiveTasks: 950

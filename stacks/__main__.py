@@ -1,4 +1,4 @@
-"""Eco²'s stack: its parts, in the order in which they need each other."""
+"""The Pulumi program of Eco². It declares the stack's parts in dependency order."""
 
 import gc
 
@@ -17,7 +17,7 @@ from infra.services.rewards import Rewards, RewardsArgs
 from infra.services.scan import Scan, ScanArgs
 from infra.services.webhooks import Webhooks, WebhooksArgs
 
-# Every object lives until the program ends, some seconds later. Without garbage collection it takes 14 % less CPU time.
+# The program runs for seconds and keeps its objects to the end. Disabling garbage collection saves 14% of its CPU time.
 gc.disable()
 
 config = settings.load()

@@ -1,1 +1,1 @@
-"""From Pulumi's config to the arguments of components."""
+"""Reads and validates the stack's settings, and turns them into component arguments."""

@@ -1,4 +1,4 @@
-"""Settings of who is told of alerts. See infra/config/settings.py, which reads them."""
+"""Settings of Alertmanager and its receivers."""
 
 import re
 from dataclasses import dataclass, field
@@ -22,7 +22,7 @@ def _check_version(name: str, value: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Alerting(Group):
-    """The fields are named like those of ``AlertReceivers``, which makes secrets of the URLs."""
+    """The field names match those of ``AlertReceivers``, which marks the URLs as secrets."""
 
     webhook_url: Annotated[str, Key("alertWebhookUrl")] = field(default="", repr=False)
     slack_url: Annotated[str, Key("alertSlackUrl")] = field(default="", repr=False)
@@ -33,11 +33,11 @@ class Alerting(Group):
 
     @classmethod
     def values(cls, config: pulumi.Config) -> dict[str, Any]:
-        """The engine does not see to a secret that has a default."""
+        """Warns about unencrypted URLs. Pulumi cannot require encryption for a setting that has a default."""
         for key in URLS:
             if config.get(key) and not is_config_secret(config.full_key(key)):
                 pulumi.log.warn(
-                    f"{key} stands in the stack's file for all to read. Use: pulumi config set --secret eco2:{key}"
+                    f"{key} is stored unencrypted in the stack file. Use: pulumi config set --secret eco2:{key}"
                 )
         return super().values(config)
 
@@ -56,8 +56,8 @@ class Alerting(Group):
     def check_prometheus(self, *, is_own: bool) -> None:
         if self.receivers is not None and not is_own:
             raise SettingsError(
-                f"{' and '.join(URLS)} need the stack's own Prometheus, and monitoringOperator is false. Unset them, "
-                "and add the receiver to the Alertmanager of the cluster's Prometheus, which gets Eco²'s alerts."
+                f"{' and '.join(URLS)} need the stack's own Prometheus, but monitoringOperator is false. Unset them, "
+                "and add the receiver to the Alertmanager of the cluster's Prometheus instead."
             )
 
 

@@ -1,4 +1,4 @@
-"""Whether the stack survives the death of any one node. See infra/config/settings.py, which reads it."""
+"""The ``highAvailability`` setting, which lets the stack survive the loss of any one node."""
 
 from dataclasses import dataclass, replace
 from typing import Annotated
@@ -14,7 +14,7 @@ class Availability(Group):
     high: Annotated[bool, Key("highAvailability")] = False
 
     def _applied_to(self, group: Group) -> Group:
-        """The group with the pods that a service needs to lose one."""
+        """Returns the group with at least two replicas if high availability is on."""
         if self.high and isinstance(group, Replicated) and group.replicas < _LEAST_PODS:
             return replace(group, replicas=_LEAST_PODS)
         return group

@@ -1,4 +1,4 @@
-"""Settings of what the stack asks of AWS. See infra/config/settings.py, which reads them."""
+"""Settings of the stack's AWS resources."""
 
 import re
 from dataclasses import dataclass
@@ -9,12 +9,12 @@ from .keys import Group, Key
 
 ROTATE, SET = "ROTATE", "SET"
 ZONES = 3
-"""Brokers in three zones go on with two of them; in two zones they would lose their majority with one."""
+"""Brokers in three zones keep their majority when any one zone fails. Brokers in two zones do not."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Aws(Group):
-    """An existing EKS cluster gets nodes for the brokers, volumes and a registry, and stores of AWS if asked for."""
+    """Adds broker nodes, volumes, a registry and, optionally, ElastiCache and RDS to an existing EKS cluster."""
 
     cluster_name: Annotated[str, Key("awsClusterName")]
     vpc_id: Annotated[str, Key("awsVpcId")]
@@ -41,15 +41,15 @@ class Aws(Group):
         if not self.cluster_name:
             if stores:
                 raise SettingsError(
-                    "elasticacheNodeType and rdsInstanceClass need awsClusterName: whose pods may connect?"
+                    "elasticacheNodeType and rdsInstanceClass need awsClusterName. Set it to your EKS cluster."
                 )
             return
         for subnet in self.subnets:
             check_id("awsSubnetIds", subnet, "subnet")
         if len(set(self.subnets)) < ZONES:
             raise SettingsError(
-                f"awsSubnetIds must be {ZONES} subnets or more, each in a zone of its own (got {self.subnet_ids!r}): "
-                "brokers in fewer zones lose their majority with one of them. docs/how-to/aws.md says more."
+                f"awsSubnetIds must be {ZONES} subnets or more, each in a different zone (got {self.subnet_ids!r}): "
+                "with fewer zones, one zone's failure can cost the brokers their majority. See docs/how-to/aws.md."
             )
         check_id("awsClusterSecurityGroupId", self.cluster_security_group, "sg")
         if stores:
@@ -59,5 +59,5 @@ class Aws(Group):
 def check_id(name: str, value: str, prefix: str) -> None:
     if not re.fullmatch(rf"{prefix}-[0-9a-f]{{8,17}}", value):
         raise SettingsError(
-            f"{name} needs an identifier {prefix}-… (got {value!r}). docs/how-to/aws.md says where to read it."
+            f"{name} needs an identifier {prefix}-… (got {value!r}). See docs/how-to/aws.md for how to find it."
         )

@@ -1,4 +1,4 @@
-"""Settings of PostgreSQL's backups, and of a start from them. See infra/config/settings.py, which reads them."""
+"""Settings for backing up and restoring PostgreSQL."""
 
 from dataclasses import dataclass, field
 from typing import Annotated
@@ -19,11 +19,11 @@ def _if_set(check: Check) -> Check:
 
 
 def _check_secret_key(name: str, value: str) -> None:
-    """The engine does not see to a secret that has a default."""
+    """Rejects an unencrypted key. Pulumi cannot require encryption for a setting that has a default."""
     check_api_key(name, value)
     if value and not is_config_secret(f"eco2:{name}"):
         raise SettingsError(
-            f"{name} stands in the stack's file for all to read. Use: pulumi config set --secret eco2:{name}"
+            f"{name} is stored unencrypted in the stack file. Use: pulumi config set --secret eco2:{name}"
         )
 
 
@@ -61,7 +61,7 @@ class Backups(Group):
                 "awsBackups to false."
             )
         if self.restore_time and not self.restore_url:
-            raise SettingsError("restoreTime needs restoreUrl, the backupUrl of the stack that has made the backups.")
+            raise SettingsError("restoreTime needs restoreUrl, the backupUrl of the stack that made the backups.")
         if self.url and self.url.rstrip("/") == self.restore_url.rstrip("/"):
             raise SettingsError(
                 f"backupUrl and restoreUrl are both {self.url}, and two databases cannot share one archive. Give "

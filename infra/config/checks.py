@@ -1,4 +1,4 @@
-"""Checks of single settings: passwords, keys and digests. Each message says how to set the value."""
+"""Validation of individual settings: passwords, keys and digests. Each message says how to set the value."""
 
 import re
 from collections.abc import Mapping
@@ -18,21 +18,21 @@ def check_password(name: str, value: str) -> None:
 
 
 def check_api_key(name: str, value: str) -> None:
-    """A file or a copied line often brings a blank or a line end along."""
+    """Rejects whitespace and non-ASCII characters, which often slip in when a key is copied or read from a file."""
     if re.fullmatch(r"[!-~]*", value) is None:
         raise SettingsError(
-            f"{name} has a blank, a line end or a character that is not ASCII in it, as no key has. "
+            f"{name} contains a space, a line break or a non-ASCII character. Copy the key again. "
             f"Use: pulumi config set --secret {name}"
         )
 
 
 def check_store_password(name: str, value: str, *, refused: str) -> str:
-    """A password that a store of AWS takes as well: without the characters ``refused``, and not too long."""
+    """Returns the password if AWS accepts it: it must not be too long or contain a character in ``refused``."""
     if len(value) > STORE_PASSWORD_LENGTH:
-        raise SettingsError(f"{name} must have {STORE_PASSWORD_LENGTH} characters or fewer: AWS refuses more.")
+        raise SettingsError(f"{name} must have {STORE_PASSWORD_LENGTH} characters or fewer, the limit on AWS.")
     if found := sorted(set(value) & set(refused)):
         raise SettingsError(
-            f"{name} must be without {' '.join(found)}, which AWS refuses. "
+            f"{name} must not contain {' '.join(found)}, which AWS rejects. "
             f"Use: pulumi config set --secret {name} $(openssl rand -hex 24)"
         )
     return value
@@ -41,9 +41,11 @@ def check_store_password(name: str, value: str, *, refused: str) -> str:
 def check_digests(images: Mapping[str, str]) -> None:
     loose = {key: image for key, image in images.items() if "@" not in image}
     if loose:
-        listed = ", ".join(f"{key} ({image or 'empty: by a tag, in its manifest'})" for key, image in loose.items())
+        listed = ", ".join(
+            f"{key} ({image or 'empty, so the tag in its manifest is used'})" for key, image in loose.items()
+        )
         raise SettingsError(
-            f"imageDigests is required, and these have none: {listed}. Whoever may write to a registry can give a tag "
-            "another content. Use: pulumi config set KEY NAME:TAG@sha256:…, with the digest that "
+            f"imageDigests is required, but these images have no digest: {listed}. A tag can be changed to point to "
+            "another image. Use: pulumi config set KEY NAME:TAG@sha256:…, with the digest that "
             "`docker buildx imagetools inspect NAME:TAG` or `crane digest NAME:TAG` prints."
         )

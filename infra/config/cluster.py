@@ -1,4 +1,4 @@
-"""Settings of the Kubernetes cluster and of the broker, and the library's ``Cluster`` that follows from them."""
+"""Settings of the Kubernetes cluster and RabbitMQ, and the function that builds a ``Cluster`` from them."""
 
 from dataclasses import dataclass, fields
 from typing import Annotated, Any
@@ -97,7 +97,7 @@ class Rabbitmq(Component, BrokerSettings):
 
     @property
     def own_operators(self) -> bool:
-        """A broker that the cluster has comes with its operators."""
+        """Whether the stack installs the operators. An existing broker already has them."""
         return self.operators != _EXISTING and not self.existing
 
     @property
@@ -105,11 +105,11 @@ class Rabbitmq(Component, BrokerSettings):
         return self.own_operators and self.operators == _SHARED
 
     def _check_tls(self) -> None:
-        """The certificate of a broker that the cluster has is its owner's business."""
+        """Validates the TLS settings. The owner of an existing broker manages its certificate."""
         if not self.existing:
             super()._check_tls()
         elif self.tls_secret:
-            raise SettingsError("rabbitmqTlsSecret cannot be used with rabbitmqExisting: set rabbitmqTlsCa alone.")
+            raise SettingsError("rabbitmqTlsSecret cannot be used with rabbitmqExisting: set only rabbitmqTlsCa.")
         elif self.tls_ca:
             check_certificates("rabbitmqTlsCa", self.tls_ca)
 
@@ -118,9 +118,10 @@ class Rabbitmq(Component, BrokerSettings):
 
 
 def cluster_from_config() -> cluster.Cluster:
-    """The ``Cluster`` that the stack's ``eco2:`` settings describe. Raises ``SettingsError`` for one that cannot work.
+    """Returns the ``Cluster`` that the stack's ``eco2:`` settings describe.
 
-    It works in a project of any name. What the project does not set keeps the default of ``Cluster``.
+    It works in a project of any name. A setting that the project omits keeps the default of ``Cluster``. Raises
+    ``SettingsError`` for an invalid setting.
     """
     api = _given(Network, api_cidrs="kubernetes_api_cidrs", api_ports="kubernetes_api_ports")
     if "api_cidrs" in api:
@@ -147,7 +148,7 @@ def _names(arguments: type) -> list[str]:
 
 
 def _given(group: type[Group], *same: str, **renamed: str) -> dict[str, Any]:
-    """Those of a group's fields that the project sets, checked, by the names of the arguments that they become."""
+    """Returns the validated values of the fields that the project sets, keyed by argument name."""
     config, keys, found = pulumi.Config(CONFIG_NAMESPACE), group.keys(), {}
     for argument, field in ({name: name for name in same} | renamed).items():
         type_, key = keys[field]

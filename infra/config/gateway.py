@@ -1,4 +1,4 @@
-"""Settings of the gateway and of whose tokens it takes. See infra/config/settings.py, which reads them."""
+"""Settings of the gateway and of token authentication."""
 
 import json
 import re
@@ -13,11 +13,11 @@ from .network import SERVICE_HOST
 from .services import Replicated
 
 SECRET_PARTS = {"d", "k"}
-"""What only private and symmetric keys have (RFC 7518, section 6)."""
+"""The parameters that only private and symmetric keys have (RFC 7518, section 6)."""
 
 
 def check_keys_address(name: str, address: str) -> None:
-    """Whoever can change the keys on their way can sign tokens for anybody."""
+    """Requires HTTPS outside the cluster, because anyone who alters the keys in transit can forge tokens."""
     url = urlsplit(address)
     if not address or (url.scheme == "https" and url.hostname):
         return
@@ -29,7 +29,7 @@ def check_keys_address(name: str, address: str) -> None:
 
 
 def check_keys(name: str, document: str) -> None:
-    """A JSON Web Key Set of public keys: what is checked here is not kept as a secret."""
+    """Requires a JSON Web Key Set with only public keys, because the setting is not stored as a secret."""
     if not document:
         return
     try:
@@ -37,9 +37,9 @@ def check_keys(name: str, document: str) -> None:
     except (ValueError, TypeError, KeyError):
         parts = set()
     if "kty" not in parts:
-        raise SettingsError(f"{name} is no JSON Web Key Set. Use: pulumi config set {name} < jwks.json")
+        raise SettingsError(f"{name} is not a JSON Web Key Set. Use: pulumi config set {name} < jwks.json")
     if parts & SECRET_PARTS:
-        raise SettingsError(f"{name} has a private key in it, and everybody may read it. Keep the public keys alone.")
+        raise SettingsError(f"{name} contains a private key, and the setting is not secret. Keep only the public keys.")
 
 
 def _check_origins(name: str, origins: str) -> None:
@@ -50,14 +50,14 @@ def _check_origins(name: str, origins: str) -> None:
 
 
 def _check_secret_name(name: str, secret: str) -> None:
-    """The message leaves the value out: it may be a key that was taken for the setting's content."""
+    """The error omits the value, which could be a private key pasted by mistake."""
     if secret and not re.fullmatch(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?", secret):
         raise SettingsError(f"{name} must be the name of a Secret in the namespace scan, such as gateway-tls.")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Gateway(Replicated):
-    """Without an issuer it believes the user's id in each request."""
+    """Without an issuer, the gateway trusts the user ID in each request."""
 
     component = "gateway"
     has_flat_keys = False
@@ -67,7 +67,7 @@ class Gateway(Replicated):
     jwks: Annotated[str, Key("authJwks", check_keys)]
     audience_claim: Annotated[str, Key("authAudienceClaim", one_of("aud", "client_id"))] = "aud"
     cors_origins: Annotated[str, Key("corsOrigins", _check_origins)] = ""
-    """Separated by commas."""
+    """A comma-separated list."""
     tls_secret: Annotated[str, Key("gatewayTlsSecret", _check_secret_name)] = ""
 
     def __post_init__(self) -> None:
@@ -80,11 +80,11 @@ class Gateway(Replicated):
             return
         if not self.audience:
             raise SettingsError(
-                "authIssuer needs authAudience, the audience of your tokens: those that the issuer makes for other "
-                "applications would be good here as well."
+                "authIssuer needs authAudience, the audience of your tokens. Without it, tokens issued for other "
+                "applications would be accepted too."
             )
         if bool(self.jwks_uri) == bool(self.jwks):
             raise SettingsError(
-                "authIssuer needs its keys in one place: authJwksUri, the `jwks_uri` that the issuer names below "
-                "/.well-known/openid-configuration, or authJwks, the keys themselves."
+                "authIssuer needs exactly one of authJwksUri (the `jwks_uri` in the issuer's "
+                "/.well-known/openid-configuration) and authJwks (the keys themselves)."
             )

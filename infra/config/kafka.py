@@ -1,4 +1,4 @@
-"""Settings of events by Kafka. See infra/config/settings.py, which reads them."""
+"""Settings of the event bus, Kafka and its clients."""
 
 import re
 from dataclasses import dataclass
@@ -11,13 +11,13 @@ from .resources import Component
 from .services import Replicated
 
 RABBITMQ, KAFKA = "rabbitmq", "kafka"
-"""What may bring events to those who work on them."""
+"""The values of ``eventBus``."""
 
 ADDRESS = re.compile(r"(?P<host>[\w.-]+):(?P<port>\d+)")
 
 
 def addresses(name: str, text: str) -> list[tuple[str, int]]:
-    """Host and port of each server in a setting's value. Raises ``SettingsError`` for what is none."""
+    """Returns the host and port of each server in a setting. Raises ``SettingsError`` for an invalid one."""
     found = [ADDRESS.fullmatch(part.strip()) for part in text.split(",")] if text else []
     if None in found:
         raise SettingsError(f"{name} must be servers such as kafka.kafka.svc:9092, separated by commas (got {text!r}).")
@@ -44,7 +44,7 @@ def _check_metadata_version(name: str, version: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Kafka(Component):
-    """Its brokers, which Strimzi's operator runs unless ``bootstrap`` names others."""
+    """The Kafka brokers. Strimzi runs them unless ``bootstrap`` names an existing cluster."""
 
     component = "kafka"
     has_flat_keys = False
@@ -59,7 +59,7 @@ class Kafka(Component):
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.secret and not self.bootstrap:
-            raise SettingsError("kafkaSecret is for the Kafka that kafkaBootstrap names, which is empty.")
+            raise SettingsError("kafkaSecret needs kafkaBootstrap. Set kafkaBootstrap, or unset kafkaSecret.")
         if _series(self.metadata_version) > _series(self.version):
             raise SettingsError(
                 f"kafkaMetadataVersion {self.metadata_version} is newer than kafkaVersion {self.version}, whose "
@@ -68,7 +68,7 @@ class Kafka(Component):
         if self.is_own and self.replicas % 2 == 0:
             raise SettingsError(
                 f"kafkaReplicas must be odd (got {self.replicas}): an even cluster can split into halves, and "
-                f"without a majority none of them goes on. Use {self.replicas + 1}."
+                f"without a majority neither half works. Use {self.replicas + 1}."
             )
 
     @property
@@ -77,18 +77,18 @@ class Kafka(Component):
 
     @property
     def is_own(self) -> bool:
-        """The stack declares it."""
+        """Whether the stack deploys Kafka."""
         return self.is_used and not self.bootstrap
 
     @property
     def copies(self) -> int:
-        """Of each topic, on as many brokers."""
+        """The replication factor of each topic."""
         return min(self.replicas, 3)
 
 
 @dataclass(frozen=True, kw_only=True)
 class KafkaConnect(Component):
-    """What runs Debezium. There is one, and with highAvailability a second that waits to take over."""
+    """Kafka Connect runs Debezium in one pod. With highAvailability, a second pod stands by."""
 
     component = "kafkaConnect"
     has_flat_keys = False
@@ -96,7 +96,7 @@ class KafkaConnect(Component):
 
 @dataclass(frozen=True, kw_only=True)
 class EventsWorker(Replicated):
-    """The consumers of Kafka's topics. What watches over Debezium is as large."""
+    """The consumers of Kafka's topics. The pod that supervises Debezium gets the same resources."""
 
     component = "eventsWorker"
     has_flat_keys = False

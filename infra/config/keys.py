@@ -1,4 +1,4 @@
-"""How a group of settings says which config keys its fields are read from, and how it is read and checked."""
+"""Maps the fields of a settings dataclass to Pulumi config keys, and reads and validates them."""
 
 from dataclasses import MISSING, dataclass, fields
 from functools import cache
@@ -13,20 +13,20 @@ from ..library.checks import Check
 
 @dataclass(frozen=True)
 class Key:
-    """Marks a field as read from the config key ``name``, in which ``{component}`` is that of the group."""
+    """Maps a field to the config key ``name``. ``{component}`` in the name stands for the group's component."""
 
     name: str
     check: Check = lambda name, value: None
 
 
 class Group:
-    """Settings that belong together, as a dataclass. Raises ``SettingsError`` for what a key's check refuses."""
+    """Base of the dataclasses that hold related settings. Raises ``SettingsError`` if a value fails its check."""
 
     component: ClassVar[str] = ""
 
     def __post_init__(self) -> None:
         for field, (type_, key) in self.keys().items():
-            # Equal, not the same: typing makes another object once it has forgotten the first.
+            # Compare by equality: typing creates a new object after evicting the first from its cache.
             if type_ != pulumi.Output[str]:
                 key.check(key.name, getattr(self, field))
 
@@ -41,7 +41,7 @@ class Group:
 
     @classmethod
     def values(cls, config: pulumi.Config) -> dict[str, Any]:
-        """A field keeps its own default where nobody sets its key, and Pulumi.yaml has no default for it."""
+        """Reads the fields. One whose key is unset and has no default in Pulumi.yaml keeps its own default."""
         needed = {field.name for field in fields(cls) if field.default is MISSING}  # type: ignore[arg-type]
         return {
             field: value(config, type_, key)
@@ -71,6 +71,6 @@ def value(config: pulumi.Config, type_: type, key: Key) -> object:
 
 @cache
 def defaults() -> dict[str, object]:
-    """Of the package's Pulumi.yaml. They hold for every key that a project's own Pulumi.yaml does not declare."""
+    """Returns the defaults in the package's Pulumi.yaml. They apply to keys that a project does not declare."""
     declared = yaml.load((Path(__file__).parents[2] / "Pulumi.yaml").read_bytes(), yaml.CSafeLoader)["config"]
     return {name: key["default"] for name, key in declared.items() if "default" in key}

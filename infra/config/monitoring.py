@@ -1,4 +1,4 @@
-"""Settings of the monitoring. See infra/config/settings.py, which reads them."""
+"""Settings of Prometheus and of the alert thresholds."""
 
 import re
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from .keys import Group, Key
 from .resources import Component
 
 DAYS_OF_LONGEST_WINDOW = 3
-"""The slowest of the burn-rate alerts looks back so far."""
+"""The longest window of the burn-rate alerts, and therefore the minimum retention."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,8 +29,8 @@ class Monitoring(Component, PrometheusSettings):
         super().__post_init__()
         if not re.fullmatch(r"\d+\.\d+\.\d+", self.version):
             raise SettingsError(
-                f"prometheusVersion must be a full version such as 3.5.0 (got {self.version!r}): with the flags of "
-                "another version Prometheus does not start."
+                f"prometheusVersion must be a full version such as 3.5.0 (got {self.version!r}): Prometheus does not "
+                "start with the flags of another version."
             )
         if not re.fullmatch(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?", self.release):
             raise SettingsError(f"prometheusRelease must be the name of a Helm release (got {self.release!r}).")
@@ -38,9 +38,9 @@ class Monitoring(Component, PrometheusSettings):
 
 @dataclass(frozen=True, kw_only=True)
 class Alerts(Group):
-    """Thresholds. The defaults suit a handful of slots; a stack sets those that its slots are above of.
+    """Alert thresholds. The defaults suit a small worker pool; raise them for a larger one.
 
-    Slots are ``workerReplicas`` × ``workerConcurrency``: so many scans are under way when all is well and busy.
+    A healthy stack at full load runs ``workerReplicas`` × ``workerConcurrency`` scans at once.
     """
 
     queue_messages: Annotated[int, Key("alertQueueMessages", at_least(1))]

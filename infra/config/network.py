@@ -1,4 +1,4 @@
-"""Settings of who may reach whom. infra/services/flows.py uses them."""
+"""Network settings, from which infra/services/flows.py derives the NetworkPolicies."""
 
 import re
 from dataclasses import dataclass
@@ -17,21 +17,21 @@ LABELLED = re.compile(r"(?P<namespace>[^/=\s]+)/(?P<key>[^=\s]+)=(?P<value>[^=\s
 
 
 def cidrs(name: str, text: str) -> tuple[str, ...]:
-    """The ranges in a setting's value, as Kubernetes takes them. Raises ``SettingsError`` for what is none."""
+    """Returns a setting's CIDR ranges in canonical form. Raises ``SettingsError`` for an invalid or empty list."""
     try:
         ranges = tuple(str(ip_network(part)) for part in _parts(text))
     except ValueError as error:
         raise SettingsError(f"{name}: {error}. Use ranges such as 10.0.0.0/8, separated by commas.") from error
     if not ranges:
-        raise SettingsError(f"{name} is empty: nobody could connect. Use {ANYWHERE} for any address.")
+        raise SettingsError(f"{name} is empty, which would block all connections. Use {ANYWHERE} for any address.")
     return ranges
 
 
 def _admit_anybody(source_ranges: tuple[str, ...]) -> bool:
     """Whether a load balancer with these ranges lets in the internet, or a large part of it.
 
-    That is an eighth of all addresses, as in 2000::/3, the whole IPv6 internet. Without a range of IPv4, kube-proxy
-    refuses no IPv4 address.
+    "Large" means an eighth of all addresses, the size of the IPv6 internet (2000::/3). If there is no IPv4 range,
+    kube-proxy admits every IPv4 address.
     """
     networks = [ip_network(one) for one in source_ranges]
     ipv4 = sum(one.num_addresses for one in collapse_addresses(n for n in networks if isinstance(n, IPv4Network)))
@@ -45,7 +45,7 @@ def _is_private(cidr: str) -> bool:
 
 
 def port_numbers(name: str, text: str) -> tuple[int, ...]:
-    """The ports in a setting's value. Raises ``SettingsError`` for what is none."""
+    """Returns the ports in a setting. Raises ``SettingsError`` for an invalid or empty list."""
     parts = _parts(text)
     if not parts or not all(part.isdecimal() and 0 < int(part) <= LAST_PORT for part in parts):
         raise SettingsError(f"{name} must be ports such as 443,6443, separated by commas (got {text!r}).")
@@ -53,10 +53,10 @@ def port_numbers(name: str, text: str) -> tuple[int, ...]:
 
 
 def labelled_pods(name: str, text: str) -> tuple[tuple[str, str, str], ...]:
-    """Namespace, label and the label's value of each kind of pods in a setting's value."""
+    """Returns the namespace, label key and label value of each pod selector in a setting."""
     found = [LABELLED.fullmatch(part) for part in _parts(text)]
     if not found or None in found:
-        raise SettingsError(f"{name} must be pods such as kube-system/k8s-app=kube-dns (got {text!r}).")
+        raise SettingsError(f"{name} must be pod selectors such as kube-system/k8s-app=kube-dns (got {text!r}).")
     return tuple((match["namespace"], match["key"], match["value"]) for match in found if match)
 
 

@@ -1,4 +1,4 @@
-"""Settings of PostgreSQL's operator, and of the move to replicated stores. See infra/config/settings.py."""
+"""Settings of the CloudNativePG operator and of the move to replicated stores."""
 
 from dataclasses import dataclass
 from typing import Annotated
@@ -14,7 +14,7 @@ _FORWARD, _BACK = "forward", "back"
 
 @dataclass(frozen=True, kw_only=True)
 class PostgresOperator(Group):
-    """CloudNativePG's, which a stack needs with highAvailability."""
+    """The CloudNativePG operator, which highAvailability requires."""
 
     whose: Annotated[str, Key("postgresOperator", one_of(_OWN, _EXISTING))] = _OWN
     namespace: Annotated[str, Key("postgresOperatorNamespace", check_name)] = OPERATOR_NAMESPACE
@@ -39,7 +39,7 @@ def _check_direction(name: str, direction: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Move(Group):
-    """Set for the one update in which a running stack gets highAvailability, or gives it up."""
+    """Set for the one update that turns highAvailability on or off in a running stack."""
 
     direction: Annotated[str, Key("moveStores", _check_direction)] = ""
 
@@ -56,19 +56,20 @@ def _check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgr
     """Raises ``SettingsError`` for a move or for backups that this stack cannot make."""
     if move.direction and move.is_forward != is_high:
         raise SettingsError(
-            f"moveStores {move.direction} needs highAvailability {str(move.is_forward).lower()}. docs/how-to/high-availability.md has "
-            "the steps of the move, and of the way back."
+            f"moveStores {move.direction} needs highAvailability {str(move.is_forward).lower()}. "
+            "See docs/how-to/high-availability.md for the steps in both directions."
         )
     given = {"backupUrl": backups.url, "restoreUrl": backups.restore_url, "awsBackups": backups.by_aws}
     for key, value in given.items():
         if value and not has_own_postgres:
-            raise SettingsError(f"Unset {key}: RDS, or the server of postgresHost, has backups of its own.")
+            raise SettingsError(f"Unset {key}: RDS, or the server of postgresHost, has its own backups.")
         if value and not is_high:
             raise SettingsError(
-                f"{key} needs highAvailability, because CloudNativePG makes and restores the backups. Set that as "
-                f"docs/how-to/high-availability.md says, or unset {key} and use pg_dump (docs/how-to/backup-and-restore.md)."
+                f"{key} needs highAvailability, because CloudNativePG makes and restores the backups. Enable it "
+                f"(docs/how-to/high-availability.md), or unset {key} and use pg_dump "
+                "(docs/how-to/backup-and-restore.md)."
             )
     if move.direction and backups.restore_url:
         raise SettingsError(
-            "restoreUrl starts a new stack from a backup, and moveStores takes the data of a running one. Unset one."
+            "restoreUrl starts a new stack from a backup, and moveStores moves the data of a running one. Unset one."
         )

@@ -1,4 +1,4 @@
-"""The settings that say how much CPU and memory a container has."""
+"""CPU and memory settings of containers."""
 
 from dataclasses import dataclass
 from typing import Annotated, Any, ClassVar
@@ -15,15 +15,15 @@ FIELDS = {
     "memoryRequest": "memory_request",
     "memoryLimit": "memory_limit",
 }
-"""What a config key such as ``workerResources`` may set, and the fields below that it sets."""
+"""Maps the fields of a setting such as ``workerResources`` to those of ``Component``."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Component(Group):
-    """Settings of something that runs in containers.
+    """Settings of a component that runs in containers.
 
-    Their CPU and memory are read from one object, ``workerResources`` for the component ``worker``. What it leaves out
-    is read from flat keys such as ``workerCpuRequest``, which have the defaults.
+    CPU and memory come from one object, such as ``workerResources`` for the component ``worker``. Omitted fields come
+    from flat keys such as ``workerCpuRequest``, which hold the defaults.
     """
 
     component: ClassVar[str]
@@ -41,7 +41,7 @@ class Component(Group):
             if amount(request) > amount(limit):
                 key = f"{self.resources_key()}.{kind}"
                 raise SettingsError(
-                    f"{key}Request ({request}) is above {key}Limit ({limit}): the cluster would refuse the pod."
+                    f"{key}Request ({request}) is above {key}Limit ({limit}): Kubernetes would reject the pod."
                 )
 
     @property
@@ -66,18 +66,18 @@ class Component(Group):
         for field, value in own.items():
             older = cls.keys()[field][1].name
             if flat[field] not in (value, defaults()[older]):
-                pulumi.log.warn(f"{older} changes nothing, because {key} has {value}")
+                pulumi.log.warn(f"{older} is ignored, because {key} overrides it with {value}")
         return flat | own
 
 
 def chosen(key: str, given: object) -> dict[str, str]:
-    """The fields of ``Resources`` that the object ``given`` sets. Raises ``SettingsError`` for what it cannot have."""
+    """Returns the ``Resources`` fields that ``given`` sets. Raises ``SettingsError`` for an invalid field."""
     if not isinstance(given, dict):
         raise SettingsError(f"{key} must be an object such as {{cpuRequest: 500m, memoryLimit: 1Gi}} (got {given!r}).")
     for name, value in given.items():
         if name not in FIELDS:
-            raise SettingsError(f"{key}.{name} is no setting. Use {', '.join(FIELDS)}.")
-        # YAML reads `cpuLimit: 2` as a number, and in memory an m would be thousandths of a byte.
+            raise SettingsError(f"{key}.{name} is not a setting. Use {', '.join(FIELDS)}.")
+        # YAML reads `cpuLimit: 2` as a number, and for memory the suffix m would mean thousandths of a byte.
         is_text_or_number = isinstance(value, str | int | float) and not isinstance(value, bool)
         if not is_text_or_number or (name.startswith("memory") and str(value).endswith("m")):
             raise SettingsError(

@@ -1,4 +1,4 @@
-"""Settings of what runs from the app's image. See infra/config/settings.py, which reads them."""
+"""Settings of the application's services."""
 
 import json
 import re
@@ -18,7 +18,7 @@ from .network import _LOAD_BALANCER, cidrs
 from .resources import Component
 
 FIXED, HPA, KEDA = "none", "hpa", "keda"
-"""Who decides how many pods there are: the stack's file alone, or an autoscaler within its bounds."""
+"""The scaling modes: a fixed number of pods, or one of two autoscalers."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,13 +29,13 @@ class Replicated(Component):
 
     @property
     def most_replicas(self) -> int | None:
-        """What an autoscaler may go up to; None: there is none."""
+        """The autoscaler's maximum, or None without an autoscaler."""
         return None
 
 
 @dataclass(frozen=True, kw_only=True)
 class Autoscaled(Replicated):
-    """Settings of a Deployment that an autoscaler may enlarge: ``replicas`` are then the least."""
+    """Settings of a Deployment that can be autoscaled. ``replicas`` is then the minimum."""
 
     scaling: Annotated[str, Key("{component}Scaling", one_of(FIXED, HPA, KEDA))]
     max_replicas: Annotated[int, Key("{component}MaxReplicas")]
@@ -46,7 +46,7 @@ class Autoscaled(Replicated):
         if self.most_replicas is not None and self.most_replicas <= self.replicas:
             raise SettingsError(
                 f"{self.component}MaxReplicas ({self.most_replicas}) must be above {self.component}Replicas "
-                f"({self.replicas}): there would be nothing to decide."
+                f"({self.replicas}), or the autoscaler cannot add pods."
             )
 
     @property
@@ -62,7 +62,7 @@ _HAVE_SETTINGS = {
     f"{_AWS_ANNOTATION}ssl-cert": "apiCertificateArn",
     f"{_AWS_ANNOTATION}ssl-ports": "apiCertificateArn",
 }
-"""Annotations that would make the stack's warnings and outputs untrue."""
+"""Annotations that must come from settings, because the stack's warnings and outputs depend on those settings."""
 
 
 def _check_annotations(name: str, given: object) -> None:
@@ -71,9 +71,9 @@ def _check_annotations(name: str, given: object) -> None:
         raise SettingsError(f"{name} must be an object of names and values (got {given!r}). {usage}")
     for key, value in given.items():
         if not _ANNOTATION_NAME.fullmatch(key) or not isinstance(value, str | int | float):
-            raise SettingsError(f"{name} has {key!r}: {value!r}, which is no annotation. {usage}")
+            raise SettingsError(f"{name} has {key!r}: {value!r}, which is not a valid annotation. {usage}")
         if key in _HAVE_SETTINGS:
-            raise SettingsError(f"{name} must be without {key}. Set {_HAVE_SETTINGS[key]} instead.")
+            raise SettingsError(f"{name} must not contain {key}. Set {_HAVE_SETTINGS[key]} instead.")
 
 
 def _check_certificate_arn(name: str, arn: str) -> None:
@@ -85,14 +85,14 @@ def _check_certificate_arn(name: str, arn: str) -> None:
 
 
 def _check_url(name: str, url: str) -> None:
-    """The outputs put it into commands for a shell."""
+    """Accepts only a plain URL, because the outputs put it into shell commands."""
     if url and not re.fullmatch(r"https?://[A-Za-z0-9.-]+(:[0-9]{1,5})?/?", url):
         raise SettingsError(f"{name} must be an address such as https://api.example.com, without a path (got {url!r}).")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Api(Autoscaled):
-    """Decoding takes up to 600 MB beside the API's own 200: a 10 MB photo can be 50 megapixels."""
+    """The API uses about 200 MB, plus up to 600 MB for decoding: a 10 MB photo can have 50 megapixels."""
 
     component = "api"
     scaling: Annotated[str, Key("apiScaling", one_of(FIXED, HPA))]
@@ -115,7 +115,7 @@ class Api(Autoscaled):
         super().__post_init__()
         if self.certificate_arn and self.service_type != _LOAD_BALANCER:
             raise SettingsError(
-                "apiCertificateArn needs apiServiceType LoadBalancer: the load balancer ends TLS with it. Without a "
+                "apiCertificateArn needs apiServiceType LoadBalancer: the load balancer terminates TLS. Without a "
                 "load balancer, use gatewayTlsSecret."
             )
         if self._has_ip_targets and self.load_balancer_class != _AWS_CONTROLLER:
@@ -130,7 +130,7 @@ class Api(Autoscaled):
 
     @property
     def annotations(self) -> dict[str, str]:
-        """As text: Pulumi reads ``true`` and ``60`` as a boolean and a number."""
+        """Returns the annotations as strings. Pulumi reads ``true`` and ``60`` as a boolean and a number."""
         given = self.service_annotations
         return {name: value if isinstance(value, str) else json.dumps(value) for name, value in given.items()}
 
@@ -146,7 +146,7 @@ class Worker(Autoscaled):
         if self.scaling == KEDA and self.messages_per_pod > self.concurrency:
             raise SettingsError(
                 f"workerMessagesPerPod ({self.messages_per_pod}) must be at most workerConcurrency "
-                f"({self.concurrency}): scans would wait for a slot, and no pod would be added."
+                f"({self.concurrency}), or scans would wait for a thread without triggering a scale-up."
             )
 
 
@@ -156,14 +156,12 @@ class Rewards(Replicated):
 
 
 def check_webhook_secret(name: str, value: str) -> None:
-    """Empty: there are no webhooks. The engine lets no secret have a default, so that it does not see to this one."""
+    """Accepts an empty value, which disables webhooks. Pulumi cannot require encryption if there is a default."""
     if not value:
         return
     check_password(name, value)
     if not is_config_secret(f"eco2:{name}"):
-        raise SettingsError(
-            f"{name} stands in the stack's file for all to read. Use: pulumi config set --secret {name}"
-        )
+        raise SettingsError(f"{name} is stored unencrypted in the stack file. Use: pulumi config set --secret {name}")
 
 
 def _check_private_cidrs(name: str, value: str) -> None:
@@ -181,7 +179,7 @@ class Webhooks(Replicated):
 
 @dataclass(frozen=True, kw_only=True)
 class Beat(Component):
-    """The timer. There is one, never two: each would send every task."""
+    """The scheduler. It always has one pod, because a second would send every task twice."""
 
     component = "celeryBeat"
     replicas = 1
@@ -199,7 +197,7 @@ class Character(Replicated):
 
 @dataclass(frozen=True, kw_only=True)
 class Savers(Replicated):
-    """character-worker and users-worker, each of them."""
+    """Settings that apply to both character-worker and users-worker."""
 
     component = "saver"
 
@@ -211,21 +209,21 @@ class Authz(Replicated):
 
 _EXTERNAL, _BUILTIN = "external", "builtin"
 _NO_KEY = "unset"
-"""The default of modelApiKey, without which the engine would ask every stack for a key. An empty key is a valid one."""
+"""The default of modelApiKey. Without one, Pulumi would require a key in every stack. An empty key is valid."""
 
 
 def _check_key_is_given(config: pulumi.Config) -> None:
-    """The engine does not see to a secret that has a default."""
+    """Requires a key and warns if it is unencrypted. Pulumi checks neither for a setting that has a default."""
     key, remedy = config.get("modelApiKey", _NO_KEY), "Use: pulumi config set --secret eco2:modelApiKey"
     if key == _NO_KEY:
         raise SettingsError(f"modelApiKey is not set. An external model needs it; model builtin does not. {remedy}")
     if key and not is_config_secret("eco2:modelApiKey"):
-        pulumi.log.warn(f"modelApiKey stands in the stack's file for all to read. {remedy}")
+        pulumi.log.warn(f"modelApiKey is stored unencrypted in the stack file. {remedy}")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Model(Replicated):
-    """Address, key and names are those of an external model. Pods, threads, CPU and memory are the built-in one's."""
+    """The URL, key and names configure an external model. Replicas, threads and resources are for the built-in one."""
 
     component = "model"
     has_flat_keys = False
@@ -271,8 +269,8 @@ class Tracing(Group):
             )
         if url.username or url.password or url.query or url.fragment:
             raise SettingsError(
-                "otlpEndpoint must be without a user, a password, ? and #: everybody may read it, and no pod would "
-                "send them. Have a collector of yours add what the store of traces wants to see."
+                "otlpEndpoint must not contain a user, a password, ? or #: the setting is not secret, and pods would "
+                "not send them. Let your own collector add the credentials that the trace backend needs."
             )
 
 

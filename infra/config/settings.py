@@ -1,7 +1,7 @@
 """The stack's settings, read from ``pulumi.Config``.
 
-Each field names its key of the ``eco2`` namespace. What a key means, its type and its default stand in Pulumi.yaml,
-from where the engine fills in what a stack's file leaves out. Projects of another name get the same defaults.
+Each field names its key in the ``eco2`` namespace. Pulumi.yaml declares each key's description, type and default.
+Projects with another name get the same defaults.
 """
 
 from collections.abc import Iterable, Iterator
@@ -60,17 +60,17 @@ class Redis(Component, RedisSettings):
         if held > 0.75 * amount(self.memory_limit):
             raise SettingsError(
                 f"redisMaxMemory ({self.max_memory}) must be at most three quarters of redisResources.memoryLimit "
-                f"({self.memory_limit}): Redis forks to rewrite its file, and the kernel would kill it."
+                f"({self.memory_limit}): Redis forks to rewrite its file, and would run out of memory."
             )
         if amount(self.storage) < 2 * held:
             raise SettingsError(
                 f"redisStorage ({self.storage}) must be twice redisMaxMemory ({self.max_memory}) or more: while the "
-                "append-only file is rewritten, the old and the new one exist."
+                "append-only file is rewritten, two copies of it exist."
             )
 
 
 CONNECTION_MEMORY = "4Mi"
-"""What sorting may take for one connection, PostgreSQL's own default."""
+"""The memory that one connection may use for sorting (PostgreSQL's default ``work_mem``)."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -86,26 +86,26 @@ class Postgres(Component):
         if self.max_connections * amount(CONNECTION_MEMORY) > 0.5 * amount(self.memory_limit):
             raise SettingsError(
                 f"postgresMaxConnections ({self.max_connections}) times {CONNECTION_MEMORY} must be at most half of "
-                f"postgresResources.memoryLimit ({self.memory_limit}): the kernel would kill the server under load."
+                f"postgresResources.memoryLimit ({self.memory_limit}): the server would run out of memory under load."
             )
 
 
 OPEN_TO_ANYBODY = (
-    "Anybody can reach the API, and name any user in X-User-ID. Say whose tokens are good (authIssuer), or list in "
-    "clientCidrs who may call the API. With a gateway of the cluster (gatewayNamespace), set apiServiceType ClusterIP."
+    "Anybody can reach the API and act as any user by sending X-User-ID. Set authIssuer to require tokens, or restrict "
+    "clientCidrs. If you use the cluster's gateway (gatewayNamespace), set apiServiceType to ClusterIP."
 )
 _WITHOUT_TLS = (
-    "The load balancer takes tokens and photos in plain HTTP, which anybody on their way can read. Set "
-    "apiCertificateArn (on AWS) or gatewayTlsSecret; docs/how-to/production.md, HTTPS, has the steps."
+    "The load balancer accepts tokens and photos over plain HTTP, so they can be read in transit. Set "
+    "apiCertificateArn (on AWS) or gatewayTlsSecret. See docs/how-to/production.md."
 )
 _BESIDE_A_GATEWAY = (
-    "Only the pods of gatewayNamespace may call the API, so its own load balancer leads nowhere. Set apiServiceType "
+    "Only the pods of gatewayNamespace may call the API, so its load balancer is unusable. Set apiServiceType to "
     "ClusterIP."
 )
 _ONLY_PRIVATE_CLIENTS = (
-    "clientCidrs has only private addresses, so the load balancer refuses every client on the internet. It lists the "
-    "clients' own addresses; those of the nodes and the load balancer belong in nodeCidrs. If the clients are private, "
-    "ask for an internal load balancer: apiLoadBalancerScheme on AWS, apiServiceAnnotations elsewhere."
+    "clientCidrs has only private addresses, so the load balancer rejects every client on the internet. List the "
+    "clients' addresses there, and those of the nodes and the load balancer in nodeCidrs. For private clients, "
+    "request an internal load balancer: apiLoadBalancerScheme on AWS, apiServiceAnnotations elsewhere."
 )
 
 
@@ -152,8 +152,8 @@ class Settings:
         self.alerting.check_prometheus(is_own=self.monitoring.operator)
         if self.kafka.is_used and self.aws.rds_instance_class:
             raise SettingsError(
-                "eventBus kafka cannot be used with rdsInstanceClass: Debezium reads PostgreSQL's log by a role that "
-                "nobody can make there. Use PostgreSQL in the cluster, or eventBus rabbitmq."
+                "eventBus kafka cannot be used with rdsInstanceClass: Debezium needs a replication role that "
+                "the stack cannot create on RDS. Use PostgreSQL in the cluster, or eventBus rabbitmq."
             )
         if self.model.is_builtin and not self.images.model:
             raise SettingsError(
@@ -173,11 +173,11 @@ class Settings:
         for key, value in of_own_gateway.items():
             if value and self.own_gateway is None:
                 raise SettingsError(
-                    f"{key} is for the stack's own gateway, and gatewayNamespace puts the cluster's in its place. "
-                    "Unset one of them: the cluster's gateway has settings of its own for that."
+                    f"{key} is for the stack's own gateway, but gatewayNamespace replaces that gateway. "
+                    f"Unset gatewayNamespace, or unset {key} and configure the cluster's gateway instead."
                 )
         if self._has_tls and self.api.url.startswith("http://"):
-            raise SettingsError(f"apiUrl must start with https://: the API takes HTTPS only (got {self.api.url!r}).")
+            raise SettingsError(f"apiUrl must start with https://: the API serves only HTTPS (got {self.api.url!r}).")
 
     @property
     def _has_tls(self) -> bool:
@@ -185,7 +185,7 @@ class Settings:
 
     @property
     def own_gateway(self) -> Gateway | None:
-        """None where the cluster has one that takes its place."""
+        """The gateway's settings, or None if the cluster's gateway replaces it."""
         return None if self.network.gateway_namespace else self.gateway
 
     @property
@@ -210,10 +210,10 @@ class Settings:
 
     @property
     def is_open_to_anybody(self) -> bool:
-        """The user's id in each request is believed, whoever sends it."""
+        """Whether the API is public and trusts the user ID that any caller sends."""
         if self.api.service_type != _LOAD_BALANCER or self.gateway.issuer:
             return False
-        # With security groups of the user's own, the AWS Load Balancer Controller ignores the source ranges.
+        # With custom security groups, the AWS Load Balancer Controller ignores the source ranges.
         ignores_ranges = f"{_AWS_ANNOTATION}security-groups" in self.api.annotations
         return ignores_ranges or _admit_anybody(cidrs("clientCidrs", self.network.client_cidrs))
 
@@ -245,7 +245,7 @@ class Settings:
 
 
 def load() -> Settings:
-    """Reads the whole configuration of the stack. Raises ``SettingsError`` for the first value that cannot work."""
+    """Reads the whole configuration of the stack. Raises ``SettingsError`` for the first invalid value."""
     for warning in misspelt(pulumi.runtime.get_config_env()):
         pulumi.log.warn(warning)
     availability = read(Availability)
@@ -257,16 +257,16 @@ def load() -> Settings:
 
 
 def _availability_warnings(settings: Settings) -> Iterator[str]:
-    """A stack that protects its data is taken for one in production."""
+    """Yields warnings about single points of failure. ``protectData`` marks a stack as production."""
     stores = {"Redis": settings._has_own_redis, "PostgreSQL": settings._has_own_postgres}
     single = " and ".join(name for name, is_own in stores.items() if is_own)
     if single and settings.storage.protect_data and not settings.availability.high:
         yield (
-            f"The stack has a single pod of {single}, so the death of one node is an outage. Set highAvailability; "
-            "docs/how-to/high-availability.md has the steps for a running stack."
+            f"The stack has a single pod of {single}, so one node failure can cause an outage. Set highAvailability. "
+            "For a running stack, follow docs/how-to/high-availability.md."
         )
     if settings.availability.high and settings.rabbitmq.replicas == 1:
-        yield "No scan is answered while the node of the only broker is away. Set rabbitmqReplicas 3."
+        yield "Scans stop while the only broker's node is unavailable. Set rabbitmqReplicas to 3."
 
 
 def _load_balancer_warnings(settings: Settings) -> Iterator[str]:
@@ -286,7 +286,7 @@ def _load_balancer_warnings(settings: Settings) -> Iterator[str]:
 
 
 def read(group: type[AnyGroup]) -> AnyGroup:
-    """One group of settings, such as ``Rabbitmq``, for a program that needs no others. Raises ``SettingsError``."""
+    """Reads one group of settings, such as ``Rabbitmq``, without the others. Raises ``SettingsError``."""
     return group(**group.values(pulumi.Config(CONFIG_NAMESPACE)))
 
 
@@ -295,12 +295,12 @@ def groups() -> dict[str, type[Group]]:
 
 
 def misspelt(given: Iterable[str]) -> list[str]:
-    """What to say of keys of this namespace that nobody reads. The engine takes them without a word."""
+    """Returns a warning for each unknown key in this namespace. Pulumi accepts such keys silently."""
     known = [f"{CONFIG_NAMESPACE}:{key}" for key in config_keys()]
     unknown = [key for key in given if key.startswith(f"{CONFIG_NAMESPACE}:") and key not in known]
     near = {key: get_close_matches(key, known, 1) for key in unknown}
     return [
-        f"{key} is no setting and changes nothing" + (f"; is it {found[0]}?" if found else "")
+        f"{key} is not a setting and is ignored" + (f"; did you mean {found[0]}?" if found else "")
         for key, found in near.items()
     ]
 

@@ -1,4 +1,4 @@
-"""The Service that clients call: its port, and what it asks of a load balancer.
+"""The Service that clients call: its port and its load balancer's configuration.
 
 On AWS, either the AWS Load Balancer Controller or the cloud provider's own controller reads the annotations. Each
 ignores those of the other.
@@ -24,13 +24,13 @@ IP_TARGET_DRAIN_SECONDS = 180
 """How long a gateway pod serves after its deletion. A Network Load Balancer is reported to send new connections to a
 deregistered address for about two minutes, whatever the deregistration delay."""
 IP_TARGET_START_MINUTES = 5
-"""What an update allows each new gateway pod for its registration with the load balancer."""
+"""How long an update waits for each new gateway pod to register with the load balancer."""
 
 
 def exposure(
     api: Api, target: Port, *, on_aws: bool, pods_end_tls: bool = False, high_availability: bool = False
 ) -> Exposure:
-    """With TLS, port 443 is the only one: a client that tried port 80 would have sent its token before any redirect."""
+    """With TLS, only port 443 is open: on port 80, a client would send its token before it could be redirected."""
     port = HTTPS_PORT if pods_end_tls or api.certificate_arn else HTTP_PORT
     if api.service_type != _LOAD_BALANCER:
         return Exposure(port=port, target=target, type=api.service_type, annotations=api.annotations)
@@ -47,19 +47,19 @@ def exposure(
         annotations={f"{_AWS_ANNOTATION}{name}": value for name, value in of_aws.items()} | api.annotations,
         source_ranges=_source_ranges(api, on_aws=on_aws),
         load_balancer_class=api.load_balancer_class,
-        # Otherwise the living nodes pass connections on to a dead node's pod, until Kubernetes has given it up.
+        # Otherwise healthy nodes forward connections to a dead node's pod until Kubernetes marks it unready.
         external_traffic_policy="Local" if high_availability else "",
     )
 
 
 def _health_checks() -> dict[str, str]:
-    """The quickest that AWS has: a node is left out before the gateway's pod on it has ended its drain."""
+    """Returns AWS's fastest health checks, so a node is removed before its gateway pod finishes draining."""
     checks = {"interval": "5", "timeout": "2", "unhealthy-threshold": "2", "healthy-threshold": "2"}
     return {f"healthcheck-{name}": value for name, value in checks.items()}
 
 
 def _connections() -> dict[str, str]:
-    """Both controllers change these on the load balancer that exists, which keeps its address."""
+    """Returns connection annotations. Both controllers apply them in place, so the address stays the same."""
     return {
         "cross-zone-load-balancing-enabled": "true",
         "connection-draining-enabled": "true",
@@ -70,7 +70,7 @@ def _connections() -> dict[str, str]:
 
 
 def _scheme(api: Api) -> dict[str, str]:
-    """Only when asked for: the AWS Load Balancer Controller replaces a load balancer that has another scheme."""
+    """Sets a scheme only on request, because a change makes the AWS Load Balancer Controller replace the balancer."""
     scheme = {"scheme": api.scheme} if api.scheme else {}
     return scheme | ({"internal": "true"} if api.scheme == "internal" else {})
 
@@ -88,7 +88,7 @@ def _tls(api: Api, *, pods_end_tls: bool) -> dict[str, str]:
 
 
 def _source_ranges(api: Api, *, on_aws: bool) -> tuple[str, ...]:
-    """No ranges mean any address. For a load balancer without IPv6, AWS refuses a list that has an IPv6 range."""
+    """Returns the source ranges; empty means any address. AWS rejects IPv6 ranges on an IPv4-only load balancer."""
     ranges = cidrs("clientCidrs", api.client_cidrs)
     if ANYWHERE in ranges:
         return ()

@@ -19,7 +19,7 @@ PROBES = Probes(startup="/readyz", startup_seconds=180, readiness="/readyz")
 
 
 def _exposure(*, high_availability: bool) -> Exposure:
-    """A worker that knows all pods tries one after the other. A Service's address may lead to a dead one each time."""
+    """With high availability, the Service is headless: a worker can then skip a dead pod and try the next one."""
     if high_availability:
         name = f"{SERVICE}-pods"
         return Exposure(port=HTTP.number, target=HTTP, headless=True, name=name, settle_seconds=NAMES_SETTLE_SECONDS)
@@ -47,6 +47,6 @@ def server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
         env=[*plain_env({"MODEL_THREADS": str(model.threads)}), *log_env(platform)],
         pod_annotations={},
         exposure=_exposure(high_availability=platform.high_availability),
-        # It does nothing on the broker, so app/topology.py does not know it.
+        # The model does not use RabbitMQ, so app/topology.py does not list it.
         service=topology.Service(name=SERVICE, namespace=args.namespace),
     )

@@ -1,4 +1,4 @@
-"""A job of the app's image, which runs once for each image."""
+"""A Job that runs once for each version of the application's image."""
 
 import hashlib
 from dataclasses import dataclass
@@ -21,7 +21,7 @@ class AppJobArgs(AppPodArgs, JobArgs):
 
 
 class AppJob(Job):
-    """Ready when the job has succeeded. Another image makes another Job, which runs before the old one is deleted."""
+    """Ready when the Job has succeeded. A new image creates a new Job, which runs before the old one is deleted."""
 
     _TYPE = "eco2:app_job:AppJob"
 
@@ -30,5 +30,5 @@ class AppJob(Job):
 
 
 def job_name(name: str, image: str) -> str:
-    """A finished Job never runs again, so a new image gets a Job of a new name."""
+    """A finished Job never runs again, so a new image gets a Job with a new name."""
     return f"{name}-{hashlib.sha256(image.encode()).hexdigest()[:10]}"

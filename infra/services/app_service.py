@@ -1,4 +1,4 @@
-"""One service of the app's image. Jobs (app_job.py) run in the same kind of pod."""
+"""A service that runs the application's image. Jobs (app_job.py) use the same pod configuration."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -26,7 +26,7 @@ from ..library.kubernetes.workload import (
 from .platform import Platform, broker_config_maps, broker_env, log_env, tracing_env
 
 HEALTH = Port(name="health", number=9001)
-"""Health pages of a web server, which answers them however many requests wait."""
+"""A separate port for health checks, so that a web server answers them even when requests are queued."""
 _CROWDED_START_SECONDS = 300
 
 
@@ -44,11 +44,11 @@ class AppPodArgs(PodArgs):
 @dataclass(frozen=True, kw_only=True)
 class AppServiceArgs(AppPodArgs, WorkloadArgs):
     service: topology.Service | None = None
-    """What it does on the broker. None: what app/topology.py says of the service of this name."""
+    """How the service uses RabbitMQ. If None, it is looked up by name in app/topology.py."""
 
 
 class AppService(Workload):
-    """A ``Workload`` whose Deployment says what it does on the broker."""
+    """A ``Workload`` whose Deployment is annotated with how it uses RabbitMQ."""
 
     _TYPE = "eco2:app_service:AppService"
 
@@ -57,10 +57,10 @@ class AppService(Workload):
 
 
 def messages_of(service: str, known: topology.Service | None = None) -> dict[str, str]:
-    """What it does on the broker, as annotations: a container's command does not say it, and policies ask for it."""
+    """Returns annotations that list the service's queues and exchanges. The policy pack reads them."""
     own = known or next((one for one in topology.SERVICES if one.name == service), None)
     if own is None:
-        raise SettingsError(f"AppService {service!r} needs service=Service(...), to say what it does on the broker.")
+        raise SettingsError(f"AppService {service!r} needs service=Service(...), to declare how it uses RabbitMQ.")
     sent = [f"{task.exchange}/{task.queue}" for task in topology.TASKS if task.exchange in own.publishes]
     named = {"consumes": own.consumes, "publishes": own.publishes, "listens": own.listens, "sends": sent}
     return {f"eco2.dev/{doing}": ",".join(names) for doing, names in named.items() if names}
@@ -75,7 +75,7 @@ class OnPlatform:
 
 
 def _patient(probes: Probes) -> Probes:
-    """After a drain all pods of a node start at once. One that is ended for being slow has to begin again."""
+    """Extends the startup probe. After a drain, many pods start at once, and killing slow ones only delays them."""
     return replace(probes, startup_seconds=max(probes.startup_seconds, _CROWDED_START_SECONDS))
 
 
@@ -95,9 +95,9 @@ def service_args(
     probes: Probes = CONSUMER,
     exposure: Exposure | None = None,
 ) -> AppServiceArgs:
-    """A service with a RabbitMQ user; without more it is a consumer.
+    """Returns the arguments of a service that has a RabbitMQ user. The defaults suit a queue consumer.
 
-    ``env`` is what it is told besides the broker's address, and a change of ``secrets`` replaces its pods.
+    ``env`` is added to the broker's connection variables. A change in ``secrets`` restarts the pods.
     """
     platform = args.platform
     return AppServiceArgs(

@@ -1,4 +1,4 @@
-"""The authorisation service: Envoy's ext_authz by gRPC, with the block list in memory."""
+"""The authorisation service: it answers Envoy's ext_authz gRPC calls from an in-memory block list."""
 
 from dataclasses import dataclass
 
@@ -22,7 +22,7 @@ class AuthzArgs(OnPlatform):
 
 
 class Authz(pulumi.ComponentResource):
-    """Ready when every pod has the block list."""
+    """Ready when every pod has loaded the block list."""
 
     def __init__(self, name: str, args: AuthzArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:authz:Authz", name, None, opts)

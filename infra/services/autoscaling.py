@@ -1,4 +1,4 @@
-"""Autoscalers of what takes scans: by CPU (HorizontalPodAutoscaler), or by how much there is to do (KEDA)."""
+"""Autoscalers for the API and the scan workers: by CPU (HorizontalPodAutoscaler) or by queue length (KEDA)."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -22,7 +22,7 @@ from . import scan
 from .topology import UserArgs
 
 COUNTER = "scan-worker-scaler"
-"""The RabbitMQ user by which KEDA counts. It may see the queues, and touch none of them."""
+"""The RabbitMQ user with which KEDA reads queue lengths. It cannot consume from or modify the queues."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -35,7 +35,7 @@ class AutoscalingArgs:
 
 
 class Autoscaling(pulumi.ComponentResource):
-    """What the settings ask for, which may be nothing. Needs the Deployments, and the vhost."""
+    """Declares the autoscalers that the settings enable. The Deployments and the vhost must exist first."""
 
     def __init__(self, name: str, args: AutoscalingArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:autoscaling:Autoscaling", name, None, opts)
@@ -69,7 +69,7 @@ def _scaled(component: str, settings: Api | Worker, args: AutoscalingArgs) -> Sc
 
 
 def scaled_object_spec(component: str, settings: Worker, broker_host: str) -> dict[str, Any]:
-    """For programs that declare the ScaledObject themselves."""
+    """Returns the ScaledObject's spec, for programs that declare the object themselves."""
     counted = trigger(component, settings.messages_per_pod, broker_host)
     return queue_length_spec(component, settings.replicas, settings.max_replicas, counted)
 

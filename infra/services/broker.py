@@ -22,16 +22,16 @@ CLUSTER = "eco2-rabbitmq"
 """The RabbitmqCluster's name, by which the operator labels its pods."""
 
 _WITHOUT_PARENT = ("eco2:operators:Operator", "eco2:rabbitmq:Broker")
-"""The components that a stack's state may have at its top level."""
+"""Component types that have no parent in the state of stacks from earlier releases."""
 
 
 def after(*needed: pulumi.Resource) -> pulumi.ResourceOptions:
-    """Made after ``needed`` is ready, destroyed before it."""
+    """Returns options that create a resource after ``needed`` is ready, and destroy it first."""
     return pulumi.ResourceOptions(depends_on=list(needed))
 
 
 def declare_broker(config: Settings, *needed: pulumi.Resource) -> RabbitMQ:
-    """Its namespaces, NetworkPolicies and monitors are rows of the stack's own tables."""
+    """Declares RabbitMQ. The stack declares its namespaces, NetworkPolicies and monitors separately."""
     settings = config.rabbitmq
     if settings.existing:
         return RabbitMQ.existing(
@@ -70,7 +70,7 @@ def declare_broker(config: Settings, *needed: pulumi.Resource) -> RabbitMQ:
 
 
 def _with_former_urn(made: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
-    """Without the alias, Pulumi would delete the broker of such a stack. A component's children inherit it."""
+    """Aliases the former URN, or Pulumi would delete an older stack's broker. Child resources inherit the alias."""
     if made.type_ not in _WITHOUT_PARENT:
         return None
     alias = pulumi.ResourceOptions(aliases=[pulumi.Alias(parent=pulumi.ROOT_STACK_RESOURCE)])
@@ -80,14 +80,14 @@ def _with_former_urn(made: pulumi.ResourceTransformationArgs) -> pulumi.Resource
 @dataclass(frozen=True, kw_only=True)
 class Messaging:
     users: Mapping[str, User]
-    """By the names of their services."""
+    """The RabbitMQ users, keyed by service name."""
     ready: Sequence[pulumi.Resource]
-    """What the broker's clients wait for."""
+    """The resources that the broker's clients must depend on."""
 
 
 def declare_messaging(config: Settings, broker: RabbitMQ, flows: Sequence[Flow], network: pulumi.Resource) -> Messaging:
-    """The vhost with its queues, a user for each service, and the clients' way in."""
-    # Beside a broker of others, the objects' short names could be taken.
+    """Declares the vhost, its queues, a user for each service, and the clients' network access."""
+    # In the namespace of an existing broker, the objects' short names could already be in use.
     home = namespaces.SCAN if config.rabbitmq.existing else broker.namespace
     topology = Topology(
         "topology",

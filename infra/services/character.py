@@ -1,4 +1,4 @@
-"""The Character service, and what keeps its tables: migrations, the two savers, and the warm-up of its caches."""
+"""The Character service, its migration and cache warm-up Jobs, and the two workers that save rewards."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ SERVICE = "character"
 MIGRATION = "character-migration"
 WARM_UP = "character-warm-up"
 SAVERS = {"character-worker": "character", "users-worker": "users"}
-"""What each saver is called, by its RabbitMQ user too, and what its program calls it."""
+"""Maps each saver's name, which is also its RabbitMQ user, to its argument for ``app.savers``."""
 
 GRPC = Port(name="grpc", number=50051)
 
@@ -32,10 +32,10 @@ class CharacterArgs(OnPlatform):
 
 
 class Character(pulumi.ComponentResource):
-    """Ready when every pod is, and has been told to read the catalogue. Its tables come before all of them."""
+    """Ready when all pods are ready and have been told to reload the catalogue. Migrations run first."""
 
     host: str
-    """DNS name within the cluster, of all pods' addresses."""
+    """The in-cluster DNS name, which resolves to the addresses of all pods."""
 
     def __init__(self, name: str, args: CharacterArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:character:Character", name, None, opts)

@@ -1,6 +1,6 @@
-"""Who may open a connection to whom: the one table from which every NetworkPolicy is computed.
+"""The table of allowed connections, from which every NetworkPolicy is generated.
 
-What no row allows is refused, on the client's side and on the server's.
+A connection that no row allows is denied at both the client (egress) and the server (ingress).
 """
 
 from collections.abc import Iterable, Iterator
@@ -48,7 +48,7 @@ from .postgres import postgres_config
 from .postgres import server as postgres
 
 ISTIOD_PORT = 15012
-"""Certificates and configuration. https://istio.io/latest/docs/ops/deployment/application-requirements/"""
+"""Serves certificates and configuration. https://istio.io/latest/docs/ops/deployment/application-requirements/"""
 
 
 GATEWAY = pods_of(namespaces.SCAN, gateway.APPLICATION, gateway.SERVICE)
@@ -76,18 +76,18 @@ CONNECT, OUTBOX, EVENTS_WORKER = EVENTS = tuple(
 KAFKA, ENTITY_OPERATOR = STRIMZI = tuple(
     Pods(namespaces.EVENTS, name, ((strimzi.NAME_LABEL, name),)) for name in (strimzi.BROKERS, strimzi.ENTITY_OPERATOR)
 )
-"""Strimzi's operator labels them."""
+"""These pods get their labels from the Strimzi operator."""
 ISTIOD = Pods("istio-system", "istiod", (("app", "istiod"),))
 
 USE_BROKER = (API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, WARM_UP, *SAVERS, AUTHZ)
 USE_REDIS = (API, SCAN_WORKER, REWARD_WORKER, AUTHZ)
 USE_POSTGRES = (CHARACTER, MIGRATION, WARM_UP, *SAVERS)
 USE_KUBERNETES = (CLUSTER_OPERATOR, TOPOLOGY_OPERATOR, BROKERS)
-"""The brokers find each other by their StatefulSet's Endpoints."""
+"""The brokers discover each other through their StatefulSet's Endpoints."""
 TRACED = (GATEWAY, API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, CHARACTER, *SAVERS)
-"""What a scan comes through."""
+"""The services that handle a scan and therefore send traces."""
 IN_MESH = (GATEWAY, API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, *SAVERS, AUTHZ, _BUILTIN_MODEL)
-"""The pods with sidecars. A Job's would never end."""
+"""The pods that get Istio sidecars. Jobs are excluded, because a sidecar would keep them from finishing."""
 
 
 MEASURED = (
@@ -103,7 +103,7 @@ MEASURED = (
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
     (TOPOLOGY_OPERATOR, (operators.TOPOLOGY_OPERATOR_PORT,)),
 )
-"""Who has a page of measurements, and where. The operators' manifests can name other ports."""
+"""The pods that serve metrics, and their ports. The operators' manifests can override these ports."""
 
 
 def flows(
@@ -125,9 +125,12 @@ def flows(
     high_availability: bool = False,
     releases: Releases = DEFAULT_RELEASES,
 ) -> tuple[Flow, ...]:
-    """All rows. DNS is not among them: every pod may ask it. ``postgres_host`` is an external server's name, and
-    ``events`` is the Kafka by which they go, if they do. ``broker`` says what the cluster has already, and
-    ``releases`` describes the operators that the stack installs."""
+    """Returns all allowed connections except DNS, which every pod may use.
+
+    ``postgres_host`` is the hostname of an external server. ``events`` holds the Kafka settings if Kafka is used.
+    ``broker`` says which parts of RabbitMQ already exist, and ``releases`` describes the operators that the stack
+    installs.
+    """
     own = (
         (REDIS, own_redis),
         (_SENTINELS, own_redis and high_availability),
@@ -156,7 +159,7 @@ def flows(
 
 
 def _with_what_exists(rows: Iterable[Flow], broker: Rabbitmq, releases: Releases) -> Iterator[Flow]:
-    """The rows, for operators and brokers that may be somebody else's. Their own connections are their owner's."""
+    """Adapts the rows to existing operators and brokers. Their owner is responsible for their other connections."""
     others = set() if broker.own_operators else {CLUSTER_OPERATOR, TOPOLOGY_OPERATOR}
     if broker.existing:
         others.add(BROKERS)
@@ -180,7 +183,7 @@ def broker_flows(
     topology_webhooks: bool = False,
     releases: Releases = DEFAULT_RELEASES,
 ) -> Iterator[Flow]:
-    """The rows that brokers with their operators need, whoever uses them."""
+    """Yields the connections that the brokers, their operators and ``clients`` need."""
     for client in clients:
         yield Flow(client, BROKERS, (amqp_port,))
     cluster = Cluster(
@@ -204,7 +207,7 @@ def _stores(network: Network, postgres_host: str, *, own_redis: bool, own_postgr
 
 
 def _model(network: Network, model: Model) -> Iterator[Flow]:
-    """The built-in model downloads the photos that users name by their addresses."""
+    """Yields the model's connections. The built-in model needs the internet to download photos submitted by URL."""
     if model.is_builtin:
         yield Flow(SCAN_WORKER, _BUILTIN_MODEL, (_builtin_model.HTTP.number,))
         yield Flow(_BUILTIN_MODEL, INTERNET, (443,))
@@ -213,7 +216,7 @@ def _model(network: Network, model: Model) -> Iterator[Flow]:
 
 
 def _receivers(private: str) -> Iterator[Flow]:
-    """Of webhooks."""
+    """Yields the connections to webhook receivers."""
     yield Flow(WEBHOOK_WORKER, INTERNET, (443,))
     if private:
         yield Flow(WEBHOOK_WORKER, Addresses(cidrs("webhookPrivateCidrs", private)), (443,))
@@ -253,13 +256,13 @@ def _clients(network: Network, own_gateway: Gateway | None) -> Iterator[Flow]:
             outside = cidrs("authJwksCidrs", network.jwks_cidrs)
             yield _called(GATEWAY, own_gateway.jwks_uri, outside, network.jwks_pod_port)
     elif not ends_tls:
-        # Beside a gateway as well: when a running stack gets one, the clients' Service leads to the API until the
-        # gateway is ready. Whoever calls the API itself can do no more than through a gateway that believes everybody.
+        # Allowed even with a gateway: when a running stack gains one, the clients' Service points to the API until the
+        # gateway is ready. Without authentication, a direct call can do no more than one through the gateway.
         yield Flow(clients, API, (scan.HTTP.number,))
 
 
 def _client_addresses(network: Network) -> Addresses:
-    """As pods see them. A load balancer chooses the clients, and most then come from its address or from a node's."""
+    """Returns the source addresses that pods see. Behind a load balancer, these are mostly its own or a node's."""
     ranges = cidrs("clientCidrs", network.client_cidrs)
     if network.api_service_type == _LOAD_BALANCER and ANYWHERE not in ranges:
         ranges = tuple(dict.fromkeys((*ranges, *cidrs("nodeCidrs", network.node_cidrs))))
@@ -286,13 +289,13 @@ def dns_servers(network: Network) -> DnsServers:
 
 
 def _behind(host: str, outside: Addresses) -> Namespace | Addresses:
-    """Who answers by that name. A Service's pods are in no range of addresses for some network plugins."""
+    """Returns the peer for a hostname. A Service needs a namespace, as some plugins never match pods by CIDR."""
     service = SERVICE_HOST.fullmatch(host)
     return Namespace(service["namespace"]) if service else outside
 
 
 def _called(client: Pods, address: str, outside: tuple[str, ...], pod_port: int) -> Flow:
-    """By the URL's host and port. ``pod_port`` is that of the pods where their Service has another one, else 0."""
+    """Returns the connection to a URL. ``pod_port`` is the pods' port if it differs from the Service's, or 0."""
     url = urlsplit(address)
     server = _behind(url.hostname or "", Addresses(outside))
     port = url.port or {"http": 80, "https": 443}[url.scheme]
@@ -300,7 +303,7 @@ def _called(client: Pods, address: str, outside: tuple[str, ...], pod_port: int)
 
 
 def _traces(network: Network, tracing: Tracing) -> Iterator[Flow]:
-    """Nobody may go there unless there is somewhere to go."""
+    """Yields the connections to the trace collector, if one is set."""
     if tracing.endpoint:
         for client in (*TRACED, EVENTS_WORKER):
             yield _called(client, tracing.endpoint, cidrs("otlpCidrs", network.otlp_cidrs), network.otlp_pod_port)

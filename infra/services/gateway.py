@@ -1,4 +1,4 @@
-"""The gateway: Envoy in front of the API. What it does with a request says app/gateway."""
+"""The gateway: Envoy in front of the API. app/gateway defines how it handles requests."""
 
 import json
 import math
@@ -45,16 +45,16 @@ METRICS = Port(name="metrics", number=METRICS_PORT)
 HEALTH = Port(name="health", number=HEALTH_PORT)
 
 CONFIGURATION = "eco2.dev/configuration"
-"""Annotation of the pods: Envoy reads its file when it starts."""
+"""A pod annotation that restarts Envoy when its configuration changes. Envoy reads the file only at startup."""
 FOLDER, FILE = "/etc/gateway", "envoy.json"
 HEAP_SHARE = 0.75
-"""Of the memory limit. Envoy refuses requests above it, before the kernel ends them all."""
+"""The share of the memory limit above which Envoy rejects requests, to avoid being killed for lack of memory."""
 END_SECONDS = 15
-"""From SIGTERM to SIGKILL. The drain comes before it: DRAIN_SECONDS, and longer while requests are open."""
+"""Time from SIGTERM to SIGKILL. The drain comes first and takes DRAIN_SECONDS, or longer with open requests."""
 
 _SEARCH_ONLY = "no-tld-query"
-"""After a lost answer of a name server, glibc asks for the name without any search domain, and reports that there is no
-such name. Envoy would then forget all pods of the API. For a name without dots this option leaves that question out."""
+"""When a DNS response is lost, glibc retries without a search domain and reports that the name does not exist. Envoy
+would then forget all API pods. This resolver option skips that query for names without dots."""
 
 _TLS = "tls"
 _HEALTH_TLS = Port(name="health-tls", number=_HEALTH_TLS_PORT)
@@ -67,7 +67,7 @@ class GatewayArgs(OnPlatform):
     settings: GatewaySettings
     api: Address
     is_ip_target: bool = False
-    """A load balancer of AWS calls the pods at their own addresses, and takes minutes to add or remove one."""
+    """Whether an AWS load balancer targets pod addresses directly. It takes minutes to add or remove a pod."""
 
     @property
     def _drain_seconds(self) -> int:
@@ -80,7 +80,7 @@ class GatewayArgs(OnPlatform):
 
 
 class Gateway(pulumi.ComponentResource):
-    """Ready when every pod is."""
+    """Ready when all gateway pods are ready."""
 
     deployment: apps.Deployment
 
@@ -149,7 +149,7 @@ def container(name: str, args: GatewayArgs) -> core.ContainerArgs:
     ports, folders = [HTTP, METRICS, HEALTH], {name: FOLDER}
     startup = by_http("/readyz", HEALTH.name, every=1, failures=60)
     if args.settings.tls_secret:
-        # A pod with an unusable certificate takes the place of no other.
+        # Probe over TLS, so that a pod with an unusable certificate never replaces a working one.
         startup.http_get = core.HTTPGetActionArgs(path="/readyz", port=_HEALTH_TLS.name, scheme="HTTPS")
         ports += [HTTPS, _HEALTH_TLS]
         folders[_TLS] = _CERTIFICATE.folder

@@ -16,14 +16,14 @@ SCAN = "scan"
 CHARACTER = "character"
 AUTH = "auth"
 EVENTS = "events"
-"""Of a stack whose events go by Kafka."""
+"""Exists only when ``eventBus`` is ``kafka``."""
 MONITORING = "monitoring"
 RULES = "eco2-monitoring"
-"""In place of ``MONITORING`` where the cluster has a Prometheus, which usually lives in a namespace of that name."""
+"""Replaces ``MONITORING`` if the cluster has its own Prometheus, which usually occupies that namespace."""
 
 APP = (SCAN, CHARACTER, AUTH)
 ALL = (OPERATORS, RABBITMQ, REDIS, POSTGRES, *APP, MONITORING)
-"""Of every stack."""
+"""The namespaces of a stack with the default settings."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,7 +31,7 @@ class NamespacesArgs(namespaces.NamespacesArgs):
     names: Sequence[str] = ALL
     priority_class: str = _priority.ECO2
     own_prometheus: bool = True
-    """The cluster has none."""
+    """Whether the stack installs Prometheus."""
     has_readiness_gates: bool = False
     """The AWS Load Balancer Controller keeps a new gateway pod unready until the load balancer sends it clients."""
 
@@ -48,7 +48,7 @@ class NamespacesArgs(namespaces.NamespacesArgs):
 
 class Namespaces(namespaces.Namespaces):
     monitoring: pulumi.Input[str]
-    """Name of the one for alert rules and dashboards."""
+    """The name of the namespace for alert rules and dashboards."""
 
     def __init__(self, name: str, args: NamespacesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__(name, args, opts)

@@ -14,7 +14,7 @@ from . import namespaces
 class NetworkArgs(network.NetworkArgs):
     names: Sequence[str] = namespaces.ALL
     monitoring: pulumi.Input[str] = namespaces.MONITORING
-    """Name of the namespace that is called so in the table."""
+    """The actual name of the namespace that the table of flows calls ``monitoring``."""
 
     def _name_in_cluster(self, namespace: str) -> pulumi.Input[str]:
         return self.monitoring if namespace == namespaces.MONITORING else namespace

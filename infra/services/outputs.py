@@ -1,4 +1,4 @@
-"""What ``pulumi stack output`` tells: addresses, and lines that can be pasted into a shell."""
+"""The stack's outputs: addresses, and commands to paste into a shell."""
 
 import pulumi
 from pulumi_kubernetes.core.v1 import Service
@@ -19,9 +19,9 @@ WITH_TOKEN = '-H "Authorization: Bearer $TOKEN"'
 def exports(
     scan_api: Service, broker: str, gateway: Gateway | None = None, public_url: str = "", namespace: str = RABBITMQ
 ) -> dict[str, pulumi.Input[str]]:
-    """The stack's outputs; ``broker`` and ``namespace`` are the RabbitmqCluster's, whose Secret is named after it.
+    """Returns the stack's outputs. ``broker`` and ``namespace`` identify the RabbitmqCluster and its Secret.
 
-    ``public_url`` is what clients call, where that is not the Service's own address.
+    ``public_url`` is the URL that clients call, if it differs from the Service's address.
     """
     url = pulumi.Output.from_input(public_url.removesuffix("/")) if public_url else api_url(scan_api)
     local_port = _API_LOCAL_TLS_PORT if gateway and gateway.tls_secret else API_LOCAL_PORT
@@ -42,8 +42,8 @@ def exports(
 
 def users_of(gateway: Gateway) -> str:
     if gateway.issuer:
-        return f"Whoever has a token of {gateway.issuer} for {gateway.audience}"
-    return "Anybody, as the user that they name in X-User-ID; eco2:authIssuer has tokens checked"
+        return f"Anyone with a token from {gateway.issuer} for the audience {gateway.audience}"
+    return "Anyone, as the user named in X-User-ID. Set eco2:authIssuer to require tokens"
 
 
 def api_url(service: Service) -> pulumi.Output[str]:
@@ -57,9 +57,9 @@ def _port(spec: ServiceSpec | None) -> int:
 
 
 def _address(service: Service) -> pulumi.Output[str]:
-    """A load balancer's address, else the Service's own, which is reached from inside the cluster only."""
+    """Returns the load balancer's address, or else the Service's cluster-internal address."""
     addresses = pulumi.Output.all(service.status.apply(balancer), service.spec.apply(own_address))
-    # Before the first update nothing but the name is known.
+    # Before the first update only the name is known.
     return addresses.apply(lambda known: known[0] or known[1] or f"{API}.{SCAN}.svc")
 
 

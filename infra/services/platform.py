@@ -1,4 +1,4 @@
-"""What the app's services share, and the environment by which each is told of what it uses."""
+"""The infrastructure that the application's services share, and the environment variables that point to it."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -38,11 +38,11 @@ class Platform:
     postgres_database: pulumi.Input[str] = postgres_config.DATABASE
     users: Mapping[str, User]
     avoid_domain: str
-    """The brokers' nodes."""
+    """The node domain that is reserved for the brokers."""
     event_bus: str = RABBITMQ
     high_availability: bool = False
     redis_sentinels: Sequence[str] = ()
-    """Each as ``host:port``. Empty: clients call ``redis_host``."""
+    """The Sentinels as ``host:port``. If empty, clients connect to ``redis_host``."""
     redis_primary_name: str = ""
 
 
@@ -84,7 +84,7 @@ def postgres_env(platform: Platform) -> list[EnvVarArgs]:
 
 
 def bus_env(platform: Platform) -> list[EnvVarArgs]:
-    """For who makes events. RabbitMQ is the application's own default."""
+    """Returns the variables for services that publish events. The application defaults to RabbitMQ."""
     return plain_env({"EVENT_BUS": KAFKA} if platform.event_bus == KAFKA else {})
 
 
@@ -93,13 +93,13 @@ def log_env(platform: Platform) -> list[EnvVarArgs]:
 
 
 def tracing_env(platform: Platform) -> list[EnvVarArgs]:
-    """For the pods that infra/services/flows.py lets to the collector."""
+    """Returns the tracing variables, for pods that infra/services/flows.py allows to reach the collector."""
     return plain_env({"OTEL_EXPORTER_OTLP_ENDPOINT": platform.otlp_endpoint} if platform.otlp_endpoint else {})
 
 
 @dataclass(frozen=True, kw_only=True)
 class Credentials:
-    """Makes the Secrets of one application in its namespace; a pod can read none of another namespace."""
+    """Creates an application's Secrets in its namespace, because pods cannot read Secrets in other namespaces."""
 
     namespace: str
     application: str

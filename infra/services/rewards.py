@@ -1,4 +1,4 @@
-"""The end of a scan's chain: the worker that asks Character for a reward, and the timer that repairs what was lost."""
+"""The worker that requests rewards from Character, and the scheduler that starts dead-letter replays."""
 
 from dataclasses import dataclass
 
@@ -27,7 +27,7 @@ class RewardsArgs(OnPlatform):
 
 
 class Rewards(pulumi.ComponentResource):
-    """Ready when the workers and the timer are. Needs the namespace's Secret of Redis (infra/services/scan.py)."""
+    """Ready when the workers and the scheduler are ready. Needs the Redis Secret that scan.py creates."""
 
     def __init__(self, name: str, args: RewardsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:rewards:Rewards", name, None, opts)

@@ -24,7 +24,7 @@ WORKER = "scan-worker"
 
 HTTP = Port(name="http", number=8000)
 BEHIND_GATEWAY = "scan-api-pods"
-"""The Service by which the gateway finds the API's pods. Clients call ``scan-api``, whoever answers there."""
+"""The Service through which the gateway finds the API pods. Clients call ``scan-api``, with or without a gateway."""
 MODEL_SECRET = "model"
 MODEL_KEY = "apiKey"
 
@@ -35,20 +35,20 @@ class ScanArgs(OnPlatform):
     worker: Worker
     model: Model
     character_host: str = f"{character.SERVICE}.{namespaces.CHARACTER}.svc"
-    """Who knows what users have scanned and earned."""
+    """The hostname of Character, which serves users' histories and rewards."""
     webhooks: Webhooks | None = None
-    """None: the API takes no address for one, and the program declares no ``Webhooks``."""
+    """If None, the API accepts no webhook URLs, and the program must not declare ``Webhooks``."""
     gateway: GatewaySettings | None = None
-    """None: clients, or a gateway of the cluster, call the API's pods."""
+    """If None, clients or the cluster's gateway call the API pods directly."""
     on_aws: bool = False
-    """A load balancer gets the annotations of AWS."""
+    """Whether a load balancer gets the AWS annotations."""
 
 
 class Scan(pulumi.ComponentResource):
-    """Ready when every API pod and every worker is. The Secrets of the namespace are the rewards' pods' as well."""
+    """Ready when all API and worker pods are ready. The reward pods also use the Secrets that it creates."""
 
     service: Service
-    """What clients call."""
+    """The Service that clients call."""
 
     def __init__(self, name: str, args: ScanArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:scan:Scan", name, None, opts)
@@ -71,16 +71,16 @@ class Scan(pulumi.ComponentResource):
         self.register_outputs({})
 
     def _model(self, args: ScanArgs, credentials: Credentials) -> pulumi.Resource:
-        """What the workers need before they start: the built-in model, or the key of an external one."""
+        """Declares the workers' prerequisite: the built-in model, or the key of an external one."""
         if not args.model.is_builtin:
             return credentials.secret(MODEL_SECRET, {MODEL_KEY: args.model.api_key})
         server = _builtin_model.server_args(args, args.model)
         return AppService(_builtin_model.SERVICE, server, pulumi.ResourceOptions(parent=self))
 
     def _behind_gateway(self, args: ScanArgs, settings: GatewaySettings, api: AppService) -> Service:
-        """The Service is the API's child, as it is without a gateway: Pulumi would replace it, with its address."""
+        """Declares the gateway. The Service stays a child of the API, or Pulumi would replace it and its address."""
         address = Address(host=f"{BEHIND_GATEWAY}.{args.namespace}.svc", port=HTTP.number)
-        # Not after all of ``api``, which the Service below is a part of.
+        # Depending on all of ``api`` would be circular, because the Service below is its child.
         needed: list[pulumi.Resource] = [api.service] if api.service else []
         by_ip = args.api._has_ip_targets
         in_front = Gateway(
@@ -90,7 +90,7 @@ class Scan(pulumi.ComponentResource):
             ),
             pulumi.ResourceOptions(parent=self, depends_on=needed),
         )
-        # With readiness gates the pods wait for the Service: after a change of its port they would never get ready.
+        # With readiness gates, pods wait for the Service. If it waited for them too, a port change would deadlock.
         first = needed if by_ip else [in_front.deployment]
         exposure = public(args, gateway.HTTPS if settings.tls_secret else gateway.HTTP)
         return Service(
@@ -148,7 +148,7 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
             settle_seconds=NAMES_SETTLE_SECONDS,
         ),
     )
-    # Uploads wait in /tmp.
+    # Uploads are buffered in /tmp.
     return replace(service, disk_request=TMP_SIZE)
 
 
@@ -180,5 +180,5 @@ def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availabili
 
 
 def state_env(api: Api) -> list[EnvVarArgs]:
-    """For everything that writes a scan's record."""
+    """Returns the variables for every service that writes a scan's state."""
     return plain_env({"STATE_TTL_SECONDS": str(api.state_ttl_seconds)})

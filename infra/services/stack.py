@@ -1,4 +1,4 @@
-"""The parts of Eco²'s stack that its services stand on: network, stores and monitoring, each as the settings say."""
+"""Declares the infrastructure beneath Eco²'s services: network, stores and monitoring."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -35,7 +35,7 @@ from .postgres.server import Postgres, PostgresArgs
 
 
 def verify_manifests(config: Settings) -> None:
-    """Raises ``ManifestError`` for a manifest that is not the pinned one, while nothing has been declared yet."""
+    """Raises ``ManifestError`` if a manifest fails its checksum. Call it before declaring any resource."""
     operators, monitoring = config.operators, config.monitoring
     if config.rabbitmq.own_operators:
         Manifest("clusterOperatorManifest", operators.cluster_manifest, operators.cluster_sha256).verified()
@@ -46,21 +46,21 @@ def verify_manifests(config: Settings) -> None:
 
 
 def _releases(config: Settings) -> Releases:
-    """The stack reads no manifest of operators that it does not install."""
+    """Returns the operators' releases. Manifests are read only for operators that the stack installs."""
     return releases_of(config.operators) if config.rabbitmq.own_operators else DEFAULT_RELEASES
 
 
 @dataclass(frozen=True, kw_only=True)
 class ClosedNamespaces:
     policies: Network
-    """Whatever is in a namespace comes after the policies that close it."""
+    """The NetworkPolicies. Everything in the namespaces must depend on them."""
     flows: Sequence[Flow]
     monitoring: pulumi.Input[str]
     """Name of the namespace for alert rules and dashboards."""
 
 
 def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
-    """The namespaces, closed but for the table of flows."""
+    """Declares the namespaces, and NetworkPolicies that allow only the connections in flows.py."""
     needed = {
         namespaces.OPERATORS: config.rabbitmq.own_operators,
         namespaces.RABBITMQ: not config.rabbitmq.existing,
@@ -158,7 +158,7 @@ def platform_of(
 
 
 def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, broker: RabbitMQ) -> None:
-    """Monitors, alerts and dashboards, and a Prometheus with its operator unless the cluster has them."""
+    """Declares monitors, alerts and dashboards, plus Prometheus and its operator unless the cluster has them."""
     settings, closed = config.monitoring, network.policies
     has_receivers = config.alerting.receivers is not None
     defined: list[pulumi.Resource] = [closed]

@@ -23,7 +23,7 @@ class WebhooksArgs(OnPlatform):
 
 
 class Webhooks(pulumi.ComponentResource):
-    """Ready when the worker is. Needs the namespace's Secret ``webhooks`` (infra/services/scan.py)."""
+    """Ready when the worker is ready. Needs the Secret ``webhooks`` that scan.py creates."""
 
     def __init__(self, name: str, args: WebhooksArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:webhooks:Webhooks", name, None, opts)
@@ -32,9 +32,10 @@ class Webhooks(pulumi.ComponentResource):
 
 
 def _worker_of_stack(args: OnPlatform, credentials: Credentials, opts: pulumi.ResourceOptions | None) -> None:
-    """For a program that declares all queues and users, but no ``Webhooks``: alerts and policies expect the worker.
+    """Declares the webhook worker for a program that has all queues and users but no ``Webhooks``.
 
-    It gets the URN that stacks/__main__.py gives it, so that the program can declare it later.
+    Alerts and policies expect the worker. It gets the same URN as in stacks/__main__.py, so the program can declare it
+    itself later.
     """
     if WORKER in args.platform.users:
         worker = read(WebhooksSettings)
@@ -59,6 +60,6 @@ def worker_args(args: WebhooksArgs) -> AppServiceArgs:
 
 
 def webhooks_env(settings: WebhooksSettings) -> list[EnvVarArgs]:
-    """For those who judge addresses and know the users' secrets."""
+    """Returns the variables for services that validate webhook URLs and derive users' signing secrets."""
     private = plain_env({"WEBHOOK_PRIVATE_CIDRS": settings.private_cidrs})
     return [secret_env("WEBHOOK_SECRET", SECRET, SECRET_KEY), *private]

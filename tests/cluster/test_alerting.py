@@ -46,7 +46,7 @@ def with_receivers(stack: Stack, tmp_path: Path) -> Iterator[None]:
 def test_stopped_workers_are_reported_with_the_runbook_and_so_is_their_return(
     receiver: Receiver, with_receivers: None, lab: Lab, prometheus: Prometheus, reader: Reader
 ) -> None:
-    runbook, summary = f"{RUNBOOKS}#{ALERT.lower()}", f"Nobody consumes {topology.VISION.queue}"
+    runbook, summary = f"{RUNBOOKS}#{ALERT.lower()}", f"{topology.VISION.queue} has no consumers"
 
     def in_slack() -> list[str]:
         return [one["text"] for one in receiver.in_slack(f"Critical: {ALERT}") if summary in one["text"]]

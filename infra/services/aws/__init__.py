@@ -1,1 +1,1 @@
-"""What the stack asks of AWS."""
+"""The stack's AWS resources."""

@@ -1,4 +1,4 @@
-"""PostgreSQL's backups on AWS: a role that its pods get by EKS Pod Identity, and a bucket unless one is named."""
+"""PostgreSQL's backups on AWS: an IAM role through EKS Pod Identity, and a bucket unless one is configured."""
 
 import json
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ from .iam import MANAGED, TAGS, trust_of_pods
 
 BUCKET_PREFIX = "eco2-backups-"
 BOUNDARY = f"{MANAGED}/AmazonS3FullAccess"
-"""A permissions boundary grants nothing. It keeps whoever deploys from giving the role rights outside of S3."""
+"""A permissions boundary grants nothing. It stops the deployer from giving the role permissions beyond S3."""
 UNDELETE_DAYS = 7
 """How long the bucket keeps an object that was deleted or overwritten."""
 

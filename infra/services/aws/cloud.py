@@ -1,4 +1,4 @@
-"""What AWS gives to the stack: nodes, volumes and a registry for a cluster that is there, and stores if asked for."""
+"""Declares the AWS resources for an existing cluster: nodes, volumes, a registry and optional managed stores."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -11,28 +11,28 @@ from ..postgres.postgres_config import DATABASE
 
 @dataclass(frozen=True, kw_only=True)
 class Cloud:
-    """Without AWS everything here is empty, and the stack is what it is anywhere."""
+    """The AWS resources that the rest of the stack uses. Without AWS, all fields keep their defaults."""
 
     nodes: tuple[pulumi.Resource, ...] = ()
-    """What must be there before the brokers."""
+    """Resources that must exist before the brokers."""
     volumes: tuple[pulumi.Resource, ...] = ()
-    """What must be there before anything that claims a volume."""
+    """Resources that must exist before anything that claims a volume."""
     redis_host: pulumi.Input[str] | None = None
-    """Of ElastiCache, which takes TLS alone."""
+    """The hostname of ElastiCache, which accepts only TLS."""
     postgres_host: pulumi.Input[str] | None = None
     postgres_database: pulumi.Input[str] = DATABASE
     outputs: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
     backups: tuple[pulumi.Resource, ...] = ()
-    """What must exist before PostgreSQL's instances start."""
+    """Resources that must exist before PostgreSQL's instances start."""
     backup_url: pulumi.Input[str] = ""
     """Where backups go with ``awsBackups``."""
 
 
 def cloud(config: Settings) -> Cloud:
-    """Makes what the settings ask for. Raises ``SettingsError`` for what cannot be together."""
+    """Declares the AWS resources that the settings enable. Raises ``SettingsError`` for conflicting settings."""
     if not config.aws.cluster_name:
         return Cloud()
-    # Not above: pulumi_aws takes a second to import, for which stacks without AWS need not wait.
+    # Imported here because pulumi_aws takes a second to load, and stacks without AWS do not need it.
     from .ebs import Ebs, EbsArgs
     from .elasticache import ElastiCache, ElastiCacheArgs
     from .nodes import DataNodes, DataNodesArgs

@@ -1,4 +1,4 @@
-"""Volumes on AWS: the EBS driver with a role of its own, and the class that the stack's volumes are of."""
+"""Volumes on AWS: the EBS CSI driver, its IAM role and the stack's StorageClass."""
 
 from dataclasses import dataclass
 
@@ -13,7 +13,7 @@ from .iam import MANAGED, TAGS, service_role, trust_of_pods
 
 NAMESPACE = "kube-system"
 SERVICE_ACCOUNT = "ebs-csi-controller-sa"
-"""The add-on's own names."""
+"""The add-on fixes these names."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,16 +55,16 @@ class Ebs(pulumi.ComponentResource):
             metadata=ObjectMetaArgs(name=args.storage_class, labels=labels(args.storage_class, "storage")),
             provisioner="ebs.csi.aws.com",
             parameters={"type": "gp3", "encrypted": "true", "csi.storage.k8s.io/fstype": "ext4"},
-            # A volume is made in the zone of the node that its pod is given.
+            # Create each volume in the zone of the node where its pod is scheduled.
             volume_binding_mode="WaitForFirstConsumer",
             allow_volume_expansion=True,
-            # What was deleted by mistake can be bound again; what is really over must be deleted by hand.
+            # A volume survives the accidental deletion of its claim. Unwanted volumes must be deleted manually.
             reclaim_policy="Retain",
             opts=pulumi.ResourceOptions(parent=self, depends_on=[driver]),
         )
 
     def _agent(self, name: str, args: EbsArgs) -> list[Addon]:
-        """What hands roles to pods, on each node."""
+        """Installs the Pod Identity agent, which gives pods their IAM credentials."""
         if not args.settings.pod_identity_agent:
             return []
         return [

@@ -1,4 +1,4 @@
-"""Redis as a service of AWS: ElastiCache in two zones, encrypted on disk and on the way."""
+"""Managed Redis: ElastiCache in two zones, encrypted at rest and in transit."""
 
 from dataclasses import dataclass
 from functools import partial
@@ -18,7 +18,7 @@ ENGINE = "redis"
 VERSION = "7.1"
 FAMILY = "redis7"
 PASSWORD_CHECK = partial(check_store_password, "redisPassword", refused="._~+/=")
-"""ElastiCache takes fewer characters than Redis itself does."""
+"""ElastiCache allows fewer special characters in a password than Redis does."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,10 +36,10 @@ class ElastiCacheArgs:
 
 
 class ElastiCache(pulumi.ComponentResource):
-    """Ready when the primary takes connections: by TLS, with the password of the settings."""
+    """Ready when the primary accepts TLS connections with ``redisPassword``."""
 
     host: pulumi.Output[str]
-    """Name of the primary, whichever node that is."""
+    """The primary endpoint, which follows failovers."""
 
     def __init__(self, name: str, args: ElastiCacheArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:elasticache:ElastiCache", name, None, opts)
@@ -74,7 +74,7 @@ class ElastiCache(pulumi.ComponentResource):
             snapshot_retention_limit=7,
             apply_immediately=True,
             tags=TAGS,
-            # AWS is told of a changed strategy with the password, changed or not: never without being asked for it.
+            # A changed strategy also resends the password to AWS, so the strategy changes only on request.
             opts=pulumi.ResourceOptions(
                 parent=self,
                 protect=args.protect,

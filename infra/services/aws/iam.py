@@ -1,4 +1,4 @@
-"""Roles that AWS services take on for this stack."""
+"""IAM roles that AWS services assume for this stack."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -8,7 +8,7 @@ from pulumi_aws import iam
 
 MANAGED = "arn:aws:iam::aws:policy"
 TAGS = {"part-of": "eco2", "managed-by": "pulumi"}
-"""On everything that costs or holds something."""
+"""Tags for every resource that costs money or holds data."""
 
 
 def service_role(
@@ -18,7 +18,7 @@ def service_role(
     policies: Mapping[str, str],
     parent: pulumi.Resource,
 ) -> tuple[iam.Role, list[iam.RolePolicyAttachment]]:
-    """A role, and the managed policies that it has: ARNs by what they are for."""
+    """Creates a role and attaches managed policies. ``policies`` maps each policy's purpose to its ARN."""
     child = pulumi.ResourceOptions(parent=parent)
     role = iam.Role(name, assume_role_policy=trust, tags=TAGS, opts=child)
     attached = [
@@ -29,7 +29,7 @@ def service_role(
 
 
 def trust(service: str, actions: Sequence[str], condition: Mapping[str, Any] | None = None) -> iam.PolicyDocumentArgs:
-    """Only ``service`` may take the role on, and only under ``condition``."""
+    """Returns a trust policy that lets only ``service`` assume the role, and only under ``condition``."""
     # A statement for each action: the SDK fails to serialize a list of them inside of a role.
     statements = [
         iam.PolicyStatementArgs(
@@ -46,7 +46,7 @@ def trust(service: str, actions: Sequence[str], condition: Mapping[str, Any] | N
 
 
 def trust_of_pods(cluster_name: str, namespace: str, service_account: str) -> iam.PolicyDocumentArgs:
-    """Only pods of one service account of one cluster, by EKS pod identity."""
+    """Returns a trust policy for the pods of one service account in one cluster, through EKS Pod Identity."""
     tags = {
         "aws:RequestTag/eks-cluster-name": cluster_name,
         "aws:RequestTag/kubernetes-namespace": namespace,

@@ -1,4 +1,4 @@
-"""The brokers' nodes on AWS: one EKS node group over three zones, labelled and tainted for nobody else."""
+"""The brokers' nodes on AWS: an EKS node group across three or more zones, labelled and tainted for RabbitMQ."""
 
 from dataclasses import dataclass
 
@@ -11,7 +11,7 @@ from ...library.kubernetes.placement import DOMAIN
 from .iam import MANAGED, TAGS, service_role, trust
 
 ROOT_DEVICE = "/dev/xvda"
-"""Of Amazon Linux."""
+"""The root device of Amazon Linux."""
 _SCALE_MINUTES, _NODE_MINUTES = 30, 20
 """Time for an update to add and remove its extra nodes, and for each old node, which EKS drains for up to 15 min."""
 
@@ -24,11 +24,11 @@ class DataNodesArgs:
 
     def __post_init__(self) -> None:
         if not self.domain:
-            raise SettingsError("rabbitmqNodeDomain is empty, so awsClusterName would make nodes for nobody.")
+            raise SettingsError("rabbitmqNodeDomain is empty, but awsClusterName needs it. Set it to data.")
 
     @property
     def size(self) -> int:
-        """A node for each broker, and one in each zone: a broker's volume cannot follow it into another zone."""
+        """At least one node per broker and per zone, because a broker's volume cannot move to another zone."""
         return max(self.brokers, len(self.settings.subnets))
 
 
@@ -50,7 +50,7 @@ class DataNodes(pulumi.ComponentResource):
             scaling_config=eks.NodeGroupScalingConfigArgs(
                 min_size=args.size, desired_size=args.size, max_size=args.size
             ),
-            # With one node away two brokers are left, which are a majority. EKS's default strategy starts the new
+            # With one node down, two brokers still form a majority. EKS's default strategy starts the new
             # nodes first, in the zones of the old ones, and raises max_size by itself while it does so.
             update_config=eks.NodeGroupUpdateConfigArgs(max_unavailable=1),
             labels={DOMAIN: args.domain},
@@ -58,15 +58,15 @@ class DataNodes(pulumi.ComponentResource):
             tags=TAGS,
             opts=pulumi.ResourceOptions(
                 parent=self,
-                # Without its rights a node never joins, and one that loses them cannot be drained.
+                # A node needs its permissions both to join the cluster and to be drained.
                 depends_on=rights,
-                # Whatever protectData says: EKS deletes a group with all its nodes at once, and waits only minutes
-                # for a disruption budget. So not even a new group that is created first makes replacing safe.
+                # Protected regardless of protectData: EKS deletes all nodes of a group at once, and waits only minutes
+                # for a disruption budget. A replacement is unsafe even if the new group is created first.
                 protect=True,
-                # For a state in which the group is not protected yet: the provider would delete it first. This way
-                # EKS refuses a second group of the same name, and the first one stays.
+                # In an older state without protection, the provider would delete the group first. With this option,
+                # EKS rejects the second group's duplicate name, and the first group survives.
                 delete_before_replace=False,
-                # Another domain changes label and taint in place, where another name would be another group.
+                # A new domain updates the label and taint in place. A new name would replace the group.
                 ignore_changes=["node_group_name"],
                 # The provider's 60 minutes can end before EKS has drained every node.
                 custom_timeouts=pulumi.CustomTimeouts(update=f"{_SCALE_MINUTES + _NODE_MINUTES * args.size}m"),
@@ -76,7 +76,7 @@ class DataNodes(pulumi.ComponentResource):
 
 
 def node_policies(args: DataNodesArgs) -> dict[str, str]:
-    """What a node cannot do without: join, pull images, and give pods addresses unless the CNI has its own role."""
+    """Returns the policies to join the cluster, pull images and, unless the CNI has a role, assign pod addresses."""
     policies = {
         "join": f"{MANAGED}/AmazonEKSWorkerNodePolicy",
         "pull": f"{MANAGED}/AmazonEC2ContainerRegistryPullOnly",
@@ -85,7 +85,7 @@ def node_policies(args: DataNodesArgs) -> dict[str, str]:
 
 
 def launch_template(name: str, args: DataNodesArgs, parent: pulumi.Resource) -> ec2.LaunchTemplate:
-    """The instance type stands here and not in the node group, where a change of it would replace the group."""
+    """Creates the launch template. It holds the instance type, because changing it on the group replaces the group."""
     settings = args.settings
     return ec2.LaunchTemplate(
         name,
@@ -105,7 +105,7 @@ def launch_template(name: str, args: DataNodesArgs, parent: pulumi.Resource) -> 
         metadata_options=ec2.LaunchTemplateMetadataOptionsArgs(
             http_endpoint="enabled",
             http_tokens="required",
-            # One hop ends at the node: no pod with a network of its own can take the node's role.
+            # With one hop, only host-network pods can obtain the node's credentials.
             http_put_response_hop_limit=1,
         ),
         network_interfaces=[
@@ -113,7 +113,7 @@ def launch_template(name: str, args: DataNodesArgs, parent: pulumi.Resource) -> 
                 device_index=0,
                 associate_public_ip_address="false",
                 delete_on_termination="true",
-                # Named here, because EKS adds it only to templates without an interface of their own.
+                # EKS adds this group automatically only to templates that define no network interface.
                 security_groups=[settings.cluster_security_group],
             )
         ],

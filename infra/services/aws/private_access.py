@@ -1,4 +1,4 @@
-"""Who may connect to a store of AWS: the cluster's nodes and pods, and nobody else."""
+"""Restricts access to ElastiCache and RDS to the cluster's nodes and pods."""
 
 import pulumi
 from pulumi_aws.ec2 import SecurityGroup, SecurityGroupIngressArgs
@@ -8,7 +8,7 @@ from .iam import TAGS
 
 
 def private_access(name: str, port: int, settings: Aws, opts: pulumi.ResourceOptions) -> SecurityGroup:
-    """A group that lets the cluster in at one port, and lets the store itself connect to nothing."""
+    """Creates a security group that admits the cluster on one port and allows no outbound connections."""
     return SecurityGroup(
         name,
         description=f"{name}: from the nodes and pods of {settings.cluster_name}",

@@ -1,4 +1,4 @@
-"""PostgreSQL as a service of AWS: RDS in two zones, encrypted, with backups, and not to be deleted by mistake."""
+"""Managed PostgreSQL: RDS in two zones, with encryption, backups and deletion protection."""
 
 import math
 from dataclasses import dataclass
@@ -19,9 +19,9 @@ from .private_access import private_access
 VERSION = "17"
 FAMILY = "postgres17"
 DATABASE = "eco2"
-"""``character``, as it is called elsewhere, is a word of SQL, and RDS takes none that its engine has reserved."""
+"""Elsewhere the database is named ``character``, but RDS rejects reserved SQL words."""
 PASSWORD_CHECK = partial(check_store_password, "postgresPassword", refused="/")
-"""RDS takes no slash, which PostgreSQL itself does."""
+"""Unlike PostgreSQL, RDS does not allow a slash in a password."""
 LEAST_GIB = 20
 GIB = 2**30
 BACKUP_DAYS = 14
@@ -36,7 +36,7 @@ class RdsArgs:
     def __post_init__(self) -> None:
         if self.postgres.host:
             raise SettingsError(
-                f"rdsInstanceClass and postgresHost ({self.postgres.host}) are both set: which one has the rewards?"
+                f"rdsInstanceClass and postgresHost ({self.postgres.host}) are both set. Unset one of them."
             )
 
     @property
@@ -46,7 +46,7 @@ class RdsArgs:
 
 class Rds(pulumi.ComponentResource):
     host: pulumi.Output[str]
-    """Name of the instance that is in use, whichever zone that is in."""
+    """The instance's endpoint, which follows failovers."""
     database: pulumi.Output[str]
 
     def __init__(self, name: str, args: RdsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
@@ -57,8 +57,8 @@ class Rds(pulumi.ComponentResource):
         parameters = ParameterGroup(
             name,
             family=FAMILY,
-            # A client that does not ask for TLS is refused. That is the family's default, which RDS reports as
-            # pending-reboot however it was sent: any other method would be a difference after each refresh.
+            # Require TLS. This is the family's default, which RDS always reports as pending-reboot. Any other apply
+            # method would show up as a difference after each refresh.
             parameters=[ParameterGroupParameterArgs(name="rds.force_ssl", value="1", apply_method="pending-reboot")],
             tags=TAGS,
             opts=child,
@@ -86,14 +86,14 @@ class Rds(pulumi.ComponentResource):
             copy_tags_to_snapshot=True,
             deletion_protection=args.protect,
             skip_final_snapshot=False,
-            # A snapshot outlives the stack, and RDS refuses a name that is taken. The subnet group comes and goes
-            # with the instance, and Pulumi ends its name at random.
+            # A snapshot outlives the stack, and RDS rejects duplicate names. The subnet group has the same lifetime as
+            # the instance, and Pulumi gives its name a random suffix.
             final_snapshot_identifier=pulumi.Output.concat("eco2-", subnets.id, "-final"),
             enabled_cloudwatch_logs_exports=["postgresql"],
             auto_minor_version_upgrade=True,
             apply_immediately=True,
             tags=TAGS,
-            # Another name would be another instance: one that has a database keeps it, whatever that is called.
+            # Changing db_name would replace the instance, so an existing instance keeps its database name.
             opts=pulumi.ResourceOptions(parent=self, protect=args.protect, ignore_changes=["db_name"]),
         )
         self.host, self.database = server.address, server.db_name

@@ -1,4 +1,4 @@
-"""The registry of the app's image on AWS."""
+"""The ECR repository for the application's image."""
 
 from dataclasses import dataclass
 
@@ -18,7 +18,7 @@ OLD = ecr.LifecyclePolicySelectionArgs(
     count_type=ecr.LifecyclePolicyCountType.IMAGE_COUNT_MORE_THAN,
     count_number=200,
 )
-"""200 are far more releases than anybody rolls back over: an image that a pod may still be given must not go."""
+"""Keeps far more releases than any rollback needs, so that no image expires while a pod may still pull it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,14 +29,14 @@ class RegistryArgs:
 
 class Registry(pulumi.ComponentResource):
     url: pulumi.Output[str]
-    """What an image's name begins with."""
+    """The repository's URL, which is the image name without a tag."""
 
     def __init__(self, name: str, args: RegistryArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:registry:Registry", name, None, opts)
         repository = ecr.Repository(
             name,
             name=args.repository,
-            # What a tag means never changes, so a node that pulled it before runs the same.
+            # With immutable tags, a node's cached image always matches the registry's.
             image_tag_mutability="IMMUTABLE",
             image_scanning_configuration=ecr.RepositoryImageScanningConfigurationArgs(scan_on_push=True),
             encryption_configurations=[ecr.RepositoryEncryptionConfigurationArgs(encryption_type="KMS")],

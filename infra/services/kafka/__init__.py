@@ -1,1 +1,1 @@
-"""Events by Kafka."""
+"""Kafka as the event bus."""

@@ -1,4 +1,4 @@
-"""Who uses Kafka, what each may do there, and how it gets in."""
+"""Kafka's clients, with their permissions and connection settings."""
 
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
@@ -13,7 +13,7 @@ OUTBOX = "outbox"
 WORKER = "events-worker"
 
 CONNECT_GROUP = "eco2-connect"
-"""Of its processes, and the beginning of its topics' names. Another Kafka Connect may use the same brokers."""
+"""Kafka Connect's group ID and topic prefix. It is specific to Eco², so another Connect can share the brokers."""
 _HEARTBEATS = "__debezium-heartbeat.eco2"
 _TOPICS = tuple(topic.name for topic in topology.TOPICS)
 
@@ -30,7 +30,7 @@ ACCOUNTS = {
         *(Access(group=group, operations=("Read",)) for group in topology.EVENT_GROUPS),
     ),
 }
-"""What each client needs, and no more."""
+"""The minimum permissions of each client."""
 
 
 def servers(settings: Kafka) -> str:
@@ -42,7 +42,7 @@ def has_tls(settings: Kafka) -> bool:
 
 
 def identity_env(settings: Kafka, client: str) -> list[EnvVarArgs]:
-    """The certificates by which the client and the brokers know each other."""
+    """Returns the variables with the client's certificates for mutual TLS."""
     if not has_tls(settings):
         return []
     authority, own = (AUTHORITY, client) if settings.is_own else (settings.secret, settings.secret)

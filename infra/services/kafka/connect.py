@@ -28,10 +28,10 @@ REST = Port(name="http", number=8083)
 
 SECRET, SECRET_KEY = "debezium", "password"
 PASSWORD = "DEBEZIUM_PASSWORD"
-"""Debezium's settings name the variable in place of the password."""
+"""The connector's configuration refers to this variable instead of containing the password."""
 
 WRITABLE = {"tmp": "/tmp", "config": "/kafka/config", "data": "/kafka/data", "logs": "/kafka/logs"}
-"""Where the image writes to."""
+"""The directories that the image writes to."""
 AS_TEXT = "org.apache.kafka.connect.storage.StringConverter"
 
 
@@ -42,7 +42,7 @@ class ConnectArgs(OnPlatform):
 
 
 class Connect(pulumi.ComponentResource):
-    """Ready when it takes Debezium's settings. Needs the namespace's Secret of Debezium (events.py)."""
+    """Ready when it accepts connector configurations. Needs the Debezium Secret that events.py creates."""
 
     url: str
 
@@ -63,7 +63,7 @@ class Connect(pulumi.ComponentResource):
 
 
 def debezium_password(of_postgres: pulumi.Output[str]) -> pulumi.Output[str]:
-    """Of its role in PostgreSQL. The stack alone needs it, and it does not tell the password that it is made of."""
+    """Derives Debezium's database password from PostgreSQL's. The derived password does not reveal the original."""
     return of_postgres.apply(lambda key: hmac.new(key.encode(), SECRET.encode(), hashlib.sha256).hexdigest())
 
 
@@ -106,19 +106,19 @@ def container(args: ConnectArgs) -> core.ContainerArgs:
 
 
 def _takeover_env() -> list[core.EnvVarArgs]:
-    """For two pods, of which one runs Debezium. They pass requests on to each other, by the address that each names."""
+    """Returns the variables for an active and a standby pod, which forward requests to each other by pod address."""
     address = core.EnvVarSourceArgs(field_ref=core.ObjectFieldSelectorArgs(field_path="status.podIP"))
     return [
-        # Debezium's image makes the second of the first.
+        # Debezium's image derives the second variable from the first.
         core.EnvVarArgs(name="ADVERTISED_HOST_NAME", value_from=address),
         core.EnvVarArgs(name="CONNECT_REST_ADVERTISED_HOST_NAME", value_from=address),
-        # By default the other one waits for five minutes for a pod that is gone.
+        # By default, the standby waits five minutes before it takes over.
         *plain_env({"CONNECT_SCHEDULED_REBALANCE_MAX_DELAY_MS": "0"}),
     ]
 
 
 def environment(kafka: Kafka) -> dict[str, str]:
-    """The image makes settings of Kafka Connect of it."""
+    """Returns the variables that the image turns into Kafka Connect's configuration."""
     copies = str(kafka.copies)
     return {
         "BOOTSTRAP_SERVERS": servers(kafka),
@@ -143,7 +143,7 @@ def environment(kafka: Kafka) -> dict[str, str]:
 
 
 def tls() -> dict[str, str]:
-    """For its own topics, for events, and for making topics it has a client each, which are told by themselves."""
+    """Returns TLS settings for each of Connect's three clients: internal topics, producer and admin."""
     settings = {
         "SECURITY_PROTOCOL": "SSL",
         "SSL_TRUSTSTORE_TYPE": "PEM",

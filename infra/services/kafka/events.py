@@ -1,4 +1,4 @@
-"""Events by Kafka: the brokers, unless there are some, Debezium with what watches over it, and the consumers."""
+"""Declares the Kafka event bus: brokers (unless they exist), Debezium, its supervisor and the consumers."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -51,7 +51,7 @@ class Kafka(pulumi.ComponentResource):
                 settings=args.kafka,
                 storage=args.storage,
                 accounts=ACCOUNTS,
-                # Policies add up: further rows of the table of flows let their clients in by the stack's own policy.
+                # NetworkPolicies are additive, so the stack's policy admits any other clients that flows.py lists.
                 clients=[peer for client in flows.EVENTS for peer in network.peers(client)],
             )
             needed.append(Strimzi("strimzi", own, pulumi.ResourceOptions(parent=self)))
@@ -82,7 +82,7 @@ def worker_args(args: KafkaArgs) -> AppServiceArgs:
 def client_args(
     args: KafkaArgs, name: str, module: str, env: Sequence[EnvVarArgs], replicas: int = 1
 ) -> AppServiceArgs:
-    """A client of Kafka and PostgreSQL, which has no user of RabbitMQ."""
+    """Returns the arguments of a service that uses Kafka and PostgreSQL, but not RabbitMQ."""
     platform = args.platform
     return AppServiceArgs(
         namespace=args.namespace,

@@ -1,4 +1,4 @@
-"""Kafka as objects for Strimzi's operator, which the cluster has: brokers, topics, and an account for each client."""
+"""Custom resources for the cluster's Strimzi operator: Kafka brokers, topics and a user for each client."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -22,31 +22,31 @@ from ...library.rabbitmq.objects import TIMEOUTS, wait_for
 API_VERSION = "kafka.strimzi.io/v1"
 CLUSTER_LABEL = "strimzi.io/cluster"
 NAME_LABEL = "strimzi.io/name"
-"""Of the pods, and of the selector of the Service that clients call."""
+"""The label on Strimzi's pods, by which the bootstrap Service selects them."""
 
 CLUSTER = "events"
 BOOTSTRAP = f"{CLUSTER}-kafka-bootstrap"
 """The Service that clients call."""
 BROKERS = f"{CLUSTER}-kafka"
 ENTITY_OPERATOR = f"{CLUSTER}-entity-operator"
-"""What NAME_LABEL says. The second makes topics and accounts."""
+"""Values of NAME_LABEL. The entity operator creates topics and users."""
 AUTHORITY = f"{CLUSTER}-cluster-ca-cert"
-"""The Secret with the certificate that clients know the brokers by."""
+"""The Secret with the CA certificate that clients use to verify the brokers."""
 
 PORT = 9093
 CONTROLLER_PORT, REPLICATION_PORT, AGENT_PORT = 9090, 9091, 8443
-"""Between brokers, and for the operators."""
+"""Ports for traffic between brokers and from the operators."""
 
 OPERATOR_RESOURCES = Resources(cpu_request="20m", cpu_limit="500m", memory_request="256Mi", memory_limit="384Mi")
-"""Of what makes topics, and of what makes accounts."""
+"""The resources of each of the topic operator and the user operator."""
 
 CERTIFICATE_DAYS, RENEWAL_DAYS = 3650, 365
-"""Clients read theirs when they start. Within a year before the old one ends, each has been replaced by an update."""
+"""Clients load certificates only at startup. This assumes that an update restarts them within the renewal year."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Access:
-    """What an account may do, and where."""
+    """An ACL rule: the operations that a user may perform on a topic or consumer group."""
 
     operations: Sequence[str]
     topic: str = ""
@@ -65,19 +65,19 @@ class StrimziArgs:
     settings: KafkaSettings
     storage: Storage
     accounts: Mapping[str, Sequence[Access]]
-    """By name, which is that of their Secrets as well."""
+    """The ACL rules by user name. Each user's Secret has the same name."""
     clients: Sequence[NetworkPolicyPeerArgs] = ()
-    """Whom the operator's own NetworkPolicy lets in. Without any, it opens the listener to the whole cluster."""
+    """The peers that Strimzi's NetworkPolicy admits. If empty, it opens the listener to the whole cluster."""
 
 
 class Strimzi(pulumi.ComponentResource):
-    """Ready when the brokers, the topics and the accounts are."""
+    """Ready when the brokers, the topics and the users are ready."""
 
     def __init__(self, name: str, args: StrimziArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:strimzi:Strimzi", name, None, opts)
         self._namespace = args.namespace
         self._protect = args.storage.protect_data
-        # A pool says nothing of itself: the cluster does.
+        # A node pool has no Ready condition. The Kafka resource reports it instead.
         pool = self._object("KafkaNodePool", "broker", pool_spec(args), after=[], holds_data=True, conditions=())
         spec = cluster_spec(args.settings, args.clients)
         cluster = self._object("Kafka", CLUSTER, spec, after=[pool], holds_data=True)
@@ -136,7 +136,7 @@ def pool_spec(args: StrimziArgs) -> dict[str, Any]:
 
 
 HARDENED = {"securityContext": container_context(read_only_root=False)}
-"""As Pod Security ``restricted`` asks, whatever the operator is told to do by itself."""
+"""Meets the ``restricted`` Pod Security Standard regardless of the operator's configuration."""
 
 
 def cluster_spec(settings: KafkaSettings, clients: Sequence[NetworkPolicyPeerArgs] = ()) -> dict[str, Any]:
@@ -146,7 +146,7 @@ def cluster_spec(settings: KafkaSettings, clients: Sequence[NetworkPolicyPeerArg
     listener = {"name": "tls", "port": PORT, "type": "internal", "tls": True, "authentication": {"type": "tls"}}
     return {
         "kafka": {
-            # Without these, an update of the operator would move the brokers and their metadata to its newest.
+            # Without these, upgrading the operator would also upgrade the brokers and their metadata format.
             "version": settings.version,
             "metadataVersion": settings.metadata_version or settings.version.rpartition(".")[0],
             "listeners": [{**listener, **({"networkPolicyPeers": list(clients)} if clients else {})}],

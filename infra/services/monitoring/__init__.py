@@ -1,1 +1,1 @@
-"""How Eco² is watched: its targets, alerts and dashboards, as rows for library/monitoring."""
+"""Eco²'s scrape targets, alerts and dashboards, defined with library/monitoring."""

@@ -1,4 +1,4 @@
-"""Eco²'s Alertmanager, and the pods by which alerting outlasts a node."""
+"""Eco²'s Alertmanager, and the replicas that keep alerting available when a node fails."""
 
 from collections.abc import Iterator
 
@@ -14,13 +14,13 @@ from ..namespaces import MONITORING
 
 
 def replicas(config: Settings) -> int:
-    """Of Prometheus, and of Alertmanager."""
+    """Returns the number of pods for each of Prometheus and Alertmanager."""
     return 2 if config.availability.high else 1
 
 
 def flows(config: Settings) -> Iterator[Flow]:
     if config.monitoring.operator and replicas(config) > 1:
-        # Each measures the other.
+        # The Prometheus pods scrape each other.
         prometheus = pods_of(MONITORING, PROMETHEUS, PROMETHEUS)
         yield Flow(prometheus, prometheus, (PORT,))
     if receivers := config.alerting.receivers:
@@ -28,7 +28,7 @@ def flows(config: Settings) -> Iterator[Flow]:
 
 
 def declare_alertmanager(config: Settings, opts: pulumi.ResourceOptions) -> None:
-    """Declares nothing without a receiver."""
+    """Declares Alertmanager if a receiver is set."""
     if receivers := config.alerting.receivers:
         args = _alertmanager.AlertmanagerArgs(
             namespace=MONITORING,

@@ -1,4 +1,4 @@
-"""What is watched of Eco²'s stores when they have replicas."""
+"""Scrape targets and alerts for replicated Redis and PostgreSQL."""
 
 from collections.abc import Iterator, Sequence
 
@@ -17,7 +17,7 @@ INSTANCE_COUNT = 3
 
 
 def targets(config: Settings) -> Iterator[Target]:
-    """Redis' servers have the row of a single one."""
+    """Yields the additional targets. Replicated Redis servers use the same target as a single server."""
     if config._has_sentinels:
         yield SENTINELS
     if config._has_replicated_postgres:

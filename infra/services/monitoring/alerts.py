@@ -1,4 +1,4 @@
-"""The alerts: one row each. docs/runbooks.md says of each what to do."""
+"""Eco²'s alert rules. Each alert has a section in docs/runbooks.md."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -18,15 +18,15 @@ from .queries import PUBLIC, messages_in
 from .targets import BROKER
 
 FAILED = f'rate(scan_tasks_ended_total{{end="failed",task!="{topology.WEBHOOK_TASK.name}"}}[5m])'
-"""Without webhooks, which fail when somebody else's server does."""
+"""The rate of failed tasks. Webhooks are excluded, because their failures depend on third-party servers."""
 BURIED = "rate(scan_messages_buried_total[5m])"
-"""Messages that no task could be made of: rejected as well, but by no task."""
+"""The rate of malformed messages, which are rejected before any task runs."""
 
 LOG_BYTES = 500 * 1024 * 1024
-"""Half of what PostgreSQL keeps for Debezium (infra/services/postgres/postgres_config.py)."""
+"""Half of the write-ahead log that PostgreSQL retains for Debezium (infra/services/postgres/postgres_config.py)."""
 ARCHIVE_WINDOW = "1h"
 GATEWAY_ERRORS = 0.05
-"""The share of requests that fail above which it is told."""
+"""``GatewayErrors`` fires when more than this share of requests fails."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,11 +36,11 @@ class AlertRulesArgs:
     brokers: int
     release: str = RELEASE
     further: Mapping[str, Sequence[Rule]] = field(default_factory=dict)
-    """Groups of rules for what only some stacks have, by their names."""
+    """Additional rule groups for optional components, keyed by group name."""
 
 
 class AlertRules(pulumi.ComponentResource):
-    """The PrometheusRule. A Prometheus takes it up by its label."""
+    """Declares the PrometheusRule, with the label by which Prometheus selects it."""
 
     def __init__(self, name: str, args: AlertRulesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:AlertRules", name, None, opts)
@@ -51,7 +51,7 @@ class AlertRules(pulumi.ComponentResource):
 
 
 def rules_spec(settings: Alerts, brokers: int) -> dict[str, Any]:
-    """Also what ``promtool`` reads."""
+    """Returns the PrometheusRule's spec, which is also a valid rule file for ``promtool``."""
     groups: dict[str, Sequence[Rule]] = {
         "eco2-records": queries.records(),
         "eco2-burn-rate": burn_rate.records(),
@@ -71,41 +71,41 @@ def load(settings: Alerts) -> Iterator[Alert]:
         expr=f"{messages_in(queries.WORK_QUEUES)} > {settings.queue_messages}",
         lasting="5m",
         summary="{{ $labels.queue }} has {{ $value }} messages",
-        description="More arrive than the workers get done, so that each scan waits longer than the one before it.",
+        description="Messages arrive faster than the workers finish them, so waiting times are growing.",
     )
     yield warning(
         name="TooManyUnacked",
         expr=f"sum({of_queues(queries.UNACKED, queries.WORK_QUEUES)}) > {settings.unacked_messages}",
         lasting="10m",
-        summary="{{ $value }} messages are with consumers and not done",
-        description="Consumers hold more messages than they have slots, and have not got on for ten minutes.",
+        summary="{{ $value }} messages are unacknowledged",
+        description="For ten minutes, consumers have held more messages than expected. They may be stuck.",
     )
     yield critical(
         name="QueueWithoutConsumers",
         expr=f"{of_queues(queries.CONSUMERS, queries.CONSUMED_QUEUES)} == 0",
         lasting="1m",
-        summary="Nobody consumes {{ $labels.queue }}",
-        description="Its messages wait. Nothing is lost before they expire, but nothing gets done either.",
+        summary="{{ $labels.queue }} has no consumers",
+        description="Its messages are not being processed. They stay in the queue until they expire.",
     )
     yield warning(
         name="WorkersFull",
         expr=f"sum(scan_tasks_in_flight) > {settings.active_tasks}",
         lasting="10m",
-        summary="{{ $value }} tasks run at the same time",
-        description="Nearly each slot of the workers has been taken for ten minutes, new scans wait for one.",
+        summary="{{ $value }} tasks are running",
+        description="Nearly all worker threads have been busy for ten minutes. New scans may have to wait.",
     )
     yield critical(
         name="ModelMisconfigured",
         expr="max by (cause) (scan_model_misconfigured) > 0",
-        summary="The model refuses calls: {{ $labels.cause }}",
-        description="No scan gets an answer until somebody repairs it. Scans wait for up to an hour and then fail.",
+        summary="The model rejects calls: {{ $labels.cause }}",
+        description="Affected scans wait until the model's configuration is fixed, and fail after an hour.",
     )
     yield critical(
         name="TasksFail",
         expr=f"60 * ((sum({FAILED}) or vector(0)) + (sum({BURIED}) or vector(0))) > {settings.failures_per_minute}",
         lasting="1m",
-        summary="{{ $value | humanize }} tasks fail a minute",
-        description="They have used up their retries or cannot be read, and are among the dead letters.",
+        summary="{{ $value | humanize }} tasks fail per minute",
+        description="The tasks ran out of retries or their messages are malformed. They are now dead letters.",
     )
 
 
@@ -115,41 +115,41 @@ def messages(settings: Alerts) -> Iterator[Alert]:
         expr=f"{messages_in(queries.DEAD_LETTERS_FOR_PEOPLE)} > 0",
         lasting="1m",
         summary="{{ $labels.queue }} has {{ $value }} messages",
-        description="Their scans have failed. Nobody but people tries these messages again.",
+        description="These scans have failed. They are not retried automatically.",
     )
     yield warning(
         name="WebhooksUndelivered",
         expr=f"{messages_in([queries.UNDELIVERED_WEBHOOKS])} > 0",
         lasting="1m",
         summary="{{ $value }} webhooks could not be delivered",
-        description="Their receivers have been away for a day, or refuse them. Nobody but people tries them again.",
+        description="The receivers were unavailable for a day or rejected them. Automatic retries have ended.",
     )
     yield warning(
         name="DeadLettersStay",
         expr=f"{messages_in(queries.REPLAYED_DEAD_LETTERS)} > 0",
         lasting=f"{settings.replay_seconds}s",
         summary="{{ $labels.queue }} has {{ $value }} messages",
-        description="The automatic replays have not emptied it: what they need is down, or does not want them.",
+        description="Automatic replays have not emptied the queue. A dependency is down or rejects the messages.",
     )
     yield warning(
         name="ArchiveGrew",
         expr=f"{messages_in(queries.ARCHIVES)} > min_over_time({messages_in(queries.ARCHIVES)}[{ARCHIVE_WINDOW}])",
         summary="{{ $labels.queue }} has grown to {{ $value }} messages",
-        description="Somebody's reward or scan was given up within the last hour. It is deleted in 30 days.",
+        description="A failed reward or scan was archived in the last hour. It will be deleted in 30 days.",
     )
     yield critical(
         name="UnroutedMessages",
         expr=f"{messages_in([topology.UNROUTED_QUEUE])} > 0",
         lasting="1m",
-        summary="{{ $value }} messages found no queue",
-        description="A binding is missing, or a program publishes with a key that no binding has.",
+        summary="{{ $value }} messages matched no queue",
+        description="A binding is missing, or a publisher uses an unknown routing key.",
     )
     yield critical(
         name="OutboxWaits",
         expr=f"max(scan_outbox_oldest_seconds) > {settings.outbox_seconds}",
         lasting="30s",
         summary="An accepted scan has been waiting for the broker for {{ $value | humanizeDuration }}",
-        description="The API accepts scans and cannot pass them on. When the outbox is full it answers 429.",
+        description="The API accepts scans but cannot publish them. It answers 429 once the outbox is full.",
     )
     reward = [topology.REWARD_TASK.queue]
     yield warning(
@@ -157,41 +157,41 @@ def messages(settings: Alerts) -> Iterator[Alert]:
         expr=f"sum({of_queues(queries.READY, reward)}) + sum({messages_in(queries.WAITING_REWARDS)}) > 0",
         lasting=f"{settings.reward_pending_seconds}s",
         summary="{{ $value }} rewards are waiting",
-        description="Answers are shown, their rewards are not: Character or its database does not answer.",
+        description="Users get answers without rewards, because Character or its database is unavailable.",
     )
 
 
 def events(settings: Alerts) -> Iterator[Alert]:
-    """For those that go by Kafka. Where none do, nobody tells these series."""
+    """Yields the Kafka alerts. They never fire without Kafka, because their metrics do not exist then."""
     waiting = "sum by (queue) (kafka_consumer_lag)"
     saved = "sum by (queue) (rate(batch_saved_total[5m]))"
     yield warning(
         name="EventsWait",
         expr=f"{waiting} > {settings.queue_messages} or ({waiting} > 0 unless {saved} > 0)",
         lasting="5m",
-        summary="{{ $value }} events wait for {{ $labels.queue }}",
-        description="events-worker does not get on, or not as fast as events come. Kafka keeps them for 7 days.",
+        summary="{{ $value }} events are waiting for {{ $labels.queue }}",
+        description="events-worker is stuck or cannot keep up with the events. Kafka keeps them for 7 days.",
     )
     yield warning(
         name="DebeziumStopped",
         expr="max(outbox_connector_running) == 0",
         lasting="5m",
-        summary="Debezium does not read the outbox",
-        description="Rewards, and what users see of themselves, wait. PostgreSQL keeps its log for Debezium.",
+        summary="Debezium is not reading the outbox",
+        description="Rewards and users' histories are delayed. PostgreSQL retains its write-ahead log meanwhile.",
     )
     yield critical(
         name="OutboxLogFull",
         expr=f"max(outbox_lag_bytes) > {LOG_BYTES}",
         lasting="1m",
-        summary="PostgreSQL keeps {{ $value | humanize1024 }}B of its log for Debezium",
-        description="It keeps 1 GB, and then deletes events that Kafka has not got. The event store has them still.",
+        summary="PostgreSQL retains {{ $value | humanize1024 }}B of write-ahead log for Debezium",
+        description="At 1 GB, PostgreSQL deletes the unread log. Its events are then resent from the event store.",
     )
     yield critical(
         name="EventsMissing",
         expr="min(outbox_replay_pending) == 1",
         lasting="10m",
         summary="Events have not reached Kafka",
-        description="Debezium's replication slot is gone, and its events were not sent again from the event store.",
+        description="Debezium lost its replication slot, and the missed events have not been resent yet.",
     )
 
 
@@ -202,18 +202,18 @@ def brokers_alerts(brokers: int) -> Iterator[Alert]:
         name="QueueWithoutLeader",
         expr=f"(count({messages_in(queries.ALL_QUEUES)}) or vector(0)) < {queues}",
         lasting="2m",
-        summary="Only {{ $value }} queues are told of",
-        description=f"A queue's leader tells of it. There are {queues}: the others have none, or are gone.",
+        summary="Only {{ $value }} queues report metrics",
+        description=f"There should be {queues} queues. The others have no leader or were deleted.",
     )
     yield from _alarms("", "Scans wait in the outbox.")
 
 
 MINUTES = "2m"
-"""What the gateway's alerts look back on. They last longer, so that one failure does not fire them."""
+"""The rate window of the gateway's alerts. Their ``for`` duration is longer, so a single failure fires none."""
 
 
 def answered(status_class: str = "") -> str:
-    """Requests a second that the gateway has answered, with 5xx for the class 5."""
+    """Returns a query for the gateway's responses per second. A ``status_class`` of "5" selects 5xx responses."""
     of_class = f',envoy_response_code_class="{status_class}"' if status_class else ""
     return f"sum(rate(envoy_http_downstream_rq_xx{{{PUBLIC}{of_class}}}[{MINUTES}]))"
 
@@ -228,21 +228,21 @@ GATEWAY = (
         expr=f"{answered('5')} / {answered()} > {GATEWAY_ERRORS}",
         lasting="3m",
         summary="{{ $value | humanizePercentage }} of all requests fail",
-        description="Clients are told to come back later. The API does not answer the gateway, or answers with errors.",
+        description="Clients get 5xx responses. The API is unreachable from the gateway or returns errors.",
     ),
     critical(
         name="AuthzUnreachable",
         expr=keeps_growing("envoy_http_ext_authz_error"),
         lasting="3m",
-        summary="authz does not answer the gateway",
-        description="Nobody can send a photo: the gateway refuses whoever it cannot ask about.",
+        summary="The gateway cannot reach authz",
+        description="The gateway rejects every request that needs a token, so users cannot submit photos.",
     ),
     critical(
         name="IssuerKeysUnreachable",
         expr=keeps_growing("envoy_http_jwt_authn_jwks_fetch_failed"),
         lasting="3m",
-        summary="The gateway cannot fetch the keys of the tokens' issuer",
-        description="Tokens with a new key are refused, and a gateway pod that starts refuses all of them.",
+        summary="The gateway cannot fetch the token issuer's keys",
+        description="Tokens signed with a new key are rejected. A new gateway pod would reject all tokens.",
     ),
 )
 
@@ -250,8 +250,8 @@ TARGET_DOWN = warning(
     name="TargetDown",
     expr="up == 0",
     lasting="5m",
-    summary="{{ $labels.job }} of {{ $labels.namespace }} does not tell how it is",
-    description="Its pod {{ $labels.pod }} is down, or a NetworkPolicy keeps Prometheus from it.",
+    summary="Prometheus cannot scrape {{ $labels.job }} in {{ $labels.namespace }}",
+    description="The pod {{ $labels.pod }} is down, or a NetworkPolicy blocks Prometheus.",
 )
 
 CERTIFICATE_ENDS = _certificate_ends(namespaces.RABBITMQ, namespaces.OPERATORS)

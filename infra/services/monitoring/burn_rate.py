@@ -1,7 +1,7 @@
-"""The promise that 99.9 % of POST /classify/async are answered without an error of ours, and alerts on breaking it.
+"""Alerts for the objective that 99.9% of POST /classify/async requests are answered without a server error.
 
-Multi-window, multi-burn-rate: how fast the 30 days' budget of errors goes, over a long window so that a moment's errors
-are no alarm, and over a short one so that the alarm ends with the errors
+These are multi-window, multi-burn-rate alerts on the 30-day error budget. The long window ignores brief spikes, and
+the short window resolves the alert soon after the errors stop
 (https://sre.google/workbook/alerting-on-slos/, table 5-8).
 """
 
@@ -17,7 +17,7 @@ REQUESTS = f"http_requests_total{{{POST}}}"
 
 @dataclass(frozen=True, kw_only=True)
 class Burn:
-    """So many times the rate that would just use the budget up in 30 days, in both windows."""
+    """Holds when both windows exceed ``times`` the error rate that would use up the budget in exactly 30 days."""
 
     times: float
     long: str
@@ -30,19 +30,19 @@ class Burn:
 
 
 FAST = (Burn(times=14.4, long="1h", short="5m"), Burn(times=6, long="6h", short="30m"))
-"""2 % of the budget in an hour, 5 % in six."""
+"""Fires when 2% of the budget is spent in an hour, or 5% in six hours."""
 SLOW = (Burn(times=3, long="1d", short="2h"), Burn(times=1, long="3d", short="6h"))
-"""10 % of the budget in a day, or in three."""
+"""Fires when 10% of the budget is spent in one day or in three days."""
 WINDOWS = ("5m", "30m", "1h", "2h", "6h", "1d", "3d")
 
 
 def ratio(window: str) -> str:
-    """The name of the series: share of POSTs that were answered with an error of ours."""
+    """Returns the name of the recorded series for the share of POSTs that got a server error."""
     return f"eco2:post_errors:ratio_rate{window}"
 
 
 def records() -> list[Rule]:
-    # Without any error yet there is no series of errors: then the share is 0, as long as there are requests.
+    # The error series does not exist before the first error. The ratio is then 0, provided that there are requests.
     return [
         Rule(
             name=ratio(window),
@@ -57,13 +57,13 @@ def alerts() -> list[Alert]:
         critical(
             name="PostErrorsFast",
             expr=" or ".join(burn.expr for burn in FAST),
-            summary="{{ $value | humanizePercentage }} of the POSTs fail",
-            description="At this rate the month's budget of errors is gone within days.",
+            summary="{{ $value | humanizePercentage }} of scan submissions fail",
+            description="At this rate, the 30-day error budget will be used up within days.",
         ),
         warning(
             name="PostErrorsSlow",
             expr=" or ".join(burn.expr for burn in SLOW),
-            summary="{{ $value | humanizePercentage }} of the POSTs fail",
-            description="At this rate the promise of 99.9 % is broken by the end of the month.",
+            summary="{{ $value | humanizePercentage }} of scan submissions fail",
+            description="At this rate, the API will miss its 99.9% objective over 30 days.",
         ),
     ]

@@ -1,4 +1,4 @@
-"""What is asked of Prometheus by alerts and dashboards alike, with the names that only app/topology.py types."""
+"""PromQL fragments that alerts and dashboards share. Queue names come from app/topology.py."""
 
 from collections.abc import Iterable
 
@@ -24,7 +24,7 @@ WAITING_REWARDS = (
     *(rung.name for rung in topology.REWARD_LADDER),
     topology.dead_letter_queue(topology.REWARD_TASK.queue),
 )
-"""Where rewards are that have failed at least once."""
+"""The queues that hold rewards which have failed at least once."""
 ALL_QUEUES = tuple(queue.name for queue in topology.QUEUES)
 
 MESSAGES = "eco2:queue_messages"
@@ -38,13 +38,13 @@ RECORDED = {
     UNACKED: "rabbitmq_detailed_queue_messages_unacked",
     CONSUMERS: "rabbitmq_detailed_queue_consumers",
 }
-"""One value for each queue. The leader's broker tells it; one that has been the leader may tell its last value on."""
+"""Recorded as one value per queue. The leader's broker reports it, but a former leader may keep reporting too."""
 
 POST = 'route="/classify/async"'
-"""Of ``http_requests_total``: the call that takes scans in."""
+"""Selects scan submissions in ``http_requests_total``."""
 
 PUBLIC = 'envoy_http_conn_manager_prefix="public"'
-"""Of what Envoy tells: the port that clients call."""
+"""Selects the client-facing listener in Envoy's metrics."""
 
 
 def records() -> list[Rule]:

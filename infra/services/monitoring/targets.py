@@ -1,4 +1,4 @@
-"""What Prometheus measures of Eco²: one row each, of which its Service and its ServiceMonitor are computed."""
+"""Eco²'s scrape targets. Each target gets a Service and a ServiceMonitor."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -34,7 +34,7 @@ from ..postgres import server as postgres
 
 BROKER = "rabbitmq"
 BROKER_QUEUES = "rabbitmq-queues"
-"""The ``job`` labels of the brokers' two pages."""
+"""The ``job`` labels of the brokers' two metrics endpoints."""
 
 
 def of_app(namespace: str, application: str, component: str, port: str = METRICS.name) -> Target:
@@ -42,7 +42,7 @@ def of_app(namespace: str, application: str, component: str, port: str = METRICS
 
 
 def of_operator(name: str, port: int, namespace: str = namespaces.OPERATORS) -> Target:
-    """``name`` is the label that its manifest gives its pods."""
+    """Returns an operator's target. ``name`` is the ``app.kubernetes.io/name`` label of its pods."""
     return Target(name=name, namespace=namespace, pods={"app.kubernetes.io/name": name}, port=port)
 
 
@@ -93,7 +93,7 @@ def targets(
     own_operators: bool = True,
     releases: Releases = DEFAULT_RELEASES,
 ) -> tuple[Target, ...]:
-    """All rows but the brokers', who bring a Service of their own. What the stack does not run is left out."""
+    """Returns the targets that the stack runs, except for the brokers, which already have a Service."""
     optional = (
         (GATEWAY, own_gateway),
         (_BUILTIN_MODEL, builtin_model),
@@ -116,11 +116,11 @@ class TargetsArgs:
     broker: str
     release: str = RELEASE
     existing_namespace: str = ""
-    """Of brokers that the stack does not make. Their monitor is then in one of the stack's own namespaces."""
+    """The namespace of existing brokers. If set, their ServiceMonitor goes into one of the stack's namespaces."""
 
 
 class Targets(pulumi.ComponentResource):
-    """The ServiceMonitors, each in the namespace of what it watches, with the Service that it needs."""
+    """Declares a ServiceMonitor and a Service for each target, in the target's namespace."""
 
     def __init__(self, name: str, args: TargetsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Targets", name, None, opts)
@@ -141,6 +141,6 @@ class Targets(pulumi.ComponentResource):
 
 
 def broker_endpoints() -> list[dict[str, Any]]:
-    """Two pages of one port: the second needs another ``job``, or both would be the same series ``up``."""
+    """Returns two endpoints on one port. The second has its own ``job``, so that their ``up`` series differ."""
     queues = _by_queue(topology.VHOST) | {"relabelings": [_as_job(BROKER_QUEUES)]}
     return [endpoint(METRICS_PORT_NAME), {**endpoint(METRICS_PORT_NAME), **queues}]

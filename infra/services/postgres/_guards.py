@@ -1,7 +1,7 @@
-"""Refuses an update that would lead clients to an empty or stale store while another one has their data.
+"""Rejects an update that would point clients at an empty or stale store while another store has their data.
 
-The namespace of each store says in an annotation which form the last update gave the store. Everything else in the
-stack comes after the namespaces, so a refused update changes nothing.
+An annotation on each store's namespace records the store's form after the last update. Everything else in the stack
+depends on the namespaces, so a rejected update changes nothing.
 """
 
 from typing import Any
@@ -18,17 +18,17 @@ SINGLE, FORWARD, REPLICATED, BACK = "", "forward", "replicated", "back"
 """Single stores have no annotation."""
 
 _NOT_MOVED = (
-    "This stack has single stores, and highAvailability alone would start an empty database beside the full one. To "
-    "take the data along, use: pulumi config set eco2:moveStores forward. See docs/how-to/high-availability.md."
+    "This stack has single stores, so highAvailability alone would start a new, empty database. To move the data, use: "
+    "pulumi config set eco2:moveStores forward. See docs/how-to/high-availability.md."
 )
 _NOT_BACK = (
     "This stack's data are in replicated stores, and a single store would be empty or stale. Set highAvailability "
-    "true again, or take the way back of docs/how-to/high-availability.md (moveStores back)."
+    "to true again, or return to single stores with moveStores back. See docs/how-to/high-availability.md."
 )
-_MOVED = "This stack's stores are replicated already. Use: pulumi config rm eco2:moveStores"
+_MOVED = "This stack's stores are already replicated. Use: pulumi config rm eco2:moveStores"
 _UNFINISHED = (
-    "The move has not come to its end, and the single PostgreSQL still has the data. Use: pulumi config set "
-    "eco2:moveStores forward, and update until that succeeds."
+    "The move has not finished, and the single PostgreSQL still has the data. Use: pulumi config set "
+    "eco2:moveStores forward, then run the update again until it succeeds."
 )
 _REFUSED = {
     (SINGLE, REPLICATED): _NOT_MOVED,
@@ -40,7 +40,7 @@ _REFUSED = {
 
 
 def of_namespaces(config: Settings) -> pulumi.ResourceTransformation:
-    """For the component that makes the namespaces."""
+    """Returns a transformation that adds the annotation and its check to the stores' namespaces."""
     own = {namespaces.POSTGRES: config._has_own_postgres, namespaces.REDIS: config._has_own_redis}
     form = config.move.direction or (REPLICATED if config.availability.high else SINGLE)
 
@@ -65,6 +65,6 @@ def check_form(old: Inputs, new: Inputs) -> None:
 
 
 def check_service(old: Inputs, new: Inputs) -> None:
-    """For the clients' Service outside of a move: only a move that has compared the rows may lead it elsewhere."""
+    """Rejects a change of the clients' Service selector. Only a move, which compares the rows, may redirect it."""
     if old["spec"]["selector"] != new["spec"]["selector"]:
         raise SettingsError(_UNFINISHED)

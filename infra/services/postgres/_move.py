@@ -1,4 +1,4 @@
-"""The Jobs that hand the data of the single server to CloudNativePG, and that open it again on the way back."""
+"""The Jobs that move the single server's data to CloudNativePG, and that reopen the server when moving back."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -21,7 +21,7 @@ from .postgres_config import DATABASE, USER
 from .server import COMPONENT as SINGLE
 
 CLUSTER = "postgres-ha"
-"""The single server's objects, which exist beside it during the move, are called postgres."""
+"""The name differs from ``postgres``, because the single server's objects still exist during the move."""
 SINGLE_HOST = f"{SINGLE}-headless.{NAMESPACE}.svc"
 SCRIPT = Path(__file__).with_name("move.sh")
 _COMPONENT = "postgres-move"
@@ -32,7 +32,7 @@ _RESOURCES = Resources(cpu_request="10m", cpu_limit="500m", memory_request="32Mi
 
 
 def step(name: str, config: Settings, parent: pulumi.Resource, needed: Sequence[pulumi.Resource]) -> Job:
-    """One step of move.sh. A Job that has failed is replaced by the next update."""
+    """Declares a Job that runs one step of move.sh. The next update replaces a failed Job."""
     called = f"{SINGLE}-{name}"
     pod = own_pod_spec(SINGLE, _container(name, config), volumes=[], avoid_domain=config.rabbitmq.node_domain)
     pod.restart_policy = "Never"
@@ -52,14 +52,14 @@ def _container(name: str, config: Settings) -> core.ContainerArgs:
         "DATABASE": DATABASE,
         "PGUSER": USER,
         "PGCONNECT_TIMEOUT": "10",
-        # Both servers then write a time in the same way.
+        # Makes both servers format timestamps identically.
         "PGTZ": "UTC",
     }
     return core.ContainerArgs(
         name=name,
         image=config.images.postgres,
         image_pull_policy=config.images.pull_policy,
-        # Kubernetes would read $(NAME) in an argument as a variable of its own.
+        # Escape $, because Kubernetes expands $(NAME) in arguments.
         command=["sh", "-c", SCRIPT.read_text().replace("$", "$$"), SCRIPT.name, name],
         env=[*plain_env(env), secret_env("PGPASSWORD", SINGLE, PASSWORD_KEY)],
         resources=requirements(_RESOURCES),

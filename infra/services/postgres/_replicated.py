@@ -40,7 +40,7 @@ def verify_manifest(config: Settings) -> None:
 
 
 def with_flows(rows: Iterable[Flow], config: Settings, aws_url: pulumi.Input[str] = "") -> tuple[Flow, ...]:
-    """The stack's rows, which name the single server, for the servers that the settings ask for."""
+    """Adapts the stack's flows, which name the single server, to the servers that the settings enable."""
     moves = config.move.direction and config._has_own_postgres
     of_move = [Flow(_move.PODS, _SINGLE, (PORT,))] if moves else []
     if not config._has_replicated_postgres:
@@ -69,7 +69,7 @@ def _own_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:
 
 
 def _cluster(config: Settings) -> Cluster:
-    """Without a Prometheus: the monitors and alerts are rows of the stack's own tables."""
+    """Returns a ``Cluster`` without Prometheus, because the stack declares the monitors and alerts itself."""
     return Cluster(
         images=config.images,
         operators=config.operators,
@@ -84,7 +84,7 @@ def _cluster(config: Settings) -> Cluster:
 
 
 class Store(Postgres):
-    """The database in the form that the settings ask for. Its host is the same in every form."""
+    """The single or replicated database, depending on the settings. Its hostname is the same in both cases."""
 
     def __init__(
         self,
@@ -100,7 +100,7 @@ class Store(Postgres):
     def _serve(self, name: str, args: PostgresArgs) -> None:
         config = self._config
         if config.move.is_forward:
-            # Unprotected, for the next update to delete. Its volume stays.
+            # Unprotected, so that the next update can delete it. Its volume is kept.
             single = _run(name, replace(args, storage=replace(args.storage, protect_data=False)), server(args), self)
             closed = _move.step("close", config, self, [_instances(config, self._backups, self, [], single)])
             _service(name, pulumi.ResourceOptions(parent=self, depends_on=[closed]))
@@ -115,7 +115,7 @@ class Store(Postgres):
 
 
 class _Moved(PostgreSQL):
-    """Starts with the data of the single server, which takes changes until the operator is there."""
+    """Imports the single server's data. That server accepts writes until the operator is installed."""
 
     def __init__(self, name: str, config: Settings, single: pulumi.Resource, **arguments: Any) -> None:
         self._config, self._single = config, single
@@ -146,7 +146,7 @@ def _instances(
         owner=USER,
         storage=settings.storage,
         resources=settings.resources,
-        # The library fits the cache to the memory request. The limit of the log also bounds a former primary's slot.
+        # The library fits the cache to the memory request. The WAL limit also bounds a former primary's slot.
         parameters={
             key: value for key, value in {**_tuning(settings), **LOGICAL_LOG}.items() if key != "shared_buffers"
         },
@@ -160,7 +160,7 @@ def _instances(
 
 
 def _service(name: str, opts: pulumi.ResourceOptions) -> core.Service:
-    """The operator moves the label to each new primary. The Service may be there before the first one."""
+    """Declares the clients' Service, which may exist before any primary. The operator labels each new primary."""
     primary = {**dict(INSTANCES.labels), "cnpg.io/instanceRole": "primary"}
     port = core.ServicePortArgs(name=COMPONENT, port=PORT, target_port=PORT)
     metadata = metadata_of(name, NAMESPACE, name, COMPONENT, {"pulumi.com/skipAwait": "true"})

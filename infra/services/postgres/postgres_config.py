@@ -1,4 +1,4 @@
-"""The texts that PostgreSQL reads: its settings, who may connect and how, and the account that it runs as."""
+"""Generates PostgreSQL's configuration files: postgresql.conf, pg_hba.conf and /etc/passwd."""
 
 from ...config.settings import Postgres
 from ...library.kubernetes.resources import amount
@@ -9,11 +9,11 @@ USER = "postgres"
 
 MIB = 1024 * 1024
 SHARED_MEMORY = 0.25
-"""The share of the memory limit that is PostgreSQL's own cache. The rest is the connections' and the page cache's."""
+"""The share of the memory limit for ``shared_buffers``. The rest is for connections and the page cache."""
 
 
 LOGICAL_LOG = {"wal_level": "logical", "max_slot_wal_keep_size": "1GB"}
-"""For Debezium, and how much is kept for it while it is away: more would fill the volume."""
+"""Enables logical decoding for Debezium, and caps the retained WAL so that an outage cannot fill the volume."""
 
 
 def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_followed: bool = False) -> str:
@@ -29,12 +29,12 @@ def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_
 
 
 def _tuning(settings: Postgres) -> dict[str, str | int]:
-    """What is the same for the single server and for the instances of highAvailability."""
+    """Returns the parameters that the single server and the replicated instances share."""
     return {
         "password_encryption": "scram-sha-256",
         "max_connections": settings.max_connections,
         "shared_buffers": f"{int(amount(settings.memory_limit) * SHARED_MEMORY / MIB)}MB",
-        # A client that hangs, or whose node died, holds its locks and its connection no longer than this.
+        # These timeouts release the locks and the connection of a client that hangs or whose node has failed.
         "idle_in_transaction_session_timeout": "60s",
         "tcp_keepalives_idle": "30s",
         "tcp_keepalives_interval": "10s",
@@ -43,10 +43,10 @@ def _tuning(settings: Postgres) -> dict[str, str | int]:
 
 
 def clients_file() -> str:
-    """``pg_hba.conf``: a password from everywhere; none from inside of the pod, where ``kubectl exec`` ends."""
+    """Returns ``pg_hba.conf``. Network clients need a password; local ones, such as ``kubectl exec``, do not."""
     return f"local all {USER} peer\nhost all all all scram-sha-256\n"
 
 
 def account_file(uid: int, *, home: str) -> str:
-    """``/etc/passwd`` with PostgreSQL's own user alone."""
+    """Returns an ``/etc/passwd`` that contains only PostgreSQL's user."""
     return f"{USER}:x:{uid}:{uid}::{home}:/bin/sh\n"

@@ -1,4 +1,4 @@
-"""PostgreSQL: one pod with a volume, for the reward decisions, the catalogue and the ownerships; or an external one."""
+"""A single or external PostgreSQL server, which stores reward decisions, the catalogue and ownerships."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,21 +21,21 @@ SECRET_DIR = "/run/secrets/postgres"
 SOCKET_DIR = "/run/postgresql"
 START = Path(__file__).with_name("postgres-start.sh")
 GRACE_SECONDS = 60
-"""For the checkpoint at the end. A server that is killed before it has more to read at its next start."""
+"""Time for the shutdown checkpoint. A server that is killed earlier has more WAL to replay at its next start."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PostgresArgs(StoreArgs):
-    """A server that is there already is named in the settings."""
+    """To use an existing server, set ``settings.host``."""
 
     settings: PostgresSettings
     images: Images
     is_followed: bool = False
-    """Debezium reads what is written, from the server's log."""
+    """Whether Debezium reads the server's write-ahead log."""
 
 
 class Postgres(pulumi.ComponentResource):
-    """Ready when PostgreSQL takes connections. With an external server it is nothing but that server's name."""
+    """Ready when PostgreSQL accepts connections. For an external server, it only provides the hostname."""
 
     host: pulumi.Input[str]
 
@@ -66,7 +66,7 @@ def server(args: PostgresArgs) -> Server:
 
 
 def files(settings: PostgresSettings, *, is_followed: bool = False) -> dict[str, str]:
-    """What is mounted into the image: it brings nothing of its own but PostgreSQL's programs."""
+    """Returns the files to mount. The image has to provide only PostgreSQL's binaries."""
     clients = f"{CONFIG_DIR}/pg_hba.conf"
     return {
         "start.sh": START.read_text(),
@@ -98,13 +98,13 @@ def container(args: PostgresArgs) -> core.ContainerArgs:
         startup_probe=by_script(ANSWERS, every=2, failures=300),
         readiness_probe=by_script(TAKES_CONNECTIONS, every=10, failures=2),
         liveness_probe=by_script(ANSWERS, every=20, failures=3),
-        # Kubernetes' own signal makes PostgreSQL wait until the last client has gone.
+        # On SIGTERM, PostgreSQL would wait for all clients to disconnect.
         lifecycle=core.LifecycleArgs(pre_stop=core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=STOP))),
         volume_mounts=[
             core.VolumeMountArgs(name="data", mount_path=DATA_DIR),
             core.VolumeMountArgs(name="socket", mount_path=SOCKET_DIR),
             core.VolumeMountArgs(name="config", mount_path=CONFIG_DIR, read_only=True),
-            # The programs look their user up, and images know different ones.
+            # PostgreSQL looks up its user in /etc/passwd, and images differ in which users they define.
             core.VolumeMountArgs(name="config", mount_path="/etc/passwd", sub_path="passwd", read_only=True),
             core.VolumeMountArgs(name="credentials", mount_path=SECRET_DIR, read_only=True),
         ],
@@ -113,9 +113,9 @@ def container(args: PostgresArgs) -> core.ContainerArgs:
 
 STOP = ["pg_ctl", "stop", "--mode=fast", "--no-wait", "--silent"]
 TAKES_CONNECTIONS = 'PATH="$(echo /usr/lib/postgresql/*/bin):$PATH" pg_isready --quiet --timeout=2'
-"""Debian has a wrapper in Perl before the program itself in the path, which takes three times its CPU."""
+"""Bypasses Debian's Perl wrapper, which uses three times as much CPU as pg_isready itself."""
 ANSWERS = f"{TAKES_CONNECTIONS} || [ $? -eq 1 ]"
-"""Also while it takes none: it may be reading what a crash has left, and a restart would begin that anew."""
+"""Also succeeds while the server rejects connections. It may be in crash recovery, which a restart would repeat."""
 
 
 def metrics(args: PostgresArgs) -> core.ContainerArgs:

@@ -1,1 +1,1 @@
-"""Eco²'s dashboards: a module each."""
+"""Eco²'s Grafana dashboards, one per module."""

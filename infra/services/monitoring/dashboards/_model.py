@@ -1,4 +1,4 @@
-"""The built-in model, for the stacks that run it."""
+"""The dashboard of the built-in model."""
 
 from ....library.monitoring.panels import Dashboard, Panel, Unit, quantiles
 
@@ -12,7 +12,7 @@ DASHBOARD = Dashboard(
             {"{{outcome}}": "sum by (outcome) (rate(builtin_model_photos_total[5m]))"},
             "If the model is often busy, raise eco2:modelReplicas.",
         ),
-        Panel("Open photos", Unit.COUNT, {"{{pod}}": "sum by (pod) (builtin_model_photos_open)"}),
-        Panel("Seconds of a photo", Unit.SECONDS, quantiles("builtin_model_photo_seconds")),
+        Panel("Photos in progress", Unit.COUNT, {"{{pod}}": "sum by (pod) (builtin_model_photos_open)"}),
+        Panel("Processing time per photo", Unit.SECONDS, quantiles("builtin_model_photo_seconds")),
     ),
 )

@@ -1,4 +1,4 @@
-"""The brokers."""
+"""The RabbitMQ dashboard."""
 
 from ....library.monitoring.brokers import _panels
 from ....library.monitoring.panels import Dashboard, by_queue
@@ -12,10 +12,10 @@ BROKERS = Dashboard(
         BROKER,
         measured_by="",
         of_queues=(
-            by_queue("Messages that wait", READY, CONSUMED_QUEUES),
-            by_queue("Messages that are being worked on", UNACKED, CONSUMED_QUEUES),
+            by_queue("Ready messages", READY, CONSUMED_QUEUES),
+            by_queue("Unacknowledged messages", UNACKED, CONSUMED_QUEUES),
             by_queue("Consumers", CONSUMERS, CONSUMED_QUEUES),
-            by_queue("Messages that wait for another try", READY, RETRY_QUEUES),
+            by_queue("Messages awaiting a retry", READY, RETRY_QUEUES),
         ),
     ),
 )

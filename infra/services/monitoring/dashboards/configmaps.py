@@ -1,4 +1,4 @@
-"""Eco²'s dashboards in the cluster."""
+"""Declares Eco²'s dashboards as ConfigMaps."""
 
 from dataclasses import dataclass
 
@@ -22,7 +22,7 @@ class DashboardsArgs:
 
 
 class Dashboards(pulumi.ComponentResource):
-    """There is no Grafana here: the cluster's own shows them."""
+    """Declares the dashboards for the cluster's Grafana. The stack does not install Grafana."""
 
     def __init__(self, name: str, args: DashboardsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Dashboards", name, None, opts)

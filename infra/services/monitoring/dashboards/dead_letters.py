@@ -1,4 +1,4 @@
-"""What has failed, and what becomes of it."""
+"""The dashboard of failed messages."""
 
 from ...._app import topology
 from ....library.monitoring.panels import Dashboard, Panel, Unit, by_queue
@@ -8,11 +8,11 @@ DEAD_LETTERS = Dashboard(
     name="dead-letters",
     title="Dead letters",
     panels=(
-        by_queue("For people", queries.MESSAGES, queries.DEAD_LETTERS_FOR_PEOPLE, "Nobody else tries these again."),
-        by_queue("Replayed every few minutes", queries.MESSAGES, queries.REPLAYED_DEAD_LETTERS),
-        by_queue("Without a queue", queries.MESSAGES, [topology.UNROUTED_QUEUE]),
+        by_queue("Failed scans", queries.MESSAGES, queries.DEAD_LETTERS_FOR_PEOPLE, "Retry these manually."),
+        by_queue("Replayed automatically", queries.MESSAGES, queries.REPLAYED_DEAD_LETTERS),
+        by_queue("Unrouted", queries.MESSAGES, [topology.UNROUTED_QUEUE]),
         by_queue("Archived", queries.MESSAGES, queries.ARCHIVES, "Deleted after 30 days."),
-        by_queue("Rewards that are tried again", queries.MESSAGES, queries.WAITING_REWARDS),
+        by_queue("Rewards awaiting a retry", queries.MESSAGES, queries.WAITING_REWARDS),
         Panel(
             "Dead-lettered messages",
             Unit.PER_SECOND,
@@ -23,7 +23,7 @@ DEAD_LETTERS = Dashboard(
             },
         ),
         Panel(
-            "Messages that could not be read",
+            "Malformed messages",
             Unit.PER_SECOND,
             {"{{job}}": "sum by (job) (rate(scan_messages_buried_total[5m]))"},
         ),

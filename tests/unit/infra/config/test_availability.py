@@ -32,7 +32,7 @@ def test_every_service_gets_two_pods_and_keeps_more() -> None:
         ("prod", {"postgresHost": "db.example"}, "a single pod of Redis, so"),
         ("prod", STORES, None),
         ("prod", {"highAvailability": True}, None),
-        ("dev", {"highAvailability": True}, "rabbitmqReplicas 3"),
+        ("dev", {"highAvailability": True}, "rabbitmqReplicas to 3"),
     ],
 )
 def test_a_stack_is_warned_of_what_one_node_takes_along(

@@ -59,8 +59,8 @@ def test_the_page_of_settings_is_as_pulumi_yaml_says() -> None:
 def test_a_misspelt_key_is_told_with_the_one_that_may_be_meant() -> None:
     given = ["aws:region", "eco2:apiReplicas", "eco2:rabbitmqReplica", "eco2:zzz"]
     assert settings.misspelt(given) == [
-        "eco2:rabbitmqReplica is no setting and changes nothing; is it eco2:rabbitmqReplicas?",
-        "eco2:zzz is no setting and changes nothing",
+        "eco2:rabbitmqReplica is not a setting and is ignored; did you mean eco2:rabbitmqReplicas?",
+        "eco2:zzz is not a setting and is ignored",
     ]
 
 
@@ -76,7 +76,7 @@ def test_the_program_looks_for_misspelt_keys(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setenv("PULUMI_CONFIG", json.dumps({"eco2:apiReplica": "2"}))
     monkeypatch.setattr(pulumi.log, "warn", told.append)
     load()
-    assert told == ["eco2:apiReplica is no setting and changes nothing; is it eco2:apiReplicas?"]
+    assert told == ["eco2:apiReplica is not a setting and is ignored; did you mean eco2:apiReplicas?"]
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ def test_the_program_looks_for_misspelt_keys(monkeypatch: pytest.MonkeyPatch) ->
         ("redisPassword", "short", "openssl rand"),
         ("redisPassword", "sixteen-or-more-but with spaces", "openssl rand"),
         ("modelApiKey", "sk-1\r", "modelApiKey has a blank, a line end"),
-        ("modelApiKey", "\ufeffsk-1", "not ASCII"),
+        ("modelApiKey", "\ufeffsk-1", "non-ASCII"),
         ("postgresPassword", "short", "postgresPassword must be 16 .*openssl rand"),
         (
             "postgresMaxConnections",
@@ -126,7 +126,7 @@ def test_a_flat_key_that_an_object_overrules_is_told(monkeypatch: pytest.MonkeyP
     told: list[str] = []
     monkeypatch.setattr(pulumi.log, "warn", told.append)
     load(workerCpuRequest="100m", workerMemoryLimit="3Gi", workerResources={"cpuRequest": "200m", "cpuLimit": "1"})
-    assert told == ["workerCpuRequest changes nothing, because workerResources has 200m"]
+    assert told == ["workerCpuRequest is ignored, because workerResources overrides it with 200m"]
 
 
 def test_an_object_has_the_last_word_on_cpu_and_memory_and_the_flat_keys_say_what_it_leaves_out() -> None:
@@ -141,7 +141,7 @@ def test_an_object_has_the_last_word_on_cpu_and_memory_and_the_flat_keys_say_wha
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"cpuRequst": "1"}, r"apiResources\.cpuRequst is no setting\. Use cpuRequest, cpuLimit, memoryRequest"),
+        ({"cpuRequst": "1"}, r"apiResources\.cpuRequst is not a setting\. Use cpuRequest, cpuLimit, memoryRequest"),
         ({"memoryLimit": "1 GB"}, r"apiResources\.memoryLimit: '1 GB' is no Kubernetes quantity\. Write .*512Mi"),
         ({"memoryLimit": "512m"}, r"apiResources\.memoryLimit must be a quantity, .* 1Gi for memory \(got '512m'\)"),
         ({"cpuLimit": True}, r"apiResources\.cpuLimit must be a quantity, such as 500m for CPU"),
@@ -181,7 +181,7 @@ def test_images_without_a_digest_are_all_named_where_digests_are_required() -> N
     with pytest.raises(SettingsError) as refused:
         load_prod(appImage="app:1", clusterOperatorImage="")
     message = str(refused.value)
-    assert "appImage (app:1), clusterOperatorImage (empty: by a tag, in its manifest)" in message
+    assert "appImage (app:1), clusterOperatorImage (empty, so the tag in its manifest is used)" in message
     assert "crane digest" in message, "it must say where a digest is to be had"
     assert "redisImage" not in message
 

@@ -78,7 +78,7 @@ def test_outside_of_a_move_the_service_is_checked_before_a_database_is_made() ->
     service = made.one("Service", "postgres")
     assert service in made.needed_by(made.one("Cluster", "postgres-ha"))
     _guards.check_service(prod("forward").one("Service", "postgres").inputs, service.inputs)
-    with pytest.raises(SettingsError, match="has not come to its end"):
+    with pytest.raises(SettingsError, match="has not finished"):
         _guards.check_service(prod("single").one("Service", "postgres").inputs, service.inputs)
 
 
@@ -95,7 +95,7 @@ def test_only_steps_that_keep_the_data_are_let_through(old: str, new: str) -> No
         ("back", "replicated"): "moveStores forward",
         ("forward", "single"): "empty or stale",
         ("replicated", "single"): "empty or stale",
-        ("replicated", "forward"): "replicated already",
+        ("replicated", "forward"): "already replicated",
     }.get((old, new))
     inputs = [prod(form).one("Namespace", "postgres").inputs for form in (old, new)]
     if refusal is None:
@@ -116,7 +116,7 @@ def test_the_policy_pack_lets_each_form_pass(form: str) -> None:
     [
         ({"backupUrl": "s3://backups/a"}, "backupUrl needs highAvailability"),
         ({"restoreUrl": "s3://backups/a"}, "restoreUrl needs highAvailability"),
-        (HIGH | {"backupUrl": "s3://backups/a", "postgresHost": "db.example"}, "has backups of its own"),
+        (HIGH | {"backupUrl": "s3://backups/a", "postgresHost": "db.example"}, "has its own backups"),
         (HIGH | {"backupUrl": "s3://backups/a", "restoreUrl": "s3://backups/a/"}, "Give backupUrl a new path"),
         (HIGH | {"restoreTime": "2026-03-01T14:30:00Z"}, "restoreTime needs restoreUrl"),
         (HIGH | {"restoreUrl": "s3://backups/a", "moveStores": "forward"}, "Unset one"),

@@ -129,7 +129,7 @@ def test_warning_and_policy_agree_on_whether_anybody_gets_in_without_a_token(
 def test_who_lists_the_nodes_as_clients_is_told_that_the_internet_stays_out(
     overlay: dict[str, str], is_told: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert any("belong in nodeCidrs" in told for told in warnings(monkeypatch, **overlay)) == is_told
+    assert any("balancer in nodeCidrs" in told for told in warnings(monkeypatch, **overlay)) == is_told
 
 
 def test_only_the_gateway_of_the_cluster_may_call_the_api() -> None:
@@ -139,7 +139,7 @@ def test_only_the_gateway_of_the_cluster_may_call_the_api() -> None:
 
 def test_a_load_balancer_beside_the_gateway_of_the_cluster_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
     [told] = warnings(monkeypatch, gatewayNamespace="ingress", clientCidrs=OFFICE)
-    assert "leads nowhere" in told
+    assert "is unusable" in told
     assert not warnings(monkeypatch, gatewayNamespace="ingress", apiServiceType="ClusterIP")
 
 
@@ -240,8 +240,8 @@ def test_annotations_of_the_user_are_text_and_have_the_last_word() -> None:
         ({"apiUrl": "https://api.example.com/v1"}, "without a path"),
         ({"apiLoadBalancerScheme": "public"}, "internet-facing, internal"),
         ({"apiServiceAnnotations": "[]"}, "must be an object"),
-        ({"apiServiceAnnotations": {"service": {"beta": "x"}}}, "which is no annotation. Use: pulumi config set"),
-        ({"apiServiceAnnotations": {"a b": "c"}}, "which is no annotation"),
+        ({"apiServiceAnnotations": {"service": {"beta": "x"}}}, "not a valid annotation. Use: pulumi config set"),
+        ({"apiServiceAnnotations": {"a b": "c"}}, "not a valid annotation"),
         ({"apiServiceAnnotations": {f"{AWS}ssl-cert": ARN}}, "Set apiCertificateArn instead"),
         ({"nodeCidrs": "10.0.0.1/8"}, "nodeCidrs: .* has host bits set"),
         ({"corsOrigins": "https://a.example,*"}, r"corsOrigins: '\*' is not an origin"),

@@ -226,15 +226,15 @@ def test_the_keys_may_be_given_themselves() -> None:
     ("overlay", "message"),
     [
         ({"authAudience": ""}, "authIssuer needs authAudience"),
-        ({"authJwksUri": ""}, "needs its keys in one place"),
-        ({"authJwks": KEYS}, "needs its keys in one place"),
+        ({"authJwksUri": ""}, "needs exactly one of"),
+        ({"authJwks": KEYS}, "needs exactly one of"),
         ({"authIssuer": ""}, "need authIssuer"),
         ({"authJwksUri": "http://issuer.example/jwks.json"}, "must start with https://"),
         ({"authJwksUri": "issuer.example/jwks.json"}, "must start with https://"),
         ({"authJwksUri": "", "authJwks": "[]"}, "authJwks is no JSON Web Key Set"),
         ({"authJwksUri": "", "authJwks": '{"keys": []}'}, "authJwks is no JSON Web Key Set"),
-        ({"authJwksUri": "", "authJwks": '{"keys": [{"kty": "oct", "k": "c2VjcmV0"}]}'}, "has a private key in it"),
-        ({"gatewayNamespace": "ingress"}, "Unset one of them"),
+        ({"authJwksUri": "", "authJwks": '{"keys": [{"kty": "oct", "k": "c2VjcmV0"}]}'}, "contains a private key"),
+        ({"gatewayNamespace": "ingress"}, "Unset gatewayNamespace"),
     ],
 )
 def test_what_would_let_nobody_in_or_anybody_is_refused(overlay: dict[str, str], message: str) -> None:

@@ -163,7 +163,7 @@ def test_debezium_has_a_password_of_its_own(own: Recording) -> None:
         ({"kafkaVersion": "4.3"}, "kafkaVersion must be a full version"),
         ({"kafkaMetadataVersion": "4.3.1"}, "a format such as 4.2"),
         ({"kafkaMetadataVersion": "4.10"}, "newer than kafkaVersion 4.3.1"),
-        ({"kafkaSecret": "mine"}, "kafkaBootstrap names, which is empty"),
+        ({"kafkaSecret": "mine"}, "kafkaSecret needs kafkaBootstrap"),
         ({"awsClusterName": "c", "awsVpcId": "vpc-0000000e", "rdsInstanceClass": "db.m7g.large"}, "rdsInstanceClass"),
     ],
 )

@@ -95,7 +95,7 @@ def test_the_stack_lets_itself_in_to_a_closed_broker_with_tls(tmp_path: Path) ->
         ({"rabbitmqExistingNamespace": "shared"}, "rabbitmqExisting must be"),
         ({"rabbitmqOperators": "none"}, "one of own, shared, existing"),
         ({"rabbitmqOperatorsNamespace": "operators"}, "needs rabbitmqOperators existing"),
-        (BROKER | {"rabbitmqTlsSecret": "tls"}, "set rabbitmqTlsCa alone"),
+        (BROKER | {"rabbitmqTlsSecret": "tls"}, "set only rabbitmqTlsCa"),
         (BROKER | {"rabbitmqTlsCa": "ca.crt"}, "rabbitmqTlsCa is no PEM certificate"),
     ],
 )

@@ -80,7 +80,7 @@ def test_what_is_no_address_is_refused(endpoint: str) -> None:
 
 @pytest.mark.parametrize("endpoint", ["https://me:secret@traces.example", "https://traces.example/?key=secret"])
 def test_an_address_with_a_secret_is_refused_and_not_repeated(endpoint: str) -> None:
-    with pytest.raises(SettingsError, match="must be without a user, a password") as refused:
+    with pytest.raises(SettingsError, match="must not contain a user, a password") as refused:
         load(otlpEndpoint=endpoint)
     assert "=secret" not in str(refused.value)
     assert ":secret" not in str(refused.value)
