@@ -92,7 +92,7 @@ def test_the_program_looks_for_misspelt_keys(monkeypatch: pytest.MonkeyPatch) ->
         ("redisStorage", "1Gi", "twice redisMaxMemory"),
         ("redisPassword", "short", "openssl rand"),
         ("redisPassword", "sixteen-or-more-but with spaces", "openssl rand"),
-        ("modelApiKey", "sk-1\r", "modelApiKey has a blank, a line end"),
+        ("modelApiKey", "sk-1\r", "modelApiKey contains a space, a line break"),
         ("modelApiKey", "\ufeffsk-1", "non-ASCII"),
         ("postgresPassword", "short", "postgresPassword must be 16 .*openssl rand"),
         (

@@ -88,7 +88,7 @@ def test_it_passes_every_mandatory_rule(stack: str) -> None:
         (NO_KEY, "modelApiKey is not set.*--secret eco2:modelApiKey"),
         ({**NO_KEY, "model": "built-in"}, "model must be one of external, builtin"),
         ({"model": "builtin"}, "model builtin needs modelImage"),
-        ({**BUILTIN, "modelImage": "model:1"}, r"these have none: modelImage \(model:1\)"),
+        ({**BUILTIN, "modelImage": "model:1"}, r"have no digest: modelImage \(model:1\)"),
         ({**BUILTIN, "modelThreads": 0}, "modelThreads must be 1 or more"),
     ],
 )
