@@ -11,8 +11,8 @@ from tests.common.clients import ROOT
 
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
-_BLOCK = re.compile(r"(?ms)^```\w*\n(.*?)^```$")
-_PROMPT = re.compile(r"(?m)^\$ (.+?)(?:\s+#\s.*)?$")
+_BLOCK = re.compile(r"(?ms)^ *```\w*\n(.*?)^ *```$")
+_PROMPT = re.compile(r"(?m)^ *\$ (.+?)(?:\s+#\s.*)?$")
 _INLINE = re.compile(r"`([^`]+)`")
 _WHOLE = re.compile(
     r"(?:[A-Z_]+=\S+ )*"
@@ -73,12 +73,16 @@ def printed() -> dict[str, str]:
     """Each command as it is printed, without what is said behind it, and the page that prints it first."""
     found: dict[str, str] = {}
     for page in PAGES:
-        text = page.read_text()
-        inline = (" ".join(span.split()) for span in _INLINE.findall(_BLOCK.sub("", text)))
-        in_blocks = (command for block in _BLOCK.findall(text) for command in _PROMPT.findall(block))
-        for command in (*in_blocks, *filter(_WHOLE.match, inline)):
+        for command in commands_in(page.read_text()):
             found.setdefault(command, str(page.relative_to(ROOT)))
     return found
+
+
+def commands_in(text: str) -> list[str]:
+    """Returns the commands in a page's code blocks, which may be indented in a list, and then those in backticks."""
+    inline = (" ".join(span.split()) for span in _INLINE.findall(_BLOCK.sub("", text)))
+    in_blocks = (command for block in _BLOCK.findall(text) for command in _PROMPT.findall(block))
+    return [*in_blocks, *filter(_WHOLE.match, inline)]
 
 
 def matching(pattern: re.Pattern[str]) -> list[str]:

@@ -111,16 +111,3 @@ def test_what_projects_import_uses_relative_names(folder: str) -> None:
 def test_the_library_neither_reads_config_nor_knows_of_scans() -> None:
     foreign = re.compile(r"pulumi\.Config|get_config|\b(?:scans?|photos?|rewards?)\b", re.IGNORECASE)
     assert not {path: found for path in tracked("infra/library/*.py") if (found := foreign.findall(path.read_text()))}
-
-
-def test_every_link_between_the_pages_leads_to_a_file_and_to_its_heading() -> None:
-    """Anchors as GitHub makes them: in small letters, hyphens for spaces, and no other punctuation."""
-    broken = []
-    for page in tracked("*.md"):
-        for path, anchor in re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", page.read_text()):
-            target = page.parent / path if path else page
-            headings = re.findall(r"(?m)^#+ (.+)$", target.read_text()) if anchor and target.is_file() else []
-            anchors = [re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings]
-            if not target.exists() or (anchor and anchor not in anchors):
-                broken.append(f"{page.relative_to(ROOT)}: {path}#{anchor}")
-    assert not broken

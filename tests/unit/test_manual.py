@@ -35,6 +35,11 @@ def test_the_django_page_shows_the_program_that_eco2_init_writes() -> None:
     assert f"```python\n{program}```" in (ROOT / "docs" / "django.md").read_text()
 
 
+def test_commands_are_found_in_code_blocks_inside_lists() -> None:
+    page = "1. Start:\n\n    ```console\n    $ make run  # waits\n    ready\n    ```\n\n2. Run `make stop`.\n"
+    assert manual.commands_in(page) == ["make run", "make stop"]
+
+
 def test_make_has_what_the_pages_ask_it_for() -> None:
     for command in manual.matching(manual.MAKE):
         dry = command.replace("make ", "make --dry-run ", 1)

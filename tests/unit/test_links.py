@@ -1,0 +1,96 @@
+"""Links in Markdown files, and addresses of pages in the source, lead to a file and a heading that exist."""
+
+import re
+import tomllib
+from collections import Counter
+from functools import cache
+from pathlib import Path
+from urllib.parse import unquote, urlsplit
+
+import pytest
+
+from tests.unit.test_layout import ROOT, tracked
+
+DOCS = ROOT / "docs"
+CODE_BLOCK = re.compile(r"(?ms)^ *(`{3,})[^`\n]*\n.*?^ *\1$")
+CODE_SPAN = re.compile(r"(`+)[^`]+\1")
+LINK = re.compile(r"""(?m)(?:\]\(<?|^ *\[[^]^]+\]: +<?|<(?:a|img)\b[^>]*\b(?:href|src)=")([^\s)">]+)""")
+ADDRESS = re.compile(r"(?<![\w/])docs/[\w/-]+\.md(?:#[\w-]+)?")
+
+
+@cache
+def anchors(page: Path) -> set[str]:
+    """Returns the anchors that GitHub gives the page. It numbers repeated headings."""
+    text = CODE_BLOCK.sub("", page.read_text())
+    headings = (re.sub(r"\]\([^)]*\)", "", heading) for heading in re.findall(r"(?m)^#+ +(.+?) *$", text))
+    slugs = Counter(re.sub(r"[^\w\- ]|[²³]", "", heading.lower()).replace(" ", "-") for heading in headings)
+    repeated = (f"{slug}-{number}" for slug, count in slugs.items() for number in range(1, count))
+    return {*slugs, *repeated, *re.findall(r'<a (?:id|name)="([^"]+)"', text)}
+
+
+def has_moved(page: Path) -> bool:
+    return page.parent == DOCS and page.suffix == ".md" and "This page has moved to" in page.read_text()
+
+
+def problem(link: str, page: Path) -> str:
+    """Returns what is wrong with a link on a page, or an empty string. Links to other sites are not checked."""
+    address = urlsplit(link)
+    if address.scheme:
+        return ""
+    target = (page.parent / unquote(address.path)).resolve() if address.path else page
+    if not target.exists():
+        return "no such file"
+    if has_moved(target):
+        return "the page has moved; use its new address"
+    if address.fragment and target.suffix == ".md" and unquote(address.fragment) not in anchors(target):
+        return "no such heading"
+    return ""
+
+
+def broken_links(page: Path) -> dict[str, str]:
+    prose = CODE_SPAN.sub("", CODE_BLOCK.sub("", page.read_text()))
+    return {link: found for link in LINK.findall(prose) if (found := problem(link, page))}
+
+
+def test_every_link_leads_to_a_file_and_its_heading() -> None:
+    broken = [
+        f"{page.relative_to(ROOT)}: {link}: {found}"
+        for page in tracked("*.md")
+        for link, found in broken_links(page).items()
+    ]
+    assert not broken, "\n".join(broken)
+
+
+def test_every_page_that_the_source_names_exists() -> None:
+    broken = [
+        f"{file.relative_to(ROOT)}: {address}: {found}"
+        for file in tracked(":!tests/unit")
+        for address in ADDRESS.findall(file.read_text(errors="replace"))
+        if (found := problem(address, ROOT / "README.md"))
+    ]
+    assert not broken, "\n".join(broken)
+
+
+def test_the_navigation_and_the_index_list_every_page() -> None:
+    pages = {page.relative_to(DOCS).as_posix() for page in tracked("docs/*.md") if not has_moved(page)} - {"README.md"}
+    _home, *sections = tomllib.loads((ROOT / "zensical.toml").read_text())["project"]["nav"]
+    assert {page for section in sections for listed in section.values() for page in listed} == pages
+    assert not pages - set(LINK.findall((DOCS / "README.md").read_text())), "add these pages to docs/README.md"
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("[a](other.md#run-make-up) [b](other.md#limits-1) [c](#title) [d](https://example.org/gone.md)", {}),
+        ("`[a](gone.md)`\n\n- item\n\n    ```python\n    call[0](gone)\n    ```", {}),
+        ("[`a`](gone.md)", {"gone.md": "no such file"}),
+        ('<img width="5" src="gone.jpg">', {"gone.jpg": "no such file"}),
+        ("[a]: gone.md", {"gone.md": "no such file"}),
+        ("[a](other.md#limits-2)", {"other.md#limits-2": "no such heading"}),
+        ("[a](other.md#a-comment)", {"other.md#a-comment": "no such heading"}),
+    ],
+)
+def test_the_check_reports_broken_links_only(tmp_path: Path, text: str, expected: dict[str, str]) -> None:
+    (tmp_path / "other.md").write_text("# Run `make up`\n## Limits\n## Limits\n```sh\n# a comment\n```\n")
+    (tmp_path / "page.md").write_text(f"# Title\n\n{text}\n")
+    assert broken_links(tmp_path / "page.md") == expected
