@@ -1,13 +1,13 @@
-"""The speed figures, measured in the lab: `make bench`, or `make bench ONLY=chain,burst`.
+"""Measures performance in the lab: `make bench`, or `make bench ONLY=chain,burst`.
 
-Every figure is measured in rounds, beside its rivals on the same broker. A round goes through all figures that were
-asked for, so that a slow minute of the machine is in one round of each at most. For the last ones there may be time for
-some figures only: those come first whose rounds the machine's host disturbed. Prints a line a figure, and writes
-.lab/bench.json: a list of {figure, value (the median), least, most, rounds, unit, goal, verdict, rivals, note,
-core_seconds, stolen, command, cores, commit, versions}. A goal is met if every round is within 1.05 times of it, and
-missed if every round is beyond 1.15 times. Without names, it measures the figures of docs/reference/benchmarks.md and writes that
-page. Loads are bounded in count and time. The figures that need a lab take the one that is up, or bring one up and
-leave it. What rivals print goes to .lab/bench.log.
+Without names, it measures the figures of docs/reference/benchmarks.md and writes that page. It uses the running lab, or
+starts one and leaves it running. Each round measures every requested figure once, so a slow minute affects at most one
+round of a figure. If time runs short, figures whose rounds were disturbed by CPU steal go first.
+
+It prints one line per figure, and writes .lab/bench.json: a list of {figure, value (the median), least, most, rounds,
+unit, goal, verdict, rivals, note, core_seconds, stolen, command, cores, commit, versions}. A goal is met if every round
+is within 1.05 times of it, and missed if every round is beyond 1.15 times. The output of the compared frameworks goes
+to .lab/bench.log.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from lab.layout import Checkout
-from tests.bench import chains, growth, lab, page, pipeline, posts, savers, streams, usage
+from tests.bench import chains, growth, lab, page, pipeline, posts, recognition, savers, streams, usage
 from tests.bench.record import DISTURBED, Figure, keep, line
 from tests.bench.speed import core_seconds, watch_host
 from tests.common.processes import machine_seconds
@@ -31,6 +31,8 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "start": usage.start,
     "load": usage.load,
     "program": lab.program,
+    "preview": lab.deployed_preview,
+    "builtin-model": recognition.builtin_model,
     "queues": lab.queues,
     "chain-burst": chains.burst,
     "chain": chains.steady,
@@ -48,8 +50,8 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "up-prod": lab.warm_up_prod,
     "cold-tools": lab.cold_tools,
 }
-NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues")
-BY_DEFAULT = ("load", "steady", "rate", "chain-burst", "chain", "posts")
+NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues", "builtin-model")
+BY_DEFAULT = ("builtin-model", "preview", "load", "steady", "rate", "chain-burst", "chain", "posts")
 """Those of docs/reference/benchmarks.md."""
 ONCE = ("workers", "cold-tools")
 """A quarter of an hour each, in which slow minutes are evened out."""
@@ -96,7 +98,7 @@ def main() -> int:
     finally:
         sys.stdout.writelines(line(figure.result) + "\n" for figure in figures.values())
     if page.write([figure.entry("make bench") for figure in figures.values()]):
-        sys.stderr.write("wrote docs/reference/benchmarks.md and docs/explanation/performance.md\n")
+        sys.stderr.write("wrote docs/reference/benchmarks.md\n")
     return int(failed)
 
 

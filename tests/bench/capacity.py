@@ -1,7 +1,4 @@
-"""docs/explanation/performance.md's model: what to run for so many scans a day.
-
-The constants are figures of the bench: CPU seconds of a scan by component, on cores of the machine that measured them.
-"""
+"""Estimates the pods and cores that a number of scans per day needs, from the CPU times that the benchmark measured."""
 
 import math
 from collections.abc import Mapping
@@ -16,36 +13,31 @@ WORKER, BROKER = "scan/scan-worker", "rabbitmq/rabbitmq"
 REDIS, POSTGRES = "redis/redis", "postgres/postgres"
 
 PEAK = 5.0
-"""The busiest second's rate by the day's mean. An assumption: evenings, and a city that wakes up at the same time."""
+"""The assumed ratio of the peak rate to the daily average."""
 BUSY = 0.6
-"""The share of a core that may be used at the peak. Above it waits grow quickly."""
+"""The highest planned CPU utilization. Above it, waiting times grow quickly."""
 SLOTS = int(ScanWorkerSettings.model_fields["worker_concurrency"].default)
-MODEL_CALLS = 2
-MESSAGES = 6
-"""Of one scan: vision, rule, answer, reward, and the event to two savers."""
 DAYS = (10**4, 10**6, 10**8)
 
 
 @dataclass(frozen=True)
 class Plan:
-    """What so many scans a day need at their peak."""
+    """The resources needed at the peak."""
 
     a_day: int
     a_second: float
     in_flight: int
-    """Scans whose model is being asked, by Little's law."""
+    """The number of scans that wait for the model, by Little's law."""
     workers: int
     apis: int
-    """Processes, of which each has a core."""
+    """The number of API processes. Each uses one core."""
     broker_cores: float
     redis_cores: float
     postgres_cores: float
-    messages_a_second: float
-    model_calls_a_second: float
 
 
 def plan(a_day: int, values: Mapping[str, float]) -> Plan:
-    """``values`` are those of the bench's figures, by their names."""
+    """``values`` maps the name of each benchmark figure to its value."""
     cost = {name: values.get(COST + name, 0.0) / 1000 for name in (WORKER, BROKER, REDIS, POSTGRES)}
     peak = PEAK * a_day / 86_400
     in_flight = math.ceil(peak * MODEL_SECONDS)
@@ -58,6 +50,4 @@ def plan(a_day: int, values: Mapping[str, float]) -> Plan:
         broker_cores=peak * cost[BROKER] / BUSY,
         redis_cores=peak * cost[REDIS] / BUSY,
         postgres_cores=peak * cost[POSTGRES] / BUSY,
-        messages_a_second=peak * MESSAGES,
-        model_calls_a_second=peak * MODEL_CALLS,
     )

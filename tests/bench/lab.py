@@ -26,6 +26,7 @@ FIRST_SCAN_SECONDS = {"dev": 150, "prod": 300}
 """Goals, from nothing but warm caches to the first completed scan."""
 READY_SECONDS = 75
 NOTHING_TO_DO = "pulumi up, nothing to do"
+PREVIEW = "pulumi preview, no changes"
 
 
 def timed(run: Callable[[], object]) -> float:
@@ -94,11 +95,21 @@ def seconds_of_phase(printed: str, phase: str) -> float:
 warm_up, warm_up_prod = partial(up, "dev"), partial(up, "prod")
 
 
+def deployed_preview() -> Iterator[Figure]:
+    """Measures `pulumi preview` of the stack that runs in the lab."""
+    stack = lab_stack()
+    yield once(PREVIEW, "s", timed(lambda: stack.pulumi("preview")), note=resource_count(stack))
+
+
+def resource_count(stack: Stack) -> str:
+    state = json.loads(stack.shell("pulumi", "stack", "export", f"--stack={stack.name}").stdout)
+    return f"{len(state['deployment']['resources'])} resources in {stack.name}"
+
+
 def program() -> Iterator[Figure]:
     """Previews without a cluster, and an update with nothing to do: beside kubectl, with the same objects as files."""
     stack = lab_stack()
-    state = json.loads(stack.shell("pulumi", "stack", "export", f"--stack={stack.name}").stdout)
-    note = f"{len(state['deployment']['resources'])} resources in dev"
+    note = resource_count(stack)
 
     def one() -> Round:
         return {

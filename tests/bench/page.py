@@ -1,133 +1,184 @@
-"""docs/reference/benchmarks.md, and the table that docs/explanation/performance.md computes, written from the results of one run."""
+"""Writes docs/reference/benchmarks.md from the results of one run."""
 
-import re
+import textwrap
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from tests.bench import capacity
 from tests.bench.chains import FASTSTREAM, PLAIN
+from tests.bench.lab import PREVIEW
 from tests.bench.pipeline import SCANS_A_SECOND
 from tests.bench.posts import BARE, POSTS_A_SECOND
+from tests.bench.recognition import MODEL_TIME, PHOTOS
 from tests.bench.record import DISTURBED
 from tests.bench.usage import COST, MACHINE, STACK
 from tests.common.clients import ROOT
 
-DOCS = ROOT / "docs"
-COMPUTED = re.compile(r"(?<=<!-- computed -->\n).*(?=<!-- end -->)", re.DOTALL)
-"""The part of capacity.md that is written anew."""
+PAGE = ROOT / "docs" / "reference" / "benchmarks.md"
 Entry = Mapping[str, Any]
 
-ROWS = {
-    SCANS_A_SECOND: "Scans: highest rate",
-    "20 scans/s: overhead, p50": "Scans: delay at 20 per second, median",
-    "20 scans/s: overhead, p95": "Scans: delay at 20 per second, 95th percentile",
-    COST + STACK: "Scans: CPU time of one, all pods",
-    COST + MACHINE: "Scans: CPU time of one, whole machine",
-    "chain: burst of 1,000": "Chains: highest rate",
-    "chain: overhead, p50": "Chains: delay, median",
-    "chain: CPU of the whole machine": "Chains: CPU time of one, whole machine",
-    POSTS_A_SECOND: "Uploads: highest rate",
-}
-"""The figures of the page, and what it calls them."""
-RIVALS = {FASTSTREAM: "FastStream", PLAIN.name: "Celery with its defaults", BARE: BARE}
 
-HEAD = """# Benchmarks
-
-`make bench` writes this page; do not edit it. [profiles.md](profiles.md) says where the time goes, and
-[capacity.md](capacity.md) what to run for more scans.
-"""
-
-METHOD = f"""## Method
-
-- **A scan** is the whole product in the lab's dev stack, from the POST through the gateway to the answer and the
-  reward. The same cores run Kubernetes, the clients and the model's stand-in; "whole machine" includes them.
-- **A chain** is three tasks and nothing else, on the same broker for every framework. Every queue is a quorum queue,
-  every publish waits for its confirm, and every message is acknowledged after the work on it.
-- **An upload** is a POST while no worker runs. Eco² decodes, scales and stores the photo, and publishes its scan. The
-  bare endpoint only reads the form.
-- **Delay** is the time from the request to the answer, without the model's time.
-- **Rounds.** A figure is the median of its rounds, with the minimum and the maximum in brackets. Eco² and its rivals
-  take turns in each round. A round does not count if the machine's host gave more than {DISTURBED:g} % of the CPU time
-  to others, unless that happened in all of them.
-"""
+@dataclass(frozen=True)
+class Section:
+    title: str
+    method: str
+    rows: Mapping[str, str]
+    """The label of each figure, by the figure's name."""
 
 
-def write(entries: Sequence[Entry], docs: Path = DOCS) -> bool:
-    """Whether the pages were written. A run that lacks one of their figures leaves them as they are."""
+SECTIONS = (
+    Section(
+        "Scans",
+        "A scan runs through the lab's dev stack, from the POST at the gateway to the answer and the reward. A "
+        "stand-in replaces the model. Latency is the time from the request to the answer, minus the model's time. The "
+        "same cores also run Kubernetes, the clients and the stand-in, so latency rises steeply near the highest rate.",
+        {
+            SCANS_A_SECOND: "Highest rate (scans/s)",
+            "20 scans/s: overhead, p50": "Median latency at 20 scans/s (ms)",
+            "20 scans/s: overhead, p95": "95th percentile latency at 20 scans/s (ms)",
+            COST + STACK: "CPU time per scan, all pods (ms)",
+            COST + MACHINE: "CPU time per scan, whole machine (ms)",
+        },
+    ),
+    Section(
+        "Built-in model",
+        f"The default model recognizes a photo that the API has already scaled down. Each round takes the median of "
+        f"{PHOTOS} calls, outside the cluster. With this model, add this time to each scan.",
+        {MODEL_TIME: "Time per scan (s)"},
+    ),
+    Section(
+        "Task chains",
+        "A chain is three tasks and nothing else. All frameworks use the same broker, quorum queues, publisher "
+        "confirms and late acknowledgements. The Eco² column is the application's own worker, which does without "
+        "Celery's results, events and time limits. It does not apply to apps that you deploy with `CeleryApp`.",
+        {
+            "chain: burst of 1,000": "Highest rate (chains/s)",
+            "chain: overhead, p50": "Median latency (ms)",
+            "chain: CPU of the whole machine": "CPU time per chain, whole machine (ms)",
+        },
+    ),
+    Section(
+        "Uploads",
+        "An upload is a POST while no worker runs. Eco² decodes, scales and stores the photo, and publishes the scan. "
+        "The bare FastAPI endpoint only reads the form.",
+        {POSTS_A_SECOND: "Highest rate (uploads/s)"},
+    ),
+    Section(
+        "Pulumi",
+        "Pulumi previews the deployed dev stack, which has no changes, without the policy pack.",
+        {PREVIEW: "`pulumi preview` (s)"},
+    ),
+)
+FIGURES = [name for section in SECTIONS for name in section.rows]
+RIVALS = {FASTSTREAM: "FastStream", PLAIN.name: "Celery with its defaults", BARE: "Bare FastAPI"}
+
+
+def write(entries: Sequence[Entry], page: Path = PAGE) -> bool:
+    """Returns whether it wrote the page. A run that lacks one of the page's figures leaves the page unchanged."""
     by_name = {entry["figure"]: entry for entry in entries}
-    if not ROWS.keys() <= by_name.keys():
+    if not by_name.keys() >= set(FIGURES):
         return False
-    shown = [by_name[name] for name in ROWS]
-    (docs / "benchmarks.md").write_text("\n".join([HEAD, figures_table(shown), surroundings(shown), METHOD]))
-    values = {name: entry["value"] for name, entry in by_name.items()}
-    plans = plans_table(capacity.plan(a_day, values) for a_day in capacity.DAYS)
-    page = docs / "capacity.md"
-    page.write_text(COMPUTED.sub(lambda _: f"\n{plans}\n", page.read_text()))
+    page.write_text(render(SECTIONS, by_name))
     return True
 
 
-def figures_table(entries: Iterable[Entry]) -> str:
-    body = [
-        (
-            ROWS[entry["figure"]],
-            entry["unit"],
-            with_spread(entry),
-            *(with_spread(entry["rivals"][name]) if name in entry["rivals"] else "" for name in RIVALS),
-            entry["note"],
-        )
-        for entry in entries
+def render(sections: Sequence[Section], entries: Mapping[str, Entry]) -> str:
+    shown = [entries[name] for section in sections for name in section.rows]
+    blocks = [
+        "# Benchmarks\n",
+        paragraph(
+            f"`make bench` generates this page. The figures were measured on a {shown[0]['cores']}-core machine. Each "
+            "is the median of its rounds, rounded to two digits, with the range in parentheses. "
+            "[Performance and faults](../explanation/performance.md) explains them."
+        ),
     ]
-    return table(("figure", "unit", "Eco²", *RIVALS.values(), "measured with"), body)
+    for section in sections:
+        blocks += [f"## {section.title}\n", paragraph(section.method), figures_table(section, entries)]
+    return "\n".join([*blocks, *sizing(entries), "## Test environment\n", *environment(shown)])
 
 
-def plans_table(plans: Iterable[capacity.Plan]) -> str:
-    """A row for each number of scans a day."""
-    head = ("scans a day", "at the peak", "in flight", "API processes", "workers", "broker, cores", "Redis, cores")
-    head += ("PostgreSQL, cores", "messages/s", "model calls/s")
+def figures_table(section: Section, entries: Mapping[str, Entry]) -> str:
+    rivals = [rival for rival in RIVALS if any(rival in entries[name]["rivals"] for name in section.rows)]
     body = [
         (
-            f"{plan.a_day:,}",
-            f"{number(plan.a_second)}/s",
-            f"{plan.in_flight:,}",
-            f"{plan.apis:,}",
-            f"{plan.workers:,}",
-            *(number(cores) for cores in (plan.broker_cores, plan.redis_cores, plan.postgres_cores)),
-            number(plan.messages_a_second),
-            number(plan.model_calls_a_second),
+            label,
+            with_range(entries[name]),
+            *(with_range(theirs) if (theirs := entries[name]["rivals"].get(rival)) else "–" for rival in rivals),
+            entries[name]["note"],
+        )
+        for name, label in section.rows.items()
+    ]
+    return table(("Figure", "Eco²", *(RIVALS[rival] for rival in rivals), "Conditions"), body)
+
+
+def sizing(entries: Mapping[str, Entry]) -> list[str]:
+    values = {name: entry["value"] for name, entry in entries.items()}
+    plans = [capacity.plan(a_day, values) for a_day in capacity.DAYS]
+    head = ("Scans per day", "Peak scans/s", "API pods", "Worker pods")
+    body = [
+        (
+            *map(number, (plan.a_day, plan.a_second, plan.apis, plan.workers)),
+            *map(cores, (plan.broker_cores, plan.redis_cores, plan.postgres_cores)),
         )
         for plan in plans
     ]
-    return table(head, body)
-
-
-def surroundings(entries: Sequence[Entry]) -> str:
-    """On what the figures were measured."""
-    first = entries[0]
-    speed = ends([seconds for entry in entries for seconds in entry["core_seconds"]], "{:.2f}")
-    stolen = ends([share for entry in entries for share in entry["stolen"]], "{:.0f}")
-    rounds = ends([entry["rounds"] for entry in entries], "{}")
-    versions = ", ".join(f"{name} {version}" for name, version in first["versions"].items())
-    return (
-        f"The machine has **{first['cores']} cores**, each of which took {speed} s for ten million additions in Python."
-        f"\nIts host gave {stolen} % of the CPU time to others. Rounds: {rounds}. Commit: `{first['commit']}`.\n"
-        f"Versions: {versions}.\n"
+    method = (
+        "These estimates are calculated from the CPU time of each component; they were not load-tested. They assume a "
+        f"peak of {capacity.PEAK:g} times the daily average, cores that are at most {capacity.BUSY:.0%} busy, and a "
+        f"hosted model that takes {capacity.MODEL_SECONDS:g} s per scan. They include neither idle load nor spare "
+        "replicas."
     )
+    return [
+        "## Sizing\n",
+        paragraph(method),
+        table((*head, "RabbitMQ cores", "Redis cores", "PostgreSQL cores"), body),
+    ]
+
+
+def environment(entries: Sequence[Entry]) -> list[str]:
+    first = entries[0]
+    speed = span([seconds for entry in entries for seconds in entry["core_seconds"]], "{:.1f}")
+    stolen = span([share for entry in entries for share in entry["stolen"]], "{:.0f}")
+    rows = {
+        "Commit": f"`{first['commit']}`",
+        "Rounds": span([entry["rounds"] for entry in entries], "{}"),
+        "Core speed (ten million additions in Python)": f"{speed} s",
+        "CPU steal time": f"{stolen}%",
+        "Versions": ", ".join(f"{name} {version}" for name, version in first["versions"].items()),
+    }
+    method = (
+        f"Eco² and the alternatives take turns in each round. A round with more than {DISTURBED:g}% CPU steal time is "
+        "discarded, unless all rounds exceed that. Speed varies on shared machines, so compare figures only within one "
+        "run."
+    )
+    return [table(("Property", "Value"), rows.items()), paragraph(method)]
+
+
+def paragraph(text: str) -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False) + "\n"
 
 
 def table(head: Sequence[str], body: Iterable[Sequence[str]]) -> str:
     return "".join(f"| {' | '.join(row)} |\n" for row in [head, ("---",) * len(head), *body])
 
 
-def with_spread(measured: Entry) -> str:
-    spread = f" ({number(measured['least'])}–{number(measured['most'])})" if measured["rounds"] > 1 else ""
-    return number(measured["value"]) + spread
+def with_range(measured: Entry) -> str:
+    value, least, most = (number(measured[key]) for key in ("value", "least", "most"))
+    return value if least == most else f"{value} ({least}–{most})"
 
 
-def ends(values: Sequence[float], form: str) -> str:
-    """The least and the most."""
+def span(values: Sequence[float], form: str) -> str:
+    """Formats the minimum and the maximum, or one value if they look the same."""
     return "–".join(dict.fromkeys(form.format(end) for end in (min(values), max(values))))
 
 
 def number(value: float) -> str:
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+    """Rounds to two significant digits."""
+    rounded = float(f"{value:.2g}")
+    return f"{rounded:,.0f}" if rounded >= 10 else f"{rounded:g}"
+
+
+def cores(value: float) -> str:
+    return "under 0.1" if value < 0.1 else number(round(value, 1))

@@ -94,9 +94,9 @@ STACK, CLIENTS, MACHINE = "all pods", "the clients", "the whole machine"
 
 
 def load() -> Iterator[Figure]:
-    """The CPU of one scan, by component: what docs/explanation/performance.md computes with. What the idle stack takes is left out."""
+    """Measures the CPU time of one scan by component, without the idle load. The sizing table is based on it."""
     values = in_turns({OURS: scan_ms})
-    note = f"{LOAD_PER_SECOND} scans/s with picture addresses"
+    note = f"{LOAD_PER_SECOND} scans/s with image URLs"
     for component, by_contender in values.items():
         yield Figure(f"{COST}{component}", "ms", by_contender, note=note)
 

@@ -1,11 +1,11 @@
-"""The pages say what one run has measured, and no more."""
+"""The page shows what one run has measured, rounded for readers."""
 
 from pathlib import Path
 
 import pytest
 
 from tests.bench import capacity
-from tests.bench.page import ROWS, write
+from tests.bench.page import FIGURES, write
 from tests.bench.record import OURS, Figure
 from tests.bench.usage import COST
 
@@ -15,37 +15,34 @@ COSTS = [COST + name for name in (capacity.WORKER, capacity.BROKER, capacity.RED
 
 @pytest.fixture(scope="module")
 def entries():
-    values = {name: {OURS: [50.0, 50.0]} for name in (*ROWS, "idle: memory")}
+    values = {name: {OURS: [50.0, 50.2]} for name in (*FIGURES, "idle: memory")}
     values |= {name: {OURS: [6.0, 6.0]} for name in COSTS}
-    values[BURST] = {OURS: [300.0, 310.0], "celery": [90.0, 95.0], "kombu": [777.0, 777.0]}
+    values[BURST] = {OURS: [1234.0, 1391.0], "celery": [0.456, 0.476], "kombu": [777.0, 777.0]}
     machine = {"core_seconds": (0.654, 1.3), "stolen": (0.2, 4.4)}
     return [Figure(name, "1/s", its, note="how", **machine).entry("make bench") for name, its in values.items()]
 
 
 @pytest.fixture
-def docs(tmp_path: Path) -> Path:
+def page(tmp_path: Path) -> Path:
     (tmp_path / "benchmarks.md").write_text("old")
-    (tmp_path / "capacity.md").write_text("before\n<!-- computed -->\nold\n<!-- end -->\nafter\n")
-    return tmp_path
+    return tmp_path / "benchmarks.md"
 
 
-def test_the_page_is_one_table_with_a_column_for_each_rival(entries, docs: Path) -> None:
-    assert write(entries, docs)
-    text = (docs / "benchmarks.md").read_text()
-    assert "| Chains: highest rate | 1/s | 305 (300–310) |  | 92.5 (90–95) |  | how |" in text
-    assert sum(line.startswith("|") for line in text.splitlines()) == 2 + len(ROWS)
-    assert "0.65–1.30 s" in text, "nobody can tell how quick the machine was"
+def test_figures_have_two_digits_and_a_table_has_only_its_own_rivals(entries, page: Path) -> None:
+    assert write(entries, page)
+    text = page.read_text()
+    assert "| Highest rate (chains/s) | 1,300 (1,200–1,400) | 0.47 (0.46–0.48) | how |" in text
+    assert "| `pulumi preview` (s) | 50 | how |" in text
+    assert "| Time per scan (s) | 50 | how |" in text
+    assert "0.7–1.3 s" in text, "the page does not say how fast the machine was"
 
 
-def test_a_run_of_some_figures_leaves_the_pages_alone(entries, docs: Path) -> None:
-    assert not write([entry for entry in entries if entry["figure"] != BURST], docs)
-    assert all("old" in page.read_text() for page in docs.iterdir())
+def test_a_run_of_some_figures_leaves_the_page_alone(entries, page: Path) -> None:
+    assert not write([entry for entry in entries if entry["figure"] != BURST], page)
+    assert page.read_text() == "old"
 
 
-def test_what_to_run_is_computed_anew_between_its_marks(entries, docs: Path) -> None:
-    write(entries, docs)
-    text = (docs / "capacity.md").read_text()
-    assert text.startswith("before\n<!-- computed -->\n")
-    assert text.endswith("<!-- end -->\nafter\n")
-    assert "| 1,000,000 | 57.9/s | 608 | 2 | 2 |" in text
-    assert "old" not in text
+def test_sizing_shows_no_tiny_fractions_of_cores(entries, page: Path) -> None:
+    write(entries, page)
+    assert "| 10,000 | 0.58 | 1 | 1 | under 0.1 | under 0.1 | under 0.1 |" in page.read_text()
+    assert "| 1,000,000 | 58 | 2 | 2 | 0.6 | 0.6 | 0.6 |" in page.read_text()
