@@ -63,6 +63,9 @@ NOT_HERE = {
     r"pulumi refresh$": "it follows the deletion of a whole cluster, with which the lab also deletes its state",
     r"pulumi login --local$": "it would change the login of this machine's user; tests set PULUMI_BACKEND_URL",
     r"eco2 setup( --stack \w+)?$": "it asks questions; test_own_cluster.py answers them with flags",
+    r"python3 -m lab$": "it is the name of the command in a checkout",
+    r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
+    r"pulumi config set .* --cwd \.lab/": "it would change a secret of the lab that the other tests use",
     r"python3 -m venv ": "`make` has made the environment that the tests run in",
     r"cd deploy/prod && cp ": "an editor waits for people; test_destroy.py writes the file",
 }
