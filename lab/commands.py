@@ -1,4 +1,4 @@
-"""Runs other programs: output kept for the error, children ended when the lab is interrupted."""
+"""Runs other programs, captures their output for error messages, and stops them when the lab is interrupted."""
 
 import os
 import shlex
@@ -21,12 +21,12 @@ _over = threading.Event()
 
 
 class CommandError(LabError):
-    """A program ended with another code than 0, or took too long."""
+    """A program exited with a non-zero code or timed out."""
 
     def __init__(self, message: str, output: str = "", errors: str = "", code: int | None = None) -> None:
         super().__init__(message)
         self.output, self.errors, self.code = output, errors, code
-        """Its stdout, its stderr, and its exit code if it has ended by itself."""
+        """The program's stdout, stderr and exit code. The code is None after a timeout."""
 
 
 def run(
@@ -40,17 +40,16 @@ def run(
     log: Path | None = None,
     keeps_terminal: bool = False,
 ) -> str:
-    """Run a program to its end and return what it printed on stdout. ``log`` gets what it prints on stderr meanwhile.
+    """Run a program and return its stdout. If ``log`` is given, stderr is streamed to that file.
 
-    ``environment`` is added to the lab's own. A program that must not be cut off in the middle (a package manager) is
-    run with ``interruptible=False``: an interruption then waits for it. A program that ``keeps_terminal`` can ask for a
-    login there, and gets Ctrl-C by itself.
+    ``environment`` is added to the current one. Pass ``interruptible=False`` for a program that must finish, such as a
+    package manager. With ``keeps_terminal``, the program can prompt for a login and receives Ctrl-C directly.
 
-    Raises ``CommandError`` with the last lines of its output.
+    Raises ``CommandError`` with the last lines of the output.
     """
     words = [str(word) for word in command]
     if _over.is_set():
-        raise CommandError(f"{shlex.join(words)}: not started, the lab's command is over")
+        raise CommandError(f"{shlex.join(words)}: not started, because the command is shutting down")
     with log.open("wb") if log else nullcontext(subprocess.PIPE) as errors:
         child = subprocess.Popen(
             words,
@@ -69,7 +68,7 @@ def run(
     except subprocess.TimeoutExpired:
         if not keeps_terminal:
             _end(child)
-        raise CommandError(f"{shlex.join(words)}: no end after {timeout_seconds:.0f} s") from None
+        raise CommandError(f"{shlex.join(words)}: timed out after {timeout_seconds:.0f} s") from None
     finally:
         if keeps_terminal:
             child.kill()
@@ -84,7 +83,7 @@ def run(
 
 
 def succeeds(command: Sequence[str | Path], environment: Mapping[str, str] | None = None) -> bool:
-    """Whether a program ends with code 0."""
+    """Return whether a program exits with code 0."""
     try:
         run(command, environment=environment)
     except CommandError:
@@ -93,7 +92,7 @@ def succeeds(command: Sequence[str | Path], environment: Mapping[str, str] | Non
 
 
 def end_all() -> None:
-    """End every interruptible program that is still running, with its children; let no other one start."""
+    """Stop all interruptible programs and their children, and prevent new ones from starting."""
     _over.set()
     with _lock:
         children = list(_running)
@@ -102,7 +101,7 @@ def end_all() -> None:
 
 
 def last_lines(text: str, count: int = _TAIL_LINES) -> str:
-    """The end of a program's output, indented to stand below an error."""
+    """Return the end of a program's output, indented for an error message."""
     return "\n".join(f"    {line}" for line in text.rstrip().splitlines()[-count:])
 
 

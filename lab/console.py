@@ -1,4 +1,4 @@
-"""Lines for the person who runs the lab, and how long each phase took."""
+"""Prints progress messages and the duration of each phase."""
 
 import sys
 import threading
@@ -10,7 +10,7 @@ _lock = threading.Lock()
 
 
 def say(line: str) -> None:
-    """Print one line at once, whole even when several threads print."""
+    """Print and flush one line, without interleaving it with other threads' output."""
     with _lock:
         sys.stdout.write(line + "\n")
         sys.stdout.flush()
@@ -36,7 +36,7 @@ class Phases:
         say(f"{title}: {self._seconds[title]:.1f} s")
 
     def summary(self) -> str:
-        """One line per phase and the whole time since this object was made."""
+        """Return one line per phase, and the total time."""
         rows = [*self._seconds.items(), ("in all", time.monotonic() - self._begun)]
         width = max(len(title) for title, _ in rows)
         return "\n".join(["where the time went:", *(f"  {title:<{width}}  {took:7.1f} s" for title, took in rows)])

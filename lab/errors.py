@@ -1,5 +1,5 @@
-"""The one exception that the lab shows without a traceback."""
+"""Defines the exception that the lab shows without a traceback."""
 
 
 class LabError(Exception):
-    """Something a person can act on. Its text is complete: what was tried, what was seen, and what to do if known."""
+    """An error that the user can act on. Its message says what failed and, if known, what to do."""

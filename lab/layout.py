@@ -1,8 +1,8 @@
-"""Where the lab keeps its files.
+"""Defines where the lab keeps its files.
 
-``/run/eco2-lab`` says what exists on this machine and who owns it; ``.lab/`` of the owning checkout holds the running
-lab's data; the cache holds what is built once and shared by all checkouts. The command ``eco2``, which an installed
-package has, works in the folder that it is called in: that folder is then the owner.
+``/run/eco2-lab`` records what exists on this machine and who owns it. The owner's ``.lab/`` holds the running lab's
+data. The cache holds build results that all checkouts share. With the installed ``eco2`` command, the owner is the
+folder in which it runs.
 """
 
 import os
@@ -10,16 +10,16 @@ from dataclasses import dataclass
 from pathlib import Path
 
 RUN = Path("/run/eco2-lab")
-"""One lab per machine: names and address ranges are fixed, so is this directory."""
+"""A machine has one lab, because its names and address ranges are fixed."""
 
 FOLDER = "ECO2_FOLDER"
-"""The environment variable by which ``eco2`` tells all that it starts which folder it was called in."""
+"""The environment variable in which ``eco2`` passes its working folder to its child processes."""
 
 OLDEST_PULUMI = (3, 187)
-"""Older ones refuse a Pulumi.yaml that declares settings of the type ``object``."""
+"""Older versions reject a Pulumi.yaml that declares settings of the type ``object``."""
 
 EXAMPLES = {"stack": ".", "celery": "examples/celery", "django": "examples/django", "queues": "examples/queues"}
-"""Where among the product's files the files of each example for users' own projects lie."""
+"""The folder of each project template, relative to the product's root."""
 
 TOPOLOGY_OPERATOR_NEXT = "topology-operator-next"
 """The name of the newest topology operator's Go module, image and manifest."""
@@ -27,28 +27,28 @@ TOPOLOGY_OPERATOR_NEXT = "topology-operator-next"
 
 @dataclass(frozen=True)
 class Checkout:
-    """Paths below one working copy of the repository, or of an installed package and the folder that it is used in."""
+    """The paths of a checkout, or of an installed package and the folder in which it is used."""
 
     root: Path
-    """The product's files, which are only read."""
+    """The folder of the product's files, which are never written to."""
     other_scratch: Path | None = None
     """Where to write instead of ``.lab``."""
     called_in: Path | None = None
-    """None: in the working copy."""
+    """The folder in which ``eco2`` was run, or None in a checkout."""
 
     @classmethod
     def here(cls) -> "Checkout":
-        """The files that this package lies among."""
+        """Return the checkout or installation that contains this package."""
         folder = os.environ.get(FOLDER)
         return cls(Path(__file__).resolve().parent.parent, called_in=Path(folder) if folder else None)
 
     @property
     def folder(self) -> Path:
-        """The user's own: settings, passwords and the lab's data."""
+        """The user's folder, which holds settings, passwords and the lab's data."""
         return self.called_in or self.root
 
     def command(self, verb: str) -> str:
-        """What a person types here to have it done."""
+        """Return the command that the user would type for ``verb``."""
         return f"eco2 {verb}" if self.called_in else f"make {verb}"
 
     @property
@@ -58,7 +58,6 @@ class Checkout:
 
     @property
     def lab(self) -> Path:
-        """The lab's sources."""
         return self.root / "lab"
 
     @property
@@ -78,7 +77,7 @@ class Checkout:
 
     @property
     def log(self) -> Path:
-        """Logs, one file a process. They outlive ``down``, so that a failure can be looked into."""
+        """The log folder, with one file per process. ``down`` keeps it, so that failures can be investigated."""
         return self.scratch / "log"
 
     @property
@@ -88,12 +87,12 @@ class Checkout:
 
     @property
     def pki(self) -> Path:
-        """Keys and certificates of the cluster, made anew with it."""
+        """The cluster's keys and certificates, which are recreated with the cluster."""
         return self.scratch / "pki"
 
     @property
     def kubeconfig(self) -> Path:
-        """Cluster administrator's way in."""
+        """The cluster administrator's kubeconfig."""
         return self.scratch / "kubeconfig"
 
     @property
@@ -118,14 +117,14 @@ class Checkout:
 
     @property
     def passphrase(self) -> Path:
-        """What encrypts secrets in Pulumi's state. Random, one per lab."""
+        """The file with the lab's random passphrase for secrets in Pulumi's state."""
         return self.scratch / "passphrase"
 
     def stack_file(self, stack: str) -> Path:
-        """The stack's configuration with the lab's values laid over it."""
+        """Return the path of the stack file that is merged with the lab's values."""
         return self.scratch / f"Pulumi.{stack}.yaml"
 
 
 def cache_root() -> Path:
-    """The directory of built tools and images: ``$XDG_CACHE_HOME/eco2-lab``, or below ``~/.cache``."""
+    """Return the cache for tools and images: ``eco2-lab`` in ``$XDG_CACHE_HOME`` or ``~/.cache``."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "eco2-lab"

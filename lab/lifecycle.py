@@ -1,4 +1,4 @@
-"""``up`` from beginning to end."""
+"""Implements ``up``."""
 
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -28,24 +28,24 @@ from lab.records import Record
 from lab.teardown import clean_leftovers, take_down
 
 _BY_NAME = {"rabbitmqImage": OLD_BROKER, "alertmanagerImage": ALERTMANAGER}
-"""Images of the lab that ``--set`` asks for by their names, by key."""
+"""The lab images that ``--set`` can select by name, by setting."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Options:
-    """What ``up`` is asked for."""
+    """The options of ``up``."""
 
     stack: str
     settings: Mapping[str, str] = field(default_factory=dict)
-    """Values laid over the stack's own."""
+    """Values that override the stack's settings."""
     deploy: bool = True
     """Whether the stack is deployed into the cluster."""
     take_over: bool = False
-    """Whether a living lab of another checkout is taken down first, instead of refused."""
+    """Whether to replace another checkout's running lab instead of failing."""
 
 
 def up(checkout: Checkout, options: Options) -> None:
-    """Bring the stack's lab up, or up to date. Raises ``LabError``."""
+    """Start or update the lab for a stack. Raises ``LabError``."""
     nodes_of(options.stack)
     check_machine(checkout)
     project.ensure(checkout)
@@ -68,11 +68,11 @@ def up(checkout: Checkout, options: Options) -> None:
             if own_images:
                 with phases.phase("project's image to the nodes"):
                     cluster.add_images(dict(own_images.values()))
-            # Pulumi's are in no image.
+            # Wait for Pulumi's programs too, which are in no image.
             dict(tools.programs)
             tools.prune()
             images.prune()
-        # The nodes have their images, so others may build while the stack is deployed.
+        # The nodes have their images, so the build lock is released before the deployment.
         references = {key: reference for key, (reference, _) in own_images.items()}
         outputs: Mapping[str, object] = {}
         if options.deploy:
@@ -91,7 +91,7 @@ def up(checkout: Checkout, options: Options) -> None:
 
 
 def own_image(checkout: Checkout, images: ImageBuilder) -> tuple[str, Path]:
-    """Reference and archive of the image that the project's Dockerfile describes."""
+    """Build the project's Dockerfile, and return the image's reference and archive."""
     base = images.reference(PROJECT_BASE), images.archive(PROJECT_BASE)
     return build_project_image(Cache(cache_root()), checkout.project, *base)
 
@@ -104,7 +104,7 @@ def run_cluster(
     images: ImageBuilder,
     phases: Phases,
 ) -> Cluster:
-    """The cluster, with all that the stack needs of it."""
+    """Start the cluster with everything that the stack needs."""
     store = ImageStore(Cache(cache_root()), programs["containerd"], programs["ctr"])
     cluster = Cluster(checkout, options.stack, programs, images, store, needs.high_availability)
     bring_up(cluster, phases)
@@ -134,7 +134,7 @@ def deploy(
 
 
 def make_room(checkout: Checkout, options: Options) -> None:
-    """Deal with a lab that is there already: dead ones go, a living one of another checkout is refused."""
+    """Remove a dead lab, or one with another stack. Fail if another checkout's lab runs, unless taking over."""
     clean_leftovers()
     record = Record.load()
     if record is None:
@@ -153,7 +153,7 @@ def make_room(checkout: Checkout, options: Options) -> None:
 
 
 def bring_up(cluster: Cluster, phases: Phases) -> None:
-    """A cluster that is alive is kept and brought up to date; any other is replaced by a new one."""
+    """Update the running cluster if it can be reused. Otherwise, replace it."""
     record = Record.load()
     reason = cluster.why_not(record) if record else ""
     if record and not reason:
@@ -164,7 +164,7 @@ def bring_up(cluster: Cluster, phases: Phases) -> None:
                 cluster.add_nodes(record, cluster.unpacked_images())
     else:
         if record is not None:
-            say(f"the running lab cannot be kept, starting anew: {reason}")
+            say(f"replacing the running lab: {reason}")
             take_down(record)
         with phases.phase("images unpacked"):
             store = cluster.unpacked_images()

@@ -1,4 +1,4 @@
-"""One ``up`` or ``down`` at a time on a machine."""
+"""Allows only one ``up`` or ``down`` at a time on a machine."""
 
 import socket
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ from lab.errors import LabError
 
 @contextmanager
 def exclusive() -> Iterator[None]:
-    """Be the only ``up`` or ``down`` on this machine. The lock leaves no file and ends with this process."""
+    """Hold the machine-wide lock. It is an abstract socket, so it leaves no file and ends with this process."""
     with socket.socket(socket.AF_UNIX) as lock:
         try:
             lock.bind("\0eco2-lab")

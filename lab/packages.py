@@ -1,6 +1,6 @@
-"""Debian packages that the lab uses; installed only when missing.
+"""Installs the Debian packages that the lab uses, if they are missing.
 
-``python -m lab.packages NAME...`` installs those that the Makefile needs. Standard library only, like all it imports.
+The Makefile runs ``python -m lab.packages NAME...``. This module and its imports use only the standard library.
 """
 
 import sys
@@ -11,7 +11,7 @@ from lab.console import say
 from lab.errors import LabError
 
 FOR_IMAGES = ("buildah", "debian-archive-keyring", "mmdebstrap")
-"""What images are built with."""
+"""The packages that build images."""
 
 REQUIRED = (
     *FOR_IMAGES,
@@ -23,20 +23,19 @@ REQUIRED = (
     "openssl",
     "runc",
 )
-"""What Kubernetes needs besides."""
+"""The packages for images and for Kubernetes."""
 
 APT = ("flock", "/run/lock/eco2-apt", "apt-get")
-"""One at a time: the Makefile installs packages meanwhile."""
+"""The lock is needed because the Makefile may install packages at the same time."""
 
 
 def missing(listing: str, required: Iterable[str] = REQUIRED) -> list[str]:
-    """The required packages that are not installed, by ``dpkg-query``'s lines "package status"."""
+    """Return the required packages that are missing from ``dpkg-query``'s "package status" lines."""
     installed = {line.split()[0] for line in listing.splitlines() if line.endswith(" installed")}
     return [name for name in required if name not in installed]
 
 
 def install_missing(required: Sequence[str] = REQUIRED) -> None:
-    """Install what is missing; does nothing, quickly, when all is there."""
     wanted = missing(run(["dpkg-query", "--show", "--showformat=${Package} ${db:Status-Status}\\n"]), required)
     if not wanted:
         return

@@ -1,4 +1,4 @@
-"""Work that is done at the same time: the first failure counts."""
+"""Runs work in parallel and raises the first failure."""
 
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed
@@ -9,7 +9,7 @@ Result = TypeVar("Result")
 
 
 def results(futures: Iterable[Future[Result]]) -> list[Result]:
-    """The results in the given order, once all are there. Raises the first failure as soon as it happens."""
+    """Return the results in the given order. Raises the first failure as soon as it happens."""
     ordered = list(futures)
     for future in as_completed(ordered):
         future.result()

@@ -1,7 +1,7 @@
-"""What must hold before anything on this machine is changed: one clear line for each thing that does not.
+"""Checks the machine before the lab changes anything, and prints one line per problem.
 
-``python -m lab.preflight`` checks it without the project's environment: standard library only, like all that this
-imports.
+``python -m lab.preflight`` runs without the project's environment, so this module and its imports use only the standard
+library.
 """
 
 import json
@@ -24,14 +24,14 @@ from lab.records import Record
 
 GIBIBYTE = 1024**3
 COLD_DISK = 30 * GIBIBYTE
-"""Compiler cache 4, module sources 5, built tools 1, images and their unpacked copies 6, a running lab the rest."""
+"""In GiB: 4 for the compiler cache, 5 for module sources, 1 for tools, 6 for images, and the rest for a running lab."""
 WARM_DISK = 6 * GIBIBYTE
-"""A running lab with its volumes, when tools and images are there already."""
+"""The space for a running lab and its volumes, once tools and images are built."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Facts:
-    """What the machine is like."""
+    """The properties of this machine."""
 
     system: str
     """As in ``uname -s``."""
@@ -39,15 +39,15 @@ class Facts:
     """``ID`` of os-release."""
     user: int
     go: tuple[int, int] | None
-    """Version of Go, None when there is none."""
+    """The Go version, or None if Go is missing."""
     networks: Sequence[str]
-    """Every address range that interfaces and routes of others use."""
+    """The address ranges that other interfaces and routes use."""
     free_bytes: int
-    """On the file system of cache and checkout, whichever has less."""
+    """The free space for the cache or the checkout, whichever is less."""
 
 
 def problems(facts: Facts, *, go_needed: tuple[int, int], bytes_needed: int) -> list[str]:
-    """One line for each reason why the lab cannot run here; empty if it can."""
+    """Return one line for each reason why the lab cannot run here."""
     found = []
     if facts.system != "Linux":
         return [f"the lab needs Linux, this is {facts.system}"]
@@ -66,7 +66,7 @@ def problems(facts: Facts, *, go_needed: tuple[int, int], bytes_needed: int) -> 
 
 
 def go_problems(go: tuple[int, int] | None, needed: tuple[int, int]) -> list[str]:
-    """Why tools cannot be built with this version of Go; empty if they can."""
+    """Return the reasons why this Go version cannot build the tools."""
     wanted = ".".join(map(str, needed))
     if go is None:
         return [f"Go is missing: install Go {wanted} or newer and put it on PATH"]
@@ -76,7 +76,7 @@ def go_problems(go: tuple[int, int] | None, needed: tuple[int, int]) -> list[str
 
 
 def gather(cache: Path, checkout: Path) -> Facts:
-    """Look at this machine. Changes nothing."""
+    """Inspect this machine without changing it."""
     linux = platform.system() == "Linux"
     return Facts(
         system=platform.system(),
@@ -89,7 +89,7 @@ def gather(cache: Path, checkout: Path) -> Facts:
 
 
 def go_needed(checkout: Checkout) -> tuple[int, int]:
-    """The Go version that the tools ask for."""
+    """Return the Go version that the tools require."""
     return go_directive((checkout.tools / "go.mod").read_text())
 
 
@@ -107,13 +107,13 @@ def check_machine(checkout: Checkout) -> None:
 
 
 def distribution(os_release: str) -> str:
-    """The ``ID`` in an os-release file."""
+    """Return the ``ID`` in an os-release file."""
     found = re.search(r'^ID="?([\w.-]+)', os_release, re.MULTILINE)
     return found.group(1) if found else ""
 
 
 def go_version() -> tuple[int, int] | None:
-    """Major and minor version of the Go on PATH."""
+    """Return the major and minor version of the Go on PATH."""
     if not shutil.which("go"):
         return None
     found = re.match(r"go(\d+)\.(\d+)", run(["go", "env", "GOVERSION"]))
@@ -121,7 +121,7 @@ def go_version() -> tuple[int, int] | None:
 
 
 def foreign_networks(own_bridge: str | None) -> list[str]:
-    """IPv4 ranges of interfaces and routes that are not the lab's own, without the default route."""
+    """Return the IPv4 ranges of interfaces and routes, except the lab's own and the default route."""
     addresses = json.loads(run(["ip", "-json", "-4", "address"]))
     routes = json.loads(run(["ip", "-json", "-4", "route", "show", "table", "all"]))
     return networks_of(addresses, routes, own_bridge)
@@ -130,9 +130,9 @@ def foreign_networks(own_bridge: str | None) -> list[str]:
 def networks_of(
     addresses: Sequence[dict[str, object]], routes: Sequence[dict[str, object]], own_bridge: str | None
 ) -> list[str]:
-    """The ranges in the JSON of ``ip address`` and ``ip route``.
+    """Return the ranges in the JSON output of ``ip address`` and ``ip route``.
 
-    ``own_bridge`` is the bridge of a lab that is recorded, if there is one: what belongs to it is left out.
+    ``own_bridge`` is the bridge of an existing lab, whose ranges are left out.
     """
     found: set[str] = set()
     for link in addresses:
@@ -148,7 +148,7 @@ def networks_of(
 
 
 def free_bytes(path: Path) -> int:
-    """On the file system that has ``path``, or will have it."""
+    """Return the free space on the file system that contains, or will contain, ``path``."""
     existing = next(parent for parent in (path, *path.parents) if parent.exists())
     return shutil.disk_usage(existing).free
 

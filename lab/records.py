@@ -1,7 +1,7 @@
-"""What of the lab exists on this machine and who owns it, kept in ``/run/eco2-lab``.
+"""Records in ``/run/eco2-lab`` which parts of the lab exist on this machine, and who owns them.
 
-Everything is written down before it is made, so that whatever was half-made by a killed ``up`` is still known; and only
-what is written down is ever removed.
+Each part is recorded before it is created, so that the leftovers of a killed ``up`` can be found. Only recorded parts
+are ever removed.
 """
 
 import json
@@ -13,13 +13,15 @@ from pathlib import Path
 from lab.layout import RUN
 
 WRITE_OWN_STAT = 'IFS= read -r stat </proc/self/stat && printf "%s\\n" "$stat" >"$0" && exec "$@"'
-"""Shell program: write the process's own identity to file ``$0``, then become the program ``$@``. There is no moment at
-which the program runs and is not recorded."""
+"""A shell script that writes its own identity to the file ``$0`` and then executes ``$@``.
+
+The program therefore never runs without being recorded.
+"""
 
 
 @dataclass(frozen=True)
 class Identity:
-    """One process for certain: numbers are used again, a number with its start time is not."""
+    """Identifies a process by its PID and start time, because PIDs are reused."""
 
     pid: int
     started: int
@@ -27,14 +29,14 @@ class Identity:
 
     @classmethod
     def recorded(cls, file: Path) -> "Identity | None":
-        """The process that wrote itself down in a file."""
+        """Return the process that is recorded in a file, if any."""
         try:
             return parse_stat(file.read_text())[0]
         except (FileNotFoundError, ValueError):
             return None
 
     def alive(self) -> bool:
-        """Whether exactly this process still runs. One that has ended and was not yet waited for does not."""
+        """Return whether this process still runs. A zombie does not count."""
         try:
             found, state = parse_stat(Path(f"/proc/{self.pid}/stat").read_text())
         except (FileNotFoundError, ProcessLookupError):
@@ -43,7 +45,7 @@ class Identity:
 
 
 def parse_stat(text: str) -> tuple[Identity, str]:
-    """Identity and state letter from a line of ``/proc/PID/stat``. Raises ``ValueError`` for an incomplete line."""
+    """Return the identity and state letter in ``/proc/PID/stat``. Raises ``ValueError`` if it is incomplete."""
     before, bracket, after = text.rpartition(")")
     fields = after.split()
     if not bracket or len(fields) < 20:
@@ -53,10 +55,10 @@ def parse_stat(text: str) -> tuple[Identity, str]:
 
 @dataclass(frozen=True, kw_only=True)
 class Record:
-    """The lab that exists, or partly exists."""
+    """Describes the lab on this machine, which may be only partly started."""
 
     checkout: str
-    """Root of the working copy that owns it."""
+    """The root of the checkout that owns the lab."""
     stack: str
     namespaces: tuple[str, ...] = ()
     """Network namespaces."""
@@ -64,26 +66,26 @@ class Record:
     """Network interfaces of the machine."""
     nodes: tuple[str, ...] = ()
     directories: tuple[str, ...] = ()
-    """Directories outside of the lab's own that were made for it."""
+    """Directories that were created for the lab outside its own folders."""
     settings: dict[str, str] = field(default_factory=dict)
-    """Kernel settings of the machine that were changed, with what they were before."""
+    """The previous values of the kernel settings that the lab changed."""
     content: str = ""
-    """Hash of what the nodes were started from. Empty until they all run."""
+    """The hash of the nodes' configuration. It is empty until all nodes run."""
 
     def save(self) -> None:
-        """Make this the record, atomically."""
+        """Write the record atomically."""
         RUN.mkdir(parents=True, exist_ok=True)
         new = RUN / "lab.json.new"
         new.write_text(json.dumps(asdict(self), indent=1))
         new.replace(RUN / "lab.json")
 
     def with_content(self, content: str) -> "Record":
-        """The same lab, completely started."""
+        """Return a copy that marks the lab as fully started."""
         return replace(self, content=content)
 
     @classmethod
     def load(cls) -> "Record | None":
-        """The record of the lab on this machine, if any."""
+        """Return the record of the lab on this machine, if any."""
         try:
             values = json.loads((RUN / "lab.json").read_text())
         except FileNotFoundError:
@@ -93,26 +95,25 @@ class Record:
         return cls(**values)
 
     def node_processes(self) -> dict[str, Identity]:
-        """The first process of every node that runs."""
+        """Return the init process of every running node."""
         found = {name: Identity.recorded(identity_file(name)) for name in self.nodes}
         return {name: identity for name, identity in found.items() if identity and identity.alive()}
 
     @staticmethod
     def clear() -> None:
-        """Forget the lab."""
+        """Delete the record."""
         shutil.rmtree(RUN, ignore_errors=True)
 
 
 def run_directory(node: str) -> Path:
-    """A node's directory below ``/run/eco2-lab``: sockets and the like."""
+    """Return a node's directory for sockets and status files."""
     return RUN / "nodes" / node
 
 
 def identity_file(node: str) -> Path:
-    """Where a node's first process writes itself down."""
+    """Return the file in which a node's init process records its identity."""
     return run_directory(node) / "stat"
 
 
 def exists(pid: int) -> bool:
-    """Whether a process of this number runs at all."""
     return os.path.exists(f"/proc/{pid}")

@@ -1,4 +1,4 @@
-"""What of the lab runs, for people and for scripts."""
+"""Reports which parts of the lab are running."""
 
 import re
 
@@ -8,7 +8,7 @@ from lab.records import Record, run_directory
 
 
 def status_lines(checkout: Checkout) -> tuple[bool, list[str]]:
-    """Whether this checkout's lab is completely up with its stack, and one line for each thing there is to say."""
+    """Return whether this checkout's lab and stack are fully up, and the lines of the report."""
     record = Record.load()
     if record is None:
         return False, ["no lab on this machine"]
@@ -27,7 +27,7 @@ def status_lines(checkout: Checkout) -> tuple[bool, list[str]]:
 
 
 def api_url(checkout: Checkout) -> str | None:
-    """Where the deployed stack's API answers, "" if it has none; None before it is completely deployed."""
+    """Return the stack's API URL, "" if it has no API, or None if it is not fully deployed."""
     if not checkout.environment.exists():
         return None
     found = re.search(r"^export API_URL=(\S*)", checkout.environment.read_text(), re.MULTILINE)

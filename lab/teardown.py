@@ -1,6 +1,6 @@
-"""Takes the lab away: everything that the record names, and nothing else.
+"""Removes everything that the lab's record lists, and nothing else.
 
-Standard library only, like all that this imports: a lab can be taken down without the project's environment.
+This module and its imports use only the standard library, so ``down`` works without the project's environment.
 """
 
 import shutil
@@ -15,7 +15,7 @@ from lab.records import Record
 
 
 def down() -> None:
-    """Take the lab of this machine away, whichever checkout it belongs to."""
+    """Remove the lab on this machine, whichever checkout owns it."""
     with exclusive():
         record = Record.load()
         if record is None:
@@ -26,7 +26,7 @@ def down() -> None:
 
 
 def take_down(record: Record) -> None:
-    """Remove a lab in whatever state it is. What is gone already is no error."""
+    """Remove a lab in any state, ignoring parts that are already gone."""
     nodes = [identity.pid for identity in record.node_processes().values()]
     cgroups.end(nodes, lambda: cgroups.processes() | network.processes_in(record.namespaces), "the lab")
     network.tear_down(record.links, record.namespaces)
@@ -40,7 +40,7 @@ def take_down(record: Record) -> None:
 
 
 def remove_data(checkout: Checkout) -> None:
-    """Delete everything of the lab in its checkout that means nothing without it. Logs and results stay."""
+    """Delete the lab's data in its checkout, except for logs and results."""
     for directory in (checkout.nodes, checkout.pki, checkout.manifests, checkout.backend, checkout.programs):
         shutil.rmtree(directory, ignore_errors=True)
     files = [checkout.kubeconfig, checkout.environment, checkout.passphrase]
@@ -49,17 +49,17 @@ def remove_data(checkout: Checkout) -> None:
 
 
 def remove_directory(directory: Path) -> None:
-    """Remove a directory that was made for the lab, unless others use it by now."""
+    """Remove a directory that was created for the lab, unless something else now uses it."""
     if not directory.is_dir() or any(directory.iterdir()):
         return
-    # `ip netns` mounts its directory onto itself, which no comparison of device numbers shows.
+    # `ip netns` bind-mounts its directory onto itself, which a comparison of device numbers does not detect.
     succeeds(["umount", directory])
     directory.rmdir()
 
 
 def clean_leftovers() -> None:
-    """Take away a lab of which no node lives any more, whoever owned it."""
+    """Remove a lab whose nodes are all dead, whoever owned it."""
     record = Record.load()
     if record is not None and not record.node_processes():
-        say("cleaning up after a lab that did not end by itself")
+        say("cleaning up after a lab that was not shut down")
         take_down(record)

@@ -7,7 +7,7 @@ NEWEST_PYTHON = (3, 14)
 
 
 def problem(version: tuple[int, int], system: str, machine: str) -> str:
-    """Why the tests cannot be installed, and what to do; empty if they can."""
+    """Return why the tests cannot be installed and what to do, or "" if they can."""
     if (system, machine) == ("Darwin", "x86_64"):
         return "the tests need packages that have no wheels for Intel Macs. Run them on Linux; `make run` works here"
     if version > NEWEST_PYTHON:

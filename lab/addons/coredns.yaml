@@ -38,7 +38,7 @@ data:
   Corefile: |
     cluster.local:53 in-addr.arpa:53 ip6.arpa:53 {
         errors
-        # A pod that ends goes on answering until the nodes have taken it out of the Service.
+        # A terminating pod keeps answering until the nodes have removed it from the Service.
         health {
             lameduck 5s
         }

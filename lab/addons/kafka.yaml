@@ -1,4 +1,4 @@
-# One broker, for stacks whose events go by Kafka. Its records outlast its pods, as those of a real one.
+# One broker, for stacks whose event bus is Kafka. Its records survive pod restarts.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -32,7 +32,7 @@ spec:
       labels: *labels
     spec:
       automountServiceAccountToken: false
-      # Or the Service `kafka` would set KAFKA_PORT, which the image takes for a setting.
+      # Otherwise, the Service `kafka` would set KAFKA_PORT, which the image reads as a setting.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true

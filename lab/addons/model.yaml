@@ -19,7 +19,7 @@ spec:
       labels: *labels
     spec:
       automountServiceAccountToken: false
-      # Or the Service `model` would set MODEL_PORT.
+      # Otherwise, the Service `model` would set MODEL_PORT.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 15
       securityContext:
@@ -39,7 +39,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          # No readiness: a model outside would not be cut off because this machine is busy.
+          # No readiness probe: an external model would stay reachable while this machine is busy.
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 1

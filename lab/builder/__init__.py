@@ -1,1 +1,1 @@
-"""Builds the lab's programs, images and manifests, and keeps them in its cache."""
+"""Builds and caches the lab's programs, images and manifests."""

@@ -1,4 +1,4 @@
-"""Image archives in the form that ``ctr images import`` and ``buildah pull`` read, made from one layer."""
+"""Writes single-layer image archives in the format that ``ctr images import`` and ``buildah pull`` read."""
 
 import hashlib
 import io
@@ -13,14 +13,14 @@ SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 @dataclass(frozen=True, kw_only=True)
 class ImageConfig:
-    """How a container of the image runs when its pod says nothing else."""
+    """The image's defaults for a container."""
 
     entrypoint: tuple[str, ...] = ()
     user: str = "0:0"
     environment: Mapping[str, str] = field(default_factory=dict)
 
     def document(self, layer_digest: str) -> bytes:
-        """The image's configuration as the archive holds it."""
+        """Return the image configuration as it is stored in the archive."""
         environment = {"PATH": SEARCH_PATH, **self.environment}
         config = {
             "architecture": "amd64",
@@ -30,7 +30,7 @@ class ImageConfig:
                 "Entrypoint": list(self.entrypoint),
                 "Env": [f"{name}={value}" for name, value in environment.items()],
             },
-            # Programs that add layers want one line of history for each layer.
+            # Tools that add layers expect one history entry per layer.
             "history": [{"created_by": "eco2 lab"}],
             "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer_digest}"]},
         }
@@ -51,7 +51,7 @@ def write_archive(layer: Path, config: ImageConfig, name: str, archive: Path) ->
 
 
 def write_layer(files: Mapping[str, Path], layer: Path) -> None:
-    """A layer of just these files (path in the image → source), all of them executable, and an empty ``/tmp``."""
+    """Write a layer with these executable files (path in the image → source) and an empty ``/tmp``."""
     with tarfile.open(layer, "w") as tar:
         directory = tarfile.TarInfo("tmp")
         directory.type, directory.mode = tarfile.DIRTYPE, 0o1777
@@ -70,7 +70,7 @@ def _add(tar: tarfile.TarFile, name: str, content: bytes) -> None:
 
 
 def _anonymous(info: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Equal content gives an equal archive, whoever made it and when."""
+    """Clear the owner and the time, so that equal content gives an equal archive."""
     info.uid = info.gid = 0
     info.uname = info.gname = ""
     info.mtime = 0

@@ -1,7 +1,7 @@
-"""What the lab is made of: programs and images, built in the background when they are missing.
+"""Builds missing programs and images in the background.
 
-Standard library only, like all that this imports: ``python -m lab images`` builds while the project's environment is
-still being installed.
+This module and its imports use only the standard library, because ``python -m lab images`` runs while the project's
+environment is still being installed.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -30,10 +30,7 @@ from lab.preflight import check_machine
 
 @contextmanager
 def building_tools(checkout: Checkout, *, requested: Sequence[str] = ()) -> Iterator[ToolBuilder]:
-    """Build the tools that are missing, in the background. Nobody else builds meanwhile.
-
-    Of the optional tools only the ``requested`` ones are built.
-    """
+    """Build missing tools in the background, holding the cache lock. Optional ones must be ``requested``."""
     cache = Cache(cache_root())
     tools = all_tools(checkout.tools) + optional_tools(checkout.optional_tools, requested)
     wanted = [tool for tool in tools if tool.name != "pulumi" or not official_pulumi()]
@@ -44,12 +41,12 @@ def building_tools(checkout: Checkout, *, requested: Sequence[str] = ()) -> Iter
 
 
 def built_pulumi(checkout: Checkout) -> dict[str, Path]:
-    """The lab's Pulumi programs by name, built first if they are missing."""
+    """Return the lab's Pulumi programs by name, and build them if they are missing."""
     return _built(_tool_with(checkout, "pulumi"))
 
 
 def built_kubectl(checkout: Checkout) -> Path:
-    """The kubectl among the nodes' programs where those are built; otherwise one that is built by itself."""
+    """Return the nodes' kubectl if it is already built. Otherwise, build kubectl alone."""
     tool = _tool_with(checkout, "kubectl")
     if not tool.is_built(Cache(cache_root())):
         tool = Tool("kubectl", checkout.tools, ("kubectl",))
@@ -61,7 +58,7 @@ def _tool_with(checkout: Checkout, program: str) -> Tool:
 
 
 def _built(tool: Tool) -> dict[str, Path]:
-    """Where it is there this waits for nobody: a lab that comes up holds the lock for minutes."""
+    """Take the cache lock only if the tool is missing, because a starting lab holds it for minutes."""
     cache = Cache(cache_root())
     with nullcontext() if tool.is_built(cache) else cache.locked(), closing(ToolBuilder(cache, [tool])) as builder:
         return dict(builder.programs)
@@ -83,9 +80,9 @@ def building_images(
 def building_application(
     checkout: Checkout, *, with_kafka: bool = False, with_model: bool = False, with_old_broker: bool = False
 ) -> Iterator[ImageBuilder]:
-    """Build the images of the application and its stores, for which no program is compiled.
+    """Build the images of the application and its stores, which need no compiled program.
 
-    Where all are there it waits for nobody: a lab that comes up holds the lock for minutes.
+    It takes the cache lock only if an image is missing, because a starting lab holds it for minutes.
     """
     cache = Cache(cache_root())
     optional = {**dict.fromkeys(KAFKA, with_kafka), MODEL_FOR_COMPOSE: with_model, OLD_BROKER: with_old_broker}
@@ -114,7 +111,7 @@ def build_images(checkout: Checkout) -> None:
     check_machine(checkout)
     packages.install_missing()
     with building_tools(checkout) as tools, building_images(checkout, tools) as images:
-        # Pulumi's are in no image.
+        # Wait for Pulumi's programs too, which are in no image.
         dict(tools.programs)
         _show(images)
 

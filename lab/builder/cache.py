@@ -1,4 +1,4 @@
-"""What is built once and kept: entries named by a hash of everything that they were made from."""
+"""Caches build results under a hash of their inputs."""
 
 import fcntl
 import hashlib
@@ -14,7 +14,7 @@ from lab.records import exists
 
 
 def content_hash(*parts: str | bytes | Path) -> str:
-    """A hash over texts and files. A path stands for its content, a directory for its tree (names and contents)."""
+    """Hash strings and files. For a directory, the hash covers the names and contents of its files."""
     digest = hashlib.sha256()
     for part in parts:
         for piece in _pieces(part):
@@ -29,7 +29,6 @@ def _pieces(part: str | bytes | Path) -> Iterator[bytes]:
     elif isinstance(part, bytes):
         yield part
     elif part.is_dir():
-        # Without what the interpreter leaves there.
         for path in sorted(file for file in part.rglob("*") if file.is_file() and "__pycache__" not in file.parts):
             yield str(path.relative_to(part)).encode()
             yield path.read_bytes()
@@ -38,17 +37,17 @@ def _pieces(part: str | bytes | Path) -> Iterator[bytes]:
 
 
 class Cache:
-    """A directory of entries ``<kind>/<key>/``, each made completely or not there at all."""
+    """A directory of entries ``<kind>/<key>/``, each of which is created atomically."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
 
     def entry(self, kind: str, key: str) -> Path:
-        """Where an entry lies, or would lie."""
+        """Return the entry's path, whether or not it exists."""
         return self.root / kind / key
 
     def ensure(self, kind: str, key: str, build: Callable[[Path], None]) -> Path:
-        """The entry's directory; built first by ``build(empty directory)`` when it is not there."""
+        """Return the entry's directory. If it is missing, call ``build`` with an empty directory first."""
         entry = self.entry(kind, key)
         if not entry.is_dir():
             entry.parent.mkdir(parents=True, exist_ok=True)
@@ -57,7 +56,7 @@ class Cache:
                 try:
                     directory.rename(entry)
                 except OSError:
-                    # Another process has built the same meanwhile.
+                    # Another process may have built the same entry in the meantime.
                     if not entry.is_dir():
                         raise
         os.utime(entry)
@@ -65,7 +64,7 @@ class Cache:
 
     @contextmanager
     def temporary(self) -> Iterator[Path]:
-        """A directory on the cache's file system, removed afterwards."""
+        """Yield a temporary directory on the cache's file system."""
         parent = self.root / "tmp"
         parent.mkdir(parents=True, exist_ok=True)
         directory = Path(tempfile.mkdtemp(prefix=f"{os.getpid()}-", dir=parent))
@@ -77,7 +76,7 @@ class Cache:
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """Be the only one who builds images and programs. What killed builders left half-made is removed."""
+        """Hold the build lock, and remove partial results of builders that were killed."""
         self.root.mkdir(parents=True, exist_ok=True)
         with (self.root / "lock").open("w") as lock:
             try:

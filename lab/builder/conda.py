@@ -1,6 +1,7 @@
-"""Programs from conda-forge, by py-rattler, the client of conda's own makers, which is installed from its hashes.
+"""Installs programs from conda-forge with py-rattler, conda's own client library.
 
-``python -m lab.builder.conda NAME=VERSION`` prints a package's pin. Standard library only, like all that this imports.
+``python -m lab.builder.conda NAME=VERSION`` prints a package's pin. This module and its imports use only the standard
+library.
 """
 
 import sys
@@ -20,10 +21,10 @@ _DOWNLOAD_SECONDS = 900
 
 @dataclass(frozen=True, kw_only=True)
 class Package:
-    """One file of the channel. What it depends on is not installed with it."""
+    """One package file of the channel. Its dependencies are not installed."""
 
     file: str
-    """Such as ``linux-64/name-1.2.3-build.conda``."""
+    """For example, ``linux-64/name-1.2.3-build.conda``."""
     sha256: str
 
     @property
@@ -32,7 +33,7 @@ class Package:
 
 
 def installed(cache: Cache, *packages: Package) -> Path:
-    """The folder of the cache that has these packages, with their programs in ``bin``. Raises ``LabError``."""
+    """Return a cached folder with these packages, whose programs are in ``bin``. Raises ``LabError``."""
     pins = "".join(f"{package.sha256} {package.file}\n" for package in packages)
     key = content_hash(pins)
 

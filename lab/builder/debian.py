@@ -1,4 +1,4 @@
-"""Root file systems from Debian packages, by mmdebstrap, with the machine's own package mirror and settings."""
+"""Builds root file systems from Debian packages with mmdebstrap, using this machine's mirror and apt settings."""
 
 import platform
 import re
@@ -20,14 +20,14 @@ _FORWARDED_SETTINGS = re.compile(r"Acquire::(http|https|Check-|Retries|ForceIPv)
 
 @dataclass(frozen=True, kw_only=True)
 class Account:
-    """A system user and group whose number must be known outside the image."""
+    """A system user and group whose ID must be known outside the image."""
 
     name: str
     number: int
     home: str
 
     def creation(self) -> str:
-        """Shell lines for a root file system in ``$1`` in which no package has been configured yet."""
+        """Return shell commands that add the account to the unconfigured root file system in ``$1``."""
         entry = f"{self.name}:x:{self.number}:{self.number}::{self.home}:/usr/sbin/nologin"
         return f"echo {entry} >>$1/etc/passwd && echo {self.name}:x:{self.number}: >>$1/etc/group"
 
@@ -42,13 +42,13 @@ class RootFileSystem:
     """Shell command run at the end, with the root file system's path in ``$1``."""
 
     def recipe(self) -> str:
-        """Everything that decides the content, but for the packages' versions."""
+        """Return all inputs that determine the content, except for package versions."""
         return repr((SUITE, _UNUSED_FILES, self))
 
     def build(self, layer: Path, minimal: Path, conda: Path | None = None) -> None:
-        """Write the file system as a tar. It begins with ``minimal``, which ``build_minimal`` wrote.
+        """Write the file system as a tar, based on the ``minimal`` one from ``build_minimal``.
 
-        ``finish`` finds a copy of the folder ``conda`` at ``CONDA_PREFIX``.
+        The folder ``conda`` is copied to ``CONDA_PREFIX`` before ``finish`` runs.
         """
         hooks = [
             *([self.account.creation()] if self.account else []),
@@ -67,16 +67,16 @@ class RootFileSystem:
 
 
 MINIMAL_RECIPE = repr((SUITE, _UNUSED_FILES))
-"""What decides the content of the minimal file system, but for the packages' versions."""
+"""The inputs that determine the minimal file system, except for package versions."""
 
 
 def build_minimal(layer: Path) -> None:
-    """Write a Debian without any package of choice as a tar: most of the work for every other one, done once."""
+    """Write a minimal Debian as a tar. All other file systems start from it, which saves most of the work."""
     _mmdebstrap(layer, "--variant=minbase", suite=SUITE, source=f"deb {_mirror()} {SUITE} main")
 
 
 def _mmdebstrap(layer: Path, *options: str, suite: str = "", source: str = "") -> None:
-    """Without suite and source, those hold that the file system has already."""
+    """If ``suite`` and ``source`` are empty, the file system's existing package sources are used."""
     run(
         [
             *("mmdebstrap", "--mode=root", *options),
@@ -90,16 +90,16 @@ def _mmdebstrap(layer: Path, *options: str, suite: str = "", source: str = "") -
 
 
 def _mirror() -> str:
-    """The address that this machine gets its own Debian release from."""
+    """Return the URL of this machine's Debian mirror."""
     release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
     wanted = ["Identifier: Packages", "Component: main", f"Release: {release}"]
     found = run(["apt-get", "indextargets", "--format=$(REPO_URI)", *wanted]).split()
     if not found:
-        raise LabError(f"no package source for {release} main is set up here, so there is no Debian mirror to use")
+        raise LabError(f"found no Debian mirror: add an apt source for {release} main, and run `apt-get update`")
     return found[0]
 
 
 def _package_manager_settings() -> list[str]:
-    """Proxies, time checks and the like that this machine needs to reach its mirror."""
+    """Return the apt settings, such as proxies, that this machine needs to reach its mirror."""
     lines = run(["apt-config", "dump", "--no-empty", "Acquire"]).splitlines()
     return [line for line in lines if _FORWARDED_SETTINGS.match(line)]

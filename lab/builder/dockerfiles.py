@@ -1,4 +1,4 @@
-"""Builds a Dockerfile with buildah, in the form in which users build it with Docker."""
+"""Builds the Dockerfiles that users build with Docker, but with buildah."""
 
 import ast
 import re
@@ -12,17 +12,14 @@ from lab.commands import run, succeeds
 CERTIFICATES = Path("/etc/ssl/certs")
 _BUNDLE = CERTIFICATES / "ca-certificates.crt"
 _PIP_SETTINGS = ("index-url", "extra-index-url", "trusted-host", "proxy", "timeout", "retries", "cert", "client-cert")
-"""Settings of this machine's pip that also hold inside a build: how to reach the package index."""
+"""The settings of this machine's pip that a build needs to reach the package index."""
 
 _MAVEN_SETTINGS = (Path.home() / ".m2" / "settings.xml", Path("/etc/maven/settings.xml"))
-"""Of the user or of the machine: how to reach Maven's packages."""
+"""The Maven settings that a build may need to reach Maven's packages."""
 
 
 class Buildah:
-    """buildah with a storage of its own.
-
-    It runs in a mount namespace of its own too, because its storage stays mounted otherwise.
-    """
+    """Runs buildah with separate storage, in a mount namespace so that the storage does not stay mounted."""
 
     def __init__(self, storage: Path) -> None:
         self._command = [
@@ -31,7 +28,7 @@ class Buildah:
         ]
 
     def load(self, name: str, archive: Path, *other_names: str) -> None:
-        """Have the image in ``archive`` for others to be built on."""
+        """Load the image in ``archive``, so that builds can use it as a base."""
         if not succeeds([*self._command, "inspect", "--type", "image", name]):
             run([*self._command, "pull", f"docker-archive:{archive}"])
         if other_names:
@@ -56,15 +53,15 @@ class Buildah:
         return identity.read_text().removeprefix("sha256:")
 
     def save(self, name: str, archive: Path, called: str) -> None:
-        """Write an image into an archive, in which it has the name ``called``."""
+        """Write an image to an archive, under the name ``called``."""
         run([*self._command, "push", name, f"docker-archive:{archive}:{called}"])
 
     def prune_unnamed(self) -> None:
-        """Forget images whose names later builds have taken."""
+        """Remove images whose tags later builds have taken over."""
         run([*self._command, "rmi", "--prune"])
 
     def prune(self, keep: set[str]) -> None:
-        """Forget images other than these, with the layers that only they use."""
+        """Remove all images except those in ``keep``."""
         names = run([*self._command, "images", "--format", "{{.Name}}:{{.Tag}}"]).split()
         stale = [name for name in names if name not in keep and "<none>" not in name]
         if stale:
@@ -72,7 +69,7 @@ class Buildah:
 
 
 def machines_pip_settings() -> str:
-    """An environment that uv has made has no pip, but the machine may have one."""
+    """Return pip's configuration. Environments made by uv have no pip, so fall back to the machine's."""
     pip = [sys.executable, "-m", "pip"] if find_spec("pip") else [shutil.which("pip3") or "pip"]
     try:
         return run([*pip, "config", "list"])
@@ -81,9 +78,9 @@ def machines_pip_settings() -> str:
 
 
 def pip_settings(listing: str) -> str:
-    """A pip.conf for the build, from what ``pip config list`` prints on this machine.
+    """Return a pip.conf for the build, from the output of ``pip config list``.
 
-    A line is ``level.name='value'``; later lines win, as in pip.
+    Each line has the form ``level.name='value'``. Later lines win, as in pip.
     """
     values = {"cert": str(_BUNDLE)} if _BUNDLE.exists() else {}
     for line in listing.splitlines():

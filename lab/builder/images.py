@@ -1,4 +1,4 @@
-"""The lab's container images: one row each, named by their content, built when they are not in the cache."""
+"""Lists the lab's container images and builds those that are not cached. Tags are content hashes."""
 
 import threading
 import time
@@ -28,7 +28,7 @@ RABBITMQ_BEFORE = conda.Package(
     file="linux-64/rabbitmq-server-4.1.3-ha770c72_0.conda",
     sha256="15a543c7fd2ac9392e428a7fcd9d5ec40561f6e7c525558dfd7cc84009fd9416",
 )
-"""The series before, from which tests update brokers."""
+"""The previous release series, for tests of broker upgrades."""
 
 SEAWEEDFS = conda.Package(
     file="linux-64/seaweedfs-4.09-hfc2019e_0.conda",
@@ -37,14 +37,14 @@ SEAWEEDFS = conda.Package(
 """From 4.12 to 4.20 an idle server can take whole cores (seaweedfs/seaweedfs#9045)."""
 
 _ERLANG = ("base", "eldap", "inets", "mnesia", "os-mon", "runtime-tools", "ssl", "syntax-tools", "tools", "xmerl")
-"""The parts of Erlang that RabbitMQ uses. Debian's are a fraction of conda-forge's, which also brings Perl."""
+"""The parts of Erlang that RabbitMQ uses. Debian's packages are much smaller than conda-forge's."""
 
 _RABBITMQ_LAYOUT = (
     f"mv $1{CONDA_PREFIX}/lib/rabbitmq $1/opt/rabbitmq && rm -r $1{CONDA_PREFIX} && cd $1/opt/rabbitmq",
     # Settings in /etc/rabbitmq and data in /var/lib/rabbitmq, as in the official image.
     "sed -i 's/^SYS_PREFIX=.*/SYS_PREFIX=/' sbin/rabbitmq-defaults",
     "install plugins/rabbitmq_management-*/priv/www/cli/rabbitmqadmin sbin",
-    # They are copies of one program.
+    # The CLI tools are copies of one program, so hard links save space.
     "for name in escript/*-*; do ln --force escript/rabbitmqctl $name; done",
     "chroot $1 install --directory --owner=rabbitmq --group=rabbitmq "
     "/etc/rabbitmq /var/lib/rabbitmq /var/lib/rabbitmq/mnesia /var/log/rabbitmq",
@@ -56,7 +56,7 @@ _SLIM_POSTGRES = (
     "cd $1 && rm -rf var/lib/postgresql/17 etc/postgresql/17 usr/lib/postgresql/17/lib/llvmjit.so "
     "usr/lib/postgresql/17/lib/bitcode usr/lib/*/libLLVM* usr/lib/*/libz3*"
 )
-"""The package makes a database of its own when it is installed. Half of it is a compiler of queries."""
+"""Removes the database that the package creates, and the JIT compiler, which is half of its size."""
 
 _POSTGRES_ENVIRONMENT = {"PATH": f"{SEARCH_PATH}:{POSTGRES_PROGRAMS}", "LANG": "C.UTF-8"}
 
@@ -73,7 +73,7 @@ MODEL_FOR_COMPOSE = "builtin-model"
 MODEL_FOR_NODES = "builtin-model-with-weights"
 OLD_BROKER = "rabbitmq-before"
 PROJECT_BASE = "python-slim"
-"""What a project's own Dockerfile is built on, and built only for that."""
+"""The base image for a project's own Dockerfile."""
 
 _KEPT_BUILDS = 3
 _PARALLEL_BUILDS = 2
@@ -82,26 +82,26 @@ _LAYER = "layer.tar"
 
 @dataclass(frozen=True, kw_only=True)
 class DebianImage:
-    """A program from Debian's packages."""
+    """An image built from Debian packages."""
 
     name: str
     files: RootFileSystem
     config: ImageConfig = field(default_factory=ImageConfig)
     conda_package: conda.Package | None = None
-    """What Debian does not have in this version. The image's tag begins with that version."""
+    """A package that Debian lacks in this version. The image's tag starts with its version."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ProgramImage:
-    """Nothing but one of the lab's programs, which is run at ``path``."""
+    """An image that contains only one of the lab's programs, at ``path``."""
 
     name: str
     path: str
     user: str = "1000:1000"
     program: str = ""
-    """Its name among the programs, if that is another one than the image's."""
+    """The program's name, if it differs from the image's."""
     copies: tuple[str, ...] = ()
-    """Further paths at which it lies."""
+    """Additional paths for the same program."""
 
     @property
     def source(self) -> str:
@@ -110,21 +110,20 @@ class ProgramImage:
 
     @property
     def config(self) -> ImageConfig:
-        """How it runs."""
         return ImageConfig(entrypoint=(self.path,), user=self.user)
 
 
 @dataclass(frozen=True, kw_only=True)
 class DockerfileImage:
-    """A folder with a Dockerfile (path from the checkout's root)."""
+    """An image built from a Dockerfile. ``context`` is relative to the checkout's root."""
 
     name: str
     context: str
     bases: Mapping[str, str]
-    """Other images of this table that it is built on, by the Dockerfile's arguments."""
+    """The names of its base images, by the Dockerfile's build arguments."""
     dockerfile: str = "Dockerfile"
     target: str = ""
-    """The stage that is the image, if that is not the last one."""
+    """The build stage, if it is not the last one."""
 
 
 Image = DebianImage | ProgramImage | DockerfileImage
@@ -159,7 +158,7 @@ IMAGES: tuple[Image, ...] = (
         name="python",
         files=RootFileSystem(
             packages=("python3", "ca-certificates"),
-            # As in the public Python images: the plain name.
+            # The public Python images also provide the name `python`.
             finish="ln -s python3 $1/usr/bin/python",
         ),
     ),
@@ -170,7 +169,7 @@ IMAGES: tuple[Image, ...] = (
         name=PROJECT_BASE,
         files=RootFileSystem(
             packages=("python3", "python3-venv", "ca-certificates"),
-            # As in the public image: python, pip and what pip installs lie below /usr/local.
+            # As in the public image, python, pip and installed packages are below /usr/local.
             finish="chroot $1 python3 -m venv --system-site-packages /usr/local",
         ),
     ),
@@ -195,7 +194,7 @@ IMAGES: tuple[Image, ...] = (
         name="postgres",
         files=RootFileSystem(
             packages=("postgresql-17",),
-            # A volume has its owner from the folder that it is mounted on: here as in the official image.
+            # A volume inherits its owner from the mount point, so create that as the official image does.
             finish="chroot $1 install --directory --owner=postgres --group=postgres /var/lib/postgresql/data && "
             + _SLIM_POSTGRES,
         ),
@@ -214,7 +213,7 @@ IMAGES: tuple[Image, ...] = (
         name="redis",
         files=RootFileSystem(
             packages=("redis-server",),
-            # As in the official image.
+            # The official image has this folder too.
             finish="chroot $1 install --directory --owner=redis --group=redis /data",
         ),
         config=ImageConfig(entrypoint=("redis-server",), user="10001:10001"),
@@ -262,19 +261,19 @@ IMAGES: tuple[Image, ...] = (
 """Every image, slowest build first. A row may build on the rows above it."""
 
 BASES = {"python-builder", "debian", "maven", PROJECT_BASE}
-"""Images that only others are built on; nodes do not get them."""
+"""Base images, which nodes do not need."""
 
 APPLICATION = ("python", "python-builder", "app", "debian", "envoy", "rabbitmq", "postgres", "redis")
-"""What the application runs on without Kubernetes, with what that is built on."""
+"""The images that the application needs without Kubernetes, including their bases."""
 
 ONLY_FOR_ECO2 = ("python-builder", "app", "debian", "envoy", "postgres", "postgres-exporter", "model")
-"""What a project with an image of its own does not wait for."""
+"""These are skipped for a project that has its own image."""
 
 PROMETHEUS = ("prometheus", "prometheus-operator", "prometheus-config-reloader")
-"""What such a project waits for only if it has a Prometheus."""
+"""Such a project needs these only if it uses Prometheus."""
 
 KAFKA = ("maven", "kafka")
-"""Built only where events go by Kafka. The broker and Kafka Connect are one image."""
+"""These are built only if the event bus is Kafka. The broker and Kafka Connect share one image."""
 
 ON_REQUEST = (
     *(*ONLY_FOR_ECO2, PROJECT_BASE, *PROMETHEUS, ALERTMANAGER, *KAFKA, MODEL_FOR_NODES, OLD_BROKER, S3),
@@ -284,7 +283,7 @@ ON_REQUEST = (
 
 
 class ImageBuilder:
-    """Builds images in the background; whoever needs one waits for that one only."""
+    """Builds images in the background. A caller waits only for the image that it needs."""
 
     def __init__(self, cache: Cache, root: Path, tools: ToolBuilder, images: Sequence[Image] = IMAGES) -> None:
         self._cache, self._root, self._tools, self._images = cache, root, tools, images
@@ -303,39 +302,39 @@ class ImageBuilder:
 
     @property
     def is_complete(self) -> bool:
-        """Nothing has to be built."""
+        """Whether all images are cached."""
         return all(self._cache.entry(f"images/{name}", key).is_dir() for name, key in self._keys.items())
 
     def start(self) -> None:
-        """Begin to build what is missing."""
+        """Start building the missing images."""
         for image in self._images:
             self._futures[image.name] = self._pool.submit(self._ensure, image)
 
     def reference(self, name: str) -> str:
-        """The full name that pods use."""
+        """Return the full image name that pods use."""
         [image] = (one for one in self._images if one.name == name)
         package = image.conda_package if isinstance(image, DebianImage) else None
         version = f"{package.version}-" if package else ""
         return f"localhost/eco2/{name}:{version}{self._keys[name][:12]}"
 
     def archive(self, name: str) -> Path:
-        """The image's archive, once it is built."""
+        """Wait until the image is built, and return its archive."""
         return self._futures[name].result()
 
     def for_nodes(self) -> dict[str, Path]:
-        """Reference and archive of every image that pods use, once all are built."""
+        """Wait for all builds, and return the archive of each image that pods use, by reference."""
         results(self._futures.values())
         return {self.reference(one.name): self.archive(one.name) for one in self._images if one.name not in BASES}
 
     def prune(self) -> None:
-        """Forget builds that the last few changes have replaced."""
+        """Remove all but the most recent builds."""
         for image in self._images:
             self._cache.prune(f"images/{image.name}", [self._keys[image.name]], _KEPT_BUILDS - 1)
         self._cache.prune("debian", [self._minimal_key], 0)
         self._buildah.prune({self.reference(image.name) for image in self._images})
 
     def close(self) -> None:
-        """Drop what has not begun yet."""
+        """Cancel the builds that have not started."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _key(self, image: Image) -> str:

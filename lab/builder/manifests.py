@@ -1,4 +1,4 @@
-"""The operators' manifests, from the sources of their own modules: equal to the released files, without a download."""
+"""Renders the operators' manifests from their Go modules. The results equal the released files."""
 
 import shutil
 from dataclasses import dataclass
@@ -18,19 +18,19 @@ SOURCES = {
     KEDA: ("github.com/kedacore/keda/v2", "config/default"),
     METRICS_SERVER: ("sigs.k8s.io/metrics-server", "manifests/base"),
 }
-"""By operator a Go module, and where in it the manifest is: a file, or the folder of a kustomization."""
+"""Each operator's Go module, and the path of its manifest file or kustomization folder."""
 
 
 @dataclass(frozen=True)
 class Manifests:
-    """Renders manifests with kubectl and keeps them by content."""
+    """Renders manifests with kubectl and caches them."""
 
     cache: Cache
     checkout: Checkout
     kubectl: Path
 
     def rendered(self, operator: str) -> Path:
-        """The file with an operator's objects."""
+        """Return the file with an operator's objects."""
         name, path = SOURCES[operator]
         folder = self.checkout.optional_tools / operator if operator in OPTIONAL else self.checkout.tools
         key = content_hash(folder / "go.mod", folder / "go.sum", Path(__file__), path)
@@ -47,12 +47,12 @@ class Manifests:
 
 
 def released(kustomized: str, version: str) -> str:
-    """A kustomization names the latest image; its release (``v2.16.0``) puts the release's own tag there."""
+    """Replace the tag ``latest`` with the version (such as ``v2.16.0``), as the operator's release does."""
     return kustomized.replace(":latest", f":{version.removeprefix('v')}")
 
 
 def _module(folder: Path, module: str) -> tuple[Path, str]:
-    """Where a module's sources are, and its version."""
+    """Return a module's source folder and version."""
     run(["go", "mod", "download", module], cwd=folder)
     directory, version = run(["go", "list", "-m", "-f", "{{.Dir}} {{.Version}}", module], cwd=folder).split()
     return Path(directory), version

@@ -1,4 +1,4 @@
-"""The image of a user's project, built from its Dockerfile."""
+"""Builds the image of a user's project from its Dockerfile."""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from lab.commands import CommandError
 from lab.errors import LabError
 
 PUBLIC_BASES = ("python:3.13-slim", "python:3.13-slim-trixie")
-"""The public images for which the lab's own Python stands in. The lab asks no image registry."""
+"""The lab's own Python image replaces these, because the lab uses no image registry."""
 
 _REPOSITORY = "localhost/eco2/project"
 _KIND = "images/project"
@@ -18,9 +18,9 @@ _NEVER_COPIED = ".lab"
 
 
 def build_project_image(cache: Cache, folder: Path, base: str, base_archive: Path) -> tuple[str, Path]:
-    """The image's reference and archive. Both stay the same until what the Dockerfile uses changes.
+    """Return the image's reference and archive, which change only if the Dockerfile's inputs change.
 
-    The storage is one of its own, whose layers no other build prunes. Raises ``LabError``.
+    The build has separate storage, so that other builds do not prune its layers. Raises ``LabError``.
     """
     buildah, latest = Buildah(cache.root / "buildah-project"), f"{_REPOSITORY}:latest"
     public = [f"docker.io/library/{name}" for name in PUBLIC_BASES]
@@ -41,13 +41,13 @@ def build_project_image(cache: Cache, folder: Path, base: str, base_archive: Pat
 
 
 def ignored(folder: Path) -> bytes:
-    """The patterns that Docker would ignore, and then the lab's data: the last pattern that matches decides."""
+    """Return Docker's ignore patterns, followed by the lab's data folder, because the last match wins."""
     files = [file for file in (folder / "Dockerfile.dockerignore", folder / ".dockerignore") if file.is_file()]
     return (files[0].read_bytes() if files else b"") + f"\n{_NEVER_COPIED}\n".encode()
 
 
 def failure(dockerfile: Path, message: str) -> str:
-    """What a user needs of buildah's message: its last lines, without the command."""
+    """Shorten buildah's error message to its output, without the command."""
     output = message.partition("\n")[2]
     if "image not known" in output:
         return f"{dockerfile} needs an image that the lab does not have: build it FROM {PUBLIC_BASES[0]}\n{output}"

@@ -1,4 +1,4 @@
-"""Python environments in the lab's cache, for the programs that it takes from PyPI."""
+"""Creates cached Python environments for the programs that the lab installs from PyPI."""
 
 import venv
 from pathlib import Path
@@ -10,9 +10,9 @@ _INSTALL = ("--quiet", "--disable-pip-version-check", "--require-hashes", "--no-
 
 
 def python_with(cache: Cache, name: str, lock_file: Path) -> Path:
-    """The Python of an environment that has the lock file's packages. Raises ``CommandError``.
+    """Return the Python of an environment with the lock file's packages. Raises ``CommandError``.
 
-    Call its programs by ``-m``: their scripts name the temporary folder that the environment was made in.
+    Run its programs with ``-m``, because their scripts point to the temporary folder in which it was created.
     """
 
     def install(directory: Path) -> None:

@@ -1,4 +1,4 @@
-"""What an image is made of, as CycloneDX: its Python packages and its Debian packages, read out of its layers."""
+"""Writes a CycloneDX bill of materials with the Python and Debian packages in an image's layers."""
 
 import json
 import re
@@ -25,14 +25,14 @@ SCHEMA = SchemaVersion.V1_6
 _DPKG_STATUS = "var/lib/dpkg/status"
 _RELEASE = "usr/lib/os-release"
 _OF_DEBIAN = "usr/lib/python3/"
-"""Python packages below it are Debian packages, and are listed as those."""
+"""Python packages in this folder are listed as Debian packages."""
 _READ = re.compile(rf"{_DPKG_STATUS}|{_RELEASE}|(?!{_OF_DEBIAN}).+\.dist-info/METADATA")
 _REMOVED = ".wh."
-"""Begins the name of a file by which a layer says that one of the layers below is gone."""
+"""The prefix of a whiteout file, which deletes a file of a lower layer."""
 
 
 def write_sbom(checkout: Checkout, out: Path) -> None:
-    """Write the bill of materials of the app's image, which is built first where it is missing."""
+    """Write the bill of materials of the app's image. Build the image first if it is missing."""
     packages.install_missing(packages.FOR_IMAGES)
     with building_application(checkout) as images:
         text = sbom(images.archive("app"))
@@ -42,7 +42,7 @@ def write_sbom(checkout: Checkout, out: Path) -> None:
 
 
 def sbom(archive: Path) -> str:
-    """The bill of materials of an archive as ``buildah push`` writes it. The same image gives the same text."""
+    """Return the bill of materials of an archive from ``buildah push``. The output is reproducible."""
     files: dict[str, bytes] = {}
     with tarfile.open(archive) as tar:
         [manifest] = json.loads(_content(tar, "manifest.json"))
@@ -51,7 +51,7 @@ def sbom(archive: Path) -> str:
             with tarfile.open(fileobj=tar.extractfile(layer)) as content:
                 lay_over(files, content)
     name = manifest["RepoTags"][0].rpartition(":")[0]
-    # The digest of its configuration, which names all of its layers by their content.
+    # This is the digest of the configuration, which covers the content of all layers.
     identity = manifest["Config"].removesuffix(".json")
     root = Component(type=ComponentType.CONTAINER, name=name, version=f"sha256:{identity}", bom_ref=identity)
     components = [*python_packages(files), *debian_packages(files)]
@@ -65,7 +65,7 @@ def sbom(archive: Path) -> str:
 
 
 def lay_over(files: dict[str, bytes], layer: tarfile.TarFile) -> None:
-    """Bring ``files``, which tell of packages, to what a container sees of them with one more layer."""
+    """Apply a layer's additions and deletions to ``files``, which holds the package metadata."""
     for member in layer:
         path = PurePosixPath(member.name)
         if path.name.startswith(_REMOVED):
@@ -77,7 +77,7 @@ def lay_over(files: dict[str, bytes], layer: tarfile.TarFile) -> None:
 
 
 def python_packages(files: Mapping[str, bytes]) -> Iterator[Component]:
-    """Those that pip has installed."""
+    """Yield the packages that pip installed."""
     for path, content in files.items():
         if path.endswith("/METADATA"):
             about = HeaderParser().parsestr(content.decode())
@@ -86,7 +86,7 @@ def python_packages(files: Mapping[str, bytes]) -> Iterator[Component]:
 
 
 def debian_packages(files: Mapping[str, bytes]) -> Iterator[Component]:
-    """Those that dpkg has installed."""
+    """Yield the packages that dpkg installed."""
     release = dict(re.findall(r'^(ID|VERSION_ID)="?([^"\n]+)', files[_RELEASE].decode(), re.MULTILINE))
     distro = f"{release['ID']}-{release['VERSION_ID']}"
     for paragraph in files[_DPKG_STATUS].decode().strip().split("\n\n"):
@@ -103,5 +103,5 @@ def _component(url: PackageURL) -> Component:
 def _content(tar: tarfile.TarFile, member: str | tarfile.TarInfo) -> bytes:
     file = tar.extractfile(member)
     if file is None:
-        raise ValueError(f"{member} is no file")
+        raise ValueError(f"{member} is not a file")
     return file.read()

@@ -1,11 +1,11 @@
-"""The lab's programs, built from Go modules at pinned versions and kept by content.
+"""Builds the lab's programs from pinned Go modules, and caches them by content.
 
-``lab/tools`` is one Go module, so that all programs are made of the same libraries, each of which is compiled once. Its
-``tool`` lines name the packages to build, folders of its own among them; go.mod and go.sum pin every source. What a
-program is made of and the lab has no use for has a stub in its place below ``stubs``, by its path: ``stub.go`` stands
-for a whole package, any other file for the one of its name.
+``lab/tools`` is a single Go module, so all programs share their libraries and each library is compiled once. Its
+``tool`` lines name the packages to build. Dependencies that the lab never uses are replaced by stubs, which are stored
+under their import path in ``stubs``. A ``stub.go`` replaces a whole package, and any other file replaces the file of
+the same name.
 
-Programs that only some stacks need, and that need other libraries, have modules in ``lab/optional-tools``.
+Optional programs that need other library versions have their own modules in ``lab/optional-tools``.
 """
 
 import functools
@@ -50,7 +50,7 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
     ),
     "pulumi": ("pulumi", "pulumi-resource-kubernetes"),
 }
-"""The lab's own, by the programs that are needed together, in build order: Pulumi is built while the nodes start."""
+"""Groups of programs that are needed together, in build order. Pulumi is built while the nodes start."""
 
 CLOUDNATIVE_PG = "cloudnative-pg"
 KEDA = "keda"
@@ -59,16 +59,23 @@ OPTIONAL = (CLOUDNATIVE_PG, KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT)
 """Tools that are built on request, each from the module of its name."""
 
 ENVIRONMENT = {"CGO_ENABLED": "0", "GOFLAGS": "-trimpath -buildvcs=false", "GOWORK": "off"}
-"""Without cgo from the start: the same binaries must run in an empty image. GOFLAGS replaces the user's own, so that
-module files are never rewritten and equal sources give equal binaries."""
+"""cgo is off because the binaries must run in an empty image.
+
+GOFLAGS overrides the user's value, so that module files are never rewritten and builds are reproducible.
+"""
 
 _COMPILER = {"GOGC": "off", "GOMEMLIMIT": "2GiB", "GOMAXPROCS": "1"}
-"""No garbage collection below this memory, and no threads within a compiler, of which as many run as there are cores: a
-fifth less CPU. It changes no binary, so it is not part of a build's key."""
+"""These settings save about 20% of the CPU time: one single-threaded compiler runs per core, and collects no garbage
+below the limit.
+
+They do not change the binaries, so they are not part of the cache key.
+"""
 
 _BUILD = ("go", "build", f"-p={os.cpu_count()}", "-gcflags=all=-dwarf=false", "-tags=nri_no_wasm", "-v")
-"""Debug data is left out by the linker anyway: a tenth less CPU when compilers do not write any. The tag leaves a
-virtual machine out of containerd, for plugins that the lab does not have."""
+"""The linker drops debug data anyway, and not writing it saves about 10% of the CPU time.
+
+The tag removes containerd's WebAssembly runtime, which the lab does not use.
+"""
 
 _PROGRESS_SECONDS = 30
 _KEPT_BUILDS = 2
@@ -81,14 +88,14 @@ _RENAMED = {
     "github.com/kedacore/keda/v2/cmd/webhooks": "keda-admission-webhooks",
     "github.com/rabbitmq/messaging-topology-operator/cmd": TOPOLOGY_OPERATOR_NEXT,
 }
-"""Packages are built into programs called like their last folder, which says little of some."""
+"""Go names a program after its last folder. These packages get clearer names."""
 
 _VERSION_VARIABLES = {
     "k8s.io/kubernetes": "k8s.io/component-base/version.gitVersion",
     "github.com/pulumi/pulumi/pkg/v3": "github.com/pulumi/pulumi/sdk/v3/go/common/version.Version",
     "github.com/kedacore/keda/v2": "github.com/kedacore/keda/v2/version.Version",
 }
-"""Programs that learn their version from the linker, by module."""
+"""The variable in which the linker stores the version, by module."""
 
 
 @dataclass(frozen=True)
@@ -98,22 +105,21 @@ class Tool:
     name: str
     folder: Path
     wanted: Sequence[str] = ()
-    """Those of the module's programs that are built. Without any, all are."""
+    """The programs to build. If empty, all programs of the module are built."""
 
     @property
     def programs(self) -> Sequence[str]:
-        """The names of the programs."""
         return self.wanted or [program_of(path) for path in self._tool_lines()]
 
     def packages(self) -> list[str]:
-        """Import paths to build."""
+        """Return the import paths to build."""
         return [path for path in self._tool_lines() if program_of(path) in self.programs]
 
     def _tool_lines(self) -> list[str]:
         return tool_lines((self.folder / "go.mod").read_text())
 
     def linker_flags(self) -> str:
-        """What ``go build -ldflags`` gets: no debug data, and the version where the program asks for it."""
+        """Return the ``-ldflags`` that strip debug data and set the version."""
         flags = ["-s", "-w"]
         for module, variable in _VERSION_VARIABLES.items():
             if version := required_version((self.folder / "go.mod").read_text(), module):
@@ -125,13 +131,13 @@ class Tool:
         return " ".join(flags)
 
     def key(self, go_version: str) -> str:
-        """A hash of everything that the binaries are made from."""
+        """Return a hash of all build inputs."""
         settings = repr((list(self.programs), self.linker_flags(), sorted(ENVIRONMENT.items())))
         return content_hash(self.folder, settings, go_version)
 
     @property
     def entry(self) -> str:
-        """Its name in the cache."""
+        """The name of the tool's cache entry."""
         return f"{self.name}-{self.key(_go_version())[:24]}"
 
     def is_built(self, cache: Cache) -> bool:
@@ -147,13 +153,13 @@ class Tool:
                 run(command, cwd=sources, environment=ENVIRONMENT | _COMPILER, log=log)
         except CommandError as error:
             raise LabError(f"building {self.name} failed, its sources are pinned in {self.folder}: {error}") from None
-        # What stays in the directory is taken for a program.
+        # Anything left in the directory would be treated as a program.
         shutil.rmtree(sources)
         for path in self.packages():
             (directory / _last_folder(path)).rename(directory / program_of(path))
 
     def _vendor(self, sources: Path) -> None:
-        """A copy of the module with all that this tool is made of, where stubs can take the place of packages."""
+        """Copy the module, vendor this tool's dependencies, and replace packages with their stubs."""
         shutil.copytree(self.folder, sources)
         others = sorted(set(self._tool_lines()) - set(self.packages()))
         if others:
@@ -176,7 +182,7 @@ def _go_version() -> str:
 
 @contextmanager
 def _progress(name: str, sources: Path) -> Iterator[Path]:
-    """Says now and then how far a build is: it writes a line for each package into the log that this yields."""
+    """Yield a log file, and periodically print progress based on it. The build writes one line per package."""
     log, over, begun = sources / "log", threading.Event(), time.monotonic()
     packages = sum(not line.startswith("#") for line in (sources / "vendor" / "modules.txt").read_text().splitlines())
 
@@ -184,7 +190,7 @@ def _progress(name: str, sources: Path) -> Iterator[Path]:
         while not over.wait(_PROGRESS_SECONDS):
             built = log.read_bytes().count(b"\n")
             left = (time.monotonic() - begun) / max(built, 1) * max(packages - built, 0) / 60
-            say(f"  {name}: {built} of at most {packages} packages, some {left:.0f} min left")
+            say(f"  {name}: {built} of at most {packages} packages, about {left:.0f} min left")
 
     log.touch()
     teller = threading.Thread(target=tell, daemon=True)
@@ -197,7 +203,7 @@ def _progress(name: str, sources: Path) -> Iterator[Path]:
 
 
 def program_of(path: str) -> str:
-    """The name of the program that a package is built into."""
+    """Return the name of the program that a package builds."""
     return _RENAMED.get(path, _last_folder(path))
 
 
@@ -206,38 +212,38 @@ def _last_folder(path: str) -> str:
 
 
 def tool_lines(go_mod: str) -> list[str]:
-    """The package paths of a go.mod's ``tool`` lines, single or in a block."""
+    """Return the package paths of a go.mod's ``tool`` directives."""
     block = re.search(r"^tool \((.*?)^\)", go_mod, re.MULTILINE | re.DOTALL)
     single = re.findall(r"^tool ([^(\s]+)", go_mod, re.MULTILINE)
     return single + (block.group(1).split() if block else [])
 
 
 def required_version(go_mod: str, module: str) -> str:
-    """The version at which a go.mod requires a module, or "" when it does not."""
+    """Return the version at which a go.mod requires a module, or "" if it does not."""
     found = re.search(rf"^(?:require)?\s+{re.escape(module)} (v\S+)", go_mod, re.MULTILINE)
     return found.group(1) if found else ""
 
 
 def go_directive(go_mod: str) -> tuple[int, int]:
-    """The least Go version that a module asks for, as (major, minor)."""
+    """Return the module's minimum Go version as (major, minor)."""
     found = re.search(r"^go (\d+)\.(\d+)", go_mod, re.MULTILINE)
     if found is None:
-        raise LabError("a go.mod without a go line")
+        raise LabError("go.mod has no `go` directive: add one")
     return int(found.group(1)), int(found.group(2))
 
 
 def all_tools(folder: Path) -> list[Tool]:
-    """The lab's own tools, in build order."""
+    """Return the required tools, in build order."""
     return [Tool(name, folder, programs) for name, programs in _PROGRAMS.items()]
 
 
 def optional_tools(folder: Path, names: Sequence[str] = OPTIONAL) -> list[Tool]:
-    """Tools that are built on request. ``folder`` has their modules."""
+    """Return the optional tools, whose modules are in ``folder``."""
     return [Tool(name, folder / name) for name in names]
 
 
 class Programs(Mapping[str, Path]):
-    """Every program by its name. Whoever asks for one waits until it is built."""
+    """Maps names to programs. A lookup waits until the program is built."""
 
     def __init__(self, directories: Mapping[str, Future[Path]]) -> None:
         self._directories = directories
@@ -253,7 +259,7 @@ class Programs(Mapping[str, Path]):
 
 
 class ToolBuilder:
-    """Builds tools in the background, one after the other: each keeps all cores busy."""
+    """Builds tools in the background, one at a time, because each build uses all cores."""
 
     def __init__(self, cache: Cache, tools: Sequence[Tool]) -> None:
         self._cache = cache
@@ -265,7 +271,7 @@ class ToolBuilder:
         directories = {tool.name: self._pool.submit(self._ensure, tool) for tool in tools}
         self.programs = Programs({program: directories[tool.name] for tool in tools for program in tool.programs})
         self.keys = {program: self._entries[tool.name] for tool in tools for program in tool.programs}
-        """What each program is made from, as a hash."""
+        """The hash of each program's build inputs."""
 
     def _ensure(self, tool: Tool) -> Path:
         begun, is_new = time.monotonic(), not tool.is_built(self._cache)
@@ -275,9 +281,9 @@ class ToolBuilder:
         return directory
 
     def prune(self) -> None:
-        """Forget old builds."""
+        """Remove old builds."""
         self._cache.prune("tools", self._entries.values(), _KEPT_BUILDS * (len(_PROGRAMS) + len(OPTIONAL)))
 
     def close(self) -> None:
-        """Drop what has not begun yet."""
+        """Cancel the builds that have not started."""
         self._pool.shutdown(wait=False, cancel_futures=True)

@@ -1,7 +1,7 @@
-"""Stands for the load balancer that a cloud puts before the gateway's pods. The lab has none.
+"""Imitates a cloud load balancer in front of the gateway's pods.
 
-Its health checks are those that a stack with highAvailability asks of AWS (infra/services/_api_service.py). The
-Service's own address would lead to the pod of a dead node until Kubernetes has given that node up.
+It uses the health checks that a stack with highAvailability requests from AWS. The Service's own address would keep
+routing to a dead node's pod until Kubernetes marks the node as not ready.
 """
 
 import asyncio
@@ -16,11 +16,11 @@ from app.gateway.public import HTTP_PORT
 INTERVAL_SECONDS = 5
 TIMEOUT_SECONDS = 2
 THRESHOLD = 2
-"""So many checks in a row take an address out, or in."""
+"""The number of consecutive checks after which an address is removed or added."""
 
 
 class Balancer:
-    """``ready`` gives the addresses of the pods that Kubernetes calls ready, and that are not ending."""
+    """``ready`` returns the addresses of the pods that are ready and not terminating."""
 
     def __init__(self, ready: Callable[[], Collection[str]]) -> None:
         self._ready = ready
@@ -30,12 +30,12 @@ class Balancer:
         self._turns = itertools.count()
 
     def url(self) -> str:
-        """The healthy ones in turn. Without any it tries all."""
+        """Return the next healthy address, round-robin. If none is healthy, use all addresses."""
         addresses = sorted(self._healthy or self._listed)
         return f"http://{addresses[next(self._turns) % len(addresses)]}:{HTTP_PORT}"
 
     def note(self, passed: Mapping[str, bool]) -> None:
-        """One round of checks."""
+        """Record the results of one round of health checks."""
         contrary = (address for address, has_passed in passed.items() if has_passed != (address in self._healthy))
         counts = {address: self._contrary.get(address, 0) + 1 for address in contrary}
         self._healthy ^= {address for address, count in counts.items() if count == THRESHOLD}

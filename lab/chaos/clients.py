@@ -1,12 +1,10 @@
-"""Clients at a steady rate, in a process of their own, so that no fault and no measuring makes them late.
+"""Sends scans at a steady rate. It runs as a separate process, so that faults and measurements do not delay it.
 
-    python -m lab.chaos.clients URL --rate 5 --users chaos-1 --output FILE
+``python -m lab.chaos.clients URL --rate 5 --users chaos-1 --output FILE`` posts one photo for each of the users
+chaos-1-0, chaos-1-1 and so on, until its standard input closes. It follows each accepted scan and writes one JSON line
+per ``Scan``. Times are seconds on the monotonic clock. POSTs are not retried.
 
-posts a photo for each of the users chaos-1-0, chaos-1-1, … until its standard input ends, follows each accepted scan to
-its end, and writes one JSON line a scan: {posted, status, fault, accepted, task_id, ended, state, refused}. Times are
-seconds of the machine's monotonic clock; no POST is tried again.
-
-They use aiohttp: with hundreds of scans to follow, httpx takes more CPU than the gateway and the API together.
+It uses aiohttp, because with hundreds of open scans httpx needs more CPU than the gateway and the API together.
 """
 
 import argparse
@@ -27,17 +25,17 @@ from lab.clients.apis import Json
 from lab.clients.shell import Shell, read_environment
 
 PHOTO = Path(__file__).parents[2] / "examples" / "photos" / "can.jpg"
-"""Earns its user a character."""
+"""This photo earns its user a character."""
 POST_TIMEOUT_SECONDS = 10.0
 POLL_SECONDS = 1.0
 PATIENCE_SECONDS = 240.0
 """How long a scan is followed after its POST."""
 ENDS = ("completed", "failed")
 REFUSED = 0
-"""The status of a POST that had no answer."""
+"""The status recorded for a POST that got no response."""
 
 Url = Callable[[], str]
-"""Where the next request goes."""
+"""Returns the base URL for the next request."""
 
 
 @dataclass
@@ -80,7 +78,7 @@ async def post(http: aiohttp.ClientSession, url: Url, user: str, photo: bytes) -
 
 
 async def follow(http: aiohttp.ClientSession, url: Url, scan: Scan) -> None:
-    """To its end. What cannot be asked for a while is asked again."""
+    """Poll the scan's status until it ends, ignoring failed requests."""
     while time.monotonic() < scan.accepted + PATIENCE_SECONDS:
         await asyncio.sleep(POLL_SECONDS)
         try:
@@ -102,7 +100,7 @@ async def one(http: aiohttp.ClientSession, url: Url, user: str, photo: bytes) ->
 
 
 async def turns(per_second: float, until: asyncio.Event) -> AsyncIterator[int]:
-    """0, 1, 2, … each at its time, whatever became of the one before."""
+    """Yield 0, 1, 2 and so on at a fixed rate, however long the previous request takes."""
     begun, position = time.monotonic(), 0
     while not until.is_set():
         yield position
@@ -114,7 +112,7 @@ async def run(url: Url, per_second: float, users: str) -> list[Scan]:
     photo, over = PHOTO.read_bytes(), asyncio.Event()
     timeout = aiohttp.ClientTimeout(POST_TIMEOUT_SECONDS, ceil_threshold=POST_TIMEOUT_SECONDS + 1)
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), timeout=timeout) as http:
-        (await http.get(f"{url()}/livez")).release()  # the first request of a process takes longer than all others
+        (await http.get(f"{url()}/livez")).release()  # Warm up: the first request is slower than the others.
         sys.stdout.write("begun\n")
         sys.stdout.flush()
         asyncio.get_running_loop().run_in_executor(None, sys.stdin.read).add_done_callback(lambda _: over.set())
@@ -134,11 +132,11 @@ async def run_balanced(per_second: float, users: str) -> list[Scan]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Clients at a steady rate, until standard input ends.")
-    parser.add_argument("url", nargs="?", help="default: the pods of the lab's gateway, as a load balancer calls them")
-    parser.add_argument("--rate", type=float, default=5.0, help="scans a second (default: 5)")
-    parser.add_argument("--users", required=True, help="what the users' names begin with")
-    parser.add_argument("--output", type=Path, required=True, help="file for one JSON line a scan")
+    parser = argparse.ArgumentParser(description="Send scans at a steady rate until standard input closes.")
+    parser.add_argument("url", nargs="?", help="the API's URL (default: the lab's gateway pods, in turn)")
+    parser.add_argument("--rate", type=float, default=5.0, help="scans per second (default: 5)")
+    parser.add_argument("--users", required=True, help="prefix of the user names")
+    parser.add_argument("--output", type=Path, required=True, help="output file, with one JSON line per scan")
     arguments = parser.parse_args()
     url, load = arguments.url, (arguments.rate, arguments.users)
     scans = asyncio.run(run(lambda: url.rstrip("/"), *load) if url else run_balanced(*load))

@@ -1,8 +1,8 @@
-"""Breaks the prod stack in every way that we know, under load: `make chaos [ONLY=network-cut,redis-kill]`.
+"""Injects faults into the prod stack under load: `make chaos [ONLY=network-cut,redis-kill]`.
 
-Brings prod up by itself, with highAvailability. Prints a table and writes .lab/chaos.json, after each fault anew: a
-list with the fields of ``lab.chaos.result.Result``. Ends with 1 if a scan or a reward was lost or doubled, or if the
-stack was not well again.
+It starts prod with highAvailability, prints a table, and rewrites .lab/chaos.json after each fault as a list of
+``lab.chaos.result.Result``. It exits with 1 if a scan or reward was lost or duplicated, or if the stack did not
+recover.
 """
 
 import json
@@ -31,7 +31,7 @@ HIGH_AVAILABILITY = {"highAvailability": "true", "backupUrl": "s3://backups/eco2
 def wanted(only: str) -> list[str]:
     names = [name for name in only.split(",") if name] or list(FAULTS)
     if unknown := set(names) - set(FAULTS):
-        sys.exit(f"no such fault: {', '.join(sorted(unknown))}; there are {', '.join(FAULTS)}")
+        sys.exit(f"no such fault: {', '.join(sorted(unknown))}; choose from {', '.join(FAULTS)}")
     return names
 
 
@@ -40,13 +40,13 @@ def bring_up() -> None:
     up = subprocess.run([sys.executable, "-m", "lab", "up", "--stack=prod", *settings], cwd=ROOT, check=False)
     if up.returncode:
         down = Checkout.here().command("down")
-        sys.exit(f"prod has not come up with highAvailability. If it runs with single stores, run `{down}` first.")
+        sys.exit(f"prod did not start with highAvailability. If it runs without that setting, run `{down}` first.")
 
 
 def chaos(only: str, rate: float, short: bool) -> int:
     names = wanted(only)
     if not 0 < rate <= 50:
-        sys.exit("--rate must be above 0 and at most 50 scans a second: the load shares the machine with the stack")
+        sys.exit("--rate must be above 0 and at most 50 scans per second, because the clients share the machine")
     bring_up()
     trials: list[Trial] = []
     results: list[Result] = []
@@ -64,7 +64,7 @@ def chaos(only: str, rate: float, short: bool) -> int:
             if refused := refusals(results[-1]):
                 say(f"  POST was not accepted: {refused}")
             write(results)
-        # Late rewards have come during the later faults, and none of those may have taken an earlier reward away.
+        # Count again: late rewards may have arrived, and later faults must not have removed earlier rewards.
         results = final_results(*trials)
     write(results)
     say(f"\n{table(results)}")
@@ -76,7 +76,7 @@ def write(results: list[Result]) -> None:
 
 
 def clients(closing: ExitStack) -> tuple[Lab, Model]:
-    """The lab and its model, as the cluster tests see them."""
+    """Return the same clients of the lab and its model that the cluster tests use."""
     shell = Shell(read_environment())
 
     def http(url: str) -> httpx.Client:

@@ -1,4 +1,4 @@
-"""The faults of `make chaos`: each breaks something of the running prod stack and ends when it is no longer broken."""
+"""Defines the faults of `make chaos`. Each breaks a part of the running prod stack, and then undoes the damage."""
 
 import operator
 import subprocess
@@ -29,19 +29,21 @@ DRAIN_SECONDS = 900
 """EKS fails an update when a node is not empty after this time."""
 TAKEOVER_SECONDS = 240
 OF_THE_CLUSTER = "app notin (model, s3), k8s-app notin (metrics-server)"
-"""The model's stand-in and the lab's S3 stand for services outside of the cluster: no drain moves them. Nor does
-one move metrics-server, whose image a worker node may lack."""
+"""Drains skip the model stand-in and S3, which represent services outside the cluster.
+
+They also skip metrics-server, whose image a worker node may lack.
+"""
 
 
 @dataclass(frozen=True)
 class Times:
-    """How long each fault lasts, in seconds: long as in `make chaos`, or short as in the tests."""
+    """The duration of each fault in seconds. `make chaos` uses long ones, and tests use short ones."""
 
     node_death: float
     network_cut: float
     disk_alarm: float
     primary_death: float
-    """At least: the node stays dead until scans are rewarded without it."""
+    """This is a minimum: the node stays dead until scans are rewarded without it."""
 
 
 LONG = Times(node_death=60, network_cut=90, disk_alarm=60, primary_death=100)
@@ -49,11 +51,11 @@ SHORT = Times(node_death=15, network_cut=40, disk_alarm=10, primary_death=15)
 
 
 Fault = Callable[[Lab, Times], None]
-"""Returns when nothing is broken any more by its own hand; what is broken by then heals by itself."""
+"""A fault returns when it has stopped interfering. The stack must then recover by itself."""
 
 
 def leader(lab: Lab) -> str:
-    """The pod of the broker that leads the first queue of the chain."""
+    """Return the pod of the broker that leads the chain's first queue."""
     answer = lab.broker.http.get(f"/api/queues/{topology.VHOST}/{topology.VISION.queue}")
     answer.raise_for_status()
     return str(answer.json()["leader"]).removeprefix("rabbit@").partition(".")[0]
@@ -72,7 +74,7 @@ def lab_node(fault: str, name: str) -> None:
 
 
 def till_seen(lab: Lab, pods: list[Json], kill: Callable[[], None]) -> None:
-    """Kills a program in each of the pods. Returns when Kubernetes knows: till then, they count as ready."""
+    """Call ``kill`` and wait until Kubernetes notices, because the pods count as ready until then."""
 
     def seen() -> list[Json]:
         return [lab.shell.get("pods", about["name"], namespace=about["namespace"])["status"] for about in abouts]
@@ -123,7 +125,7 @@ def network_cut(lab: Lab, times: Times) -> None:
 
 
 def primary_node_death(primary_pod: Callable[[Shell], Json], lab: Lab, times: Times) -> None:
-    """Its cable is pulled first: after a power cut no kernel is left to close the connections."""
+    """Cut the network before killing the node, because a real power cut closes no connections."""
     node = primary_pod(lab.shell)["spec"]["nodeName"]
     say(f"  {node} dies with {', '.join(pods_on(lab, node))}")
     lab_node("cut", node)
@@ -155,7 +157,7 @@ def node_names(lab: Lab, selector: str = "") -> list[str]:
 
 
 def replace_node(lab: Lab, node: str) -> None:
-    """Drains the node, which then stands for its own replacement. Pods with a volume on it wait until then."""
+    """Drain the node and uncordon it as its own replacement. Pods with a volume on it wait until then."""
     begun = time.monotonic()
     drain = ("kubectl", "drain", node, "--ignore-daemonsets", "--delete-emptydir-data")
     options = (f"--pod-selector={OF_THE_CLUSTER}", f"--timeout={DRAIN_SECONDS}s")
@@ -196,14 +198,14 @@ def update_group(lab: Lab, old: list[str], worst: Callable[[], Iterator[str]]) -
 
 
 def nodes_of_primaries(lab: Lab) -> Iterator[str]:
-    """Yields PostgreSQL's, then Redis'. A store that is failing over has none."""
+    """Yield the nodes of the PostgreSQL and Redis primaries. Skip a store that is failing over."""
     for primary_pod in (database.primary_pod, sentinels.primary_pod):
         with suppress(LookupError, AssertionError, redis.RedisError):
             yield primary_pod(lab.shell)["spec"]["nodeName"]
 
 
 def nodes_of_leader(lab: Lab) -> Iterator[str]:
-    """Yields nothing while the brokers elect one."""
+    """Yield the queue leader's node, or nothing during an election."""
     with suppress(LookupError, httpx.HTTPError):
         yield node_of(lab, leader(lab))
 
@@ -214,7 +216,7 @@ def disk_alarm(lab: Lab, times: Times) -> None:
 
 
 def restart(lab: Lab, namespace: str, *workloads: str) -> None:
-    """A rolling update of all of these to pods that differ in a date."""
+    """Restart the workloads with a rolling update, and wait for it."""
     lab.shell.kubectl("rollout", "restart", *workloads, f"--namespace={namespace}")
     wait = f"--timeout={ROLLOUT_SECONDS}s"
     for workload in workloads:
@@ -237,7 +239,7 @@ WITH_REPLICAS: dict[str, Fault] = {
     "drain-nodes": drain_nodes,
     "node-group-update": update_node_groups,
 }
-"""Those that only a stack with highAvailability outlasts."""
+"""Only a stack with highAvailability survives these faults."""
 
 FAULTS: dict[str, Fault] = {
     **WITH_REPLICAS,

@@ -27,17 +27,17 @@ from lab.clients.waiting import wait_for
 BEFORE_SECONDS = 3
 AFTER_SECONDS = 5
 REWARD_SECONDS = sum(rung.delay.total_seconds() for rung in topology.REWARD_TASK.ladder) + 60
-"""A reward that keeps failing waits on every rung of its ladder. A minute is for the work on it."""
+"""A failing reward waits for every retry delay. One more minute allows for the work itself."""
 MODEL_SECONDS = 0.5
-"""Each of the two calls: a scan takes a second of the model's time."""
+"""The duration of each of a scan's two model calls."""
 
 
 @dataclass
 class Clients:
-    """The clients' process, and after the block what they saw."""
+    """Runs the clients' process. The yielded list is filled when the block ends."""
 
     url: str
-    """Empty: the gateway's pods, as a load balancer calls them."""
+    """If empty, the clients call the gateway's pods as a load balancer would."""
     per_second: float
     users: str
 
@@ -60,7 +60,7 @@ class Clients:
 
 @dataclass(frozen=True)
 class Trial:
-    """A fault that is over. Its rewards may still be on their way."""
+    """A finished fault. Some of its rewards may still be pending."""
 
     fault: str
     scans: list[Scan]
@@ -68,7 +68,7 @@ class Trial:
     recovered_s: float
 
     def result(self) -> Result:
-        """By what PostgreSQL has at this moment."""
+        """Return the result, based on the rows that PostgreSQL has now."""
         rows, offset = self.rows, time.time() - time.monotonic()
         kept = {user for user, _ in set(rows.granted) & set(rows.ownerships) & set(rows.copies)}
         times = {user: at.timestamp() - offset for user, at in rows.decided.items() if user in kept}
@@ -77,9 +77,9 @@ class Trial:
 
 
 def strike(name: str, lab: Lab, model: Model, times: Times, per_second: float, url: str = "") -> Trial:
-    """Strikes when the load has run for a moment, and lets it run on until everything is well again.
+    """Start the load, inject the fault, and keep the load running until the stack has recovered.
 
-    Raises AssertionError when that does not come to be.
+    Raises AssertionError if it does not recover.
     """
     rows = Rows(partial(query, lab.shell), f"chaos-{uuid.uuid4().hex[:12]}")
     seconds = {"vision_seconds": MODEL_SECONDS, "answer_seconds": MODEL_SECONDS}
@@ -94,7 +94,7 @@ def strike(name: str, lab: Lab, model: Model, times: Times, per_second: float, u
 
 
 def final_results(*trials: Trial) -> list[Result]:
-    """When every completed scan has its reward, or has had the time for it."""
+    """Return the results once every completed scan has its reward, or the wait has timed out."""
     with suppress(AssertionError):
         wait_for("rewards", lambda: not any(one.result().unrewarded for one in trials), REWARD_SECONDS, every_seconds=2)
     time.sleep(FLUSH_SECONDS + 1)

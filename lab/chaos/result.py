@@ -1,4 +1,4 @@
-"""What a fault did, in the figures of the table."""
+"""Summarizes the effects of a fault as a table."""
 
 import itertools
 import math
@@ -11,8 +11,11 @@ from lab.chaos.clients import Scan
 
 @dataclass(frozen=True)
 class Result:
-    """One fault. ``post_gap_s`` is the longest time without an accepted POST, ``completion_gap_s`` without a completed
-    scan, ``recovered_s`` from the fault's beginning until everything was as before."""
+    """The result of one fault.
+
+    ``post_gap_s`` is the longest time without an accepted POST, and ``completion_gap_s`` without a completed scan.
+    ``recovered_s`` is the time from the start of the fault to full recovery.
+    """
 
     fault: str
     attempted: int
@@ -28,12 +31,12 @@ class Result:
     reward_gap_s: float
     """The longest time without a reward, while the load ran."""
     slowest_reward_s: float
-    """From a scan's POST to the decision on its reward."""
+    """The longest time from a scan's POST to the decision on its reward."""
     refusing_s: float
-    """From the first refused POST to the last one."""
+    """The time from the first refused POST to the last."""
     slowest_refusal_s: float
     refusals: dict[str, int]
-    """How many POSTs were not accepted, by the reason."""
+    """The number of refused POSTs, by reason."""
 
     @property
     def has_harmed(self) -> bool:
@@ -42,10 +45,10 @@ class Result:
 
 @dataclass(frozen=True)
 class Rewards:
-    """What PostgreSQL has of the scans, each of which is known by its position."""
+    """The rewards in PostgreSQL. Scans are identified by their position."""
 
     decided: Mapping[int, float]
-    """When, on the clients' clock. Only those that all tables have."""
+    """The time of each decision on the clients' clock, for rewards that are in all tables."""
     duplicated: int
 
 
@@ -53,7 +56,7 @@ COLUMNS = tuple(field.name for field in fields(Result) if field.name not in ("fa
 
 
 def longest_gap(times: Iterable[float]) -> float:
-    """Seconds between two of them that follow each other; infinite for fewer than two."""
+    """Return the longest interval between consecutive times, or infinity if there are fewer than two."""
     ordered = sorted(times)
     return max((after - before for before, after in itertools.pairwise(ordered)), default=math.inf)
 

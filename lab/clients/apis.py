@@ -26,7 +26,7 @@ class Broker:
 
 @dataclass(frozen=True)
 class Model:
-    """The lab's model stand-in: how long it takes and how it fails."""
+    """Controls the delays and failures of the lab's model stand-in."""
 
     http: httpx.Client
 
@@ -44,7 +44,7 @@ class Model:
 
     @contextmanager
     def set(self, **settings: Any) -> Iterator[None]:
-        """Behaves as told within the block and as before after it."""
+        """Apply the settings within the block, and restore the previous ones afterwards."""
         before = {key: self.counters()[key] for key in settings}
         self.control(**settings)
         try:

@@ -1,4 +1,4 @@
-"""Connects to the lab's brokers, and counts who listens to them."""
+"""Connects to the lab's brokers and counts their listeners."""
 
 import re
 from collections import Counter
@@ -14,17 +14,17 @@ FANOUTS = {exchange for service in topology.SERVICES for exchange in service.lis
 
 
 def is_anonymous(queue: str) -> bool:
-    """One of the queues by which a process listens to a fanout exchange."""
+    """Return whether this is a process's private queue for a fanout exchange."""
     return any(re.fullmatch(rf"{re.escape(exchange)}\.[0-9a-f-]{{36}}", queue) for exchange in FANOUTS)
 
 
 def listeners(queues: Iterable[Json]) -> Counter[str]:
-    """How many processes listen to each fanout exchange, by the broker's list of all queues."""
+    """Count the processes that listen to each fanout exchange, from the broker's list of queues."""
     return Counter(queue["name"].rpartition(".")[0] for queue in queues if is_anonymous(queue["name"]))
 
 
 def wanted_listeners(shell: Shell) -> Counter[str]:
-    """How many should: each ready pod of a service that listens."""
+    """Count the expected listeners: one for each ready pod of a service that listens."""
     wanted: Counter[str] = Counter()
     for service in topology.SERVICES:
         for exchange in service.listens:

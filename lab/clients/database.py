@@ -1,4 +1,4 @@
-"""PostgreSQL as its administrator sees it, be it one server or three, and also while it is read-only for others."""
+"""Connects to PostgreSQL as the administrator, who can write even while it is read-only for others."""
 
 from typing import Any
 
@@ -13,14 +13,14 @@ _STREAMING = f"SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND a
 
 
 def instances(shell: Shell) -> list[Json]:
-    """The pods of CloudNativePG. A stack without highAvailability has none."""
+    """Return CloudNativePG's pods. A stack without highAvailability has none."""
     selector = f"cnpg.io/cluster={CLUSTER},cnpg.io/podRole=instance"
     found: list[Json] = shell.get("pods", namespace="postgres", selector=selector)["items"]
     return found
 
 
 def primary_pod(shell: Shell) -> Json:
-    """The pod that the clients' Service selects. Raises ``LookupError`` while there is none."""
+    """Return the pod that the clients' Service selects. Raises ``LookupError`` if there is none."""
     labels = shell.get("services", "postgres", namespace="postgres")["spec"]["selector"]
     selector = ",".join(f"{key}={value}" for key, value in labels.items())
     pods: list[Json] = shell.get("pods", namespace="postgres", selector=selector)["items"]
@@ -33,7 +33,7 @@ def _is_ready(pod: Json) -> bool:
 
 
 def is_well(shell: Shell) -> bool:
-    """Every instance is ready, and either standby could take over. A single server only has to answer."""
+    """Return whether all instances are ready and either standby could take over. A single server only has to answer."""
     pods = instances(shell)
     try:
         if not pods:
@@ -45,7 +45,7 @@ def is_well(shell: Shell) -> bool:
 
 
 def _allows_failover(shell: Shell, pods: list[Json]) -> bool:
-    """The primary lists ready standbys first. To change that order it empties the list, which forbids a failover."""
+    """Check the quorum list. The primary empties it while reordering the standbys, which blocks a failover."""
     primary = primary_pod(shell)["metadata"]["name"]
     standbys = sorted({pod["metadata"]["name"] for pod in pods} - {primary})
     quorum = shell.get("failoverquorums", CLUSTER, namespace="postgres").get("status", {})
@@ -53,7 +53,7 @@ def _allows_failover(shell: Shell, pods: list[Json]) -> bool:
 
 
 def connect(shell: Shell) -> "psycopg.Connection[tuple[Any, ...]]":
-    """To the pod itself: its Service may be a moment late to know that it is ready."""
+    """Connect directly to the primary's pod, because its Service can lag behind."""
     return connect_to(shell, primary_pod(shell))
 
 
@@ -70,7 +70,7 @@ def connect_to(shell: Shell, pod: Json) -> "psycopg.Connection[tuple[Any, ...]]"
 
 
 def query(shell: Shell, sql: str) -> list[tuple[Any, ...]]:
-    """Runs one statement; the rows of its answer, if it has any."""
+    """Run one statement and return its rows."""
     with connect(shell) as connection:
         answer = connection.execute(sql)
         return answer.fetchall() if answer.description else []

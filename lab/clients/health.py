@@ -23,7 +23,7 @@ BROKER_PODS = f"{BROKER}-server"
 BROKER_PROGRAM = "beam.smp"
 REDIS_PROGRAM = "redis-server"
 WELL_SECONDS = 300
-"""A broker whose node was dead or cut off has its volume to read, and its members to catch up."""
+"""After its node was dead or disconnected, a broker must read its volume and catch up with the others."""
 
 
 @dataclass(frozen=True)
@@ -38,10 +38,7 @@ class Lab:
         return running(REDIS_PROGRAM, self._uid("redis", RedisGroup(self.shell).primary_name()))
 
     def kill_redis(self) -> None:
-        """Once its file has all that it has answered: with a slow disk, two seconds of it are in its memory alone.
-
-        docs/how-to/production.md tells of that limit.
-        """
+        """Kill Redis once it has flushed its writes. With a slow disk, it could otherwise lose two seconds of them."""
         processes, store = self.redis_processes(), self.redis()
 
         def has_written() -> bool:
@@ -52,7 +49,7 @@ class Lab:
         kill(processes)
 
     def wait_until_well(self) -> None:
-        """Until Redis and every broker answer, all pods are ready, and whoever consumes or listens does so."""
+        """Wait until Redis and all brokers answer, all pods are ready, and all consumers are connected."""
         wait_for("the API to reach Redis", lambda: self.api.get("/readyz").status_code == 200, 120)
         wait_for("the broker to answer", self.broker_answers, 120)
         wait_for("all pods to be ready", lambda: not self.unready(), WELL_SECONDS, every_seconds=1)
@@ -64,8 +61,8 @@ class Lab:
 
     @contextmanager
     def disk_alarm(self) -> Iterator[None]:
-        """The broker takes no message within the block: it believes that its disk is nearly full."""
-        # The management API's figure is some seconds old: it may be that of an alarm before.
+        """Raise a disk alarm within the block, so that the broker accepts no messages."""
+        # The management API's value is a few seconds old, and may come from an earlier alarm.
         limit = self._rabbitmqctl("eval", "rabbit_disk_monitor:get_disk_free_limit().").strip()
         try:
             self._rabbitmqctl("set_disk_free_limit", "100000GB")
@@ -99,12 +96,12 @@ class Lab:
         return {item["queue"]["name"] for item in self.broker.in_vhost("consumers")}
 
     def unready(self) -> list[str]:
-        """Deployments and StatefulSets that have not the pods that they should have."""
+        """Return the Deployments and StatefulSets whose pods are not all ready and up to date."""
         items = [item for kind in ("deployments", "statefulsets") for item in self.shell.get(kind)["items"]]
         return [item["metadata"]["name"] for item in items if not _is_ready(item)]
 
     def redis(self) -> redis.Redis:
-        """A client with all rights, for what only Redis itself can tell or set."""
+        """Return an administrator's client for the Redis primary."""
         return RedisGroup(self.shell).primary()
 
     def _uid(self, namespace: str, pod: str) -> str:

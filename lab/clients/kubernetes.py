@@ -1,4 +1,4 @@
-"""Reads objects straight from the API server: a kubectl takes 0.4 s to start, and tests look hundreds of times."""
+"""Reads objects directly from the API server, because kubectl starts too slowly for frequent polling."""
 
 import ssl
 from pathlib import Path
@@ -19,7 +19,7 @@ _API_OF = {kind: api for api, kinds in _KINDS.items() for kind in kinds.split()}
 
 
 def api_server(kubeconfig: Path) -> httpx.Client:
-    """A client with the rights of the kubeconfig's only user, who has a certificate."""
+    """Return a client that authenticates with the certificate of the kubeconfig's only user."""
     config = yaml.safe_load(kubeconfig.read_text())
     [cluster], [user] = ([one[key] for one in config[f"{key}s"]] for key in ("cluster", "user"))
     tls = ssl.create_default_context(cafile=cluster["certificate-authority"])
@@ -28,6 +28,6 @@ def api_server(kubeconfig: Path) -> httpx.Client:
 
 
 def path_of(kind: str, name: str = "", namespace: str = "") -> str:
-    """Of one object, or without a name of all in the namespace, or without that of all in the cluster."""
+    """Return the API path of one object, of a namespace's objects, or of all objects of a kind."""
     within = f"/namespaces/{namespace}" if namespace else ""
     return f"{_API_OF[kind]}{within}/{kind}" + (f"/{name}" if name else "")

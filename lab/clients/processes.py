@@ -9,20 +9,20 @@ from lab.clients.apis import Json
 
 
 def in_control_group(mark: str) -> list[int]:
-    """The processes whose control group has ``mark`` in its path; a pod's has the pod's UID.
+    """Return the processes whose cgroup path contains ``mark``, such as a pod's UID.
 
-    The oldest comes first, and lives as long as its pod or container. Its number need not be the lowest: they wrap.
+    They are sorted by start time, because PIDs wrap around. The first one lives as long as its pod or container.
     """
     started = {}
     for entry in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):  # it has ended meanwhile
+        with suppress(OSError):  # The process has exited.
             if mark in (entry / "cgroup").read_text():
                 started[int(entry.name)] = int((entry / "stat").read_text().rpartition(")")[2].split()[19])
     return sorted(started, key=started.__getitem__)
 
 
 def running(program: str, mark: str) -> list[int]:
-    """Those of them that run ``program``. There must be one."""
+    """Return the cgroup's processes that run ``program``. At least one must exist."""
     found = []
     for pid in in_control_group(mark):
         with suppress(OSError):
@@ -33,12 +33,12 @@ def running(program: str, mark: str) -> list[int]:
 
 
 def kill_in(pods: list[Json], program: str) -> None:
-    """SIGKILL for this program in each of the pods."""
+    """Send SIGKILL to this program in each of the pods."""
     kill([pid for pod in pods for pid in running(program, pod["metadata"]["uid"])])
 
 
 def kill(pids: list[int]) -> None:
-    """SIGKILL, from outside: a container's first process cannot be killed from within it."""
+    """Send SIGKILL from the host, because a container's first process cannot be killed from inside."""
     for pid in pids:
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)

@@ -9,14 +9,14 @@ Pair = tuple[str, str]
 """A user and the code of a character."""
 
 Query = Callable[[str], list[tuple[Any, ...]]]
-"""Runs one statement in PostgreSQL; the rows of its answer."""
+"""Runs one statement in PostgreSQL and returns its rows."""
 
 FLUSH_SECONDS = 5
 
 
 @dataclass(frozen=True)
 class Rows:
-    """What PostgreSQL has of the users whose name begins with ``prefix``."""
+    """The rows of the users whose names start with ``prefix``."""
 
     query: Query
     prefix: str
@@ -35,12 +35,12 @@ class Rows:
 
     @property
     def decided(self) -> dict[str, datetime]:
-        """When each user was granted something."""
+        """The time at which each user was granted a reward."""
         granted = f"user_id LIKE '{self.prefix}-%' AND status = 'granted'"
         return dict(self.query(f"SELECT user_id, decided_at FROM reward_decisions WHERE {granted}"))
 
     def are_whole(self) -> bool:
-        """Something was granted, and both tables have it."""
+        """Return whether rewards were granted and both tables contain them."""
         return bool(self.granted) and self.granted == self.ownerships == self.copies
 
     def user(self, position: int) -> str:

@@ -20,7 +20,7 @@ SERVER_PORT, SENTINEL_PORT = 6379, 26379
 class RedisGroup:
     shell: Shell
     name: str = "redis"
-    """Also that of its namespace."""
+    """The name of both the Redis and its namespace."""
 
     def _services(self) -> dict[str, str]:
         items = self.shell.get("services", namespace=self.name)["items"]
@@ -41,7 +41,7 @@ class RedisGroup:
         )
 
     def servers(self) -> dict[str, redis.Redis]:
-        """A client with all rights for each, by the name of its pod."""
+        """Return an administrator's client for each server, by pod name."""
         services, pods = self._services(), [f"{self.name}-{place}" for place in range(PODS)]
         addresses = {pods[0]: services[self.name]} if self._is_single() else {pod: services[pod] for pod in pods}
         return {pod: self._client(address, SERVER_PORT) for pod, address in addresses.items()}
@@ -51,7 +51,7 @@ class RedisGroup:
         return [] if self._is_single() else [self._client(services[pod], SENTINEL_PORT) for pod in pods]
 
     def primary_name(self) -> str:
-        """Of the pod that most Sentinels name."""
+        """Return the name of the pod that most Sentinels report as the primary."""
         sentinels = self.sentinels()
         if not sentinels:
             return f"{self.name}-0"
@@ -69,7 +69,7 @@ class RedisGroup:
         return self.servers()[self.primary_name()]
 
     def roles(self) -> dict[str, str]:
-        """Of the servers that answer."""
+        """Return the role of each server that answers."""
         found = {}
         for pod, server in self.servers().items():
             with server, suppress(redis.RedisError):
@@ -77,7 +77,7 @@ class RedisGroup:
         return found
 
     def is_well(self) -> bool:
-        """One primary, and every Sentinel would promote either of two synchronised replicas."""
+        """Return whether there is one primary, and every Sentinel could promote either of two synchronized replicas."""
         roles = sorted(self.roles().values())
         try:
             sentinels = self.sentinels()
@@ -93,5 +93,5 @@ class RedisGroup:
 
 
 def primary_pod(shell: Shell) -> Json:
-    """Of Eco²'s Redis."""
+    """Return the primary pod of the application's Redis."""
     return shell.get("pods", RedisGroup(shell).primary_name(), namespace="redis")

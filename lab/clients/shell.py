@@ -46,7 +46,7 @@ class Shell:
         return done
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
-        """Behind everything else: who looks every second must not be what the stack waits for."""
+        """Run kubectl at a low priority, so that polling does not slow down the stack."""
         return self("nice", "--adjustment=10", "kubectl", *arguments, stdin=stdin).stdout
 
     @cached_property
@@ -54,7 +54,7 @@ class Shell:
         return api_server(Path(self.environment["KUBECONFIG"]))
 
     def get(self, kind: str, name: str = "", *, namespace: str = "", selector: str = "") -> Json:
-        """One object, or without a name a list with ``items``: of the namespace, or of the whole cluster."""
+        """Return one object or, without a name, a list with ``items`` for the namespace or the cluster."""
         answer = self._api_server.get(path_of(kind, name, namespace), params={"labelSelector": selector})
         answer.raise_for_status()
         found: Json = answer.json()
@@ -68,13 +68,13 @@ class Shell:
         return str(self.get("services", service, namespace=namespace)["spec"]["clusterIP"])
 
     def all_pods(self, namespace: str, component: str) -> list[Json]:
-        """The pods of one component, those on their way out included."""
+        """Return a component's pods, including terminating ones."""
         selector = f"app.kubernetes.io/component={component}"
         items: list[Json] = self.get("pods", namespace=namespace, selector=selector)["items"]
         return items
 
     def pods(self, namespace: str, component: str) -> list[Json]:
-        """The pods of one component that are not on their way out."""
+        """Return a component's pods, except terminating ones."""
         return [pod for pod in self.all_pods(namespace, component) if "deletionTimestamp" not in pod["metadata"]]
 
     def ready_pods(self, namespace: str, component: str) -> list[Json]:
@@ -86,7 +86,7 @@ class Shell:
 
 
 def read_environment(checkout: Checkout | None = None) -> dict[str, str]:
-    """The variables that `.lab/env` exports."""
+    """Return the variables that `.lab/env` exports."""
     lines = (shlex.split(line) for line in (checkout or Checkout.here()).environment.read_text().splitlines())
     pairs = (words[1].partition("=") for words in lines if words[:1] == ["export"])
     return {name: os.path.expandvars(value) for name, _, value in pairs}

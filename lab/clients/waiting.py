@@ -11,9 +11,9 @@ T = TypeVar("T")
 
 
 def wait_for(what: str, look: Callable[[], T], timeout_seconds: float = 60, every_seconds: float = 0.2) -> T:
-    """Calls ``look`` until it gives something true; a passing error of the client counts as not yet.
+    """Call ``look`` until it returns a true value, ignoring HTTP and subprocess errors.
 
-    Raises AssertionError that names what was awaited and what was seen last.
+    On timeout, raises AssertionError with ``what`` and the last value or error.
     """
     deadline = time.monotonic() + timeout_seconds
     seen: object = None

@@ -1,1 +1,1 @@
-"""Pulumi projects and their stacks, previewed or deployed into the lab."""
+"""Previews Pulumi stacks and deploys them to the lab."""

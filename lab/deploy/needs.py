@@ -52,7 +52,7 @@ def needs_of(checkout: Checkout, stack: str, own: Mapping[str, Any], settings: M
 
 
 def _alerts(checkout: Checkout, stack: str, values: Mapping[str, Any]) -> bool:
-    """Whether the stack asks for the lab's Alertmanager, has a receiver among the lab's secrets, or has run it."""
+    """Return whether the stack requests Alertmanager, has a receiver in the lab's secrets, or ran it before."""
     had_image = str(_values_in(checkout.stack_file(stack)).get("alertmanagerImage")).startswith("localhost/")
     has_receiver = bool(receivers(_values_in(secrets_file(checkout, stack))))
     return values.get("alertmanagerImage") == images.ALERTMANAGER or has_receiver or had_image

@@ -1,4 +1,4 @@
-"""A Pulumi that is installed on this machine: with its own Kubernetes plugin it is used instead of the lab's."""
+"""Detects an installed Pulumi, which the lab prefers to its own build if it has the Kubernetes plugin."""
 
 import os
 import pwd
@@ -17,11 +17,11 @@ LANGUAGE_HOST = "pulumi-language-python"
 WANTED = f"Pulumi {OLDEST_PULUMI[0]}.{OLDEST_PULUMI[1]} or later"
 
 _WITHOUT_CLOUD = {"PULUMI_SKIP_UPDATE_CHECK": "true", "PULUMI_DISABLE_REGISTRY_RESOLVE": "true"}
-"""Otherwise Pulumi asks its cloud for a newer version of itself, and for where a plugin is."""
+"""Without these, Pulumi contacts its cloud to check for updates and to locate plugins."""
 
 
 def official_pulumi() -> bool:
-    """Whether Pulumi is installed with its own Kubernetes plugin; it is then used instead of the lab's."""
+    """Return whether a recent Pulumi is installed with its Kubernetes plugin."""
     return _has_kubernetes_plugin() and _is_installed()
 
 
@@ -35,7 +35,7 @@ def install_kubernetes_plugin() -> None:
         run(["pulumi", "plugin", "install", "resource", "kubernetes", wanted], environment=_WITHOUT_CLOUD)
     except CommandError as error:
         raise LabError(
-            f"{error}\nPulumi's Kubernetes plugin could not be downloaded. Without a way to it, give its archive to "
+            f"{error}\nPulumi's Kubernetes plugin could not be downloaded. To install it offline, run "
             f"`pulumi plugin install resource kubernetes {wanted} --file FILE`"
         ) from None
 
@@ -46,33 +46,33 @@ def _is_installed() -> bool:
 
 
 def _is_a_labs(engine: Path) -> bool:
-    """A shell that has sourced a lab's environment finds that lab's engine, with a link to the lab's language host."""
+    """Recognize a lab's own engine by its link to the lab's language host. It is on PATH after `eco2 env`."""
     return engine.with_name(LANGUAGE_HOST).resolve().parent.match("lab/pulumi/bin")
 
 
 @cache
 def _is_recent(engine: str) -> bool:
-    """Says why not, once."""
+    """Return whether the engine is recent enough. If it is not, print the reason once."""
     try:
         found = re.search(r"(\d+)\.(\d+)\.\d+", run([engine, "version"], environment=_WITHOUT_CLOUD))
     except (CommandError, OSError):
         found = None
     if found and (int(found[1]), int(found[2])) >= OLDEST_PULUMI:
         return True
-    what = f"is version {found[0]}" if found else "does not tell its version"
+    what = f"is version {found[0]}" if found else "does not report its version"
     say(f"{engine} {what}, so it is not used: {WANTED} is needed")
     return False
 
 
 def _has_kubernetes_plugin() -> bool:
-    """The lab's links to its own plugin do not count."""
+    """Return whether the plugin is installed. Links to the lab's own plugin do not count."""
     home = Path(os.environ.get("PULUMI_HOME") or _users_home() / ".pulumi")
     found = (home / "plugins").glob("resource-kubernetes-v*/pulumi-resource-kubernetes")
     return any(not plugin.is_symlink() for plugin in found)
 
 
 def _users_home() -> Path:
-    """Pulumi takes it from the user's account. HOME may be another folder, as in the containers of GitHub's jobs."""
+    """Return the account's home folder, as Pulumi does. HOME may differ, for example in GitHub's job containers."""
     try:
         return Path(pwd.getpwuid(os.getuid()).pw_dir)
     except KeyError:

@@ -1,4 +1,4 @@
-"""What an update of a stack would make: a preview by the real engine, from nothing and without any cluster."""
+"""Previews a stack with the Pulumi engine, from an empty state and without a cluster."""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -20,21 +20,18 @@ from lab.layout import Checkout
 from lab.preflight import go_needed, go_problems, go_version
 
 NO_AMBIENT_CLUSTER = {"KUBERNETES_SERVICE_HOST": "", "KUBERNETES_SERVICE_PORT": ""}
-"""In a pod the official Kubernetes plugin would take the cluster around it."""
+"""Without this, the Kubernetes plugin would use the surrounding cluster when it runs in a pod."""
 
 _NO_RECEIVER = "https://receiver.invalid/"
 
 
 def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
-    """Print the plan; returns Pulumi's exit code. Its state is empty, and gone afterwards.
-
-    ``settings`` are values other than the stack's own, by key. Raises ``LabError``.
-    """
+    """Print the plan and return Pulumi's exit code. ``settings`` override the stack's. Raises ``LabError``."""
     with scratch(checkout) as place:
         own = settings_of(place, stack)
         programs = engine(place)
         manifests = manifest_values(place, own, settings)
-        # It is planned with and thrown away, so it may stand for all of them.
+        # The value is discarded after the preview, so all secrets can share it.
         made_up = random_secret("")
         workspace = Workspace(place, stack, programs, secret=lambda key: made_up)
         workspace.install(["kubernetes", "aws"])
@@ -48,7 +45,7 @@ def preview(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
 
 @contextmanager
 def scratch(checkout: Checkout) -> Iterator[Checkout]:
-    """The checkout with a scratch directory of its own: a lab that is up is neither asked nor touched."""
+    """Yield the checkout with a temporary scratch directory, so that a running lab is not affected."""
     parent = checkout.scratch / "preview"
     parent.mkdir(parents=True, exist_ok=True)
     with TemporaryDirectory(dir=parent) as directory:
@@ -58,7 +55,7 @@ def scratch(checkout: Checkout) -> Iterator[Checkout]:
 
 
 def settings_of(place: Checkout, stack: str, file: Path | None = None) -> Mapping[str, Any]:
-    """What the stack's own file sets, or another one in its place. Raises ``LabError``."""
+    """Return the settings in the stack's file, or in ``file`` if given. Raises ``LabError``."""
     source = file or place.project / f"Pulumi.{stack}.yaml"
     if not source.is_file():
         raise LabError(f"there is no stack {stack!r}: {source} is missing")
@@ -66,7 +63,10 @@ def settings_of(place: Checkout, stack: str, file: Path | None = None) -> Mappin
 
 
 def engine(place: Checkout) -> Mapping[str, Path]:
-    """The lab's Pulumi programs, built if need be; none where Pulumi is installed. Raises ``LabError``."""
+    """Return the lab's Pulumi programs, building them if needed, or none if Pulumi is installed.
+
+    Raises ``LabError``.
+    """
     install_kubernetes_plugin()
     if official_pulumi():
         return {}
@@ -76,11 +76,11 @@ def engine(place: Checkout) -> Mapping[str, Path]:
 
 
 def policy_packs(checkout: Checkout, stack: str) -> list[str]:
-    """Options for the policy packs that the project has, each with the stack's file of its folder."""
+    """Return the options for the project's policy packs and their configuration files for this stack."""
     options = []
     for file in sorted(checkout.project.glob("policies/**/PulumiPolicy.yaml")):
         own = file.with_name(f"{stack}.json")
-        # Pulumi takes as many files as packs; an empty one leaves everything as the pack has it.
+        # Pulumi needs one file for each pack. An empty file keeps the pack's defaults.
         options += [
             f"--policy-pack={file.parent}",
             f"--policy-pack-config={own if own.is_file() else os.devnull}",

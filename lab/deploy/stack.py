@@ -21,16 +21,15 @@ from lab.records import exists
 
 API_OUTPUT = "api_url"
 TRY_OUTPUT = "try_it"
-"""A command that shows the stack at work, with which ``up`` ends."""
+"""This output is a command that demonstrates the stack. ``up`` prints it last."""
 _PROGRESS_SECONDS = 15
 _UPDATE = {
-    # The state, near 3 MB, is saved at the end and not after each of 600 steps: dev's destroy took 220 s with, 120 s
-    # without. An interrupted update ends by saving it as well.
+    # Save the state only at the end or on interruption. Saving it after each step nearly doubles the time.
     "PULUMI_EXPERIMENTAL": "true",
     "PULUMI_SKIP_CHECKPOINTS": "true",
-    # A killed engine leaves objects that its state does not know of: the next update takes them over.
+    # A killed engine leaves objects that are not in its state. The next update adopts them.
     "PULUMI_K8S_UPSERT_EXISTING_OBJECTS": "true",
-    # What was changed by hand becomes what this checkout says.
+    # Overwrite manual changes.
     "PULUMI_K8S_ENABLE_PATCH_FORCE": "true",
 }
 
@@ -42,20 +41,20 @@ class Stack:
     checkout: Checkout
     name: str
     settings: Mapping[str, str]
-    """Values other than the stack's and the lab's own, by key."""
+    """Values that override those of the stack and the lab."""
     programs: Mapping[str, Path]
     image: Callable[[str], str]
-    """Full reference of one of the lab's images, with its digest; "" if the nodes do not have it."""
+    """Returns the full reference of a lab image with its digest, or "" if the nodes do not have it."""
     manifests: Manifests
     secrets: Mapping[str, str] = field(default_factory=dict)
-    """Secrets that lead to the lab's add-ons, by key."""
+    """The secrets for the lab's add-ons, by key."""
 
     @cached_property
     def workspace(self) -> Workspace:
         return Workspace(self.checkout, self.name, self.programs)
 
     def deploy(self) -> Mapping[str, object]:
-        """Bring the stack to what this checkout says; returns its outputs. Raises ``LabError``."""
+        """Update the stack and return its outputs. Raises ``LabError``."""
         values = self._install()
         self.write_environment(self.workspace.environment)
         settings = with_next_topology_operator(self.settings, self.image, self._manifest)
@@ -66,10 +65,10 @@ class Stack:
         return outputs
 
     def equip(self) -> None:
-        """Deploy nothing, but provide what a deployment by hand needs: programs, manifests and ``.lab/env``.
+        """Provide the programs, manifests and ``.lab/env`` for a manual deployment.
 
-        The environment names no stack, so Pulumi takes the one that the user selects. That of a stack which the lab
-        has deployed before stays as it is. Raises ``LabError``.
+        The environment names no stack, so Pulumi uses the one that the user selects. An existing environment file is
+        kept. Raises ``LabError``.
         """
         self._install()
         if not self.checkout.environment.exists():
@@ -97,14 +96,14 @@ class Stack:
         return file
 
     def _drop_dead_locks(self) -> None:
-        """A killed update leaves its lock behind, and the next one would refuse to start.
+        """Remove the locks of killed updates, which would block the next one.
 
-        Raises ``LabError`` while another one is at work: call it before anything is changed that it uses.
+        Raises ``LabError`` if another update is running, so call it before changing anything that an update uses.
         """
         for file in (self.checkout.backend / ".pulumi" / "locks").rglob("*.json"):
             pid = int(json.loads(file.read_text())["pid"])
             if exists(pid):
-                raise LabError(f"another pulumi (process {pid}) is at work on stack {self.name}")
+                raise LabError(f"another pulumi (process {pid}) is updating stack {self.name}; wait until it finishes")
             file.unlink()
 
     def _update(self) -> None:

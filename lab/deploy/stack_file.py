@@ -1,4 +1,4 @@
-"""The stack's configuration with the lab's values laid over it, as YAML documents."""
+"""Merges the lab's values into a stack's configuration."""
 
 import hashlib
 import re
@@ -22,10 +22,10 @@ from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODES
 from lab.layout import TOPOLOGY_OPERATOR_NEXT
 
 SECRETS = (MODEL_KEY, *PASSWORDS)
-"""Keys whose values the lab makes up at random."""
+"""The lab generates random values for these keys."""
 
 _CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster")
-"""They would lead a preview, or an update of the lab, to the cluster that the stack is deployed in."""
+"""These keys would point a preview or a lab update at the stack's real cluster."""
 
 _IMAGE_KEYS = {
     "appImage": "app",
@@ -47,7 +47,7 @@ _REQUESTED_IMAGE_KEYS = {
     "postgresClusterImage": "postgres-cluster",
     "alertmanagerImage": "alertmanager",
 }
-"""Of images that only some stacks run."""
+"""Only some stacks run these images."""
 
 _POSTGRES_MANIFEST = {"postgresOperatorManifest": "cloudnative-pg"}
 """Only a stack with high availability, or with the library's PostgreSQL, reads it."""
@@ -61,46 +61,46 @@ _MANIFEST_KEYS = {
 _PLAIN_VALUES = {
     "modelBaseUrl": "http://model.model.svc.cluster.local:8000/v1",
     "storageClass": "gp3",
-    # With the Service's: policies may be judged before its address is translated (lab/netpol).
+    # Include the Service's address, because policies may be checked before it is translated (lab/netpol).
     "kubernetesApiCidrs": f"{NODES['dev'][0].address}/32,{API_SERVICE_ADDRESS}/32",
-    # No load balancer here: the host reaches Services by their own addresses.
+    # The lab has no load balancer. The host reaches Services at their cluster IPs.
     "apiServiceType": "ClusterIP",
-    # Nor the names and certificates of a real cluster.
+    # The lab has no public hostnames or certificates.
     "apiUrl": "",
     "apiCertificateArn": "",
     "gatewayTlsSecret": "",
-    # There is no registry to ask: each node has the images.
+    # The lab has no registry. Each node already has the images.
     "imagePullPolicy": "IfNotPresent",
-    # Debian's (lab/builder/debian.py).
+    # This is Debian's version (lab/builder/debian.py).
     "prometheusVersion": "2.53.3",
-    # The lab has its own nodes and volumes, and nobody's account.
+    # The lab has its own nodes and volumes, and no AWS account.
     "awsClusterName": "",
 }
 
 _ALERTMANAGER_VERSION = "0.28.1"
-"""Debian's."""
+"""The version that Debian ships."""
 
 
 def chosen(pairs: Iterable[tuple[str, str]], schema: Mapping[str, Any]) -> dict[str, str]:
-    """The settings of a command line by key, with or without their namespace. ``schema`` is Pulumi.yaml's ``config``.
+    """Return the command line's settings by key, without the namespace. ``schema`` is Pulumi.yaml's ``config``.
 
-    Raises ``LabError`` for what the engine would ignore without a word.
+    Raises ``LabError`` for secrets, and for unknown keys, which the engine would silently ignore.
     """
     values = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in pairs}
     for key in values:
         if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET):
             raise LabError(
-                f"--set {key}: no secret is taken from a command line, which every user of this machine can read. "
-                "lab/README.md says how the lab is given one"
+                f"--set {key}: secrets are not accepted on the command line, which other users can read. "
+                "See docs/contributing/lab.md#set-a-secret"
             )
         if key not in schema:
             near = get_close_matches(key, schema, 1)
-            raise LabError(f"--set {key}: there is no such setting" + (f"; is it {near[0]}?" if near else ""))
+            raise LabError(f"--set {key}: there is no such setting" + (f"; did you mean {near[0]}?" if near else ""))
     return values
 
 
 def lab_values(image: Callable[[str], str], manifest: Callable[[str], Path]) -> dict[str, str]:
-    """Plain values by key: images and manifests of the lab, and what else differs from a cloud."""
+    """Return the settings for the lab's images and manifests, and for its other differences from a cloud."""
     values = dict(_PLAIN_VALUES)
     values |= {key: found for key, name in (_IMAGE_KEYS | _REQUESTED_IMAGE_KEYS).items() if (found := image(name))}
     if "alertmanagerImage" in values:
@@ -131,46 +131,46 @@ def values_of(stack: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str
 
 
 def receivers(values: Mapping[str, Any]) -> list[str]:
-    """Keys of the receivers of alerts that are set."""
+    """Return the keys of the alert receivers that are set."""
     return [key for key in RECEIVERS.values() if values.get(key)]
 
 
 def backup_bucket(values: Mapping[str, Any]) -> str:
-    """The bucket that the stack's backups go to, or "". Raises ``LabError`` where ``backupUrl`` names none."""
+    """Return the backup bucket, or "". Raises ``LabError`` if ``backupUrl`` names no bucket."""
     url = values.get("backupUrl")
     if not url:
         return ""
     found = re.fullmatch(r"s3://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(/.*)?", str(url))
     if found is None:
-        raise LabError("backupUrl names no bucket: it is a URL such as s3://backups/eco2")
+        raise LabError("backupUrl names no bucket: use a URL such as s3://backups/eco2")
     return found.group(1)
 
 
 def backup_secrets(keys: s3.Keys) -> dict[str, str]:
-    """The secrets by key with which the stack reaches the lab's S3."""
+    """Return the secrets for the lab's S3, by key."""
     return dict(zip(BACKUP_SECRETS, (keys.access_key_id, keys.secret_access_key), strict=True))
 
 
 def needed_secrets(stack: Mapping[str, Any]) -> list[str]:
-    """Keys of the secrets that the stack uses: the built-in model takes no key."""
+    """Return the keys of the secrets that the stack uses. The built-in model needs no API key."""
     usual = [key for key in SECRETS if key != MODEL_KEY or values_of(stack, {}).get("model") != "builtin"]
     return usual + optional_secrets(stack, {})
 
 
 def optional_secrets(stack: Mapping[str, Any], settings: Mapping[str, str]) -> list[str]:
-    """Keys of the secrets for backups, alerts and webhooks. ``settings`` are laid over those of the stack's file."""
+    """Return the keys of the secrets for backups, alerts and webhooks. ``settings`` override the stack's file."""
     values = values_of(stack, settings)
     webhooks = [WEBHOOK_SECRET] if values.get(WEBHOOK_SECRET) else []
     return [*(BACKUP_SECRETS if values.get("backupUrl") else ()), *receivers(values), *webhooks]
 
 
 def kafka_values(image: Callable[[str], str]) -> dict[str, str]:
-    """Plain values by key that name the lab's Kafka (addons/kafka.yaml): one broker, whose image has Debezium too."""
+    """Return the settings for the lab's Kafka (addons/kafka.yaml), a single broker whose image includes Debezium."""
     return {"kafkaBootstrap": "kafka.kafka.svc:9092", "kafkaReplicas": "1", "kafkaConnectImage": image("kafka")}
 
 
 MANIFESTS = _MANIFEST_KEYS | _POSTGRES_MANIFEST
-"""Operator by the key of its manifest."""
+"""Maps each manifest setting to its operator."""
 
 _PLACEHOLDERS = {
     "appImage": f"registry.example/eco2-app@sha256:{'0' * 64}",
@@ -179,21 +179,21 @@ _PLACEHOLDERS = {
     "awsClusterSecurityGroupId": "sg-00000001",
     "awsVpcId": "vpc-00000001",
 }
-"""What a stack cannot be previewed without, by key; the values mean nothing."""
+"""Dummy values for the settings that a preview requires."""
 
 _NO_DIGEST = f"sha256:{'0' * 64}"
-"""Of no image: a placeholder that a registry would refuse."""
+"""A placeholder that matches no image."""
 
 
 def unpinned_manifests(own: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str, str]:
-    """By key, the manifests that the stack reads and has no checksum of: where it says that each is, or ""."""
+    """Return the location (or "") of each manifest that the stack reads but has no checksum for, by key."""
     config = {**own, **{f"{NAMESPACE}:{key}": value for key, value in settings.items()}}
     unpinned = (key for key in manifests_to_pin(config) if not config.get(f"{NAMESPACE}:{key}Sha256"))
     return {key: str(config.get(f"{NAMESPACE}:{key}") or "") for key in unpinned}
 
 
 def placeholders(own: Mapping[str, Any], image_key: str = "") -> dict[str, str]:
-    """Values for a preview by key: what the stack's own configuration leaves to be set, and nothing that it sets.
+    """Return placeholders for the required settings that the stack does not set.
 
     ``image_key`` is the full key of the project's own image, if it has one.
     """
@@ -208,17 +208,17 @@ def placeholders(own: Mapping[str, Any], image_key: str = "") -> dict[str, str]:
 
 
 def missing_secrets(encrypted: Mapping[str, Any], more: Iterable[str] = ()) -> list[str]:
-    """Full keys of the secrets that a stack file with the lab's secrets lacks: it may be older than some of them."""
+    """Return the full keys of the secrets that the lab's secrets file lacks, for example because it is older."""
     config = encrypted.get("config") or {}
     return [key for key in (f"{NAMESPACE}:{name}" for name in (*SECRETS, *more)) if key not in config]
 
 
 def merged(stack: Mapping[str, Any], values: Mapping[str, str], encrypted: Mapping[str, Any]) -> dict[str, Any]:
-    """One stack file's content out of three.
+    """Merge three sources into one stack file.
 
-    ``stack`` is the stack's own file, ``values`` are laid over it (a key without a namespace is Eco²'s), ``encrypted``
-    is a stack file that holds the lab's secrets with the salt that they are encrypted with. Secrets of the stack's own
-    file are left out: they are encrypted with a passphrase that the lab does not have. So is its choice of a cluster.
+    ``values`` override ``stack``, the stack's own file. A key without a namespace belongs to Eco². ``encrypted`` holds
+    the lab's secrets and their salt. The stack's own secrets are dropped, because the lab lacks their passphrase. Its
+    choice of cluster is dropped too.
     """
     own = stack.get("config") or {}
     readable = {key: value for key, value in own.items() if not _is_encrypted(value) and key not in _CLUSTER_KEYS}

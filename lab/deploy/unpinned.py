@@ -1,6 +1,6 @@
-"""The operators' manifests for a plan of a stack that has not pinned them.
+"""Provides the operators' manifests for previewing a stack that has not pinned them.
 
-The program takes no manifest without its checksum. A plan changes nothing, so it is made with what is there today.
+The program requires a checksum for each manifest. A preview changes nothing, so it can use the current content.
 """
 
 import hashlib
@@ -22,10 +22,10 @@ from lab.layout import Checkout, cache_root
 
 
 def manifest_values(place: Checkout, own: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str, str]:
-    """A file and its checksum by key, for each manifest that the stack reads and has not pinned.
+    """Return the file and checksum settings for each manifest that the stack reads but has not pinned.
 
-    A manifest that the stack names is read from there. Of the others an installed Pulumi gets the released files, and
-    the lab's own gets them from the operators' Go modules, which needs no way to GitHub. Raises ``LabError``.
+    A manifest that the stack names is read from that location. For the others, an installed Pulumi uses the released
+    files, and the lab's own Pulumi uses the operators' Go modules, which works without GitHub. Raises ``LabError``.
     """
     place.manifests.mkdir(parents=True, exist_ok=True)
     values: dict[str, str] = {}
@@ -48,7 +48,7 @@ def _released(place: Checkout, key: str) -> str:
 
 
 def _fetched(key: str, location: str, folder: Path) -> bytes:
-    # Imported late: it brings Pulumi's SDK along, which takes half a second.
+    # Import late, because this loads Pulumi's SDK, which takes half a second.
     from infra.library.kubernetes import manifests
 
     say(f"{key} is not pinned, so nothing verifies it: reading {location}")

@@ -1,4 +1,4 @@
-"""A directory in which one stack's Pulumi commands run: engine, plugins, state, secrets and the merged stack file."""
+"""Manages the directory in which a stack's Pulumi commands run, with its plugins, state, secrets and settings."""
 
 import os
 import secrets
@@ -25,24 +25,23 @@ from lab.pulumi.toolchains import NO_GUESSING
 PLUGIN = "pulumi-resource-"
 _STOP_SECONDS = 60
 _FOR_ENGINE = {
-    # Go looks for garbage less often than by default: that was a tenth of a preview.
+    # Collect garbage less often. By default, it takes about 10% of a preview.
     "GOGC": "400",
-    # An installed Pulumi finds the stand-in for AWS on PATH alone.
+    # An installed Pulumi can find the AWS stand-in only on PATH.
     "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
-    # With https_proxy set, Python's gRPC would call the engine through that proxy, and wait for ever.
+    # With https_proxy set, Python's gRPC would call the engine through the proxy and hang.
     "no_grpc_proxy": "127.0.0.1",
-    # Projects of earlier releases name no toolchain, and the lab has always run them inside other repositories too.
+    # Projects of earlier releases name no toolchain, and must keep working inside other repositories.
     NO_GUESSING: "true",
 }
 
 
 def random_secret(key: str) -> str:
-    """A secret that nobody needs to know."""
     return secrets.token_hex(16)
 
 
 def secrets_file(checkout: Checkout, stack: str) -> Path:
-    """The stack file that holds the lab's secrets, encrypted."""
+    """Return the stack file that holds the lab's encrypted secrets."""
     return checkout.backend / "project" / f"Pulumi.{stack}.yaml"
 
 
@@ -54,14 +53,14 @@ class Workspace:
     stack: str
     programs: Mapping[str, Path]
     source: Path | None = None
-    """The stack's own file, if that is not the checkout's."""
+    """A stack file to use instead of the checkout's."""
     secret: Callable[[str], str] = random_secret
-    """What a secret of the stack is set to, by its full key."""
+    """Returns the value for a secret, given its full key."""
 
     @property
     def environment(self) -> dict[str, str]:
-        """What pulumi and kubectl need to know; also for a person's shell."""
-        # The plugins start with "python3", which must be the one that the lab runs with.
+        """The environment variables for pulumi and kubectl, also used in the user's shell."""
+        # The plugins run "python3", which must be the lab's interpreter.
         directories = [str(Path(sys.executable).parent), str(self.checkout.programs)]
         values = {
             "KUBECONFIG": str(self.checkout.kubeconfig),
@@ -85,9 +84,9 @@ class Workspace:
         return self.checkout.stack_file(self.stack)
 
     def install(self, packages: Sequence[str]) -> None:
-        """Put the engine and the plugins of these packages ("kubernetes", "aws") where they are found.
+        """Install the engine and the plugins of these packages ("kubernetes", "aws").
 
-        An installed Pulumi has a Kubernetes plugin of its own. AWS always gets the stand-in, which needs no account.
+        An installed Pulumi uses its own Kubernetes plugin. AWS always gets the stand-in, which needs no account.
         """
         for directory in (self.checkout.backend, self.checkout.manifests):
             directory.mkdir(parents=True, exist_ok=True)
@@ -103,9 +102,9 @@ class Workspace:
             self.checkout.passphrase.write_text(secrets.token_hex(32))
 
     def configure(self, values: Mapping[str, str], more_secrets: Mapping[str, str] | None = None) -> None:
-        """Write the merged stack file: the stack's own with ``values`` and made-up secrets laid over it.
+        """Write the stack file, merged with ``values`` and generated secrets.
 
-        ``more_secrets`` are the values of those that only some stacks have, by key.
+        ``more_secrets`` holds the secrets that only some stacks have, by key.
         """
         source = self.source or self.checkout.project / f"Pulumi.{self.stack}.yaml"
         content = merged(read(source), values, self._encrypted(more_secrets or {}))
@@ -161,10 +160,10 @@ class Workspace:
         return {**self.environment, **_FOR_ENGINE, **(more or {})}
 
     def _encrypted(self, more: Mapping[str, str]) -> dict[str, Any]:
-        """The stack's salt and secrets, each made once.
+        """Return the stack's salt and secrets, creating any that are missing.
 
-        `pulumi stack init` writes the salt into the stack file beside Pulumi.yaml, which is the user's own here: so it
-        is made in a project of the same name in the scratch directory.
+        `pulumi stack init` would write the salt into the user's stack file, so it runs in a scratch project of the same
+        name.
         """
         file = secrets_file(self.checkout, self.stack)
         project = file.parent
@@ -172,17 +171,17 @@ class Workspace:
             project.mkdir(exist_ok=True)
             name = yaml.safe_load((self.checkout.project / "Pulumi.yaml").read_text())["name"]
             (project / "Pulumi.yaml").write_text(yaml.safe_dump({"name": name, "runtime": "python"}))
-            # Selecting it would leave a file in the home of an installed Pulumi, one for each preview.
+            # Selecting the stack would leave one file per preview in an installed Pulumi's home.
             self.pulumi("stack", "init", "--no-select", cwd=project)
         given = {f"{NAMESPACE}:{key}": value for key, value in more.items()}
         missing = {key: given.get(key) or self.secret(key) for key in missing_secrets(read(file), more)}
-        # Each takes a process and a derivation of the passphrase's key, half a second: equal ones once.
+        # Encrypting a value takes half a second, so encrypt equal values only once.
         first = {value: key for key, value in reversed(missing.items())}
         for value, key in first.items():
             self.pulumi("config", "set", "--secret", key, cwd=project, stdin=value)
         content: dict[str, Any] = yaml.safe_load(file.read_text())
         config = content["config"] | {key: content["config"][first[missing[key]]] for key in missing}
-        # A stack whose backups are switched off would refuse their keys.
+        # A stack without backups would reject the backup keys.
         unused = {f"{NAMESPACE}:{key}" for key in BACKUP_SECRETS} - given.keys()
         return {**content, "config": {key: value for key, value in config.items() if key not in unused}}
 
@@ -195,10 +194,9 @@ class Workspace:
         self._leave_out_logs()
 
     def _leave_out_logs(self) -> None:
-        """A file where the engine's directory of automatic logs would be.
+        """Disable the engine's automatic logs by putting a file in place of their directory.
 
-        In each command it writes down every message with all properties, which is nearly half of its work, and there
-        is no setting for it; without a directory it goes on without them.
+        Logging every message takes nearly half of the engine's time, and no setting turns it off.
         """
         logs = self._home / "logs"
         if logs.is_dir():
@@ -207,14 +205,14 @@ class Workspace:
         logs.touch()
 
     def _install_plugin(self, package: str) -> None:
-        """Put a plugin where the engine looks for installed ones: found on PATH, each costs a warning a run."""
+        """Install a plugin in Pulumi's plugin folder, because one found on PATH causes a warning in every run."""
         provider = f"{PLUGIN}{package}"
         # A project's own environment also has this command, but may lack the AWS SDK.
         if not (sdk := next(iter(metadata.distributions(name=f"pulumi-{package}")), None)):
             return
         plugin = self._home / "plugins" / f"resource-{package}-v{sdk.version}" / provider
         if official_pulumi():
-            # Plugins of its own home are the user's; PATH is the one way left.
+            # The plugin folder belongs to the user, so use PATH instead.
             plugin = self.checkout.programs / provider
         plugin.parent.mkdir(parents=True, exist_ok=True)
         plugin.unlink(missing_ok=True)
@@ -226,7 +224,7 @@ class Workspace:
 
 
 def link_programs(programs: Mapping[str, Path], into: Path) -> None:
-    """One directory with a link to each program, for a shell's PATH."""
+    """Create a directory with a link to each program, for use on PATH."""
     shutil.rmtree(into, ignore_errors=True)
     into.mkdir(parents=True)
     for name, program in programs.items():
@@ -234,7 +232,7 @@ def link_programs(programs: Mapping[str, Path], into: Path) -> None:
 
 
 def hard_link(source: Path, target: Path) -> None:
-    """A second name for a file, or a copy of it where that cannot be."""
+    """Create a hard link, or a copy if linking fails."""
     try:
         target.hardlink_to(source)
     except OSError:

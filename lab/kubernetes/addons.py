@@ -1,4 +1,4 @@
-"""What the lab itself runs in its cluster: DNS, volumes, the stand-in for the model, and what some stacks ask for."""
+"""Renders the lab's add-ons: DNS, volumes, the model stand-in, and the optional ones."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict
@@ -15,15 +15,15 @@ from lab.kubernetes.node_agents import VOLUMES
 from lab.kubernetes.nodes import CONTROL, CONTROL_TAINT, DNS_ADDRESS
 
 KAFKA = "kafka"
-"""The namespace, the file and the image."""
+"""The name of the add-on's namespace, file and image."""
 MODEL = "model"
-"""Likewise."""
+"""The name of the add-on's namespace, file and image."""
 NAMESPACES = ("kube-system", "local-path-storage", MODEL, KAFKA, s3.NAME, "keda")
 AUTOSCALERS = {tools.KEDA: KEDA[0], tools.METRICS_SERVER: METRICS_SERVER}
-"""An image of each. Their manifests are those of their own sources (builder/manifests.py)."""
+"""One image of each autoscaler. Their manifests come from their sources (builder/manifests.py)."""
 _IMAGES = ("coredns", "local-path-provisioner", "python", MODEL, KAFKA, S3)
 _DNS_TTL_OF_EKS, _DNS_TTL_OF_GKE = 5, 30
-"""Seconds for which an answer may be cached. The stack that the faults are tested on gets the longer time."""
+"""DNS cache times in seconds. The stack for fault tests gets the longer one."""
 _HOST = "kubernetes.io/hostname"
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
@@ -39,7 +39,7 @@ def manifests(
     s3_keys: s3.Keys | None = None,
     high_availability: bool = False,
 ) -> str:
-    """The manifests of the lab's own add-ons as one stream. ``reference`` gives an image's full name."""
+    """Return the add-ons' manifests as one YAML stream. ``reference`` returns an image's full name."""
     wanted = {KAFKA: with_kafka, MODEL: with_model, **dict.fromkeys((s3.NAME, S3), s3_keys is not None)}
     values = {name.replace("-", "_"): reference(name) for name in _IMAGES if wanted.get(name, True)}
     values |= {"dns_address": str(DNS_ADDRESS), "volumes": VOLUMES, **(asdict(s3_keys) if s3_keys else {})}
@@ -49,7 +49,6 @@ def manifests(
 
 
 def objects(stream: str) -> list[Object]:
-    """The objects of a manifest."""
     return [one for one in yaml.load_all(stream, _LOADER) if one]
 
 
@@ -61,9 +60,9 @@ def use_own_images(found: Iterable[Object], reference: Callable[[str], str]) -> 
 
 
 def place_for_high_availability(found: Iterable[Object]) -> None:
-    """Keep the add-ons on the control node, so that no worker's death takes one along, and run DNS on two nodes.
+    """Prefer the control node for add-ons, so that they survive a worker's failure, and run DNS on two nodes.
 
-    The node is only preferred: an add-on whose volume lies on another one stays there.
+    An add-on whose volume is on another node stays there.
     """
     deployments = _deployments(found)
     on_control = {"matchExpressions": [{"key": _HOST, "operator": "In", "values": [CONTROL]}]}
@@ -80,5 +79,5 @@ def place_for_high_availability(found: Iterable[Object]) -> None:
 
 
 def _deployments(found: Iterable[Object]) -> Mapping[str, Object]:
-    """The specs of the Deployments, by name."""
+    """Return the specs of the Deployments, by name."""
     return {one["metadata"]["name"]: one["spec"] for one in found if one["kind"] == "Deployment"}

@@ -1,4 +1,4 @@
-"""The nodes of one stack on this machine: from nothing to a cluster whose nodes and add-ons are Ready."""
+"""Starts a stack's nodes on this machine, and waits until the nodes and add-ons are ready."""
 
 import json
 import shutil
@@ -28,9 +28,9 @@ from lab.records import Record, run_directory
 from lab.teardown import remove_data
 
 _MODULES = ("k8s.io/kubernetes", "github.com/containerd/containerd/v2", "go.etcd.io/etcd/server/v3")
-"""What the nodes' programs are built from."""
+"""The Go modules of the nodes' programs."""
 _FORM = "4:"
-"""Begins the hashes of what nodes are started from."""
+"""The version prefix of the hash in ``Cluster.content``."""
 _PART_OF = "app.kubernetes.io/part-of"
 _API_SECONDS = 90
 _ANSWER_SECONDS = 30
@@ -40,7 +40,7 @@ _INOTIFY_INSTANCES = 8192
 
 _CHANGED_SETTINGS = (
     "fs/inotify/max_user_instances",
-    # A kubelet sets these itself at its start.
+    # The kubelet changes these when it starts.
     "kernel/keys/root_maxbytes",
     "kernel/keys/root_maxkeys",
     "kernel/panic",
@@ -60,7 +60,7 @@ class Cluster:
     images: ImageBuilder
     store: ImageStore
     high_availability: bool = False
-    """Whether the stack asks for it. A running cluster that has the nodes for it keeps them in any case."""
+    """Whether the stack requests it. A running cluster keeps its extra nodes in any case."""
 
     @property
     def nodes(self) -> tuple[Node, ...]:
@@ -69,14 +69,14 @@ class Cluster:
 
     @cached_property
     def kubectl(self) -> Kubectl:
-        """The administrator's way in."""
         return Kubectl(self.programs["kubectl"], self.checkout.kubeconfig)
 
     @cached_property
     def content(self) -> str:
-        """A hash of everything that the nodes are started from, but for images and nodes that can be added.
+        """A hash of the nodes' configuration, without the images and nodes that can be added later.
 
-        Of programs the versions count: they are built anew also when another one of their module changes.
+        It covers the programs' versions instead of their binaries, which are rebuilt whenever their module changes. It
+        also covers the source files below, so even a changed comment in them makes ``up`` replace a running lab.
         """
         go_mod = (self.checkout.tools / "go.mod").read_text()
         versions = repr([required_version(go_mod, module) for module in _MODULES])
@@ -90,24 +90,24 @@ class Cluster:
         return _FORM + content_hash(*sources, *described, *commands)
 
     def why_not(self, record: Record) -> str:
-        """Why the recorded lab cannot be kept; "" if it is this very cluster, alive in all its nodes and serving."""
-        # An earlier version of the lab hashed other things: its nodes go on.
+        """Return why the recorded lab cannot be reused, or "" if it is this cluster and is healthy."""
+        # An earlier version of the lab hashed other inputs. Keep its nodes.
         is_comparable = not record.content or record.content.startswith(_FORM)
         if record.checkout != str(self.checkout.folder) or (is_comparable and record.content != self.content):
-            return "it was started from something else"
+            return "it was started with a different configuration"
         try:
-            # A machine that is busy answers late. Nobody's cluster is to be lost for that.
+            # A busy machine answers late, which must not cost the user their cluster.
             wait_until(self._check_api, _ANSWER_SECONDS, "the API server answers", every_seconds=0.5)
         except LabError as error:
             return str(error)
         return ""
 
     def unpacked_images(self) -> Path:
-        """The store that new nodes are given their images from."""
+        """Return the image store for new nodes."""
         return self.store.prepared(self.images.for_nodes())
 
     def start(self, store: Path) -> None:
-        """Start the nodes from nothing, until the API server serves."""
+        """Start new nodes, and wait until the API server is ready."""
         record = self._record()
         record.save()
         remove_data(self.checkout)
@@ -124,7 +124,7 @@ class Cluster:
         record.with_content(self.content).save()
 
     def missing_nodes(self) -> list[Node]:
-        """Those that a running cluster has not started yet."""
+        """Return the nodes that the running cluster has not started yet."""
         return [node for node in self.nodes if not self._spec_file(node).exists()]
 
     def add_nodes(self, record: Record, store: Path) -> None:
@@ -139,19 +139,19 @@ class Cluster:
         for_each(lambda node: self._start_node(node, store), new, at_once=len(new))
 
     def add_images(self, images: Mapping[str, Path]) -> None:
-        """Give running nodes those that they lack of these images (reference → archive)."""
+        """Import missing images (reference → archive) into the running nodes."""
         missing = self.missing_nodes()
-        # One node at a time: containerd outweighs the pods, and seven imports at once make their probes fail.
+        # Import into one node at a time. containerd has priority over pods, so parallel imports make probes fail.
         for node in self.nodes:
             if node not in missing:
                 self.store.add_missing(self._containerd(node), images)
 
     def pinned_image(self, name: str) -> str:
-        """One of the lab's images, pinned; "" if this cluster runs without it."""
+        """Return a lab image's reference with its digest, or "" if this cluster does not use it."""
         return self.pinned(self.images.reference(name)) if name in self.images else ""
 
     def pinned(self, reference: str) -> str:
-        """The reference of an image with the digest that the nodes have it under."""
+        """Return the reference with the digest that the image has on the nodes."""
         return f"{reference}@{self._digests[reference]}"
 
     @cached_property
@@ -159,7 +159,7 @@ class Cluster:
         return self.store.digests(self._containerd(self.nodes[0]))
 
     def apply_addons(self) -> None:
-        """Bring the add-ons to what this checkout says. Those that the stack does not ask for are left as they are."""
+        """Apply the add-ons that the stack needs. Other add-ons are left unchanged."""
         own = addons.manifests(
             self.checkout.lab / "addons",
             self.images.reference,
@@ -179,23 +179,19 @@ class Cluster:
 
     @property
     def s3_keys(self) -> s3.Keys:
-        """The keys of the lab's S3."""
         return s3.Keys.kept_in(self.checkout.pki)
 
     @cached_property
     def manifests(self) -> Manifests:
-        """Those of operators and autoscalers."""
+        """The manifests of operators and autoscalers."""
         return Manifests(self.store.cache, self.checkout, self.programs["kubectl"])
 
     def wait_ready(self) -> None:
-        """Wait until all nodes and add-ons are usable. Raises with what was still missing."""
+        """Wait until all nodes and add-ons are ready. On timeout, the error names those that are not."""
         wait_until(self._check_ready, _READY_SECONDS, "nodes and add-ons are ready", every_seconds=0.4)
 
     def wait_for_stack(self) -> None:
-        """Wait until the stack's pods are those of its last update.
-
-        Pulumi does not, where a Deployment's old pods end before the new ones start.
-        """
+        """Wait until the stack's pods are up to date. Pulumi does not wait if old pods stop before new ones start."""
         wait_until(self._check_stack, _READY_SECONDS, "the stack's pods are ready", every_seconds=0.4)
 
     def _apply(self, objects: list[addons.Object]) -> None:
@@ -280,7 +276,7 @@ class Cluster:
         return self._directory(node, "/run/containerd") / "containerd.sock"
 
     def _directory(self, node: Node, target: str) -> Path:
-        """The node's own directory behind a usual one. Sockets lie below /run: their paths must be short."""
+        """Return the node's private directory for a standard path. Sockets go below /run, to keep their paths short."""
         parent = run_directory(node.name) if target.startswith("/run/") else self.checkout.nodes / node.name
         return parent / PRIVATE_DIRECTORIES[target]
 
@@ -313,7 +309,7 @@ class Cluster:
 
 
 def missing_directories(wanted: list[str]) -> list[str]:
-    """Those directories, and parents of them, that do not exist; parents first."""
+    """Return the directories and their parents that do not exist, parents first."""
     found: list[str] = []
     for path in map(Path, wanted):
         found += [str(one) for one in (*reversed(path.parents), path) if not one.exists() and str(one) not in found]

@@ -11,15 +11,15 @@ _ETCD = "http://127.0.0.1:2379"
 
 
 def api_ready(control: Node) -> str:
-    """The address that answers 200 once the API server serves, roles of the control plane's own users included.
+    """Return the URL that answers 200 once the API server is ready and the control plane's roles exist.
 
-    The controller manager ends at once when it starts before those roles exist.
+    The controller manager exits if it starts before those roles exist.
     """
     return f"https://{control.address}:{API_PORT}/readyz"
 
 
 def control_plane(node: Node, programs: Mapping[str, Path], pki: Pki, data: Path) -> list[Process]:
-    """The control plane's processes on ``node``, one instance of each; etcd's files go to ``data``."""
+    """Return the control plane's processes for ``node``. etcd stores its files in ``data``."""
     return [
         Process(
             name="etcd",
@@ -83,7 +83,7 @@ def control_plane(node: Node, programs: Mapping[str, Path], pki: Pki, data: Path
 
 
 def _aggregation_flags(pki: Pki) -> tuple[str, ...]:
-    """How the API server tells the servers that extend its API who has asked."""
+    """Return the flags with which the API server passes the caller's identity to extension servers."""
     return (
         f"--proxy-client-cert-file={pki.certificate(FRONT_PROXY)}",
         f"--proxy-client-key-file={pki.key(FRONT_PROXY)}",
@@ -102,7 +102,7 @@ def _client_flags(kubeconfig: Path) -> tuple[str, ...]:
         f"--authorization-kubeconfig={kubeconfig}",
         "--leader-elect=false",
         "--profiling=false",
-        # The default limits make a fresh cluster wait for itself.
+        # The default rate limits slow down the start of a new cluster.
         "--kube-api-qps=200",
         "--kube-api-burst=400",
     )

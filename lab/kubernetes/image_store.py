@@ -1,7 +1,7 @@
-"""Images on the nodes: unpacked once, then given to every node as hard links.
+"""Unpacks images once, and gives them to every node as hard links.
 
-A store is a containerd root directory that holds the images. Unpacked images are never written to, so that nodes can
-share their files; only containerd's databases are copied.
+A store is a containerd root directory with the images. Unpacked images are never modified, so nodes can share their
+files. Only containerd's databases are copied.
 """
 
 import os
@@ -23,7 +23,7 @@ _STOP_SECONDS = 20
 _KEPT_STORES = 2
 _KIND = "stores"
 _FORM = "by tag and digest"
-"""Of stores that are otherwise the same: those of another form are not taken for these."""
+"""Part of the cache key, so that stores in an older format are not reused."""
 
 
 @dataclass(frozen=True)
@@ -35,12 +35,12 @@ class ImageStore:
     ctr: Path
 
     def prepared(self, images: Mapping[str, Path]) -> Path:
-        """The store with exactly these images (reference → archive)."""
+        """Return the store with exactly these images (reference → archive)."""
         key = content_hash(_FORM, repr(sorted(images)), repr(self.containerd))
         return self.cache.ensure(_KIND, key, lambda directory: self._build(directory, images)) / "root"
 
     def prune(self) -> None:
-        """Forget the stores that the last few changes have replaced. Nodes keep their links."""
+        """Remove all but the most recent stores. Nodes keep their hard links."""
         self.cache.prune(_KIND, [], _KEPT_STORES)
 
     def add_missing(self, socket: Path, images: Mapping[str, Path]) -> list[str]:
@@ -54,7 +54,7 @@ class ImageStore:
         return missing
 
     def digests(self, socket: Path) -> dict[str, str]:
-        """The digest of each image of a running containerd, by every name that it has there."""
+        """Return the digest of each image in a running containerd, by each of its names."""
         return digests_in(self._ctr(socket, "list"))
 
     def _build(self, directory: Path, images: Mapping[str, Path]) -> None:
@@ -90,18 +90,18 @@ class ImageStore:
 
 
 def by_digest(reference: str, digest: str) -> str:
-    """The name of an image's content, without a tag: as containerd looks for what a pod asks for by a digest."""
+    """Return the untagged name under which containerd looks up an image by digest."""
     return f"{repository(reference)}@{digest}"
 
 
 def repository(reference: str) -> str:
-    """An image's name without tag and digest."""
+    """Return an image's name without its tag and digest."""
     path, slash, name = reference.partition("@")[0].rpartition("/")
     return path + slash + name.partition(":")[0]
 
 
 def digests_in(listing: str) -> dict[str, str]:
-    """Digest by name, out of what `ctr images list` prints: a line of headings, then name, type, digest and more."""
+    """Parse the output of `ctr images list` into digests by name."""
     return {fields[0]: fields[2] for line in listing.splitlines()[1:] if (fields := line.split())}
 
 

@@ -1,4 +1,4 @@
-"""The little that the lab asks of its own API server, by kubectl."""
+"""Runs the kubectl commands that the lab needs to start its cluster."""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,13 +14,13 @@ _COMMAND_SECONDS = 90
 
 @dataclass(frozen=True)
 class Kubectl:
-    """kubectl as the cluster's administrator."""
+    """Runs kubectl as the cluster's administrator."""
 
     program: Path
     kubeconfig: Path
 
     def apply(self, manifests: str) -> None:
-        """Server-side apply."""
+        """Apply the manifests server-side."""
         arguments = ["apply", "--server-side", "--force-conflicts", "--field-manager=eco2-lab", "--filename=-"]
         run([*self._command, *arguments], stdin=manifests)
 
@@ -34,7 +34,7 @@ class Kubectl:
         return run(words, stdin=stdin, timeout_seconds=_COMMAND_SECONDS)
 
     def objects(self, *kinds: str) -> list[dict[str, Any]]:
-        """All objects of some kinds, in all namespaces."""
+        """Return all objects of these kinds, in all namespaces."""
         answer = run([*self._command, "get", ",".join(kinds), "--all-namespaces", "--output=json"])
         items: list[dict[str, Any]] = json.loads(answer)["items"]
         return items
@@ -45,10 +45,10 @@ class Kubectl:
 
 
 def unready(objects: Iterable[Mapping[str, Any]], nodes: Iterable[str]) -> list[str]:
-    """What is still missing for a usable cluster, one line each.
+    """Return one line for each part of the cluster that is not ready.
 
-    ``objects`` are Nodes, Deployments, Pods and APIServices. Every one of ``nodes`` must be Ready, every Deployment
-    complete, and every APIService available.
+    ``objects`` are Nodes, Deployments, Pods and APIServices. All ``nodes`` must be Ready, all Deployments complete, and
+    all APIServices available.
     """
     by_kind: dict[str, list[Mapping[str, Any]]] = {"Node": [], "Deployment": [], "Pod": [], "APIService": []}
     for one in objects:
@@ -68,7 +68,7 @@ def unready(objects: Iterable[Mapping[str, Any]], nodes: Iterable[str]) -> list[
 
 
 def _condition(one: Mapping[str, Any], kind: str) -> str:
-    """Why a condition is not true, or "" when it is."""
+    """Return why a condition is not true, or "" if it is."""
     for condition in one.get("status", {}).get("conditions", []):
         if condition["type"] == kind:
             return "" if condition["status"] == "True" else str(condition.get("message", condition["status"]))
@@ -80,7 +80,7 @@ def _belongs(pod: Mapping[str, Any], namespace: str, deployment: str) -> bool:
 
 
 def _waiting(pod: Mapping[str, Any]) -> str:
-    """A pod's own reason for not being ready."""
+    """Return the pod's reason for not being ready."""
     for container in pod["status"].get("containerStatuses", []):
         if waiting := container["state"].get("waiting"):
             return f"{waiting['reason']} {waiting.get('message', '')}".strip()

@@ -1,8 +1,8 @@
-"""The lab's network on this machine: one bridge, one network namespace a node, and nothing that leads outside.
+"""Manages the lab's network: one bridge, and one network namespace per node.
 
-No packet of the lab may leave the machine, not even one to an address that has just gone. Three things see to it: a
-node has no default route; the host answers "unreachable" for each range while no node serves it; and a host rule drops
-what comes from the bridge and would leave by another interface.
+No packet may leave the machine, even if its destination has just disappeared. Three measures ensure that: nodes have no
+default route, the host answers "unreachable" for ranges that no node serves, and a firewall rule drops packets from the
+bridge to other interfaces.
 """
 
 from collections.abc import Sequence
@@ -17,11 +17,11 @@ TABLE = "eco2-lab"
 NAMED_NAMESPACES = Path("/run/netns")
 
 _LAST_RESORT = 4000
-"""Metric of the unreachable routes: any route to a living node wins."""
+"""The metric of the unreachable routes. Any route to a running node takes precedence."""
 
 
 def firewall() -> str:
-    """The host's rules, in nft's language; loading them twice changes nothing."""
+    """Return the host's nftables rules. Loading them is idempotent."""
     return f"""\
 table inet {TABLE} {{}}
 delete table inet {TABLE}
@@ -36,12 +36,12 @@ table inet {TABLE} {{
 
 
 def unreachable_routes(verb: str) -> list[str]:
-    """``ip`` commands which add or delete the host's dead ends."""
+    """Return the ``ip`` commands that add or delete the host's unreachable routes."""
     return [f"route {verb} unreachable {network} metric {_LAST_RESORT}" for network in RANGES]
 
 
 def host_commands(nodes: Sequence[Node]) -> list[str]:
-    """``ip`` commands for the bridge, the cables to the nodes' namespaces, and the ways to pods and Services."""
+    """Return the ``ip`` commands for the bridge, the veth pairs, and the routes to pods and Services."""
     commands = [
         f"link add {BRIDGE} type bridge",
         f"address add {BRIDGE_ADDRESS}/{NODE_RANGE.prefixlen} dev {BRIDGE}",
@@ -61,20 +61,20 @@ def _cable_commands(node: Node, verb: str) -> list[str]:
 
 
 def node_commands(node: Node, nodes: Sequence[Node]) -> list[str]:
-    """``ip`` commands inside a node's namespace."""
+    """Return the ``ip`` commands to run inside a node's namespace."""
     return [
         "link set lo up",
         f"address add {node.address}/{NODE_RANGE.prefixlen} dev eth0",
         "link set eth0 up",
         "route add unreachable default",
-        # Only so that a route is found: kube-proxy then turns the packet to a pod. What it does not know ends here.
+        # A route must exist before kube-proxy can redirect the packet to a pod. Unknown Service addresses end here.
         f"route add {SERVICE_RANGE} dev lo src {node.address}",
         *(f"route add {other.pods} via {other.address}" for other in nodes if other is not node),
     ]
 
 
 def set_up(nodes: Sequence[Node]) -> None:
-    """Make the network. The dead ends and the rule come first."""
+    """Create the network, starting with the unreachable routes and the firewall rule."""
     _ip([], unreachable_routes("add"))
     run(["nft", "-f", "-"], stdin=firewall())
     for node in nodes:
@@ -85,7 +85,7 @@ def set_up(nodes: Sequence[Node]) -> None:
 
 
 def connect(new: Sequence[Node], nodes: Sequence[Node]) -> None:
-    """Add those of ``nodes`` that are ``new`` to the network of the others, whatever an interrupted call has left."""
+    """Connect the ``new`` nodes to the other ``nodes``, cleaning up after any interrupted attempt."""
     _remove([node.link for node in new], [node.namespace for node in new])
     for node in new:
         run(["ip", "netns", "add", node.namespace])
@@ -97,12 +97,12 @@ def connect(new: Sequence[Node], nodes: Sequence[Node]) -> None:
 
 
 def links(nodes: Sequence[Node]) -> list[str]:
-    """The interfaces that ``set_up`` makes on the machine."""
+    """Return the interfaces that ``set_up`` creates on the host."""
     return [BRIDGE, *(node.link for node in nodes)]
 
 
 def tear_down(links: Sequence[str], namespaces: Sequence[str]) -> None:
-    """Remove whatever is there of it, the dead ends and the rule last. No process may be left in the namespaces."""
+    """Remove the network, ending with the unreachable routes and the firewall rule. The namespaces must be empty."""
     _remove(links, namespaces)
     for command in unreachable_routes("delete"):
         succeeds(["ip", *command.split()])
@@ -112,7 +112,7 @@ def tear_down(links: Sequence[str], namespaces: Sequence[str]) -> None:
 
 def _remove(links: Sequence[str], namespaces: Sequence[str]) -> None:
     for name in links:
-        # Cables first: a deleted namespace takes its end of them away, but only some time later.
+        # Delete links first, because deleting a namespace removes its links only after a delay.
         if succeeds(["ip", "link", "show", name]):
             run(["ip", "link", "delete", name])
     for name in namespaces:
@@ -121,7 +121,7 @@ def _remove(links: Sequence[str], namespaces: Sequence[str]) -> None:
 
 
 def processes_in(namespaces: Sequence[str]) -> set[int]:
-    """Every process in these network namespaces."""
+    """Return all processes in these network namespaces."""
     found: set[int] = set()
     for name in namespaces:
         if (NAMED_NAMESPACES / name).exists():
@@ -130,7 +130,7 @@ def processes_in(namespaces: Sequence[str]) -> set[int]:
 
 
 def overlapping(networks: Sequence[str]) -> list[str]:
-    """Those of ``networks`` (``10.0.0.0/8``, or an address) that share addresses with the lab's ranges."""
+    """Return the ``networks`` (CIDR ranges or addresses) that overlap the lab's ranges."""
     return [text for text in networks if any(IPv4Network(text, strict=False).overlaps(own) for own in RANGES)]
 
 

@@ -1,4 +1,4 @@
-"""A node as the machine sees it: what it is told to run, its start, and what became of it."""
+"""Describes a node from the host's side: its specification, its start and its status."""
 
 import json
 import os
@@ -19,8 +19,6 @@ _SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 class State(StrEnum):
-    """How far a node has come."""
-
     STARTING = "starting"
     UP = "up"
     FAILED = "failed"
@@ -28,20 +26,20 @@ class State(StrEnum):
 
 @dataclass(frozen=True)
 class Status:
-    """What a node's first process says of it."""
+    """The status that a node's init process reports."""
 
     state: State
     message: str
 
     def write(self, file: Path) -> None:
-        """Publish it, atomically."""
+        """Write the status atomically."""
         new = file.with_suffix(".new")
         new.write_text(json.dumps(asdict(self)))
         new.replace(file)
 
     @classmethod
     def read(cls, file: Path) -> "Status":
-        """The last one published; a node that has said nothing yet is starting."""
+        """Read the latest status. A node that has not reported yet is starting."""
         try:
             values = json.loads(file.read_text())
         except FileNotFoundError:
@@ -51,30 +49,28 @@ class Status:
 
 @dataclass(frozen=True, kw_only=True)
 class NodeSpec:
-    """Everything that a node's first process needs to know."""
+    """The input of a node's init process."""
 
     name: str
     namespace: str
     """The network namespace that it runs in."""
     processes: tuple[Process, ...]
     private_directories: Mapping[str, str]
-    """Directory as the programs know it → directory that is mounted there."""
+    """Maps each standard directory to the host directory that is mounted on it."""
     search_path: str
-    """Directories of programs that the node's programs start by name, before the system's own."""
+    """Directories that come before the system's on the node's PATH."""
     authority: Path
     """The cluster's certificate authority."""
     log: Path
     """Directory of the log files."""
     status: Path
-    """The file in which the node's ``Status`` stands."""
+    """The file that holds the node's ``Status``."""
 
     def write(self, file: Path) -> None:
-        """Store it for ``read``."""
         file.write_text(json.dumps(asdict(self), indent=1, default=str))
 
     @classmethod
     def read(cls, file: Path) -> "NodeSpec":
-        """The spec in a file."""
         values = json.loads(file.read_text())
         for name in ("authority", "log", "status"):
             values[name] = Path(values[name])
@@ -85,9 +81,9 @@ class NodeSpec:
         return cls(**values)
 
     def start(self, file: Path, sources: Path) -> None:
-        """Write the spec to ``file`` and start the node, out of reach of this terminal. Does not wait.
+        """Write the spec to ``file`` and start the node in the background, detached from the terminal.
 
-        ``sources`` is the checkout's root, from which the node's first process is run.
+        ``sources`` is the checkout's root, from which the node's init process runs.
         """
         self.write(file)
         namespaces = ("--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation", "slave")
@@ -107,7 +103,7 @@ class NodeSpec:
             )
 
     def check(self) -> State:
-        """The node's state. Raises ``LabError`` with its own words when it has failed or is gone."""
+        """Return the node's state. Raises ``LabError`` with the node's message if it has failed or exited."""
         status = Status.read(self.status)
         if status.state is State.FAILED:
             raise LabError(f"node {self.name}: {status.message}")

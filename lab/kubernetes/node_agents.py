@@ -1,6 +1,6 @@
-"""The programs of every node: containerd, kubelet, kube-proxy, netpol, with their configuration files.
+"""Configures the programs that run on every node: containerd, kubelet, kube-proxy and netpol.
 
-They use their usual directories: each node has its own ones mounted there (``PRIVATE_DIRECTORIES``).
+They use their standard directories, on which each node mounts its own (``PRIVATE_DIRECTORIES``).
 """
 
 import json
@@ -28,14 +28,14 @@ PRIVATE_DIRECTORIES = {
     "/var/log/pods": "pod-logs",
     "/var/log/containers": "container-logs",
 }
-"""Directory as the programs know it → the node's own directory that is mounted there."""
+"""Maps each standard directory to the name of the node's private directory that is mounted on it."""
 
 _KUBELET_HEALTH = "http://127.0.0.1:10248/healthz"
 _PROXY_HEALTH = "http://127.0.0.1:10256/healthz"
 _NETPOL_PORT = 10300
 _NETPOL_PLUGIN = "eco2-netpol"
 _PYTHON = str(Path(sys.executable).resolve())
-"""The same one however the environment of this process was entered."""
+"""The resolved path, which does not depend on how the virtual environment was entered."""
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ class Agents:
     pause_image: str
 
     def processes(self, api_ready: str) -> list[Process]:
-        """The programs; the Kubernetes ones wait until the API server at ``api_ready`` serves."""
+        """Return the processes. Those of Kubernetes wait until ``api_ready`` answers."""
         containerd_ready = f"unix:{CONTAINERD_SOCKET}"
         return [
             Process(
@@ -78,7 +78,7 @@ class Agents:
                 ready=_PROXY_HEALTH,
                 environment={"XTABLES_LOCKFILE": "/run/containerd/xtables.lock"},
             ),
-            # It is ready only once the add-ons have given it its role.
+            # It becomes ready only after the add-ons have created its role.
             Process(
                 name="netpol",
                 command=(
@@ -95,7 +95,7 @@ class Agents:
         ]
 
     def configuration(self) -> dict[str, str]:
-        """The configuration files, by path below ``files``."""
+        """Return the configuration files, by path below ``files``."""
         return {
             "containerd.toml": containerd_configuration(self.files, self.pause_image),
             f"registries/{REGISTRY}/hosts.toml": f'server = "http://{BRIDGE_ADDRESS}:{REGISTRY_PORT}"\n',
@@ -121,7 +121,7 @@ class Agents:
             "tlsPrivateKeyFile": str(self.pki.key(self.node.name)),
             "clusterDNS": [str(DNS_ADDRESS)],
             "clusterDomain": "cluster.local",
-            # Pods must not inherit the machine's name servers: nothing may be asked outside.
+            # Pods must not inherit the machine's name servers, so that no query leaves the lab.
             "resolvConf": str(self.files / "resolv.conf"),
             "containerRuntimeEndpoint": f"unix://{CONTAINERD_SOCKET}",
             "volumePluginDir": "/var/lib/kubelet/volume-plugins",
@@ -130,12 +130,12 @@ class Agents:
             "cgroupRoot": kubelet_root(self.node.name),
             "enforceNodeAllocatable": [],
             "evictionHard": {"memory.available": "100Mi"},
-            # The lab's own images come from no registry: one that is removed would not come back.
+            # The lab's images are in no registry, so a removed image could not be pulled again.
             "imageGCHighThresholdPercent": 100,
             "nodeStatusUpdateFrequency": "4s",
             # The default. Without this line, kubelet would also report an unchanged status every 4 s.
             "nodeStatusReportFrequency": "5m",
-            # What crashes is started again at once, and not after up to five minutes: whoever breaks things here waits.
+            # Restart crashed containers immediately, so that fault tests do not wait for a back-off.
             "crashLoopBackOff": {"maxContainerRestartPeriod": "1s"},
             "registerWithTaints": self.node.taints,
         }
@@ -146,7 +146,7 @@ class Agents:
             "kind": "KubeProxyConfiguration",
             "mode": "iptables",
             "clientConnection": {"kubeconfig": str(self.pki.kubeconfig("proxy"))},
-            # What comes from outside of the pods, such as the host, is masqueraded, so that answers come back this way.
+            # Masquerade traffic from outside the pod range, such as the host's, so that replies take the same path.
             "clusterCIDR": str(POD_RANGE),
             "hostnameOverride": self.node.name,
             "conntrack": {"maxPerCore": 0},
@@ -155,7 +155,7 @@ class Agents:
 
 
 def pod_network(node: Node) -> dict[str, object]:
-    """The CNI configuration: a bridge in the node, addresses of its own range, no translation, and then the rules."""
+    """Return the CNI configuration: a bridge without NAT on the node's pod range, followed by the netpol plugin."""
     bridge = {
         "type": "bridge",
         "bridge": "cni0",
@@ -174,7 +174,7 @@ def pod_network(node: Node) -> dict[str, object]:
 
 
 def containerd_configuration(files: Path, pause_image: str) -> str:
-    """containerd's configuration: default directories, and nothing written outside of them."""
+    """Return containerd's configuration, which writes only to its default directories."""
     return f"""\
 version = 3
 

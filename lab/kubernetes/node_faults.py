@@ -1,4 +1,4 @@
-"""What befalls nodes: death as by a power cut, the start after it, and a network cable that is pulled."""
+"""Injects node faults: a power cut, a reboot, and a network disconnection."""
 
 import shutil
 import time
@@ -18,19 +18,19 @@ _START_SECONDS = 120
 
 
 def kill(checkout: Checkout, name: str) -> None:
-    """End every process of a node at once. Nothing is told to anybody."""
+    """Kill every process of a node at once, without any shutdown."""
     node, record = _of_running_lab(checkout, name)
     if name not in record.node_processes():
-        raise LabError(f"node {name} does not run; start it with: python -m lab node start {name}")
+        raise LabError(f"node {name} is not running; start it with: python -m lab node start {name}")
     first = [record.node_processes()[name].pid]
     cgroups.end(first, lambda: network.processes_in([node.namespace]), f"node {name}")
 
 
 def start(checkout: Checkout, name: str) -> None:
-    """Start a dead node again, with its disks and without what it had in memory. Raises ``LabError``."""
+    """Restart a dead node. It keeps its disks and loses its memory. Raises ``LabError``."""
     _, record = _of_running_lab(checkout, name)
     if name in record.node_processes():
-        raise LabError(f"node {name} runs")
+        raise LabError(f"node {name} is already running")
     spec_file = checkout.nodes / name / "spec.json"
     spec = NodeSpec.read(spec_file)
     _forget_memory(spec)
@@ -44,13 +44,13 @@ def start(checkout: Checkout, name: str) -> None:
 
 
 def cut(checkout: Checkout, name: str) -> None:
-    """Pull the node's cable: its processes run on, and no packet comes or goes."""
+    """Disconnect the node from the network. Its processes keep running."""
     node, _ = _of_running_lab(checkout, name)
     run(["ip", "link", "set", node.link, "nomaster"])
 
 
 def heal(checkout: Checkout, name: str) -> None:
-    """Put the cable back."""
+    """Reconnect the node."""
     node, _ = _of_running_lab(checkout, name)
     run(["ip", "link", "set", node.link, "master", BRIDGE])
 
@@ -61,7 +61,7 @@ FAULTS: Mapping[str, Callable[[Checkout, str], None]] = {"kill": kill, "start": 
 def _of_running_lab(checkout: Checkout, name: str) -> tuple[Node, Record]:
     record = Record.load()
     if record is None or record.checkout != str(checkout.folder):
-        raise LabError("no lab of this checkout runs on this machine")
+        raise LabError("this checkout has no running lab; start one first")
     nodes = {node.name: node for node in nodes_of(record.stack, high_availability=True) if node.name in record.nodes}
     if name not in nodes:
         raise LabError(f"stack {record.stack} has no node {name!r}, only {', '.join(nodes)}")
@@ -69,7 +69,7 @@ def _of_running_lab(checkout: Checkout, name: str) -> tuple[Node, Record]:
 
 
 def _forget_memory(spec: NodeSpec) -> None:
-    """What lies below /run is gone after a power cut, and so is what the node last said of itself."""
+    """Remove what a power cut would lose: the contents of /run and the node's last status."""
     spec.status.unlink(missing_ok=True)
     (run_directory(spec.name) / "stat").unlink(missing_ok=True)
     for target, source in spec.private_directories.items():

@@ -1,4 +1,4 @@
-"""The nodes of each stack, and the addresses that follow from a node's place in the table."""
+"""Lists the nodes of each stack, and derives their addresses from their indexes."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ DNS_ADDRESS = SERVICE_RANGE[10]
 API_PORT = 6443
 REGISTRY_PORT = 5000
 REGISTRY = f"localhost:{REGISTRY_PORT}"
-"""Images of this registry are those of this machine's: the nodes ask for them at the bridge's address."""
+"""Nodes pull this registry's images from the host, at the bridge's address."""
 CONTROL = "control"
 
 
@@ -26,7 +26,7 @@ class Node:
 
     name: str
     index: int
-    """Place in the table, below 10: every name and address is computed from it."""
+    """A number below 10, from which the node's interface names and addresses are derived."""
     control: bool = False
     """Whether etcd and the control plane run here."""
     labels: Mapping[str, str] = field(default_factory=dict)
@@ -39,7 +39,7 @@ class Node:
 
     @property
     def link(self) -> str:
-        """The bridge's end of the cable to this node."""
+        """The name of the host's end of the node's veth pair."""
         return f"eco2-v{self.index}"
 
     @property
@@ -49,13 +49,13 @@ class Node:
 
     @property
     def pods(self) -> str:
-        """Where this node's pods get their addresses from."""
+        """The address range of the node's pods."""
         return str(list(POD_RANGE.subnets(new_prefix=24))[self.index])
 
 
 DATA_TAINT = {"key": "domain", "value": "data", "effect": "NoSchedule"}
 CONTROL_TAINT = {"key": "eco2-lab/control", "value": "true", "effect": "PreferNoSchedule"}
-"""With high availability. It is only a preference, so that volumes which lie on that node stay usable."""
+"""Applied with high availability. It is only a preference, so that volumes on the control node stay usable."""
 
 
 _ZONES = tuple({"topology.kubernetes.io/zone": f"zone-{letter}"} for letter in "abc")
@@ -66,7 +66,7 @@ _DATA = tuple(
 )
 
 WORKERS = tuple(Node(name=f"worker-{number}", index=4 + number, labels=zone) for number, zone in enumerate(_ZONES))
-"""With high availability a stack has all of them."""
+"""A stack with high availability has all three workers."""
 
 NODES: Mapping[str, tuple[Node, ...]] = {
     "dev": (_CONTROL, _DATA[0]),
@@ -76,7 +76,7 @@ NODES: Mapping[str, tuple[Node, ...]] = {
 
 
 def nodes_of(stack: str, *, high_availability: bool = False) -> tuple[Node, ...]:
-    """The nodes of a stack. Raises ``LabError`` for an unknown one."""
+    """Return a stack's nodes. Raises ``LabError`` for an unknown stack."""
     if stack not in NODES:
         raise LabError(f"there is no stack {stack!r}, only {' and '.join(NODES)}")
     return (*NODES[stack], *(one for one in WORKERS if high_availability and one not in NODES[stack]))

@@ -1,4 +1,4 @@
-"""Keys, certificates and kubeconfigs of one cluster, made with openssl."""
+"""Creates a cluster's keys, certificates and kubeconfigs with openssl."""
 
 import json
 from dataclasses import dataclass
@@ -14,9 +14,9 @@ PROXY = "system:kube-proxy"
 NETPOL = "lab-netpol"
 """The user of lab/addons/netpol.yaml."""
 FRONT_PROXY = "front-proxy"
-"""The API server as a client of the servers that extend its API, such as metrics-server."""
+"""The API server's client identity for extension servers, such as metrics-server."""
 FRONT_PROXY_AUTHORITY = "front-proxy-ca"
-"""It signs nothing else, because whoever has one of its certificates may act as any user."""
+"""This CA signs nothing else, because any holder of its certificates can act as any user."""
 _AUTHORITY = ("keyUsage=critical,keyCertSign,digitalSignature",)
 _USAGE = ("basicConstraints=CA:FALSE", "keyUsage=digitalSignature", "extendedKeyUsage=clientAuth,serverAuth")
 _ADMINISTRATORS = "system:masters"
@@ -34,23 +34,22 @@ class Pki:
 
     @classmethod
     def of(cls, directory: Path, control: Node) -> "Pki":
-        """The files for a cluster whose API server runs on ``control``."""
+        """Return the PKI of a cluster whose API server runs on ``control``."""
         return cls(directory, f"https://{control.address}:{API_PORT}")
 
     def certificate(self, name: str) -> Path:
-        """``ca``, a node's name, or what a program of the cluster is called in ``certificates``."""
+        """Return a certificate's path. ``name`` is ``ca``, a node's name, or a name from ``certificates``."""
         return self.directory / f"{name}.crt"
 
     def key(self, name: str) -> Path:
-        """The key of the certificate of that name; ``service-account`` signs the pods' tokens."""
+        """Return a key's path. The key ``service-account`` signs the pods' tokens."""
         return self.directory / f"{name}.key"
 
     def kubeconfig(self, name: str) -> Path:
-        """A client's way to the API server."""
         return self.directory / f"{name}.kubeconfig"
 
     def create(self, nodes: tuple[Node, ...]) -> None:
-        """Make everything anew."""
+        """Create all keys, certificates and kubeconfigs."""
         self.directory.mkdir(parents=True, exist_ok=True)
         self.directory.chmod(0o700)
         self._issue("ca", "/CN=eco2-lab", _AUTHORITY)
@@ -62,7 +61,7 @@ class Pki:
             self._write_kubeconfig(client)
 
     def add(self, node: Node) -> None:
-        """Make what a node needs to join the cluster."""
+        """Create the certificate and kubeconfig for a new node."""
         self._sign(*_kubelet(node))
         self._write_kubeconfig(node.name)
 
@@ -71,7 +70,7 @@ class Pki:
         self._issue(name, subject, _USAGE + extensions, *signer)
 
     def _issue(self, name: str, subject: str, extensions: tuple[str, ...], *signer: str | Path) -> None:
-        """Make a key and its certificate, which signs itself without a ``signer``."""
+        """Create a key and its certificate. Without a ``signer``, the certificate is self-signed."""
         options = [option for extension in extensions for option in ("-addext", extension)]
         files = ("-keyout", self.key(name), "-out", self.certificate(name))
         run(["openssl", "req", "-x509", *_NEW_KEY, "-days", _VALID_DAYS, "-subj", subject, *options, *signer, *files])
@@ -93,7 +92,7 @@ class Pki:
 
 
 def certificates(nodes: tuple[Node, ...]) -> list[tuple[str, str, tuple[str, ...]]]:
-    """File name, subject and further extensions of every certificate under the authority."""
+    """Return the file name, subject and extra extensions of every certificate that the CA signs."""
     cluster_names = ("kubernetes", "kubernetes.default", "kubernetes.default.svc", "localhost")
     addresses = ("127.0.0.1", str(API_SERVICE_ADDRESS), nodes[0].address)
     api_names = ",".join([*(f"DNS:{name}" for name in cluster_names), *(f"IP:{address}" for address in addresses)])

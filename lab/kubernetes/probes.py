@@ -1,4 +1,4 @@
-"""Asks a program whether it is ready, and says what was seen when it is not."""
+"""Checks whether a program is ready."""
 
 import socket
 import ssl
@@ -11,14 +11,14 @@ _SHOWN_CHARACTERS = 300
 
 
 class NotReady(Exception):
-    """The program does not answer as it should. The text is what was seen."""
+    """The program is not ready. The message describes its response."""
 
 
 def probe(address: str, authority: Path | None = None) -> None:
-    """Return if what lies at ``address`` is ready.
+    """Raise ``NotReady`` unless the program at ``address`` is ready.
 
-    ``http://`` and ``https://`` must answer 200 (https is checked against ``authority``), ``unix:PATH`` must accept a
-    connection. Raises ``NotReady``.
+    An HTTP or HTTPS URL must answer 200, and HTTPS is verified against ``authority``. ``unix:PATH`` must accept a
+    connection.
     """
     try:
         if address.startswith("unix:"):

@@ -1,4 +1,4 @@
-"""The lab's S3 (addons/s3.yaml), to which backups go: its address, its keys and its buckets."""
+"""Manages the keys and buckets of the lab's S3 server for backups (addons/s3.yaml)."""
 
 import json
 import secrets
@@ -9,20 +9,20 @@ from lab.errors import LabError
 from lab.kubernetes.kubectl import Kubectl
 
 NAME = "s3"
-"""The namespace, the file, the Deployment and the Service."""
+"""The name of the namespace, the file, the Deployment and the Service."""
 ENDPOINT = f"http://{NAME}.{NAME}.svc:8333"
 
 
 @dataclass(frozen=True)
 class Keys:
-    """What clients sign their requests with."""
+    """The S3 credentials."""
 
     access_key_id: str
     secret_access_key: str
 
     @classmethod
     def kept_in(cls, directory: Path) -> "Keys":
-        """The keys among a cluster's other ones; they are made at the first call."""
+        """Return the keys stored in ``directory``, creating them on the first call."""
         file = directory / f"{NAME}.json"
         if not file.exists():
             new = file.with_suffix(".new")
@@ -37,7 +37,7 @@ def ensure_bucket(kubectl: Kubectl, bucket: str) -> None:
     if bucket not in _buckets(kubectl):
         said = _shell(kubectl, f"s3.bucket.create -name {bucket}")
         if bucket not in _buckets(kubectl):
-            raise LabError(f"the lab's S3 did not make the bucket {bucket}: {said}")
+            raise LabError(f"the lab's S3 did not create the bucket {bucket}: {said}")
 
 
 def _buckets(kubectl: Kubectl) -> list[str]:

@@ -1,5 +1,5 @@
-"""Stand-ins for what Pulumi downloads and no package registry has: its language host for Python, and its AWS plugin.
+"""Stand-ins for Pulumi's Python language host and AWS plugin, which no package registry provides.
 
-They speak the gRPC protocols of the official ones to an unchanged engine and take the same inputs, so that a program
-which runs here runs with those too. They leave much out, and offer nothing that the official ones lack.
+They use the official gRPC protocols and inputs, so a program that runs with them also runs with the official ones. They
+implement only a subset of the official features.
 """

@@ -1,7 +1,7 @@
-"""Stand-in for Pulumi's AWS plugin, which takes part in previews and makes nothing.
+"""A stand-in for Pulumi's AWS plugin that supports only previews.
 
-In a preview from nothing every resource is one to create, and its inputs are all that is known of it. What would touch
-an account, or tell of one, is refused with the reason.
+In a preview from an empty state, every resource is new and only its inputs are known. Any call that would read or
+change an account fails with an explanation.
 """
 
 import json
@@ -26,11 +26,11 @@ from pulumi.runtime.rpc import UNKNOWN
 from lab.pulumi.plugin import end_with_engine
 
 POLICIES = ("assumeRolePolicy", "policy")
-"""Inputs that programs may write as objects: the official plugin turns them to the text that AWS has."""
+"""Programs may write these inputs as objects. The official plugin converts them to JSON text."""
 
 
 def refuse(what: str) -> NoReturn:
-    """Say no to what a preview does not need."""
+    """Reject an operation that previews do not need."""
     raise RuntimeError(
         f"{what}: this is the lab's stand-in for Pulumi's AWS plugin, which takes part in previews and has no "
         "account. Use the official Pulumi CLI, which installs the real plugin by itself (docs/how-to/aws.md)"
@@ -38,7 +38,7 @@ def refuse(what: str) -> NoReturn:
 
 
 class Previews(Provider):
-    """Says yes to every input, and no to every deed."""
+    """Accepts all inputs, and rejects all real operations."""
 
     async def configure(self, request: ConfigureRequest) -> ConfigureResponse:
         return ConfigureResponse(accept_secrets=True, supports_preview=True)
@@ -62,7 +62,7 @@ class Previews(Provider):
 
 
 def as_text(policy: PropertyValue) -> PropertyValue:
-    """A policy as JSON. One that holds what is not known yet is not known itself."""
+    """Return a policy as JSON. If it contains an unknown value, the result is unknown."""
     if not isinstance(policy.value, Mapping):
         return policy
     text = json.dumps(policy, default=_plain, sort_keys=True, separators=(",", ":"))

@@ -31,7 +31,7 @@ _WITHOUT_PLUGIN = ("pulumi-policy", "pulumi-esc-sdk")
 
 
 class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
-    """One per engine process, which lies at the address ``engine``."""
+    """Serves one engine process, at the address ``engine``."""
 
     def __init__(self, engine: str) -> None:
         self._engine = engine
@@ -80,7 +80,10 @@ class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
         return empty_pb2.Empty()
 
     def RunPlugin(self, request: Any, context: grpc.ServicerContext) -> Iterator[Any]:
-        """Run a policy pack until the engine drops this call. The pack's first line on stdout says its port."""
+        """Run a policy pack until the engine cancels this call.
+
+        The pack prints its port on the first line of stdout.
+        """
         with _toolchain(request.info, context, is_plugin=True) as toolchain:
             pack = toolchain.start(
                 *(plugin.__file__, "pulumi.policy", *request.args, request.info.program_directory),

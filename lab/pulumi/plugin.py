@@ -1,9 +1,9 @@
-"""The life of a plugin process, which the engine starts and asks to end with SIGINT.
+"""Manages the lifetime of a plugin process, which the engine starts and stops with SIGINT.
 
-It must end at once and in silence then: the engine waits for it, and shows the user what it prints.
+The process must then exit immediately and silently, because the engine waits for it and shows its output.
 
 The language host also runs this file as a script in a project's environment, so it imports only the standard library.
-The first argument is the module or the file to run.
+The first argument is the module or file to run.
 """
 
 import os

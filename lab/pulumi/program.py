@@ -61,16 +61,16 @@ def run(request: Any, engine: str) -> int:
 
 
 def program_traceback(error: BaseException, root: str) -> str:
-    """The traceback from the first frame in the project's folder on: what lies above is how we got there."""
+    """Return the traceback, starting at the first frame in the project's folder."""
     frames = traceback.extract_tb(error.__traceback__)
     first = next((i for i, frame in enumerate(frames) if frame.filename.startswith(root + os.sep)), 0)
     return "".join(traceback.format_exception(type(error), error, error.__traceback__, limit=first - len(frames)))
 
 
 def wait_for_outputs_at_once() -> None:
-    """The SDK waits until the first of the program's outputs is there, and then begins anew with the thousands left.
+    """Make the SDK wait for all outputs at once, or for the first failure.
 
-    That is a quarter of all that the program does. Waiting until all are there, or one has failed, comes to the same.
+    By default, it restarts its wait after each of thousands of outputs, which takes a quarter of the program's time.
     """
     vars(pulumi.runtime.stack)["asyncio"] = SimpleNamespace(**{**vars(asyncio), "wait": _wait_for_all})
 
@@ -81,7 +81,7 @@ async def _wait_for_all(tasks: Iterable[asyncio.Task[Any]], **_: object) -> tupl
 
 if __name__ == "__main__":
     wait_for_outputs_at_once()
-    # The SDK tells the engine of several steps of each resource, by calls that it waits for and only --debug shows.
+    # The SDK makes several blocking debug calls for each resource, which only --debug shows.
     vars(pulumi.log)["debug"] = lambda *_, **__: None
     # A failed resource leaves futures that nobody will ever await; asyncio would complain about each of them.
     logging.getLogger("asyncio").setLevel(logging.CRITICAL)

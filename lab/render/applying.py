@@ -1,6 +1,7 @@
-"""The script that applies what was rendered: wave by wave, and each only once the one before has come to be.
+"""Generates the script that applies the rendered objects, waiting for each wave before the next.
 
-An object whose definition is not there yet is refused, and a scan that is accepted before its queues are bound waits.
+The order matters: Kubernetes rejects an object whose definition is missing, and scans wait until their queues are
+bound.
 """
 
 import json
@@ -14,14 +15,14 @@ from lab.render.objects import PULUMI
 
 SCRIPT = "apply.sh"
 CONDITIONS = {"CustomResourceDefinition": "Established", "Deployment": "Available", "Job": "Complete"}
-"""What `pulumi up` awaits of Kubernetes' own kinds. Of others it awaits what their annotation says."""
+"""The conditions that `pulumi up` awaits for built-in kinds. For other kinds, it follows their annotation."""
 ROLLED_OUT = "StatefulSet"
 _TIMEOUT = "10m"
 
 _HEAD = f"""\
 #!/bin/sh
-# Applies the objects wave by wave, and waits for each wave's own: sh {SCRIPT}
-# As often as you like. A wave whose kinds or webhooks are not served yet is tried again, a minute at most.
+# Applies the objects wave by wave, and waits until each wave is ready: sh {SCRIPT}
+# It is safe to run again. If a wave's kinds or webhooks are not available yet, it retries for up to a minute.
 set -eu
 cd "$(dirname "$0")"
 
@@ -37,7 +38,7 @@ apply() {{
 
 
 def conditions(inputs: Mapping[str, Any]) -> list[str]:
-    """The conditions in its status that an object has to have before what depends on it may come."""
+    """Return the status conditions that an object needs before its dependents are applied."""
     annotations = inputs["metadata"].get("annotations") or {}
     if annotations.get(f"{PULUMI}skipAwait") == "true":
         return []
@@ -49,7 +50,7 @@ def conditions(inputs: Mapping[str, Any]) -> list[str]:
 
 
 def script(objects: Mapping[str, Mapping[str, Any]]) -> str:
-    """``objects`` are the planned inputs by the files of what is made of them, whose names sort by their waves."""
+    """Return the script. ``objects`` maps file names, which sort by wave, to planned inputs."""
     lines = []
     for wave, found in groupby(sorted(objects), key=lambda file: file.partition("/")[0]):
         files = list(found)

@@ -1,4 +1,4 @@
-"""``render``: the real engine plans the stack from nothing, and its objects are written as files."""
+"""Implements ``render``: Pulumi plans the stack from an empty state, and the objects are written as files."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -26,18 +26,18 @@ GUIDE = "README.md"
 
 @dataclass(frozen=True, kw_only=True)
 class Options:
-    """What ``render`` is asked for."""
+    """The options of ``render``."""
 
     stack: str
     out: Path
     settings: Mapping[str, str] = field(default_factory=dict)
-    """Values other than the stack's own, by key."""
+    """Values that override the stack's settings."""
     stack_file: Path | None = None
-    """Where the stack's own values are, if not in Pulumi.<stack>.yaml."""
+    """A stack file to use instead of Pulumi.<stack>.yaml."""
 
 
 def render(checkout: Checkout, options: Options) -> None:
-    """Write the stack's objects. Asks no cluster, and knows no secret. Raises ``LabError``."""
+    """Write the stack's objects, without using a cluster or any secret. Raises ``LabError``."""
     with scratch(checkout) as place:
         own = settings_of(place, options.stack, options.stack_file)
         programs = engine(place)
@@ -56,13 +56,13 @@ def render(checkout: Checkout, options: Options) -> None:
     directory.write(options.out, {**files, GUIDE: guide(options.stack, unset)})
     say(f"{sum(name.endswith('.yaml') for name in files)} objects in {options.out}, see its {GUIDE}")
     for key in unset:
-        say(f"placeholder: {key} is {left_open[key]!r}, which means nothing; give the real one by --set {key}=…")
+        say(f"placeholder: {key} is {left_open[key]!r}; set the real value with --set {key}=…")
 
 
 def planned(workspace: Workspace) -> list[Resource]:
-    """The engine's plan. Raises ``LabError`` with what the program says that it lacks."""
+    """Return the engine's plan. Raises ``LabError`` with the program's error messages."""
     saved = workspace.checkout.scratch / "plan.json"
-    # Of the secrets it shows markers: the real ones are not known here.
+    # --show-secrets reveals only markers, because the real secrets are not known here.
     options = ["--json", "--show-secrets", f"--save-plan={saved}", f"--config-file={workspace.stack_file}"]
     try:
         workspace.pulumi("preview", *options, environment=NO_AMBIENT_CLUSTER | secrets.FOR_GENERATED)
@@ -72,7 +72,7 @@ def planned(workspace: Workspace) -> list[Resource]:
 
 
 def written(resources: Sequence[Resource], descriptions: Mapping[str, str]) -> dict[str, str]:
-    """The texts of all files but the guide, by their paths. ``descriptions`` are those of the stack's secrets."""
+    """Return the content of all files except the guide, by path. ``descriptions`` describe the stack's secrets."""
     secrets.check_clean(resources)
     check_known(resources)
     hidden = [one for one in resources if one.is_secret]
@@ -98,12 +98,10 @@ def written(resources: Sequence[Resource], descriptions: Mapping[str, str]) -> d
 
 
 def guide(stack: str, unset: Sequence[str]) -> str:
-    """What to do with the directory, for people."""
+    """Return the README that explains how to use the directory."""
     lines = _GUIDE.format(stack=stack, script=secrets.SCRIPT, example=secrets.EXAMPLE, apply=applying.SCRIPT)
     if unset:
-        lines += (
-            '\nPlaceholders, which mean nothing, stand for these settings (render again with `SET="KEY=VALUE …"`):\n\n'
-        )
+        lines += '\nThese settings have placeholder values (to set them, render again with `SET="KEY=VALUE …"`):\n\n'
         lines += "".join(f"- `{key}`\n" for key in unset)
     return lines
 
@@ -111,13 +109,13 @@ def guide(stack: str, unset: Sequence[str]) -> str:
 _GUIDE = """\
 # Stack {stack}, rendered
 
-Written by `make render STACK={stack} OUT=…`: change the stack and render again instead of changing these files.
+`make render STACK={stack} OUT=…` generated these files. Do not edit them: change the stack and render again.
 
 ```console
 $ cp {example} secrets.env && $EDITOR secrets.env     # keep it out of Git
-$ sh {script} secrets.env                             # the Secrets, of which none is rendered
-$ sh {apply}                            # wave by wave, each when the one before is ready
+$ sh {script} secrets.env                             # creates the Secrets, which are not rendered
+$ sh {apply}                            # applies the objects, wave by wave
 ```
 
-Argo CD takes the directory with `directory.recurse` and `ServerSideApply=true`, after `{script}` has been run.
+For Argo CD, run `{script}` first, and set `directory.recurse` and `ServerSideApply=true`.
 """

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes the stack's Secrets from a file of variables, and the namespaces that they stand in: sh create-secrets.sh secrets.env
-# As often as you like: what is there is brought up to date. No value is ever an argument that other users could see.
+# Creates the stack's Secrets and their namespaces from a file of variables: sh create-secrets.sh secrets.env
+# Run it again to update the Secrets. No value appears on a command line, where other users could see it.
 set -eu
 umask 077
 export LC_ALL=C
@@ -19,8 +19,8 @@ trim() {
   trimmed=${trimmed%"${trimmed##*[![:space:]]}"}
 }
 
-# As UTF-8 with a line feed at each line's end. Windows saves UTF-16 as well: with a mark before it, or known by the zero
-# byte of the first letter.
+# Converts the file to UTF-8 with Unix line endings. Windows may save UTF-16, which is recognized by its byte order mark
+# or by the zero byte in the first character.
 cat "$file" >"$work"/typed
 case $(od -An -tx1 -N2 "$work"/typed | tr -d '[:space:]') in
   fffe | ??00) iconv -f UTF-16LE -t UTF-8 "$work"/typed ;;
@@ -30,7 +30,7 @@ esac >"$work"/text
 return=$(printf '\r')
 sed "s/$return\$//" "$work"/text | tr '\r' '\n' >"$work"/lines
 
-# Values are text: nothing in them is looked up or run.
+# Values are literal text: they are never expanded or executed.
 mark=$(printf '\357\273\277')
 number=0
 while IFS= read -r line || [ -n "$line" ]; do

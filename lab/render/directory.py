@@ -1,4 +1,4 @@
-"""The directory that is written: one file an object, and nothing of before that is no longer rendered."""
+"""Writes the output directory, with one file per object, and removes files that are no longer rendered."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -10,13 +10,13 @@ import yaml
 from lab.errors import LabError
 
 LISTING = ".rendered"
-"""Names what was written, a file a line. By it the next rendering knows what is its own."""
+"""This file lists the rendered files, so that the next run knows which ones it may change."""
 
 _FIRST = {"apiVersion", "kind", "metadata"}
 
 
 class _Dumper(yaml.CSafeDumper):
-    """Texts of several lines as such, and what any YAML version could take for a number in quotes."""
+    """Writes multi-line strings as blocks, and quotes strings that any YAML version could read as numbers."""
 
 
 def _text(dumper: _Dumper, value: str) -> yaml.ScalarNode:
@@ -28,7 +28,7 @@ _Dumper.add_representer(str, _text)
 
 
 def as_yaml(content: Mapping[str, Any]) -> str:
-    """The object's text, the same for the same object: what it is comes first, and all keys are sorted."""
+    """Return reproducible YAML, with apiVersion, kind and metadata first and all keys sorted."""
     identity = {key: content[key] for key in content.keys() & _FIRST}
     rest = {key: content[key] for key in content.keys() - _FIRST}
     parts = [yaml.dump(part, Dumper=_Dumper, allow_unicode=True, width=120) for part in (identity, rest) if part]
@@ -36,7 +36,7 @@ def as_yaml(content: Mapping[str, Any]) -> str:
 
 
 def file_name(content: Mapping[str, Any], wave: int) -> str:
-    """``wave-03/deployment.scan.scan-api.yaml``."""
+    """Return a path such as ``wave-03/deployment.scan.scan-api.yaml``."""
     metadata = content["metadata"]
     parts = [content["kind"].lower(), metadata.get("namespace"), metadata["name"]]
     name = ".".join(re.sub(r"[^a-z0-9.-]", "-", part.lower()) for part in parts if part)
@@ -44,17 +44,17 @@ def file_name(content: Mapping[str, Any], wave: int) -> str:
 
 
 def write(directory: Path, files: Mapping[str, str]) -> None:
-    """Bring a directory to ``files``, which are texts by their paths in it.
+    """Update a directory to contain ``files``, which maps relative paths to content.
 
-    A directory that is not empty must have been written by this before. What is not of a rendering is left alone.
-    Raises ``LabError`` before anything is changed.
+    A non-empty directory must come from an earlier run. Files that were not rendered are left alone. Raises
+    ``LabError`` before changing anything.
     """
     before = _listed(directory)
     foreign = sorted(name for name in files.keys() - before if (directory / name).exists())
     if foreign:
-        raise LabError(f"{directory}: {', '.join(foreign)} is in the way, and was not rendered")
+        raise LabError(f"{directory}: {', '.join(foreign)} would be overwritten, but was not rendered; move it away")
     directory.mkdir(parents=True, exist_ok=True)
-    # Both, so that an interrupted rendering leaves nothing that no other one knows.
+    # List old and new files first, so that an interrupted run leaves no untracked file.
     _list(directory, before | files.keys())
     for name, text in files.items():
         (directory / name).parent.mkdir(exist_ok=True)
@@ -72,15 +72,15 @@ def _listed(directory: Path) -> set[str]:
     if not directory.exists():
         return set()
     if not directory.is_dir():
-        raise LabError(f"{directory} is no directory")
+        raise LabError(f"{directory} is not a directory")
     if not listing.is_file():
         if any(directory.iterdir()):
-            raise LabError(f"{directory} is not empty and was not made by this command: give another one, or empty it")
+            raise LabError(f"{directory} is not empty and was not made by this command: choose another, or empty it")
         return set()
     names = set(listing.read_text().split("\n")) - {""}
     outside = sorted(name for name in names if Path(name).is_absolute() or ".." in Path(name).parts)
     if outside:
-        raise LabError(f"{listing} names what is not in its directory: {', '.join(outside)}")
+        raise LabError(f"{listing} lists files outside its directory: {', '.join(outside)}")
     return names
 
 

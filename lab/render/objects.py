@@ -1,4 +1,4 @@
-"""Planned resources as the objects that are written: without what is Pulumi's, with what Argo CD asks for."""
+"""Converts planned resources to Kubernetes objects, replacing Pulumi's annotations with Argo CD's."""
 
 import hashlib
 import json
@@ -9,18 +9,18 @@ from lab.errors import LabError
 from lab.render.plan import Path, Resource, unknowns
 
 PULUMI = "pulumi.com/"
-"""Begins the annotations by which Pulumi is told what to await."""
+"""The prefix of the annotations that tell Pulumi what to await."""
 WAVE = "argocd.argoproj.io/sync-wave"
 OPTIONS = "argocd.argoproj.io/sync-options"
 KEPT = "Prune=false,Delete=false"
-"""Of what Pulumi protects."""
+"""The sync options for resources that Pulumi protects."""
 
 CHOICES = {"aws:elasticache/": "elasticacheNodeType", "aws:rds/": "rdsInstanceClass"}
-"""The setting that asks for a resource whose name only AWS knows, by the beginning of the resource's type."""
+"""The settings that create resources whose names only AWS knows, by the prefix of the resource type."""
 
 
 def rendered(resource: Resource, wave: int) -> dict[str, Any]:
-    """The object. Call ``check_known`` before."""
+    """Return the object to write. Call ``check_known`` first."""
     metadata = resource.inputs["metadata"]
     annotations = {name: text for name, text in metadata.get("annotations", {}).items() if not name.startswith(PULUMI)}
     annotations |= {WAVE: str(wave)} | ({OPTIONS: KEPT} if resource.protected else {})
@@ -29,12 +29,12 @@ def rendered(resource: Resource, wave: int) -> dict[str, Any]:
 
 
 def _digest(spec: Mapping[str, Any]) -> str:
-    """Kubernetes takes no change of a Job's pods. Pulumi replaces it then, files need another name for another one."""
+    """Hash a Job's spec for its name. Jobs are immutable, so a changed Job needs a new name."""
     return hashlib.sha256(json.dumps(spec, sort_keys=True).encode()).hexdigest()[:10]
 
 
 def check_known(resources: Iterable[Resource]) -> None:
-    """Raises ``LabError`` that names each value which only an update can know, and the setting it comes from."""
+    """Raise ``LabError`` if any value is known only after an update, naming the setting that causes it."""
     resources = list(resources)
     types = {resource.urn: resource.type for resource in resources}
     missing = [
@@ -45,7 +45,7 @@ def check_known(resources: Iterable[Resource]) -> None:
     ]
     if missing:
         raise LabError(
-            "some values are known only after `pulumi up` has made what they belong to, and cannot be rendered:\n"
+            "some values are known only after `pulumi up` has created their resources, and cannot be rendered:\n"
             + "\n".join(f"    {line}" for line in missing)
         )
 
@@ -60,7 +60,7 @@ def _origin(resource: Resource, path: Path, types: Mapping[str, str]) -> str:
 
 
 def _field(inputs: Mapping[str, Any], path: Path) -> str:
-    """The name of an environment variable, or the path."""
+    """Return the name of the environment variable at ``path``, or else the path itself."""
     holder: Any = inputs
     for step in path[:-1]:
         holder = holder[step]

@@ -1,4 +1,4 @@
-"""What `pulumi preview --save-plan` says that an update would make."""
+"""Parses the plan that `pulumi preview --save-plan` writes."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -8,32 +8,31 @@ from typing import Any
 from lab.errors import LabError
 
 UNKNOWN = "04da6b54-80e4-46f7-96ec-b56ff0331ba9"
-"""How the engine writes a value that only the update itself will know."""
+"""The engine's marker for a value that is known only after the update."""
 
 _SPECIAL, _SECRET = "4dabf18193072939515e22adb298388d", "1b47061264138c4ac30d75fd1eb44270"
-"""The engine's marks of a secret."""
+"""The engine's markers for a secret."""
 
 Path = tuple[str | int, ...]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Resource:
-    """One resource of the plan: a Kubernetes object, something of a cloud, or a component."""
+    """One resource of the plan: a Kubernetes object, a cloud resource, or a component."""
 
     urn: str
     type: str
     parent: str
     """Its component's URN, or ""."""
     needs: frozenset[str]
-    """URNs of what it depends on, by ``depends_on`` or by a property."""
+    """The URNs of its dependencies, through ``depends_on`` or a property."""
     needs_of_properties: Mapping[str, frozenset[str]]
-    """The same by property."""
+    """The URNs of its dependencies, by property."""
     protected: bool
     inputs: Mapping[str, Any]
 
     @property
     def is_object(self) -> bool:
-        """Whether it is an object of Kubernetes."""
         return self.type.startswith("kubernetes:")
 
     @property
@@ -42,7 +41,7 @@ class Resource:
 
     @property
     def is_rendered(self) -> bool:
-        """Whether it becomes a file: no Secret does."""
+        """Whether it is written to a file. Secrets are not."""
         return self.is_object and not self.is_secret
 
     @property
@@ -51,22 +50,22 @@ class Resource:
 
     @property
     def name(self) -> str:
-        """As Kubernetes has it."""
+        """The object's name in Kubernetes."""
         return str(self.inputs["metadata"]["name"])
 
     @property
     def namespace(self) -> str:
-        """Empty for what stands in none."""
+        """The namespace, or "" for a cluster-scoped object."""
         return str(self.inputs["metadata"].get("namespace", ""))
 
     @property
     def title(self) -> str:
-        """For people, like ``Deployment scan/scan-api``."""
+        """A name for messages, such as ``Deployment scan/scan-api``."""
         return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
 
 
 def parsed(text: str) -> list[Resource]:
-    """The resources of a plan. Raises ``LabError`` when this is none."""
+    """Return the resources of a plan. Raises ``LabError`` if the text is not a plan."""
     try:
         plans = json.loads(text)["resourcePlans"]
     except (ValueError, KeyError):
@@ -75,7 +74,7 @@ def parsed(text: str) -> list[Resource]:
 
 
 def errors(output: str) -> str:
-    """What a failed preview says about why; "" when it says nothing that can be read."""
+    """Return the error messages of a failed preview, or "" if its output cannot be parsed."""
     try:
         diagnostics = json.loads(output).get("diagnostics", [])
     except ValueError:
@@ -86,7 +85,7 @@ def errors(output: str) -> str:
 
 
 def unknowns(value: Any, path: Path = ()) -> Iterator[Path]:
-    """Where in an object's inputs a value is not known yet, be it the whole of a text or a part of it."""
+    """Yield the paths of the values that are wholly or partly unknown."""
     if isinstance(value, Mapping):
         for key, item in value.items():
             yield from unknowns(item, (*path, key))
@@ -106,15 +105,15 @@ def _resource(urn: str, goal: Mapping[str, Any]) -> Resource:
         needs=frozenset(goal.get("dependencies") or ()).union(*by_property.values()),
         needs_of_properties=by_property,
         protected=bool(goal.get("protect")),
-        # Planned from nothing, everything is added.
+        # The plan starts from an empty state, so all inputs are additions.
         inputs=_in_plain((goal.get("inputDiff") or {}).get("adds") or {}),
     )
 
 
 def _in_plain(value: Any) -> Any:
-    """The value with its secrets, without the engine's wrapping of them.
+    """Return the value with its secrets unwrapped.
 
-    Annotations that are not known yet are left out: they are there to replace pods when something else was replaced.
+    Unknown annotations are dropped. They only serve to restart pods when another resource is replaced.
     """
     if isinstance(value, list):
         return [_in_plain(item) for item in value]

@@ -1,7 +1,7 @@
-"""Secrets stay out of what is rendered: a file of variables to fill in, and a script that makes the Secrets from it.
+"""Keeps secrets out of the rendered files, by generating an env file and a script that creates the Secrets.
 
-The program is run with a marker in place of each secret of the stack. What it makes of a marker in a Secret's data
-tells what the script has to make of the real value, and a marker anywhere else is an error.
+The program runs with a marker in place of each secret. The script substitutes the real value wherever a marker appears
+in a Secret's data. A marker anywhere else is an error.
 """
 
 import re
@@ -17,33 +17,33 @@ from lab.render.plan import Resource
 SCRIPT = "create-secrets.sh"
 EXAMPLE = "secrets.env.example"
 _HEAD = Path(__file__).with_name(SCRIPT)
-"""The script up to where the stack's own Secrets begin. ``VARIABLES`` stands for the names that it may read."""
+"""The start of the script. ``VARIABLES`` is replaced by the names that it may read."""
 _MARK = "from-secrets-env-"
 _GENERATED = f"{_MARK}generated-"
 FOR_GENERATED = {"ECO2_PASSWORD_MARKER": _GENERATED}
-"""The environment in which the library makes up no password, but this marker with its Secret's namespace and name."""
-_GENERATED_IS = "A password of your choice, of letters and digits only, such as `openssl rand -hex 24` prints"
+"""With this environment, the library uses a marker with the Secret's namespace and name instead of a password."""
+_GENERATED_IS = "A password of your choice, with only letters and digits. `openssl rand -hex 24` generates one"
 
 
 def variable(key: str) -> str:
-    """The environment variable of a setting: ``redisPassword`` is ``REDIS_PASSWORD``."""
+    """Return a setting's environment variable, such as ``REDIS_PASSWORD`` for ``redisPassword``."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", key.rpartition(":")[2]).upper()
 
 
 def marker(key: str) -> str:
-    """What stands for a setting's value. Letters and dashes alone, which every check of a password lets through."""
+    """Return a setting's marker. It has only letters and dashes, so that it passes all password checks."""
     return _MARK + variable(key).replace("_", "-").lower()
 
 
 def check_clean(resources: Iterable[Resource]) -> None:
-    """Raises ``LabError`` when a secret's value would stand in an object that is no Secret."""
+    """Raise ``LabError`` if a secret's value appears in an object other than a Secret."""
     leaks = [one.title for one in resources if one.is_rendered and _MARK in str(one.inputs)]
     if leaks:
-        raise LabError(f"a secret's value stands in {', '.join(leaks)}: let it refer to a Secret")
+        raise LabError(f"a secret's value appears in {', '.join(leaks)}: refer to a Secret instead")
 
 
 def asked_for(secrets: Iterable[Resource], settings: Mapping[str, str]) -> dict[str, str]:
-    """The descriptions of the values that the Secrets need, by key: of these settings, and of generated passwords."""
+    """Return the descriptions of the settings and generated passwords that the Secrets need, by key."""
     texts = [text for one in secrets for text in _data(one).values()]
     used = {key: description for key, description in settings.items() if any(marker(key) in text for text in texts)}
     generated = sorted(text for text in texts if re.fullmatch(f"{_GENERATED}[a-z0-9-]+", text))
@@ -51,10 +51,10 @@ def asked_for(secrets: Iterable[Resource], settings: Mapping[str, str]) -> dict[
 
 
 def example(keys: Sequence[str], descriptions: Mapping[str, str]) -> str:
-    """The file of variables, to be copied and filled in."""
+    """Return the env file that the user copies and fills in."""
     lines = [
         f"# Copy this to secrets.env, fill it in, and keep that file out of Git. {SCRIPT} reads it.",
-        "# A value is taken as it stands behind its =, whatever is in it. Quotes around the whole of it are left out.",
+        "# Everything after the = is used literally, except for quotes around the whole value.",
     ]
     for key in keys:
         lines += [f"# {descriptions[key]} ({key})", f"{variable(key)}="]
@@ -62,7 +62,7 @@ def example(keys: Sequence[str], descriptions: Mapping[str, str]) -> str:
 
 
 def script(secrets: Iterable[Resource], keys: Sequence[str], namespaces: Sequence[str]) -> str:
-    """The script that makes every Secret of a stack. ``namespaces`` are the files of those that they stand in."""
+    """Return the script that creates all Secrets. ``namespaces`` are the files of their namespaces."""
     names = {marker(key): variable(key) for key in keys}
     blocks = [_creation(one, names) for one in sorted(secrets, key=lambda one: (one.namespace, one.name))]
     return "\n".join(
@@ -85,7 +85,7 @@ def _creation(secret: Resource, names: Mapping[str, str]) -> str:
 
 
 def _data(secret: Resource) -> dict[str, str]:
-    """The Secret's content as text, by key."""
+    """Return the Secret's content as text, by key."""
     inputs: Mapping[str, Any] = secret.inputs
     if inputs.get("type", "Opaque") != "Opaque":
         raise LabError(f"{secret.title} is of type {inputs['type']}, which {SCRIPT} cannot make")
@@ -94,7 +94,7 @@ def _data(secret: Resource) -> dict[str, str]:
 
 
 def _shell_text(text: str, names: Mapping[str, str]) -> str:
-    """The text as a word of the shell, with a variable for each marker."""
+    """Return the text as one shell word, with a variable in place of each marker."""
     longest_first = sorted(names, key=len, reverse=True)
     parts = re.split(f"({'|'.join(map(re.escape, longest_first))})", text) if names else [text]
     return "".join(f'"${names[part]}"' if part in names else shlex.quote(part) for part in parts if part) or "''"

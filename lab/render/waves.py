@@ -1,4 +1,4 @@
-"""In which order objects must be applied: the waves of Argo CD, from the dependencies that the program declares."""
+"""Derives Argo CD's sync waves from the dependencies that the program declares."""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ DEFINITION = "CustomResourceDefinition"
 
 
 def waves(resources: Iterable[Resource]) -> dict[str, int]:
-    """The wave of each object that is rendered, by URN; what an object needs is in an earlier one."""
+    """Return the wave of each rendered object, by URN. Its dependencies are in earlier waves."""
     by_urn = {resource.urn: resource for resource in resources}
     children: dict[str, list[str]] = defaultdict(list)
     namespaces: dict[str, str] = {}
@@ -24,13 +24,13 @@ def waves(resources: Iterable[Resource]) -> dict[str, int]:
             definitions[spec["group"], spec["names"]["kind"]] = urn
 
     def needed(urn: str) -> set[str]:
-        """The objects that a resource waits for, itself or as a part of a component that waits."""
+        """Return the objects that a resource waits for, directly or through its parent components."""
         if urn not in by_urn:
             return set()
         return needed(by_urn[urn].parent).union(*map(objects, by_urn[urn].needs))
 
     def objects(urn: str) -> set[str]:
-        """What being there means for a resource in terms of objects: itself, or all that it consists of and needs."""
+        """Return the objects that make up a resource: itself, or else its children and dependencies."""
         if urn not in by_urn:
             return set()
         return {urn} if by_urn[urn].is_rendered else needed(urn).union(*map(objects, children[urn]))
@@ -39,9 +39,9 @@ def waves(resources: Iterable[Resource]) -> dict[str, int]:
     def wave(urn: str) -> int:
         resource = by_urn[urn]
         if resource.kind == DEFINITION:
-            # It needs nothing. That the program makes it later than it could has to do with deletion.
+            # A definition needs nothing. The program delays it only to control the order of deletion.
             return 0
-        # Kubernetes asks for the object's namespace and its kind's definition, whatever the program says.
+        # Kubernetes requires the object's namespace and definition, even if the program declares neither.
         group = resource.inputs["apiVersion"].rpartition("/")[0]
         implied = (namespaces.get(resource.namespace), definitions.get((group, resource.kind)))
         return max((wave(one) + 1 for one in {*needed(urn), *implied} if one is not None), default=0)

@@ -77,7 +77,7 @@ SERVICES = (("redis", "redis", 6379), ("postgres", "postgres", 5432), ("rabbitmq
 
 @pytest.fixture(scope="module", params=["after", "before"], autouse=True)
 def translation(shell: Shell, request: pytest.FixtureRequest) -> Iterator[None]:
-    """When the lab judges a client: see NetworkPolicies in lab/README.md."""
+    """When the lab judges a client: see lab/addons/netpol.yaml."""
     if request.param == "after":
         yield
         return

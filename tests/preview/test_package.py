@@ -313,7 +313,7 @@ def test_every_command_finds_all_that_it_imports(package: Package, python: Path)
 
 @pytest.mark.parametrize("options", ["--only none", "-- --only none"])
 def test_chaos_starts_and_takes_its_options(package: Package, options: str) -> None:
-    assert "no such fault: none; there are redis-" in package.typed(f"eco2 chaos {options}", check=False).stderr
+    assert "no such fault: none; choose from redis-" in package.typed(f"eco2 chaos {options}", check=False).stderr
 
 
 def test_new_projects_need_no_import_hook_and_work_beside_packages_of_the_same_names(

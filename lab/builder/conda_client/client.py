@@ -15,13 +15,13 @@ PLATFORM = "linux-64"
 
 
 def channel() -> Channel:
-    """conda-forge, at the mirror that conda's own variable names, if it is set."""
+    """Return conda-forge, at the mirror in CONDA_CHANNEL_ALIAS if that is set."""
     mirror = os.environ.get("CONDA_CHANNEL_ALIAS")
     return Channel("conda-forge", ChannelConfig(mirror) if mirror else ChannelConfig())
 
 
 def record(line: str) -> RepoDataRecord:
-    """Made of the pin alone: the channel's index is several times as large as the packages."""
+    """Build the record from the pin, because the channel's index is much larger than the packages."""
     checksum, path = line.split()
     file = PurePosixPath(path)
     name, version, build = file.stem.rsplit("-", 2)
@@ -31,7 +31,7 @@ def record(line: str) -> RepoDataRecord:
 
 
 async def install_pinned(prefix: str, final_prefix: str, cache: str) -> None:
-    """A download that has another checksum is refused. No script of a package is run."""
+    """Install the packages, verifying their checksums and running none of their scripts."""
     await install(
         [record(line) for line in sys.stdin if line.strip()],
         prefix,
@@ -54,5 +54,5 @@ async def pin(spec: str) -> None:
 if __name__ == "__main__":
     asyncio.run(pin(*sys.argv[2:]) if sys.argv[1] == "pin" else install_pinned(*sys.argv[2:]))
     sys.stdout.flush()
-    # On a busy machine, py-rattler's threads can abort a Python that is shutting down in the usual way.
+    # Skip Python's normal shutdown, which py-rattler's threads can abort on a busy machine.
     os._exit(0)

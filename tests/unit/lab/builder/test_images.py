@@ -66,7 +66,7 @@ def test_a_layer_holds_the_program_executable_and_a_writable_tmp(tmp_path: Path)
 
 def test_a_machine_without_a_mirror_is_told_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(debian, "run", lambda command: "")
-    with pytest.raises(LabError, match="no package source for"):
+    with pytest.raises(LabError, match="found no Debian mirror"):
         debian.build_minimal(tmp_path / "layer")
 
 

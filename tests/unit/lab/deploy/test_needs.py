@@ -106,7 +106,7 @@ def test_a_project_asks_for_keda_by_naming_scale(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("key", ["alertWebhookUrl", "alertSlackUrl", "backupAccessKeyId", "backupSecretAccessKey"])
 def test_the_secrets_of_alerts_and_backups_are_not_taken_from_a_command_line(key: str) -> None:
-    with pytest.raises(LabError, match="no secret is taken from a command line"):
+    with pytest.raises(LabError, match="secrets are not accepted on the command line"):
         chosen([(key, "value")], {key: {}})
 
 

@@ -59,7 +59,7 @@ def test_a_failed_download_is_told_with_its_cause_and_a_way_out(home: Path) -> N
         install_kubernetes_plugin()
 
 
-@pytest.mark.parametrize(("version", "said"), [("v3.99.0", "is version 3.99.0"), ("", "does not tell its version")])
+@pytest.mark.parametrize(("version", "said"), [("v3.99.0", "is version 3.99.0"), ("", "does not report its version")])
 def test_an_old_pulumi_is_named_and_not_used(
     home: Path, version: str, said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:

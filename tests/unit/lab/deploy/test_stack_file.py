@@ -130,12 +130,12 @@ def test_a_setting_of_the_command_line_may_have_its_namespace() -> None:
 
 
 def test_a_setting_that_does_not_exist_is_refused_with_the_one_that_may_be_meant() -> None:
-    with pytest.raises(LabError, match=r"--set apiReplica: there is no such setting; is it apiReplicas\?"):
+    with pytest.raises(LabError, match=r"--set apiReplica: there is no such setting; did you mean apiReplicas\?"):
         chosen([("apiReplica", "2")], SCHEMA)
 
 
 @pytest.mark.parametrize("key", SECRETS)
 def test_a_secret_of_the_command_line_is_refused_with_the_way_to_set_it(key: str) -> None:
-    with pytest.raises(LabError, match=f"--set {key}: .*lab/README.md") as refused:
+    with pytest.raises(LabError, match=f"--set {key}: .*docs/contributing/lab.md") as refused:
         chosen([(f"eco2:{key}", "hidden-value")], SCHEMA)
     assert "hidden" not in str(refused.value)

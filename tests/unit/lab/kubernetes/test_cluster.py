@@ -34,7 +34,7 @@ def test_a_lab_that_answers_is_kept(here: Cluster) -> None:
 
 
 def test_a_lab_of_other_sources_is_not_kept(here: Cluster) -> None:
-    assert here.why_not(recorded(here, content="4:that")) == "it was started from something else"
+    assert here.why_not(recorded(here, content="4:that")) == "it was started with a different configuration"
 
 
 def test_a_lab_of_an_earlier_version_goes_on(here: Cluster) -> None:
@@ -42,7 +42,7 @@ def test_a_lab_of_an_earlier_version_goes_on(here: Cluster) -> None:
 
 
 def test_a_lab_that_was_not_completely_started_is_not_kept(here: Cluster) -> None:
-    assert here.why_not(recorded(here, content="")) == "it was started from something else"
+    assert here.why_not(recorded(here, content="")) == "it was started with a different configuration"
 
 
 def test_a_lab_that_answers_late_is_kept(here: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -56,7 +56,7 @@ def test_a_directory_of_somebody_else_is_refused_and_left_as_it_is(tmp_path: Pat
 def test_a_file_of_somebody_else_is_not_written_over(tmp_path: Path) -> None:
     write(tmp_path, {"a.yaml": "a"})
     (tmp_path / "b.yaml").write_text("mine")
-    with pytest.raises(LabError, match=r"b\.yaml is in the way"):
+    with pytest.raises(LabError, match=r"b\.yaml would be overwritten"):
         write(tmp_path, {"a.yaml": "new", "b.yaml": "b"})
     assert contents(tmp_path) == {"a.yaml": "a", "b.yaml": "mine"}
 
