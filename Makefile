@@ -19,7 +19,6 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Hundreds of modules of Pulumi's SDKs are imported by each of many processes: compiled once, not every time.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: docs reference
 .PHONY: help run stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench compare lint lint-python lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## This list
@@ -166,12 +165,12 @@ lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes i
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/containers/requirements.in -o lab/containers/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 docs/requirements.in -o docs/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/builder/conda_client/requirements.in -o lab/builder/conda_client/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.13 lab/envoy/requirements.in -o lab/envoy/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/aws/requirements.in -o tests/aws/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/bench/requirements.in -o tests/bench/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 docs/requirements.in -o docs/requirements.lock
 	@for series in 5.4 5.5 5.6; do printf '%s\n' "celery==$$series.*" "kombu==$$series.*" "amqp<5.4" | \
 	$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/celery-$$series.lock || exit; done
 	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
@@ -187,14 +186,6 @@ LOCK_FLAGS := --generate-hashes --no-header --no-emit-index-url --no-emit-find-l
 
 settings: $(VENV)/installed ## Write docs/reference/settings.md, the table of all settings, from Pulumi.yaml
 	@$(RUN)/python -m infra.config.page
-
-reference: settings ## Regenerate the reference pages of settings, components and commands
-	@$(RUN)/python -m docs._generators.components
-	@$(RUN)/python -m docs._generators.commands
-
-docs: $(VENV)-docs/installed ## Build the searchable documentation site in build/docs
-	@$(VENV)-docs/bin/python -m zensical build --clean --strict
-	@echo 'To read the site at http://localhost:8001, run: $(PYTHON) -m http.server --bind 127.0.0.1 --directory build/docs 8001'
 
 vectors: $(VENV)/installed ## Write the vectors of the built-in model's prompts anew: make vectors [MODEL_WEIGHTS=dir]
 	@$(RUN)/python -m app.builtin_model.vectors
@@ -246,13 +237,6 @@ $(VENV)-bench/installed: tests/bench/requirements.lock | $(VENV)/installed
 	@$(UV) install --python $(VENV)-bench $(AS_LOCKED) tests/bench/requirements.lock
 	@touch $@
 
-# The site's generator. It has few dependencies, so pip installs it and `make docs` does not need the main environment.
-$(VENV)-docs/installed: docs/requirements.lock
-	@echo "installing Zensical into $(VENV)-docs ..."
-	@$(PYTHON) -m venv --clear $(VENV)-docs
-	@$(VENV)-docs/bin/pip install --quiet --disable-pip-version-check --no-compile $(AS_LOCKED) docs/requirements.lock
-	@touch $@
-
 preflight:
 	@$(PYTHON) -m lab.preflight
 
@@ -273,4 +257,20 @@ $(VENV)/installed: $(VENV)/deployable
 	@$(RUN)/python -m lab.wheels
 	@echo "installing the application's packages and the test tools into $(VENV) ..."
 	@$(UV) install --python $(VENV) $(AS_LOCKED) requirements.lock
+	@touch $@
+
+.PHONY: docs reference
+reference: settings ## Regenerate the reference pages of settings, components and commands
+	@$(RUN)/python -m docs._generators.components
+	@$(RUN)/python -m docs._generators.commands
+
+docs: $(VENV)-docs/installed ## Build the searchable documentation site in build/docs
+	@$(VENV)-docs/bin/python -m zensical build --clean --strict
+	@echo 'To read the site at http://localhost:8001, run: $(PYTHON) -m http.server --bind 127.0.0.1 --directory build/docs 8001'
+
+# The site's generator. It has few dependencies, so pip installs it and `make docs` does not need the main environment.
+$(VENV)-docs/installed: docs/requirements.lock
+	@echo "installing Zensical into $(VENV)-docs ..."
+	@$(PYTHON) -m venv --clear $(VENV)-docs
+	@$(VENV)-docs/bin/pip install --quiet --disable-pip-version-check --no-compile $(AS_LOCKED) docs/requirements.lock
 	@touch $@
