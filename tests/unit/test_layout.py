@@ -74,13 +74,13 @@ PROGRAMS = {ROOT / "tests" / "bench"}
 
 def tracked(pattern: str) -> list[Path]:
     listed = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "--", pattern],
+        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", pattern],
         cwd=ROOT,
         capture_output=True,
         text=True,
         check=True,
     )
-    return [ROOT / line for line in listed.stdout.splitlines()]
+    return [ROOT / name for name in listed.stdout.split("\0") if name]
 
 
 def test_every_python_file_under_tests_is_collected_or_support() -> None:

@@ -22,7 +22,7 @@ def test_a_deployment_that_is_refused_changes_nothing(tmp_path: Path, monkeypatc
     before = {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()}
     stack = Stack(checkout, "dev", {}, {}, str, Manifests(Cache(tmp_path / "cache"), checkout, tmp_path))
 
-    with pytest.raises(LabError, match=f"another pulumi .process {os.getpid()}. is at work"):
+    with pytest.raises(LabError, match=f"another pulumi .process {os.getpid()}. is updating"):
         stack.deploy()
 
     assert {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()} == before
