@@ -165,6 +165,7 @@ lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/containers/requirements.in -o lab/containers/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 docs/requirements.in -o docs/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/builder/conda_client/requirements.in -o lab/builder/conda_client/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.13 lab/envoy/requirements.in -o lab/envoy/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
@@ -256,4 +257,20 @@ $(VENV)/installed: $(VENV)/deployable
 	@$(RUN)/python -m lab.wheels
 	@echo "installing the application's packages and the test tools into $(VENV) ..."
 	@$(UV) install --python $(VENV) $(AS_LOCKED) requirements.lock
+	@touch $@
+
+.PHONY: docs reference
+reference: settings ## Regenerate the reference pages of settings, components and commands
+	@$(RUN)/python -m docs._generators.components
+	@$(RUN)/python -m docs._generators.commands
+
+docs: $(VENV)-docs/installed ## Build the searchable documentation site in build/docs
+	@$(VENV)-docs/bin/python -m zensical build --clean --strict
+	@echo 'To read the site at http://localhost:8001, run: $(PYTHON) -m http.server --bind 127.0.0.1 --directory build/docs 8001'
+
+# The site's generator. It has few dependencies, so pip installs it and `make docs` does not need the main environment.
+$(VENV)-docs/installed: docs/requirements.lock
+	@echo "installing Zensical into $(VENV)-docs ..."
+	@$(PYTHON) -m venv --clear $(VENV)-docs
+	@$(VENV)-docs/bin/pip install --quiet --disable-pip-version-check --no-compile $(AS_LOCKED) docs/requirements.lock
 	@touch $@

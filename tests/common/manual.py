@@ -14,8 +14,8 @@ _USAGE_ONLY = ROOT / "docs" / "reference" / "commands.md"
 
 PAGES = [ROOT / "README.md", *sorted(set((ROOT / "docs").rglob("*.md")) - {_USAGE_ONLY})]
 
-_BLOCK = re.compile(r"(?ms)^```\w*\n(.*?)^```$")
-_PROMPT = re.compile(r"(?m)^\$ (.+?)(?:\s+#\s.*)?$")
+_BLOCK = re.compile(r"(?ms)^ *```\w*\n(.*?)^ *```$")
+_PROMPT = re.compile(r"(?m)^ *\$ (.+?)(?:\s+#\s.*)?$")
 _INLINE = re.compile(r"`([^`]+)`")
 _WHOLE = re.compile(
     r"(?:[A-Z_]+=\S+ )*"
@@ -67,6 +67,9 @@ NOT_HERE = {
     r"kind (create|delete) cluster$": "kind downloads its node image, and the tests reach no image registry",
     r"pulumi login --local$": "it would change the login of this machine's user; tests set PULUMI_BACKEND_URL",
     r"eco2 setup( --stack \w+)?$": "it asks questions; test_own_cluster.py answers them with flags",
+    r"python3 -m lab$": "it is the name of the command in a checkout",
+    r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
+    r"pulumi config set .* --cwd \.lab/": "it would change a secret of the lab that the other tests use",
     r"python3 -m venv ": "`make` has made the environment that the tests run in",
     r"cd deploy/prod && cp ": "an editor waits for people; test_destroy.py writes the file",
 }
@@ -77,12 +80,16 @@ def printed() -> dict[str, str]:
     """Each command as it is printed, without what is said behind it, and the page that prints it first."""
     found: dict[str, str] = {}
     for page in PAGES:
-        text = page.read_text()
-        inline = (" ".join(span.split()) for span in _INLINE.findall(_BLOCK.sub("", text)))
-        in_blocks = (command for block in _BLOCK.findall(text) for command in _PROMPT.findall(block))
-        for command in (*in_blocks, *filter(_WHOLE.match, inline)):
+        for command in commands_in(page.read_text()):
             found.setdefault(command, str(page.relative_to(ROOT)))
     return found
+
+
+def commands_in(text: str) -> list[str]:
+    """Returns the commands in a page's code blocks, which may be indented in a list, and then those in backticks."""
+    inline = (" ".join(span.split()) for span in _INLINE.findall(_BLOCK.sub("", text)))
+    in_blocks = (command for block in _BLOCK.findall(text) for command in _PROMPT.findall(block))
+    return [*in_blocks, *filter(_WHOLE.match, inline)]
 
 
 def matching(pattern: re.Pattern[str]) -> list[str]:
