@@ -1,1 +1,1 @@
-"""Components for any message-driven service. They take arguments, read no Pulumi config, and know no application."""
+"""Components for any message-driven service. They are configured by arguments, not by Pulumi settings."""

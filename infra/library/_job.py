@@ -12,21 +12,21 @@ from .kubernetes.labels import labels, metadata_of
 from .kubernetes.workload import PodArgs, _node_group_label, app_container, app_pod_spec, own_account
 
 RETRIES = 4
-"""With 10 s to 80 s between them, so that a database that restarts meanwhile is there for one of them."""
+"""Kubernetes waits 10 s to 80 s between attempts, which outlasts a restart of the database."""
 DEADLINE_SECONDS = 480
-"""For all attempts."""
+"""The time limit for all attempts together."""
 _SPARE_SECONDS = 120
 """Pulumi waits this much longer than the deadline, so that the Job itself reports why it failed."""
 
 REPLACED_IF_FAILED = {"pulumi.com/replaceUnready": "true"}
-"""A Job that has failed stays so: the next update takes a new one instead."""
+"""Makes the next update replace a failed Job, which would otherwise stay failed."""
 NO_SIDECAR = {"sidecar.istio.io/inject": "false"}
-"""It would outlive the job's own container, and the Job would never end."""
+"""A sidecar would outlive the main container, so the Job would never finish."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class JobArgs(PodArgs):
-    """A job's command may run again at any time, also beside pods of an older image."""
+    """The command must be safe to run again at any time, even while pods of an older image are running."""
 
     retries: int = RETRIES
     deadline_seconds: int = DEADLINE_SECONDS
@@ -37,7 +37,7 @@ class JobArgs(PodArgs):
 
 
 class Job(pulumi.ComponentResource):
-    """Ready when the job has succeeded. Any change to its pod replaces the Job, which then runs again."""
+    """A Job that is ready when it has succeeded. Any change to its pod replaces the Job, which then runs again."""
 
     _TYPE = "eco2:job:Job"
 
@@ -57,9 +57,9 @@ class Job(pulumi.ComponentResource):
 
 
 def job_spec(name: str, args: JobArgs) -> batch.JobSpecArgs:
-    """Without a time to live: a Job that cleans itself up would be missing at the next update, and run again."""
+    """Returns a spec without a TTL. A Job that deleted itself would be recreated and run by the next update."""
     spec = app_pod_spec(name, args, app_container(name, args))
-    # Not OnFailure: each attempt's pod stays, and with it the log that says why.
+    # Unlike OnFailure, Never keeps the pod and the log of each failed attempt.
     spec.restart_policy = "Never"
     own = {**labels(args.application, name), **_node_group_label(args), **NO_SIDECAR}
     return batch.JobSpecArgs(

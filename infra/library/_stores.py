@@ -1,4 +1,4 @@
-"""What ``PostgreSQL`` and ``Redis`` offer to the apps that use them: variables, and a way in."""
+"""The base class through which ``PostgreSQL`` and ``Redis`` give apps their variables and network access."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -27,10 +27,19 @@ class Store(pulumi.ComponentResource):
     _servers: Mapping[Pods, int]
     """The pods that clients connect to, and their ports."""
     _has_policies: bool = True
-    """False where NetworkPolicies are left to the namespace's owner: a pod's first policy shuts out all others."""
+    """False if the namespace's owner manages the NetworkPolicies. A pod's first policy blocks all other clients."""
 
     def format(self, template: str) -> "Variable":
-        """Returns a value for ``CeleryApp``'s ``uses``, in which fields such as ``{host}`` are filled in."""
+        """Returns a value for the ``uses`` argument of ``CeleryApp``, with this store's connection details filled in.
+
+        ``PostgreSQL`` has the fields ``{host}``, ``{port}``, ``{user}``, ``{password}`` and ``{database}``. ``Redis``
+        has ``{host}``, ``{port}`` and ``{password}``. With ``high_availability``, ``Redis`` has ``{sentinels}``
+        (``host:port`` pairs, separated by commas), ``{primary_name}`` and ``{password}`` instead.
+
+        Args:
+            template: A string with fields in braces, such as ``"{host}:{port}"``. If it contains ``://``, the password
+                is percent-encoded.
+        """
         known = [*self._fields, "password"]
         if unknown := [name for name in _fields_in(template) if name not in known]:
             listed = ", ".join(f"{{{name}}}" for name in known)
@@ -46,7 +55,7 @@ class Store(pulumi.ComponentResource):
     def _admit(
         self, name: str, namespace: str, flows: Sequence[Flow], opts: pulumi.ResourceOptions
     ) -> list[pulumi.Resource]:
-        """Lets in the app ``name`` of ``namespace``. Returns what its pods have to wait for."""
+        """Allows the app ``name`` in ``namespace`` to connect. Returns the resources that its pods must wait for."""
         after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[self]))
         needed: list[pulumi.Resource] = [self]
         for pods in self._servers if self._has_policies else ():
@@ -59,7 +68,7 @@ class Store(pulumi.ComponentResource):
 
 @dataclass(frozen=True)
 class Variable:
-    """The value of a variable that leads to a store."""
+    """The value of an environment variable that contains a store's connection details."""
 
     store: Store
     template: str
@@ -73,7 +82,7 @@ class Variable:
 
 
 def _fields_in(template: str) -> list[str]:
-    """The error does not quote the template, which may hold a password."""
+    """Returns the template's field names. The error omits the template, which may contain a password."""
     try:
         return [name for _, name, _, _ in Formatter().parse(template) if name is not None]
     except (TypeError, ValueError):

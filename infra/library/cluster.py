@@ -16,32 +16,38 @@ _RELEASES = "https://github.com/rabbitmq/{}/releases/download/{}"
 
 @dataclass(frozen=True, kw_only=True)
 class Images:
-    """Each needs a tag other than ``latest``, or a digest."""
+    """The container images of brokers, stores and operators.
+
+    Each image needs a tag other than ``latest``, or a digest. See docs/reference/versions.md for the tested versions.
+    """
 
     rabbitmq: str = "rabbitmq:4.2.9-management"
-    """Of the brokers. docs/how-to/upgrade.md says which versions brokers with data can move to."""
+    """The RabbitMQ image. Read docs/how-to/upgrade.md before you change it. Setting: ``eco2:rabbitmqImage``."""
     redis: str = "redis:8.2.10"
-    """Of Redis."""
+    """The Redis image. Setting: ``eco2:redisImage``."""
     redis_exporter: str = "oliver006/redis_exporter:v1.69.0"
-    """Of the exporter of Redis' metrics."""
+    """The image of the Redis metrics exporter. Setting: ``eco2:redisExporterImage``."""
     cluster_operator: str = ""
-    """Of RabbitMQ's cluster operator. Empty: the one in its manifest."""
+    """Overrides the image in the manifest of RabbitMQ's cluster operator. Setting: ``eco2:clusterOperatorImage``."""
     topology_operator: str = ""
-    """Of RabbitMQ's topology operator. Empty: the one in its manifest."""
+    """Overrides the image in the manifest of RabbitMQ's topology operator. Setting: ``eco2:topologyOperatorImage``."""
     prometheus: str = "quay.io/prometheus/prometheus:v3.13.4"
-    """Of Prometheus."""
+    """The Prometheus image. Setting: ``eco2:prometheusImage``."""
     prometheus_operator: str = ""
-    """Of prometheus-operator. Empty: the one in its manifest."""
+    """Overrides the image in the manifest of prometheus-operator. Setting: ``eco2:prometheusOperatorImage``."""
     config_reloader: str = ""
-    """Of what reloads Prometheus' configuration. Empty: the one in the operator's manifest."""
+    """Overrides the image of Prometheus' configuration reloader. Setting: ``eco2:prometheusConfigReloaderImage``."""
     alertmanager: str = "quay.io/prometheus/alertmanager:v0.28.1"
-    """Of Alertmanager."""
+    """The Alertmanager image. Setting: ``eco2:alertmanagerImage``."""
     postgres_cluster: str = "ghcr.io/cloudnative-pg/postgresql:17.12-system-trixie"
-    """Of PostgreSQL for CloudNativePG, with Barman Cloud for backups. A tag that begins with no version means 17."""
+    """A PostgreSQL image for CloudNativePG that includes Barman Cloud for backups. If the tag does not begin with a
+    version, version 17 is assumed. Setting: ``eco2:postgresClusterImage``.
+    """
     postgres_operator: str = ""
-    """Of CloudNativePG's operator. Empty: the one in its manifest."""
+    """Overrides the image in the manifest of CloudNativePG. Setting: ``eco2:postgresOperatorImage``."""
     pull_policy: str = "Always"
-    """``Always``, ``IfNotPresent`` or ``Never``, for every container."""
+    """The pull policy of every container: ``Always``, ``IfNotPresent`` or ``Never``. Setting: ``eco2:imagePullPolicy``.
+    """
 
     def __post_init__(self) -> None:
         for one in fields(Images):
@@ -51,26 +57,34 @@ class Images:
 
 @dataclass(frozen=True, kw_only=True)
 class Operators:
-    """The manifests of RabbitMQ's two operators, and of CloudNativePG's. Each is used only if it has its checksum."""
+    """The manifests from which the RabbitMQ operators and CloudNativePG are installed.
+
+    A manifest is a URL or a file, and is used only if it matches its SHA-256 checksum. A relative path starts at the
+    project's root.
+    """
 
     cluster_manifest: str = _RELEASES.format("cluster-operator", "v2.16.0/cluster-operator.yml")
-    """URL or file of the cluster operator's manifest. A relative file starts at the project's root."""
+    """The manifest of RabbitMQ's cluster operator. Setting: ``eco2:clusterOperatorManifest``."""
     cluster_sha256: str = ""
-    """Checksum of that manifest."""
+    """The checksum of ``cluster_manifest``. Setting: ``eco2:clusterOperatorManifestSha256``."""
     topology_manifest: str = _RELEASES.format("messaging-topology-operator", "v1.16.0/messaging-topology-operator.yaml")
-    """URL or file of the topology operator's manifest."""
+    """The manifest of RabbitMQ's topology operator. Setting: ``eco2:topologyOperatorManifest``."""
     topology_sha256: str = ""
-    """Checksum of that manifest."""
+    """The checksum of ``topology_manifest``. Setting: ``eco2:topologyOperatorManifestSha256``."""
     topology_webhooks: bool = False
-    """Keeps the admission webhooks and certificates in the manifests of RabbitMQ's operators. Needs cert-manager."""
+    """Installs the admission webhooks and certificates of both RabbitMQ operators. This requires cert-manager. Setting:
+    ``eco2:topologyWebhooks``.
+    """
     topology_version: str = ""
-    """Version of a topology operator that the broker does not install, such as ``1.20.1``. Empty: older than 1.20."""
+    """The version of a topology operator that is already installed, such as ``1.20.1``. If empty, a version before 1.20
+    is assumed. From 1.20 on, Pulumi must generate the users' passwords. Setting: ``eco2:topologyOperatorVersion``.
+    """
     postgres_manifest: str = (
         "https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.2/cnpg-1.30.2.yaml"
     )
-    """URL or file of the manifest of CloudNativePG's operator."""
+    """The manifest of CloudNativePG's operator. Setting: ``eco2:postgresOperatorManifest``."""
     postgres_sha256: str = ""
-    """Checksum of that manifest."""
+    """The checksum of ``postgres_manifest``. Setting: ``eco2:postgresOperatorManifestSha256``."""
 
     def __post_init__(self) -> None:
         _check_version("operators.topology_version", self.topology_version)
@@ -83,57 +97,86 @@ def _check_version(name: str, version: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Storage:
-    """Where data are kept."""
+    """The settings of volumes and of the pods that use them."""
 
     storage_class: str = ""
-    """StorageClass of all volumes. Empty: the cluster's default. A volume's class cannot be changed later."""
+    """The StorageClass of all volumes. If empty, the cluster's default class is used. You cannot change a volume's
+    class later. Setting: ``eco2:storageClass``.
+    """
     protect_data: bool = False
-    """Pulumi refuses to delete namespaces, brokers, vhosts, queues and stores."""
+    """Makes Pulumi refuse to delete namespaces, brokers, vhosts, queues and stores. Setting: ``eco2:protectData``."""
     priority_class: str = ""
-    """An existing PriorityClass for brokers, stores and monitoring. Empty: a component that creates its namespace also
-    creates a class."""
+    """An existing PriorityClass for brokers, stores and monitoring. If empty, each component that creates a namespace
+    also creates the class ``eco2-stores-NAMESPACE``, so that its pods can preempt stateless pods in the zone of their
+    volumes. Setting: ``eco2:storePriorityClass``.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class Cluster(Storage):
-    """The defaults fit a cluster with a default StorageClass, kube-dns, and no Prometheus."""
+    """Describes the Kubernetes cluster to the components.
+
+    The defaults fit a cluster with a default StorageClass, kube-dns and no Prometheus. To install operators, the
+    components also need the checksums of the manifests.
+
+    Most programs call ``cluster_from_config()``, which reads each argument from the stack setting that its description
+    names. The library reads no other settings: for example, ``eco2:rabbitmqReplicas`` has no effect on ``RabbitMQ``.
+
+    ``eco2 setup`` writes the checksums and the cluster's properties into the stack's file. ``python -m infra.manifests
+    pin --stack dev`` writes only the checksums, and needs no cluster. It pins CloudNativePG's manifest only if the file
+    has the key ``eco2:postgresOperatorManifestSha256``, which may be empty.
+    """
 
     images: Images = field(default_factory=Images)
     """The images of brokers, stores and operators, and the pull policy of every container."""
     operators: Operators = field(default_factory=Operators)
-    """The manifests from which RabbitMQ's operators are installed."""
+    """The manifests from which the operators are installed."""
     node_domain: str = ""
-    """Brokers run on the nodes that are labelled and tainted ``domain=<this>``, and everything else on the others.
-    Empty: every pod may run on any node."""
+    """Dedicates nodes to the brokers. Brokers run on the nodes with the label and taint ``domain=VALUE``, and all other
+    pods avoid those nodes. If empty, every pod can run on any node. Setting: ``eco2:rabbitmqNodeDomain``.
+    """
     dns: DnsServers = KUBE_DNS
-    """The DNS servers, which every pod may ask."""
+    """The DNS servers that every pod may query. Settings: ``eco2:dnsPods``, ``eco2:dnsCidrs`` and ``eco2:dnsPorts``."""
     api_cidrs: tuple[str, ...] = (ANYWHERE,)
-    """Address ranges of the Kubernetes API servers and of their Service, which operators and brokers call."""
+    """The address ranges of the Kubernetes API servers and their Service. Operators, brokers and Prometheus may connect
+    to them. Setting: ``eco2:kubernetesApiCidrs``.
+    """
     api_ports: tuple[int, ...] = (443, 6443)
-    """Ports of the Kubernetes API's Service and of its servers."""
+    """The ports of the Kubernetes API servers and their Service. Setting: ``eco2:kubernetesApiPorts``."""
     webhook_namespace: str = ""
-    """Namespace of the pods through which the Kubernetes API calls webhooks. Empty: it calls them itself."""
+    """The namespace of the proxy pods through which the API server calls admission webhooks. Leave it empty if the API
+    server calls them directly. Setting: ``eco2:webhookNamespace``.
+    """
     keda_namespace: str = "keda"
-    """Namespace of KEDA, which scales workers by the length of their queues."""
+    """The namespace of KEDA, which scales workers. The components do not install KEDA. Setting: ``eco2:kedaNamespace``.
+    """
     prometheus_namespace: str = ""
-    """Namespace of a Prometheus of prometheus-operator. Empty: there is none, and no monitors, alerts or dashboards are
-    declared."""
+    """The namespace of a Prometheus that prometheus-operator runs. If empty, the components create no monitors, alerts
+    or dashboards. Setting: ``eco2:prometheusNamespace``.
+    """
     prometheus_release: str = "prometheus"
-    """Value of the label ``release``, by which that Prometheus selects monitors and alerts."""
+    """The value of the ``release`` label by which that Prometheus selects monitors and alerts. Setting:
+    ``eco2:prometheusRelease``.
+    """
     runbooks: str = "docs/runbooks.md"
-    """URL of the runbooks, to which each alert adds its name as an anchor."""
+    """The URL of the runbooks. Each alert links to it, with the alert's name as the anchor. Setting:
+    ``eco2:alertRunbooks``.
+    """
     prometheus_manifest: str = (
         "https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.85.0/bundle.yaml"
     )
-    """URL or file of prometheus-operator's manifest, for a program that installs it."""
+    """The URL or file of the prometheus-operator manifest that ``Monitoring`` installs. Setting:
+    ``eco2:prometheusOperatorManifest``.
+    """
     prometheus_sha256: str = ""
-    """Checksum of that manifest."""
+    """The checksum of ``prometheus_manifest``. Setting: ``eco2:prometheusOperatorManifestSha256``."""
     prometheus_version: str = "3.13.4"
-    """Version of Prometheus in ``images.prometheus``, by which the operator chooses its flags."""
+    """The version in ``images.prometheus``. The operator uses it to choose flags. Setting: ``eco2:prometheusVersion``.
+    """
     alertmanager_version: str = "0.28.1"
-    """Version of Alertmanager in ``images.alertmanager``."""
+    """The version in ``images.alertmanager``. Setting: ``eco2:alertmanagerVersion``."""
     prometheus_operator: pulumi.Resource | None = None
-    """What monitors and alerts have to wait for, if the same program installs prometheus-operator."""
+    """The resource that monitors and alerts must wait for. ``Monitoring`` sets it."""
 
     def __post_init__(self) -> None:
         for argument in ("webhook_namespace", "keda_namespace", "prometheus_namespace"):
@@ -149,7 +192,7 @@ class Cluster(Storage):
 
 
 def _are(parse: Callable[[Any], object], values: Iterable[object]) -> bool:
-    """Whether there are values, and ``parse`` takes each. A NetworkPolicy would read an empty list as all."""
+    """Returns whether the list is not empty and ``parse`` accepts each value. In a NetworkPolicy, empty means all."""
     try:
         return bool([parse(value) for value in values])
     except (TypeError, ValueError):

@@ -396,6 +396,6 @@ def test_a_message_that_cannot_be_decoded_is_a_dead_letter_and_stays_one_while_i
     assert (shown["task_id"], shown["reason"], shown["body"]) == ("?[2J", "rejected", {"base64": "ew=="})
     with short_queue(shop):
         shop.web("app = Celery()" + UNTIL_REFUSED)
-        with pytest.raises(RuntimeError, match="The queue reports has not taken the task"):
+        with pytest.raises(RuntimeError, match="The queue reports did not accept the task"):
             shop.launcher("letters", "retry", "--all", "--yes")
     wait_for("it is back", lambda: stored(shop, _vhost.dead_letters("reports")) == ["shop.add"])

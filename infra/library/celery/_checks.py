@@ -20,7 +20,7 @@ _DURATION = re.compile(r"(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,6})s)?"
 _LONGEST_SECONDS = 24 * 3600
 _QUEUE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_:-]*(\.[A-Za-z0-9_:-]+)*")
 _QUEUE_LENGTH = 128
-"""A delayed task's routing key has 56 characters more, and AMQP allows 255."""
+"""A delay adds 56 characters to the routing key, and AMQP allows 255."""
 _TAKEN = re.compile(r"(amq\.|dlq\.|celery_delayed_|celeryev).*|.*\.pidbox|unrouted|dlx|celery\.tasks")
 _OWN_VARIABLES = re.compile(r"CELERY_(APP|BROKER_(READ_|WRITE_)?URL|RESULT_BACKEND)|ECO2_(CELERY_SETTINGS|BROKER_URL)")
 _OWN_OPTIONS = {
@@ -32,7 +32,7 @@ _OWN_OPTIONS = {
     "beat": ("-B", "--beat"),
     "app": ("-A", "--app"),
 }
-"""Celery's options, by the argument that says the same."""
+"""The Celery options that each argument replaces."""
 
 
 def kind(name: str, value: object, *kinds: type | None) -> None:
@@ -47,13 +47,13 @@ def whole(name: str, value: object, least: int, most: int = 2**31 - 1) -> None:
 
 
 def texts(name: str, values: object) -> None:
-    """A single text is a sequence too, of its letters."""
+    """Requires a list of strings. Rejects a single string, which Python would treat as a list of letters."""
     if isinstance(values, str) or not isinstance(values, Sequence) or not all(isinstance(v, str) for v in values):
         raise SettingsError(f'{name} must be a list of strings, such as ["one", "two"] (got {values!r}).')
 
 
 def seconds(name: str, duration: object) -> int:
-    """Of a duration such as ``90s``, ``45m`` or ``1h30m``."""
+    """Converts a duration such as ``90s``, ``45m`` or ``1h30m`` to seconds."""
     found = _DURATION.fullmatch(duration) if isinstance(duration, str) else None
     total = sum(int(part or 0) * unit for part, unit in zip(found.groups(), (3600, 60, 1), strict=True)) if found else 0
     if not 0 < total <= _LONGEST_SECONDS:
@@ -89,11 +89,11 @@ def queues(name: str, names: Sequence[str]) -> None:
                 "dots between them."
             )
         if _TAKEN.fullmatch(queue) or re.match(r"[01](\.|$)", queue):
-            raise SettingsError(f"The queue {queue!r} needs another name: Celery or RabbitMQ uses this one itself.")
+            raise SettingsError(f"The queue {queue!r} needs another name: Celery or RabbitMQ reserves this one.")
 
 
 def distinct_ends(names: Collection[str]) -> None:
-    """Celery binds a queue to every routing key that ends in its name."""
+    """Rejects a queue name that ends in another one. Celery binds a queue to every key that ends in its name."""
     for short, long in permutations(sorted(names), 2):
         if long.endswith(f".{short}"):
             raise SettingsError(
@@ -102,21 +102,23 @@ def distinct_ends(names: Collection[str]) -> None:
 
 
 def distinct_parts(names: Collection[str]) -> None:
-    """Of sets of workers, or of publishers. Each has objects whose names are its own with one of these endings."""
+    """Rejects names of worker sets or publishers whose Kubernetes objects would collide."""
     for short, long in permutations(sorted(names), 2):
         if re.fullmatch(rf"{short}(-scaler)?(-password|-user|-user-credentials)?", long):
             raise SettingsError(f"Rename {long!r}: an object of {short!r} has the same name.")
 
 
 def environment(name: str, variables: object, allowed: Collection[str] = ()) -> None:
-    """``allowed`` are those of our own variables that this app leaves unset."""
+    """Validates environment variables. ``allowed`` lists the reserved variables that this app may set."""
     if not isinstance(variables, Mapping):
         raise SettingsError(f'{name} must be a dict, such as {{"LANG": "C.UTF-8"}}.')
     for key, value in variables.items():
         if not isinstance(key, str) or not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]*", key):
-            raise SettingsError(f"{name} has the key {key!r}, which is no name of a variable.")
+            raise SettingsError(f"{name} has the key {key!r}, which is not a valid environment variable name.")
         if _OWN_VARIABLES.fullmatch(key) and key not in allowed:
-            raise SettingsError(f"{name} cannot set {key}, which follows from the arguments app, broker and results.")
+            raise SettingsError(
+                f"{name} cannot set {key}: CeleryApp sets it from the arguments app, broker and results."
+            )
         if value is None or isinstance(value, int | float | bytes | list | dict):
             raise SettingsError(f"{name} needs a string for {key}, not a value of the type {type(value).__name__}.")
 
@@ -131,7 +133,7 @@ def options(name: str, words: Sequence[str]) -> None:
 
 
 def command(name: str, words: object) -> None:
-    """The error does not quote the words, which may hold a password."""
+    """Validates a command. The error omits the words, which may contain a password."""
     if isinstance(words, str) or not isinstance(words, Sequence) or not all(isinstance(one, str) for one in words):
         raise SettingsError(f'{name} must be a list of words, such as ["python", "manage.py", "migrate"].')
     if words and not re.fullmatch(r"\S+", words[0]):
@@ -139,7 +141,7 @@ def command(name: str, words: object) -> None:
 
 
 def folders(name: str, paths: Sequence[str], taken: Iterable[str] = ()) -> None:
-    """``taken`` are the folders of other volumes."""
+    """Validates mount paths. ``taken`` lists the paths that other volumes use."""
     texts(name, paths)
     seen = set(map(PurePosixPath, ("/", "/tmp", LAUNCHER_FOLDER, SCHEDULE_FOLDER, *taken)))
     for folder in paths:

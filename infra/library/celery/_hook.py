@@ -1,4 +1,4 @@
-"""What a pod needs so that each of its Python processes sends tasks with the settings of the app's vhost."""
+"""The volume, mounts and variables that load the hook into every Python process of a pod."""
 
 from dataclasses import dataclass
 
@@ -20,7 +20,7 @@ class Hook:
 
 
 def hook(config_map: str) -> Hook:
-    """``config_map`` holds the launcher's files. The container must get the Secret of a broker user by ``envFrom``."""
+    """Mounts the launcher's ConfigMap. The container must also get a broker user's Secret through ``envFrom``."""
     folders = (LAUNCHER_FOLDER, *IMPORT_FOLDERS)
     return Hook(
         # Kubernetes expands the reference. The copy survives an entrypoint that exports another CELERY_BROKER_URL.

@@ -1,4 +1,4 @@
-"""Who may connect to whom, for a Celery app and its publishers."""
+"""The NetworkPolicies of a Celery app and its publishers."""
 
 from collections.abc import Iterator
 
@@ -28,7 +28,7 @@ class AppNetwork:
     """Declares the app's NetworkPolicies, on its own side and on those of the broker and the stores."""
 
     policies: list[pulumi.Resource]
-    """What the app's pods wait for, so that none is open or shut out for a moment."""
+    """The app's pods wait for these policies, so that they never start unprotected or blocked."""
 
     def __init__(self, plan: Plan, opts: pulumi.ResourceOptions) -> None:
         self._plan, self._opts = plan, opts
@@ -44,7 +44,11 @@ class AppNetwork:
             self.policies += store._admit(plan.name, plan.namespace, flows, opts)
 
     def admit(self, name: str, client: Pods | Namespace) -> list[pulumi.Resource]:
-        """A publisher's way out is opened only where the app has closed it: a pod's first policy shuts all others."""
+        """Allows a publisher to connect to the broker and the result store.
+
+        Adds an egress policy only in the app's own default-deny namespace. Elsewhere, a pod's first policy would block
+        all of its other traffic.
+        """
         plan, flows = self._plan, self._flows_of_client(client)
         ways = plan.broker.admit(name, plan.namespace, flows, self._opts)
         for part, pods in (("results", self._redis), ("sentinels", self._sentinels)):
@@ -55,7 +59,7 @@ class AppNetwork:
         return ways
 
     def _close_own_pods(self, flows: list[Flow]) -> None:
-        """In a namespace of others, whose pods stay as they are."""
+        """Isolates only the app's pods, for a namespace that the app does not own."""
         for pods in filter(None, [*self._processes, self._redis, self._sentinels]):
             own, dns = policy_spec(pods, flows), may_ask_dns(self._plan.cluster.dns)
             own.policy_types = ["Ingress", "Egress"]

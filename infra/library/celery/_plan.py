@@ -1,4 +1,4 @@
-"""The checked arguments of a ``CeleryApp``, and the names that follow from them."""
+"""The validated arguments of a ``CeleryApp``, and the names that are derived from them."""
 
 import re
 from collections import Counter
@@ -131,7 +131,7 @@ class Plan:
 
     @property
     def vhost(self) -> str:
-        """Apps of one name in two namespaces can share a broker."""
+        """The vhost's name. It includes the namespace, so that apps with the same name can share a broker."""
         return self.name if self.namespace == self.name else f"{self.namespace}.{self.name}"
 
     @property
@@ -140,18 +140,18 @@ class Plan:
 
     @property
     def named_workers(self) -> dict[str, Worker]:
-        """By the names of their Deployments."""
+        """The worker sets, keyed by the names of their Deployments."""
         return {f"{self.name}-worker-{part}": worker for part, worker in self.workers.items()}
 
     @property
     def servers(self) -> dict[str, Web | Flower]:
-        """By the names of their Deployments and Services."""
+        """The web process and Flower, keyed by the names of their Deployments and Services."""
         named = {self.web_name: self.web, self.flower_name: self.flower}
         return {name: server for name, server in named.items() if server}
 
     @property
     def processes(self) -> dict[str, Worker | Beat | Migration | Web | Flower]:
-        """All that runs in the app's image, by name."""
+        """Every process that runs in the app's image, keyed by name."""
         single = {self.beat_name: self.beat, self.migration_name: self.migration}
         return {**self.named_workers, **{name: one for name, one in single.items() if one}, **self.servers}
 
@@ -194,7 +194,7 @@ class Plan:
 
     @property
     def own_class(self) -> str:
-        """The PriorityClass that is created with the namespace, for the app's Redis. Empty: none."""
+        """The name of the PriorityClass to create for the app's Redis, or an empty string if none is needed."""
         is_needed = self.create_namespace and isinstance(self.results, RedisResults)
         return _priority.own_class(self.cluster, self.namespace) if is_needed else ""
 

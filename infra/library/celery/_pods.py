@@ -22,14 +22,14 @@ WEB_ADDRESS = "eco2.dev/web-address"
 """Annotation of the web process' Service: the hostname and path that `eco2 doctor` requests."""
 
 _START_SECONDS = 300
-"""An app may take long to import."""
+"""The time allowed for startup. A large app can take minutes to import."""
 _PROBES = replace(CONSUMER, startup_seconds=_START_SECONDS)
 _DRAIN_SECONDS = 10
-"""A web pod keeps serving this long after it was told to end, while nodes and proxies stop sending it requests."""
+"""A terminating web pod keeps serving for this long, until nodes and proxies stop sending it requests."""
 _PROVEN_SECONDS = 10
-"""Servers such as gunicorn open their port before they import the app, and exit if that fails."""
+"""How long a new web pod must stay ready. gunicorn opens its port first, and exits if the import then fails."""
 _MIGRATION_RETRIES = 2
-"""After 10 s and 20 s. Some clusters apply NetworkPolicies to a new pod only seconds after it has started."""
+"""Retries start after 10 s and 20 s. Some clusters apply NetworkPolicies only seconds after a pod has started."""
 
 Variables = Mapping[str, pulumi.Input[str]]
 _Process = Worker | Beat | Migration | Web | Flower
@@ -57,7 +57,7 @@ def of_beat(plan: Plan, beat: Beat, secrets: Variables) -> WorkloadArgs:
 
 def of_web(plan: Plan, web: Web, secrets: Variables) -> WorkloadArgs:
     port, host = Port(name="http", number=web.port), web.host or "localhost"
-    # Django refuses a pod's address as the host, and may redirect what has not come by HTTPS.
+    # Django rejects a pod's IP address as the host, and may redirect requests that did not arrive over HTTPS.
     headers = {"Host": host, "X-Forwarded-Proto": "https"}
     for_doctor = {WEB_ADDRESS: f"{host}{web.health_path or '/'}"}
     args = WorkloadArgs(
@@ -154,7 +154,7 @@ def _volumes(plan: Plan, pod: Pod) -> Iterator[_Mounted]:
 
 
 def _parts(volume: core.VolumeArgs, folders: Sequence[str]) -> Iterator[_Mounted]:
-    """Each folder has the same path within the volume. That also hides a disk's lost+found, which only root reads."""
+    """Mounts each folder as a subpath of the volume. This also hides lost+found, which only root can read."""
     for path in map(PurePosixPath, folders):
         yield volume, core.VolumeMountArgs(name=volume.name, mount_path=str(path), sub_path=str(path).lstrip("/"))
 
@@ -172,7 +172,7 @@ def _variables(plan: Plan, own: Variables, process: _Process) -> list[core.EnvVa
 
 
 def _sources(plan: Plan, own_secret: str) -> list[core.EnvFromSourceArgs]:
-    """The last one wins, so a broker URL that is left in a user's Secret does no harm."""
+    """Lists the pod's own Secret last, so that it overrides a broker URL in any of the user's Secrets."""
     config_maps = (core.ConfigMapEnvSourceArgs(name=name) for name in plan.env_from_config_maps)
     secrets = (core.SecretEnvSourceArgs(name=name) for name in (*plan.env_from_secrets, own_secret))
     return [

@@ -17,7 +17,7 @@ WEB_VARIABLES = {**UNBUFFERED, "XDG_RUNTIME_DIR": "/tmp"}
 FLOWER_PORT = 5555
 FLOWER_USER = "admin"
 _STOP_SECONDS = 30
-"""What a worker may need to end, after its last task has."""
+"""The time that a worker needs to shut down after its last task has finished."""
 
 
 def launcher_files() -> dict[str, str]:
@@ -26,7 +26,7 @@ def launcher_files() -> dict[str, str]:
 
 
 def command(process: Worker | Beat) -> list[str]:
-    """Python is the container's first process, so Celery itself gets SIGTERM and finishes its tasks."""
+    """Returns the command. Python is the container's first process, so Celery gets SIGTERM and finishes its tasks."""
     if isinstance(process, Beat):
         own = ["beat", f"--schedule={SCHEDULE_FOLDER}/schedule"]
     else:
@@ -42,18 +42,18 @@ def command(process: Worker | Beat) -> list[str]:
 
 
 def flower_command(flower: Flower) -> list[str]:
-    """Flower keeps tasks in memory, and would list every worker pod that has ever run."""
+    """Returns the command, with limits. Flower keeps tasks in memory, and would list every worker that has ever run."""
     own = [f"--port={FLOWER_PORT}", "--max-tasks=10000", "--purge-offline-workers=600"]
     return ["python", LAUNCHER_FOLDER, "flower", *own, *flower.options]
 
 
 def flower_variables(app: str, management_url: str) -> dict[str, str]:
-    """Flower logs in to the management API as the user of its broker URL."""
+    """Returns Flower's variables. Flower logs in to the management API as the user in its broker URL."""
     return {"CELERY_APP": app, "FLOWER_BROKER_API": f"{management_url}api/", **UNBUFFERED}
 
 
 def variables(app: str, process: Worker | Beat) -> dict[str, str]:
-    """Those that are no secret."""
+    """Returns the environment variables that are not secret."""
     limit = {"ECO2_LONGEST_TASK_SECONDS": str(process.longest_task_seconds)} if isinstance(process, Worker) else {}
     return {"CELERY_APP": app, "ECO2_PROBES_PORT": str(PROBES.number), **UNBUFFERED, **limit}
 

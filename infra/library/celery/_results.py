@@ -14,7 +14,7 @@ from ._plan import Plan
 from .arguments import RedisResults
 
 _SENTINEL_SECONDS, _SERVER_SECONDS = 1, 5
-"""How long a client waits for each. By default, one on a dead node would hold it for two minutes."""
+"""The socket timeouts. By default, a server on a dead node would block a client for two minutes."""
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class Results:
 
     variables: dict[str, pulumi.Input[str]] = field(default_factory=dict)
     settings: dict[str, Any] = field(default_factory=dict)
-    """Celery's own. They can hold secret Outputs."""
+    """Celery settings. The values can be secret Outputs."""
     stores: list[pulumi.Resource] = field(default_factory=list)
 
 
@@ -65,7 +65,7 @@ def _redis_args(plan: Plan, wanted: RedisResults, password: pulumi.Output[str]) 
 
 
 def _sentinel_settings(primary_name: str, password: pulumi.Output[str]) -> dict[str, Any]:
-    """Celery gives the URL's password to the servers only."""
+    """Returns the settings for Sentinel. Celery passes the URL's password only to the servers, not to the Sentinels."""
     sentinels = {"password": password, "socket_timeout": _SENTINEL_SECONDS, "socket_connect_timeout": _SENTINEL_SECONDS}
     return {
         "result_backend_transport_options": {"master_name": primary_name, "sentinel_kwargs": sentinels},

@@ -1,4 +1,4 @@
-"""The Ingress or HTTPRoute that leads a hostname to one of a Celery app's servers."""
+"""The Ingress or HTTPRoute that routes a hostname to a Celery app's web process or Flower."""
 
 from collections.abc import Iterator
 
@@ -24,7 +24,7 @@ def clients_of(server: _Server) -> tuple[Peer, ...]:
 
 
 def solver_flows(plan: Plan) -> Iterator[Flow]:
-    """Needed only in a namespace that the app closes."""
+    """Yields the flows to cert-manager's challenge solvers. They are needed only if the app creates its namespace."""
     routes = [server.route for server in plan.servers.values()]
     if plan.create_namespace and any(isinstance(route, Ingress) and route.issuer for route in routes):
         solvers = Pods(plan.namespace, f"{plan.name}-acme-solver", _SOLVER_LABELS)

@@ -1,6 +1,6 @@
-"""A Celery app's vhost: what is in it, who may touch what, and the Celery settings that fit it.
+"""A Celery app's vhost: its queues and exchanges, the users' permissions, and the matching Celery settings.
 
-The queues for delayed tasks (``celery_delayed_N``) and for remote control are Celery's own, and workers declare them.
+Workers declare Celery's own queues for delayed tasks (``celery_delayed_N``) and for remote control.
 """
 
 import json
@@ -11,16 +11,16 @@ from ..rabbitmq.definitions import Binding, Definitions, Exchange, Policy, Queue
 from .arguments import Worker
 
 TASKS = "celery.tasks"
-"""A topic exchange, because Celery cannot delay tasks by a direct one."""
+"""The exchange for tasks. It is a topic exchange, because Celery cannot delay tasks through a direct exchange."""
 UNROUTED = "unrouted"
-"""The exchange that takes the tasks whose routing key is no queue's name."""
+"""The exchange that receives tasks whose routing key matches no queue."""
 _DEAD = "dlx"
 
 _DELIVERIES = 10
 _QUEUE_BYTES = 256 * 2**20
 _DEAD_DAYS = 30
 _LEAST_TIMEOUT_SECONDS = 30 * 60
-"""RabbitMQ's own."""
+"""RabbitMQ's default consumer timeout."""
 _SPARE_SECONDS = 5 * 60
 
 _FIRST_DELAY = "celery_delayed_27"
@@ -35,9 +35,9 @@ _CONTROL = (
     *_EVENTS,
     rf"celeryev\.{_UUID}",
 )
-"""What ``celery inspect``, ``revoke`` and events take."""
+"""The exchanges and queues that ``celery inspect``, ``revoke`` and events use."""
 _OWN_CONTROL = (r"[^@]+@[^@]+\.celery\.pidbox",)
-"""The queue by which a worker hears commands."""
+"""The queue on which a worker receives commands."""
 
 
 def dead_letters(queue: str) -> str:
@@ -89,16 +89,17 @@ def _limits(queue: str, workers: Iterable[Worker]) -> dict[str, str | int]:
 
 
 def _held_seconds(worker: Worker) -> int:
-    """The longest that a worker may hold a task. It prefetches from each queue, and the last one waits for all."""
+    """Returns how long a worker may hold a task. It prefetches from each queue, and the last task waits longest."""
     turns = len(worker.queues) * worker.prefetch
     return max(turns * worker.longest_task_seconds + _SPARE_SECONDS, _LEAST_TIMEOUT_SECONDS)
 
 
 def worker_rights(name: str, namespace: str, own: Sequence[str], queues: Sequence[str]) -> Rights:
-    """It may take tasks from its ``own`` queues only, and delete none of the app's.
+    """Returns permissions to consume only the ``own`` queues, and to delete none of the app's queues.
 
-    It may take all dead letters, so that they can be retried while their own workers are scaled to zero.
-    It binds all ``queues`` to the delays, which takes the right to write to a queue and to read from the exchange.
+    Every worker may read all dead letters, so that they can be retried while their own workers are scaled to zero.
+    Every worker also binds all ``queues`` to the delay exchange, which requires write permission on the queues and read
+    permission on the exchange.
     """
     celerys = (*_DELAYS, *_CONTROL, *_OWN_CONTROL)
     return Rights(
@@ -111,7 +112,7 @@ def worker_rights(name: str, namespace: str, own: Sequence[str], queues: Sequenc
 
 
 def publisher_rights(name: str, namespace: str, *, control: bool = False) -> Rights:
-    """Every publisher may send events, as ``task_send_sent_event`` does. Only one with ``control`` may read them."""
+    """Returns permissions to send tasks and events (``task_send_sent_event``). Reading events requires ``control``."""
     commands = _CONTROL if control else _EVENTS
     return Rights(
         name=name,
@@ -123,7 +124,7 @@ def publisher_rights(name: str, namespace: str, *, control: bool = False) -> Rig
 
 
 def celery_settings(queues: Sequence[str], ca_certificate: str) -> str:
-    """As JSON, for ``app.conf.update``. Celery learns from these declarations, not from the broker, what a queue is."""
+    """Returns JSON for ``app.conf.update``. Celery learns a queue's type from these settings, not from the broker."""
     declared = {"exchange": TASKS, "exchange_type": "topic", "queue_arguments": {"x-queue-type": "quorum"}}
     settings: dict[str, Any] = {
         "task_queues": {queue: {**declared, "routing_key": queue, "no_declare": True} for queue in queues},
@@ -131,7 +132,7 @@ def celery_settings(queues: Sequence[str], ca_certificate: str) -> str:
         "broker_transport_options": {"confirm_publish": True},
     }
     if ca_certificate:
-        # Without a name of its own, kombu checks the certificate against the host of the URL.
+        # With server_hostname=None, kombu checks the certificate against the host in the URL.
         trusted = {"cadata": ca_certificate, "check_hostname": True}
         settings["broker_use_ssl"] = {"context": trusted, "server_hostname": None}
     # In an app with Django's namespace, Celery before 5.7 prefers a name with that prefix, wherever it was set.

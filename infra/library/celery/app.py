@@ -1,4 +1,4 @@
-"""``CeleryApp``: a Celery app from an image, with all that it needs on a broker and in the cluster."""
+"""``CeleryApp``: deploys a Celery app from an image, with its queues, users and Kubernetes resources."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -38,32 +38,48 @@ _GENERATED_LENGTH = 64
 
 @dataclass(frozen=True, kw_only=True)
 class Publisher:
-    """What a program outside of the app needs to send it tasks."""
+    """What another program's pods need to send tasks to an app. ``CeleryApp.publisher`` returns it."""
 
     secret_name: str
-    """For ``envFrom``. It has CELERY_BROKER_URL, ECO2_CELERY_SETTINGS and, with Redis, CELERY_RESULT_BACKEND."""
+    """The Secret to list in ``envFrom``. It contains ``CELERY_BROKER_URL``, ``ECO2_CELERY_SETTINGS`` and, with
+    ``RedisResults``, ``CELERY_RESULT_BACKEND``.
+    """
     fingerprint: pulumi.Output[str]
-    """Changes with the Secret. As an annotation of pods, it replaces them then."""
+    """A digest that changes with the Secret. Set it as a pod annotation, so that a change replaces your pods."""
     needs: Sequence[pulumi.Resource]
-    """For ``depends_on``: the Secret, which comes after all that it leads to."""
+    """The resources to list in the ``depends_on`` of your pods."""
     env: Sequence[core.EnvVarArgs] = ()
+    """Add these variables to your container. The hook needs them."""
     volumes: Sequence[core.VolumeArgs] = ()
+    """Add these volumes to your pod. They contain the hook, which applies the Secret's settings to Celery."""
     volume_mounts: Sequence[core.VolumeMountArgs] = ()
-    """With ``env`` and ``volumes``, they apply the Secret's settings to any Python program in the container."""
+    """Add these mounts to your container, so that its Python processes load the hook."""
 
 
 class CeleryApp(pulumi.ComponentResource):
-    """Runs a Celery app from an image that has no code of this project. docs/how-to/celery.md describes each argument.
+    """Deploys a Celery app from its image. The image needs no code from this project.
 
-    An update runs the migration, then replaces the workers, then everything else. Ready when all pods are.
+    The component creates a namespace with default-deny NetworkPolicies, a vhost, a quorum queue and a dead-letter queue
+    for each of the workers' queues, and a Deployment with its own RabbitMQ user for each process. If the cluster has a
+    Prometheus, it also creates alerts and a dashboard. Passwords are generated once, and are encrypted in Pulumi's
+    state.
+
+    An update runs the migration, then replaces the workers, and then all other processes. The component is ready when
+    all pods are ready. See docs/how-to/celery.md for the steps, and docs/reference/celery.md for the guarantees.
     """
 
     name: str
+    """The app's name."""
     namespace: str
+    """The namespace of the app's pods."""
     vhost: str
+    """The app's RabbitMQ vhost."""
     queues: Sequence[str]
+    """The names of the queues that the workers consume."""
     namespaces: Sequence[pulumi.Resource]
-    """What an object depends on that must be in the namespace before the pods can start, such as a Secret."""
+    """Use this as the ``depends_on`` of a resource that the pods need, such as a Secret. Depending on the whole app
+    would deadlock, because the app waits for its pods.
+    """
 
     def __init__(
         self,
@@ -93,6 +109,39 @@ class CeleryApp(pulumi.ComponentResource):
         shared: SharedVolume | None = None,
         opts: pulumi.ResourceOptions | None = None,
     ) -> None:
+        """
+        Args:
+            name: The app's name, up to 26 characters. It is the prefix of each object's name.
+            broker: A ``RabbitMQ``, or the result of ``RabbitMQ.existing``. The app uses the broker's ``cluster``.
+            image: The app's image, with a digest or a tag other than ``latest``.
+            app: The value for ``celery --app``, such as ``"shop.tasks:app"``.
+            workers: The worker sets, keyed by names of up to 20 characters. Each becomes the Deployment
+                ``NAME-worker-KEY``. ``None`` means ``{"default": Worker()}``.
+            beat: Pass ``Beat()`` if the app has periodic tasks.
+            results: The result backend. With ``None``, the app keeps its own ``result_backend`` setting.
+            env: Environment variables that are not secret. They override variables from Secrets and ConfigMaps.
+            secret_env: Environment variables to store in a Secret. A change replaces the pods.
+            env_from_secrets: The names of Secrets in the app's namespace. Each key becomes an environment variable.
+            env_from_config_maps: The names of ConfigMaps in the app's namespace. Each key becomes an environment
+                variable.
+            egress: The destinations that the pods may connect to, in addition to the broker, the app's stores and DNS.
+            pod: The user, volumes and placement of all pods.
+            namespace: The app's namespace. It defaults to ``name``. In any other namespace, the vhost is named
+                ``NAMESPACE.NAME``.
+            create_namespace: If ``False``, the namespace must exist, and only the app's own pods get NetworkPolicies.
+            alert_backlog: An alert fires when more than this many tasks wait in a queue.
+            web: The app's web process, if it has one.
+            migrate: A command that must succeed before new pods start, as a list of words or a ``Migration``.
+            flower: Pass ``Flower()`` to monitor workers and tasks in a browser.
+            uses: Connects the app to stores. Each key is an environment variable. Each value is a ``PostgreSQL``, a
+                ``Redis``, or the result of their ``format`` method. The app gets network access to these stores, and
+                waits for them.
+            generated_secrets: The names of environment variables that each get 64 random hexadecimal digits. The values
+                are generated once and stored in Secrets.
+            entrypoint: By default, commands bypass the image's ``ENTRYPOINT``. ``True`` passes every command to it as
+                arguments. A list of words is prepended to every command instead.
+            shared: A volume that all pods of the app mount.
+        """
         self._plan = plan = Plan(
             name=name,
             namespace=namespace or name,
@@ -155,9 +204,19 @@ class CeleryApp(pulumi.ComponentResource):
         control: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> Publisher:
-        """Lets the pods that have ``labels`` in ``namespace`` send tasks and read results, as a user of their own.
+        """Lets another program send tasks to this app and read their results.
 
-        With ``control`` they may also inspect workers, revoke tasks, and send and receive events.
+        Creates a RabbitMQ user that cannot consume tasks, allows the program's pods to reach the broker and Redis, and
+        puts a Secret and the hook into their namespace.
+
+        Args:
+            name: The publisher's name, up to 20 characters.
+            namespace: The existing namespace of the program's pods. It defaults to the app's namespace, where the pods
+                need a NetworkPolicy of yours for all other traffic. If another namespace restricts egress, its owner
+                must allow these connections.
+            labels: The labels of the program's pods. ``None`` allows all pods of the namespace, and is not valid in the
+                app's own namespace.
+            control: Also allows the program to inspect and control workers, revoke tasks, and receive events.
         """
         namespace = namespace or self.namespace
         self._check_publisher(name, namespace, labels)
@@ -208,7 +267,7 @@ class CeleryApp(pulumi.ComponentResource):
         return _results.in_redis(plan, plan.results, password, self._after(*self._network.policies))
 
     def _login(self, rights: Rights, tags: Sequence[str] = ()) -> tuple[User, dict[str, pulumi.Input[str]]]:
-        """A user with these rights, and the variables by which Celery becomes that user."""
+        """Creates a RabbitMQ user. Returns it with the environment variables that make Celery log in as that user."""
         broker, password = self._plan.broker, self._password(rights.name)
         args = UserArgs(service=rights, cluster=broker.reference, vhost=self.vhost, password=password, tags=tags)
         user = User(rights.name, args, self._after(self._topology))
@@ -252,13 +311,13 @@ class CeleryApp(pulumi.ComponentResource):
     def _claim(
         self, name: str, spec: core.PersistentVolumeClaimSpecArgs, protect: bool | None = None
     ) -> pulumi.Resource:
-        # Many storage classes make a volume only when its pod is there.
+        # Many StorageClasses provision a volume only after its pod has been scheduled.
         metadata = self._plan.metadata(name, {"pulumi.com/skipAwait": "true"})
         opts = pulumi.ResourceOptions.merge(self._after(*self.namespaces), pulumi.ResourceOptions(protect=protect))
         return core.PersistentVolumeClaim(name, opts, metadata=metadata, spec=spec)
 
     def _run_processes(self) -> None:
-        """Workers come before those that send tasks: an old worker would not know a new task."""
+        """Updates workers before the processes that send tasks, because an old worker would not know a new task."""
         plan = self._plan
         if plan.migration:
             self._migrated = [self._migrate(plan.migration)]
@@ -283,7 +342,7 @@ class CeleryApp(pulumi.ComponentResource):
         return workload
 
     def _scale(self, name: str, worker: Worker, scale: Scale, workload: Workload) -> None:
-        """KEDA's user may see the queues, and touch none of them."""
+        """Creates the autoscaler. KEDA's user can read queue lengths, but cannot publish or consume."""
         rights = Rights(name=f"{name}-scaler", namespace=self.namespace)
         args = UserArgs(service=rights, cluster=self._plan.broker.reference, vhost=self.vhost, tags=COUNTER_TAGS)
         counter = User(rights.name, args, self._after(self._topology))
@@ -302,7 +361,7 @@ class CeleryApp(pulumi.ComponentResource):
 
     def _run_beat(self, beat: Beat) -> None:
         name = self._plan.beat_name
-        # With events, for an app that has task_send_sent_event.
+        # Beat may send events, because the app may have set task_send_sent_event.
         secrets, needed = self._prepare(_vhost.publisher_rights(name, self.namespace, control=True))
         if beat.storage is not None:
             needed.append(self._claim(name, volume_claim(self._plan.cluster, beat.storage)))
@@ -328,7 +387,7 @@ class CeleryApp(pulumi.ComponentResource):
     def _prepare(
         self, rights: Rights, tags: Sequence[str] = (), **more: pulumi.Input[str]
     ) -> tuple[_pods.Variables, list[pulumi.Resource]]:
-        """Declares a workload's user and Secret. Returns what that Secret holds, and all that the pods wait for."""
+        """Declares a workload's user and Secret. Returns the Secret's values and the pods' dependencies."""
         user, login = self._login(rights, tags)
         values = {**self._secrets, **login, **more}
         # After a failed migration, an old pod that restarts must still find its old variables.

@@ -1,4 +1,4 @@
-"""What a ``CeleryApp`` is told about its parts. Each class refuses in one sentence what cannot work."""
+"""The argument classes of ``CeleryApp``. Each class validates its fields."""
 
 import ipaddress
 import math
@@ -19,12 +19,25 @@ from . import _checks
 
 @dataclass(frozen=True)
 class Scale:
-    """A number of pods that follows the load: the queues of workers by KEDA, the CPU of ``Web`` by metrics-server."""
+    """Scales the number of pods with the load.
+
+    ``Web`` scales by CPU use, which requires metrics-server. A ``Worker`` scales by queue length, which requires KEDA
+    in the cluster's ``keda_namespace``. ``eco2 up`` installs both in the lab when they are needed.
+
+    Every 15 s, KEDA counts the waiting and running tasks, except those whose countdown has not ended. After the load
+    has been lower for five minutes, one pod is removed per minute. Kubernetes does not prefer idle pods, but a pod
+    finishes its tasks before it stops. While KEDA cannot reach the broker, the number of pods does not change. ``pulumi
+    up`` does not reset it either.
+    """
 
     minimum: int
+    """The minimum number of pods. Workers can use 0: all pods then stop after the queues have been empty for five
+    minutes, or immediately if they have never had a task. The next task waits for a pod to start.
+    """
     maximum: int
+    """The maximum number of pods."""
     tasks_per_pod: int | None = None
-    """So many tasks, waiting or running, are a pod's share. None: five for each task that it runs at a time."""
+    """The target number of waiting and running tasks per worker pod. ``None`` means five times ``concurrency``."""
 
     def __post_init__(self) -> None:
         _checks.whole("Scale's minimum", self.minimum, 0)
@@ -35,22 +48,28 @@ class Scale:
 
 @dataclass(frozen=True, kw_only=True)
 class Pod:
-    """What the pods need beside their image: rights, files and a place."""
+    """The user, volumes and placement of an app's pods."""
 
     uid: int = APP_UID
+    """The user and group ID of the processes and their volumes. It cannot be 0."""
     pull_secrets: Sequence[str] = ()
+    """The names of the Secrets with credentials for the image registry."""
     volumes: Mapping[str, core.VolumeArgs] = field(default_factory=dict)
-    """By the folders at which they are mounted."""
+    """Additional volumes, keyed by mount path."""
     writable: Sequence[str] = ()
-    """Folders besides /tmp that each pod can write to. They start empty, and are deleted with the pod."""
+    """Writable folders in addition to ``/tmp``. They start empty, and are deleted with the pod."""
     node_selector: Mapping[str, str] = field(default_factory=dict)
+    """The labels that a node must have to run the pods."""
     tolerations: Sequence[core.TolerationArgs] = ()
+    """The node taints that the pods tolerate."""
     affinity: core.AffinityArgs | None = None
-    """None: any node but the brokers' own."""
+    """The pods' affinity. With ``None``, they can run on any node that is not dedicated to the brokers."""
     service_account: str = ""
-    """One that exists. Empty: the pods get their own."""
+    """An existing ServiceAccount. If empty, each Deployment gets its own. The API token is never mounted."""
     service_account_annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
+    """Annotations for the ServiceAccounts that the component creates, for example to assign a cloud role."""
     annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
+    """Annotations for the pods."""
 
     def __post_init__(self) -> None:
         _checks.whole("Pod's uid", self.uid, 1)
@@ -59,7 +78,8 @@ class Pod:
         _checks.folders("Pod's writable", self.writable, taken=self.volumes)
         if self.service_account and self.service_account_annotations:
             raise SettingsError(
-                f"Pod's service_account_annotations cannot be set on {self.service_account!r}, which is not made here."
+                "Pod's service_account_annotations cannot be set on the existing ServiceAccount "
+                f"{self.service_account!r}. Annotate it yourself."
             )
 
 
@@ -70,9 +90,9 @@ class _Container:
     cpu: str
     memory: str
     env: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
-    """Beside the app's own, over which it wins."""
+    """Environment variables for this process. They override the app's."""
     pod: Pod | None = None
-    """In place of the app's."""
+    """Replaces the app's ``pod`` for this process."""
 
     def __post_init__(self) -> None:
         own = type(self).__name__
@@ -91,7 +111,9 @@ class _Process(_Container):
     """What workers and beat have in common."""
 
     options: Sequence[str] = ()
-    """More words for Celery's command line."""
+    """Additional Celery command-line options, such as ``--max-tasks-per-child=100`` for a worker or ``--scheduler`` for
+    beat.
+    """
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -100,19 +122,30 @@ class _Process(_Container):
 
 @dataclass(frozen=True, kw_only=True)
 class Worker(_Process):
-    """A set of equal workers."""
+    """A set of identical Celery workers, deployed as one Deployment."""
 
     queues: Sequence[str] = ("celery",)
+    """The queues to consume. Several sets can share a queue. A name must not end in a dot followed by another queue's
+    name.
+    """
     replicas: int | Scale = 1
+    """The number of pods, or a ``Scale``."""
     concurrency: int = 2
+    """The number of tasks that each pod runs at the same time."""
     pool: Literal["prefork", "threads", "gevent", "solo"] = "prefork"
-    """``solo`` runs one task at a time, whatever ``concurrency`` says."""
+    """Celery's pool. ``gevent`` must be installed in the image. ``solo`` ignores ``concurrency`` and runs one task at a
+    time. ``threads`` and ``solo`` enforce no time limit.
+    """
     prefetch: int = 1
-    """Celery's prefetch multiplier."""
+    """Celery's prefetch multiplier. Raise it for very short tasks."""
     longest_task: str = "10m"
-    """The time limit of a task. The pods' grace period and the queues' consumer timeout follow from it."""
+    """The time limit of a task, from ``"1s"`` to ``"24h"``, such as ``"1h30m"``. It also determines the pods' grace
+    period and the queues' consumer timeout.
+    """
     cpu: str = "250m"
+    """The CPU request of each pod. The limit is one core per pool process, or the request if that is higher."""
     memory: str = "512Mi"
+    """The memory request and limit of each pod, for all of its processes together."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -137,12 +170,16 @@ class Worker(_Process):
 
 @dataclass(frozen=True, kw_only=True)
 class Beat(_Process):
-    """The one process that sends the app's periodic tasks."""
+    """Celery beat, which sends the app's periodic tasks. It runs as the Deployment ``NAME-beat``, with one pod."""
 
     storage: str | None = "1Gi"
-    """The volume that keeps when each task was last sent. None: it is forgotten with the pod."""
+    """The size of the volume that records when each task was last sent. Use ``None`` with a database scheduler. Without
+    a volume, the default scheduler restarts its intervals in each new pod.
+    """
     cpu: str = "50m"
+    """The CPU request."""
     memory: str = "256Mi"
+    """The memory request and limit."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -156,14 +193,17 @@ class Beat(_Process):
 
 @dataclass(frozen=True)
 class Migration(_Container):
-    """A command that must succeed before pods of a new version start."""
+    """A command that must succeed before the pods of a new version start. It runs as the Job ``NAME-migrate``."""
 
     command: Sequence[str]
+    """The command, as a list of words. For several steps, use ``["sh", "-c", "first && second"]``."""
     _: KW_ONLY
     timeout: str = "30m"
-    """For all attempts together."""
+    """The time limit for all three attempts together."""
     cpu: str = "100m"
+    """The CPU request. The limit is two cores, or the request if that is higher."""
     memory: str = "1Gi"
+    """The memory request and limit."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -179,16 +219,23 @@ class Migration(_Container):
 
 @dataclass(frozen=True)
 class SharedVolume:
-    """One volume that all pods of an app read and write."""
+    """One volume that all pods of an app can read and write.
+
+    Changing ``storage_class`` or ``read_write_many`` later replaces the volume with an empty one, unless the cluster
+    has ``protect_data``.
+    """
 
     folders: Sequence[str]
-    """Where it is mounted. Each folder has its own part of the volume."""
+    """The mount paths. Each folder stores its files under the same path within the volume."""
     _: KW_ONLY
     storage: str = "10Gi"
+    """The size of the volume."""
     storage_class: str = ""
-    """Empty: that of the cluster."""
+    """The StorageClass. It defaults to the cluster's ``storage_class``."""
     read_write_many: bool = False
-    """The class can mount a volume on several nodes. False: all pods of the app run on one node."""
+    """Set this if the class supports ReadWriteMany, as EFS and NFS do. Otherwise all pods of the app run on one node,
+    and are unavailable while that node is drained or down.
+    """
 
     def __post_init__(self) -> None:
         _checks.folders("SharedVolume's folders", self.folders)
@@ -201,13 +248,22 @@ class SharedVolume:
 
 @dataclass(frozen=True, kw_only=True)
 class RedisResults:
-    """A Redis of the app's own, with a volume, as its result backend."""
+    """A dedicated Redis with a volume, as the app's result backend. It runs as ``NAME-results``.
+
+    The image needs the package ``redis``. Celery's ``result_expires`` deletes results after one day by default.
+    """
 
     memory: str = "512Mi"
-    """Results may fill half of it: Redis needs the rest while it rewrites its file."""
+    """The memory request and limit. Redis refuses new results when they fill half of it, because it needs the rest to
+    rewrite its append-only file.
+    """
     storage: str = "2Gi"
+    """The size of the volume, at least twice ``memory``. You cannot change it later."""
     high_availability: bool = False
-    """Three servers of this size and three Sentinels, on three nodes, in place of one server."""
+    """Runs three servers and three Sentinels on three nodes, with Celery's ``sentinel://`` backend. Turning it on keeps
+    the results. Publishers need the hook, and their pods must be replaced in the same update: see
+    ``Publisher.fingerprint``.
+    """
 
     def __post_init__(self) -> None:
         if not isinstance(self.high_availability, bool):
@@ -223,10 +279,15 @@ class RedisResults:
 
 @dataclass(frozen=True)
 class ResultsFromSecret:
-    """A result backend of the user's own, whose URL is in a Secret of the app's namespace."""
+    """An external result backend whose URL is in a Secret.
+
+    Add the backend's address to ``egress``. Publishers do not get the URL automatically.
+    """
 
     name: str
+    """The name of a Secret in the app's namespace."""
     key: str = "url"
+    """The key that contains the URL."""
 
     def __post_init__(self) -> None:
         if not all(isinstance(part, str) and re.fullmatch(r"[\w.-]+", part) for part in (self.name, self.key)):
@@ -235,7 +296,7 @@ class ResultsFromSecret:
 
 @dataclass(frozen=True)
 class Egress:
-    """Somewhere that the app's pods may connect to by TCP. Make it by one of the three methods."""
+    """A destination that the app's pods may connect to over TCP. Create it with one of the class methods."""
 
     server: Peer
     ports: tuple[int, ...]
@@ -248,7 +309,13 @@ class Egress:
 
     @classmethod
     def service(cls, address: str, *ports: int, labels: Mapping[str, str] | None = None) -> Self:
-        """The pods behind the Service ``NAME.NAMESPACE``. Without ``labels``, all pods of that namespace."""
+        """Allows connections to the pods behind a Service. Their own NetworkPolicies must also allow the app.
+
+        Args:
+            address: The Service, as ``NAME.NAMESPACE``.
+            ports: The ports of the pods, which can differ from the Service's ports.
+            labels: The Service's selector. ``None`` allows these ports on all pods of that namespace.
+        """
         found = re.fullmatch(r"([^.]+)\.([^.]+)(\.svc(\.cluster\.local)?)?", str(address))
         if found is None:
             raise SettingsError(
@@ -261,12 +328,21 @@ class Egress:
 
     @classmethod
     def internet(cls, *ports: int) -> Self:
-        """Every public IPv4 address."""
+        """Allows connections to every public IPv4 address. Private networks and cloud metadata addresses stay blocked.
+
+        Args:
+            ports: The TCP ports to allow.
+        """
         return cls(INTERNET, ports)
 
     @classmethod
     def addresses(cls, cidr: str, *ports: int) -> Self:
-        """A network outside of the cluster, such as that of a managed database."""
+        """Allows connections to a network outside the cluster, such as that of a managed database.
+
+        Args:
+            cidr: The network, such as ``"10.0.8.0/24"``.
+            ports: The TCP ports to allow.
+        """
         try:
             network = ipaddress.ip_network(str(cidr))
         except ValueError:

@@ -17,15 +17,16 @@ _NAME = re.compile(rf"(?=.{{1,253}}$){_LABEL}(\.{_LABEL})*")
 
 @dataclass(frozen=True, kw_only=True)
 class Ingress:
-    """An Ingress with TLS."""
+    """Exposes a ``host`` through an Ingress with TLS."""
 
     class_name: str = ""
-    """Empty: the cluster's default IngressClass."""
+    """The IngressClass. If empty, the cluster's default class is used."""
     tls_secret: str = ""
-    """The Secret with the certificate. Empty: the Service's name followed by ``-tls``."""
+    """The Secret with the certificate. It defaults to the Service's name followed by ``-tls``."""
     issuer: str = ""
     """A ClusterIssuer of cert-manager, which then creates and renews that Secret."""
     annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
+    """Annotations for the ingress controller, such as its upload size limit."""
 
     def __post_init__(self) -> None:
         for argument in ("class_name", "tls_secret", "issuer"):
@@ -37,12 +38,17 @@ class Ingress:
 
 @dataclass(frozen=True)
 class HTTPRoute:
-    """A route of an existing Gateway, which holds the certificate."""
+    """Exposes a ``host`` through an existing Gateway.
+
+    The Gateway holds the certificate. Its listener must allow routes from the app's namespace.
+    """
 
     gateway: str
-    """As ``NAMESPACE/NAME``."""
+    """The Gateway, as ``"NAMESPACE/NAME"``."""
     listener: str = ""
-    """Empty: every listener of the Gateway that accepts the route."""
+    """The name of the HTTPS listener. If empty, the route attaches to every listener that accepts it, including plain
+    HTTP.
+    """
 
     def __post_init__(self) -> None:
         parts = str(self.gateway).split("/")
@@ -57,11 +63,13 @@ class _Server(_Container):
     """What the web process and Flower have in common."""
 
     host: str = ""
-    """The public hostname. Empty: the server is not exposed outside of the cluster."""
+    """The public hostname. If empty, the server is not exposed outside the cluster."""
     route: Ingress | HTTPRoute | None = None
-    """How ``host`` leads to the server. None: ``Ingress()``."""
+    """How to expose ``host``. ``None`` means ``Ingress()``."""
     clients: Sequence[str] | None = None
-    """Namespaces whose pods may connect. None: everybody if there is a ``host``, and otherwise none."""
+    """The namespaces whose pods may connect, such as that of your ingress controller. ``None`` allows every address if
+    ``host`` is set, and no namespace otherwise.
+    """
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -81,17 +89,26 @@ class _Server(_Container):
 
 @dataclass(frozen=True)
 class Web(_Server):
-    """The app's web process."""
+    """The app's web process, deployed as the Deployment and Service ``NAME-web``.
+
+    It can send tasks, inspect workers and revoke tasks. The app's workers can always connect to it.
+    """
 
     command: Sequence[str] = ()
-    """Empty: the image's own entrypoint and command."""
+    """The command, as a list of words. If empty, the image's own ``ENTRYPOINT`` and ``CMD`` run."""
     _: KW_ONLY
     port: int = 8000
+    """The port on which the command listens, on all addresses. The Service's port is 80."""
     replicas: int | Scale = 1
+    """The number of pods, or a ``Scale``, which keeps CPU use near 70 % of ``cpu``."""
     health_path: str = ""
-    """A page that answers with a status below 400 when the process is ready. Empty: the open port decides."""
+    """A path that returns a status below 400 when the pod is ready. The probe sends ``host``, or else ``localhost``, as
+    the Host header. If empty, a pod is ready as soon as its port is open, which can be before the app has loaded.
+    """
     cpu: str = "250m"
+    """The CPU request of each pod. The limit is two cores, or the request if that is higher."""
     memory: str = "512Mi"
+    """The memory request and limit of each pod."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -111,12 +128,18 @@ class Web(_Server):
 
 @dataclass(frozen=True, kw_only=True)
 class Flower(_Server):
-    """Flower, run from the app's image, behind a generated password."""
+    """Flower, a web UI for workers, tasks and queue lengths. It runs as ``NAME-flower``.
+
+    The app's image needs the package ``flower``. The user is ``admin``, and the generated password is in the Secret
+    ``NAME-flower-login-password``. Flower keeps its history only in memory.
+    """
 
     options: Sequence[str] = ()
-    """More words for Flower's command line."""
+    """Additional options for ``celery flower``, such as ``["--natural-time"]``."""
     cpu: str = "50m"
+    """The CPU request."""
     memory: str = "384Mi"
+    """The memory request and limit."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -136,5 +159,5 @@ def _is_name(value: object) -> bool:
 
 
 def _is_hostname(value: object) -> bool:
-    """Routes accept no IP address."""
+    """Returns False for an IP address, which routes do not accept."""
     return _is_name(value) and not str(value).rpartition(".")[2].isdecimal()

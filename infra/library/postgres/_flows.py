@@ -1,4 +1,4 @@
-"""The connections that PostgreSQL's instances and their operator need, whoever uses them."""
+"""The network connections that PostgreSQL instances and their operator need, independent of any client."""
 
 from collections.abc import Iterable, Iterator
 from urllib.parse import urlsplit
@@ -10,7 +10,7 @@ from .backups import Bucket
 
 PORT = 5432
 STATUS_PORT = 8000
-"""Where an instance tells the operator, and the other instances, how it is."""
+"""The port on which an instance reports its status to the operator and to the other instances."""
 OPERATOR_METRICS_PORT = 8080
 _POD_IDENTITY_AGENT, _POD_IDENTITY_PORT = Addresses(("169.254.170.23/32", "fd00:ec2::23/128")), 80
 """Where the EKS Pod Identity agent listens on every node."""
@@ -21,7 +21,7 @@ OPERATOR = Pods(OPERATOR_NAMESPACE, "cloudnative-pg", (("app.kubernetes.io/name"
 
 
 def instances(name: str, namespace: str) -> Pods:
-    """With the pods of the Jobs that prepare an instance's volume."""
+    """Selects the instances, and the pods of the Jobs that prepare their volumes."""
     return Pods(namespace, name, (("cnpg.io/cluster", name),))
 
 
@@ -33,7 +33,7 @@ def of_instances(cluster: Cluster, pods: Pods, operator: Peer, buckets: Iterable
 
 
 def of_operator(cluster: Cluster) -> Iterator[Flow]:
-    """It serves the databases of every namespace. The policies of each still decide whether it gets in."""
+    """Yields the operator's flows. It may connect to every namespace whose own policies allow it."""
     api = Addresses(cluster.api_cidrs)
     yield Flow(OPERATOR, api, cluster.api_ports)
     yield Flow(OPERATOR, EVERY_NAMESPACE, (STATUS_PORT,))

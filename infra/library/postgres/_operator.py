@@ -1,4 +1,4 @@
-"""CloudNativePG's operator from its pinned manifest, with a second pod: no standby is promoted while it is away."""
+"""Installs CloudNativePG's operator with two pods, because no standby is promoted while the operator is down."""
 
 import copy
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from ._flows import OPERATOR, OPERATOR_METRICS_PORT
 
 NAME = "postgres-operator"
 _CPU_LIMIT = "1"
-"""The manifest's tenth of a core would slow down its start, and a failover."""
+"""The manifest's limit of 0.1 cores would slow down startup and failovers."""
 _START_SECONDS = 300
 _DEFINITION = "clusters.postgresql.cnpg.io"
 
@@ -25,7 +25,7 @@ def manifest(cluster: Cluster) -> Manifest:
 
 
 def install(cluster: Cluster, parent: pulumi.Resource, needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
-    """Returns what a database has to wait for: the webhooks' Service counts as made when a pod answers behind it."""
+    """Returns the resources that a database must wait for. The webhook Service is ready when it has a ready pod."""
     objects = manifest(cluster).objects()
     [deployment] = (one for one in objects if one["kind"] == "Deployment")
     [service] = (one for one in objects if one["kind"] == "Service")
@@ -35,7 +35,7 @@ def install(cluster: Cluster, parent: pulumi.Resource, needed: Sequence[pulumi.R
         objects=[*(one for one in objects if one not in (deployment, service)), _doubled(deployment, cluster)],
         image=image,
         pull_policy=cluster.images.pull_policy,
-        # Each instance copies the program that manages it out of this image.
+        # Each instance copies its instance manager from this image.
         env={"OPERATOR_IMAGE_NAME": image},
         metrics_port=OPERATOR_METRICS_PORT,
         has_probes=True,
@@ -50,7 +50,7 @@ def install(cluster: Cluster, parent: pulumi.Resource, needed: Sequence[pulumi.R
 
 
 def _doubled(released: KubernetesObject, cluster: Cluster) -> KubernetesObject:
-    """Two pods on different nodes, which elect a leader, with probes that bear a busy node."""
+    """Returns the Deployment with two pods on different nodes, and with probes that tolerate a busy node."""
     deployment = copy.deepcopy(released)
     deployment["spec"]["replicas"] = 2
     pod = deployment["spec"]["template"]["spec"]
@@ -66,7 +66,7 @@ def _doubled(released: KubernetesObject, cluster: Cluster) -> KubernetesObject:
 
 
 def _protect_definition(made: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
-    """Kubernetes deletes every database with the definition of their kind."""
+    """Protects the Cluster CustomResourceDefinition. Deleting it would delete every database."""
     if not made.name.endswith(f"customresourcedefinition-{_DEFINITION}"):
         return None
     protected = pulumi.ResourceOptions.merge(made.opts, pulumi.ResourceOptions(protect=True))

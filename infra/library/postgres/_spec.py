@@ -1,4 +1,4 @@
-"""What CloudNativePG is told of a database: the specs of its Cluster, ImageCatalog and ScheduledBackup."""
+"""The specs of a database's CloudNativePG objects: Cluster, ImageCatalog and ScheduledBackup."""
 
 import re
 from collections.abc import Mapping
@@ -15,14 +15,14 @@ from .backups import Backups, Bucket, Restore, _in_utc
 API_GROUP = "postgresql.cnpg.io"
 SUPERUSER = "postgres"
 SOURCE = "source"
-"""The Cluster's name for where its first data come from."""
+"""The name of the external cluster from which a new database gets its data."""
 KEY_ID, SECRET_KEY = "access-key-id", "secret-access-key"
 
 Spec = dict[str, Any]
 
 _MIB = 2**20
 _OLDEST_MAJOR = 17
-"""The first with a sort order that does not depend on the image's C library."""
+"""The first version with a sort order that does not depend on the image's C library."""
 _MAJOR = re.compile(r"[^:@]+:([0-9]{2})(?:[._@-].*)?")
 _IDENTIFIER = re.compile(r"[a-z_][a-z0-9_]{0,62}")
 _LOCALE = "C.UTF-8"
@@ -31,8 +31,9 @@ _LIVENESS = {
     "failureThreshold": 6,
     "isolationCheck": {"enabled": True, "connectionTimeout": 5000, "requestTimeout": 5000},
 }
-"""With the operator's one second for an answer, a primary on a busy node takes itself for isolated and restarts. One
-that really is isolated confirms no commit meanwhile, because it reaches no standby."""
+"""With the operator's default timeout of 1 s, a primary on a busy node considers itself isolated and restarts. Longer
+timeouts are safe: an isolated primary reaches no standby, so it confirms no commit.
+"""
 _SYNCHRONOUS = {"synchronous": {"method": "any", "number": 1, "dataDurability": "required", "failoverQuorum": True}}
 """A commit waits for one standby, and a standby is promoted only if it is sure to have every commit."""
 
@@ -70,7 +71,7 @@ class Database:
             quantity(f"resources.{argument}", value)
         for argument in ("database", "owner"):
             if not _IDENTIFIER.fullmatch(value := getattr(self, argument)):
-                raise SettingsError(f"{argument} must be at most 63 small letters, digits and _ (got {value!r}).")
+                raise SettingsError(f"{argument} must be at most 63 lowercase letters, digits and _ (got {value!r}).")
         if major(image := self.cluster.images.postgres_cluster) < _OLDEST_MAJOR:
             raise SettingsError(f"The image of PostgreSQL must be version {_OLDEST_MAJOR} or later (got {image!r}).")
         if len({bucket.role_arn for bucket in self.buckets.values()} - {""}) > 1:
@@ -89,7 +90,7 @@ class Database:
 
     @property
     def buckets(self) -> dict[str, Bucket]:
-        """By the name of the Secret that holds their keys, if they have any."""
+        """The buckets, keyed by the name of the Secret for their access keys."""
         uses = {"backups": self.backups, "restore": self.source if isinstance(self.source, Restore) else None}
         return {f"{self.name}-{purpose}": use.bucket for purpose, use in uses.items() if use}
 
@@ -103,19 +104,19 @@ def _place(bucket: Bucket, name: str) -> tuple[object, ...]:
 
 
 def major(image: str) -> int:
-    """The version that the image's tag begins with. An image whose tag names none is taken for the oldest."""
+    """Returns the major version in the image's tag, or the oldest supported version if the tag has none."""
     found = _MAJOR.fullmatch(image.rpartition("/")[2])
     return int(found[1]) if found else _OLDEST_MAJOR
 
 
 def catalog_spec(database: Database) -> Spec:
-    """By a catalog the operator takes any tag, and a digest alone."""
+    """Returns an ImageCatalog's spec. With a catalog, the operator accepts any tag, or only a digest."""
     image = database.cluster.images.postgres_cluster
     return {"images": [{"major": major(image), "image": image}]}
 
 
 def schedule_spec(name: str, backups: Backups) -> Spec:
-    """The operator's schedules begin with seconds."""
+    """Returns a ScheduledBackup's spec. The operator's cron format begins with a field for seconds."""
     return {
         "cluster": {"name": name},
         "schedule": " ".join(("0", *backups.schedule.split())),
@@ -136,11 +137,11 @@ def cluster_spec(database: Database) -> Spec:
         "storage": {"size": database.storage, **storage_class},
         "resources": requirements(database.resources),
         "postgresql": {"parameters": _parameters(database), **(_SYNCHRONOUS if database.has_standbys else {})},
-        # An update hands over to a standby that has it already, which is quicker than a restart of the primary.
+        # An update switches over to an updated standby, which is faster than restarting the primary.
         "primaryUpdateMethod": "switchover",
         # Pools never close their connections, so waiting for clients to leave would only prolong an outage.
         "smartShutdownTimeout": 0,
-        # So long a primary that hands over may try to archive its log. The standbys have the log in any case.
+        # How long a primary may try to archive its WAL during a switchover. The standbys already have that WAL.
         "switchoverDelay": 60,
         # The same when the pod is evicted. The default of 30 minutes outlasts the 15 that EKS allows for a drain.
         "stopDelay": 180,
@@ -162,7 +163,7 @@ def _parameters(database: Database) -> dict[str, str]:
     own = {
         # The operator refuses more than the memory request.
         "shared_buffers": f"{int(cache / _MIB)}MB",
-        # Without a limit, the log that is kept for an absent standby would fill the primary's volume.
+        # Without a limit, the WAL that is retained for an absent standby would fill the primary's volume.
         "max_slot_wal_keep_size": f"{int(amount(database.storage) / 4 / _MIB)}MB",
     }
     return {key: str(value) for key, value in {**own, **database.parameters}.items()}
@@ -194,7 +195,7 @@ def _placement(database: Database) -> Spec:
 
 
 def _start(database: Database) -> Spec:
-    """The operator reads this once, when it makes the first instance."""
+    """Returns the bootstrap settings. The operator reads them only when it creates the first instance."""
     owned = {"database": database.database, "owner": database.owner, "secret": {"name": database.secret_name}}
     locale = {"localeProvider": "builtin", "builtinLocale": _LOCALE, "localeCollate": _LOCALE, "localeCType": _LOCALE}
     initdb = {**owned, **locale, "encoding": "UTF8", "dataChecksums": True}
@@ -207,7 +208,7 @@ def _start(database: Database) -> Spec:
                 "externalClusters": [{"name": SOURCE, "barmanObjectStore": store}],
             }
         case Import(host):
-            # A monolith keeps owners and grants. The other type would take the owner's superuser rights away.
+            # A monolith import keeps owners and grants. A microservice import would revoke the owner's superuser role.
             what = {"type": "monolith", "databases": [database.database], "roles": ["*"]}
             server = {
                 "connectionParameters": {"host": host, "user": SUPERUSER, "dbname": "postgres"},
@@ -252,17 +253,18 @@ def _access_to_buckets(database: Database) -> Spec:
             annotations = {"eks.amazonaws.com/role-arn": bucket.role_arn}
             spec["serviceAccountTemplate"] = {"metadata": {"annotations": annotations}}
         if bucket.endpoint:
-            # Not every S3 service knows the checksums that the client of AWS adds by itself.
+            # Some S3 services do not support the checksums that the AWS client adds by default.
             names = ("AWS_REQUEST_CHECKSUM_CALCULATION", "AWS_RESPONSE_CHECKSUM_VALIDATION")
             env |= dict.fromkeys(names, "when_required")
         if bucket.pod_identity:
-            # Never the node's role. The new variable also makes the operator replace pods that have no credentials.
+            # Never fall back to the node's role. This variable also makes the operator replace pods without
+            # credentials.
             env["AWS_EC2_METADATA_DISABLED"] = "true"
     return spec | ({"env": [{"name": name, "value": value} for name, value in env.items()]} if env else {})
 
 
 def restored_from(spec: Mapping[str, Any]) -> tuple[object, ...] | None:
-    """What tells one restore from another in a Cluster's spec. None if it starts in another way."""
+    """Returns the values that identify a Cluster's restore, or None if it was not restored from a backup."""
     if "recovery" not in spec["bootstrap"]:
         return None
     store = spec["externalClusters"][0]["barmanObjectStore"]

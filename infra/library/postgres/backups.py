@@ -24,7 +24,7 @@ def _check_url(name: str, url: str) -> None:
 
 
 def _check_endpoint(name: str, endpoint: str) -> None:
-    """The message leaves the value out, because it may hold a password."""
+    """Validates an S3 endpoint. The error omits the value, which may contain a password."""
     try:
         parts = urlsplit(endpoint)
         is_good = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and "@" not in parts.netloc
@@ -57,7 +57,7 @@ def _is_cron_field(text: str, limits: tuple[int, int]) -> bool:
 
 
 def _in_utc(name: str, time: str) -> str:
-    """A point in time as CloudNativePG reads it. Without its zone, a time would be hours off for most users."""
+    """Converts a time to CloudNativePG's format. The time zone is required, because a guess could be hours off."""
     try:
         moment = datetime.fromisoformat(time)
         if moment.tzinfo is not None:
@@ -69,23 +69,24 @@ def _in_utc(name: str, time: str) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class Bucket:
-    """A path in an S3 bucket, which exists, and the way to it. Without keys, the pods' IAM role is used."""
+    """A path in an existing S3 bucket, and the credentials for it. Without keys, the pods' IAM role is used."""
 
     url: pulumi.Input[str]
-    """Such as ``s3://my-backups/prod``. Each database needs a path of its own, which is empty at first."""
+    """The bucket and path, such as ``s3://my-backups/prod``."""
     endpoint: str = ""
-    """Address of an S3 service other than that of AWS."""
+    """The URL of an S3-compatible service. Leave it empty for AWS."""
     access_key_id: pulumi.Input[str] = field(default="", repr=False)
-    """The first of the two keys. Both are kept in a Secret."""
+    """The access key ID. It is stored in a Secret."""
     secret_access_key: pulumi.Input[str] = field(default="", repr=False)
-    """The second key."""
+    """The secret access key. It is stored in a Secret."""
     role_arn: str = ""
-    """IAM role for the ServiceAccount of the database's pods on EKS, in place of keys."""
+    """On EKS, an IAM role to use instead of keys. The pods' ServiceAccount has the same name as the component."""
     cidrs: tuple[str, ...] = (ANYWHERE,)
-    """Address ranges of the S3 service, unless ``endpoint`` names a Service of the cluster."""
+    """The address ranges of the S3 service. They are ignored if ``endpoint`` is a Service in the cluster."""
     pod_identity: bool = False
-    """The pods' ServiceAccount, named like the database, has an EKS Pod Identity association. Switching this on
-    restarts the instances one at a time, because only new pods get its credentials."""
+    """On EKS, uses the ServiceAccount's Pod Identity association instead of keys or ``role_arn``. Turning it on
+    restarts the instances one at a time, because only new pods get the credentials.
+    """
 
     def __post_init__(self) -> None:
         if not isinstance(self.url, pulumi.Output):
@@ -112,16 +113,16 @@ class Bucket:
 
 @dataclass(frozen=True, kw_only=True)
 class Backups:
-    """Base backups on a schedule, the first one at once, and the archive of the write-ahead log between them."""
+    """Scheduled base backups, and continuous archiving of the write-ahead log between them."""
 
     bucket: Bucket
-    """Where they are kept."""
+    """Where the backups are stored. Each database needs its own path, which must be empty at first."""
     schedule: str = "0 3 * * *"
-    """When a base backup is made: five fields of cron, in UTC."""
+    """When base backups run, as five cron fields in UTC. The first backup runs immediately."""
     retention_days: int = 30
-    """Any moment of so many days can be restored. Older backups are deleted."""
+    """How many days back you can restore. Older backups are deleted."""
     max_age_hours: int = 26
-    """An alert fires when the last good base backup is older."""
+    """An alert fires when the last successful base backup is older than this."""
 
     def __post_init__(self) -> None:
         _check_schedule("schedule", self.schedule)
@@ -131,14 +132,14 @@ class Backups:
 
 @dataclass(frozen=True, kw_only=True)
 class Restore:
-    """The backups from which a new database starts. They are only read."""
+    """The backups from which a new database is restored. They are only read."""
 
     bucket: Bucket
-    """Where they are."""
+    """Where the backups are stored."""
     name: str = ""
-    """Name of the ``PostgreSQL`` that has made them. Empty: the same as the new one's."""
+    """The name of the ``PostgreSQL`` that created the backups. It defaults to the new database's name."""
     time: str = ""
-    """The moment to return to, such as ``2026-03-01T14:30:00Z``. Empty: the end of the archive."""
+    """The point in time to restore, such as ``2026-03-01T14:30:00Z``. It defaults to the end of the archive."""
 
     def __post_init__(self) -> None:
         if self.name:

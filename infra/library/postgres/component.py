@@ -31,21 +31,29 @@ _LONGEST_NAME = 50
 """The operator's own limit."""
 _TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
 _COPY_TIMEOUTS = pulumi.CustomTimeouts(create="2h", update="2h", delete="10m")
-"""For a database that starts with data."""
+"""The timeouts for a database that is restored or imported."""
 
 
 class PostgreSQL(Store):
-    """A Cluster of CloudNativePG in a closed namespace of its own, with its operator, backups and monitoring.
+    """Runs PostgreSQL with CloudNativePG: one instance, or a primary with standbys.
 
-    Ready when every instance is, and the log reaches the bucket if there is one. Clients have to depend on it.
+    The component creates a namespace with default-deny NetworkPolicies, the operator, backups and monitoring. It is
+    ready when every instance is ready and, with ``backups``, archiving works. Clients must depend on it. See
+    docs/how-to/high-availability.md for the guarantees with standbys.
+
+    In the ``uses`` argument of ``CeleryApp``, it provides the URL
+    ``postgresql://{user}:{password}@{host}:{port}/{database}``.
+
+    Only one database per cluster installs the operator, and its ``cluster`` needs the manifest's checksum. Give every
+    other database ``install_operator=False`` and, in the same program, a ``depends_on`` on the first.
     """
 
     name: str
-    """The Cluster's name."""
+    """The name of the CloudNativePG Cluster."""
     namespace: str
-    """The Cluster's namespace."""
+    """The namespace of the instances."""
     host: str
-    """DNS name within the cluster that leads to the primary."""
+    """The primary's hostname within the cluster."""
     port: int = _flows.PORT
     """PostgreSQL's port."""
     pods: Pods
@@ -77,25 +85,28 @@ class PostgreSQL(Store):
     ) -> None:
         """
         Args:
-            name: Name of the Cluster. Its pods are ``NAME-1``, ``NAME-2`` and so on.
-            password: Password of ``owner``. A new one takes effect without a restart. None: a random one.
-            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus, and the images to use.
-            namespace: Where the instances run. Empty: the namespace that is called like the Cluster.
-            database: The database that is made at the first start.
-            owner: The role that owns it. Only with ``postgres`` can the superuser log in over the network.
-            clients: Namespaces whose pods may connect, besides the apps that have the database in ``uses``.
-            instances: 1, or 3 or more for a primary with standbys, each on a node of its own. It can be raised later.
-            storage: Volume of each instance.
-            resources: CPU and memory of each instance.
-            parameters: PostgreSQL's settings, such as ``{"max_connections": 200}``.
-            backups: Scheduled backups to an S3 bucket. None: there are none.
-            restore: The backups from which a new database starts. It is refused for one that exists.
-            install_operator: Installs CloudNativePG's operator, which a cluster can have only once. Removing it
-                deletes every database of CloudNativePG in the cluster.
-            operator_namespace: Where the operator runs, if it is not installed here.
-            create_namespaces: Creates the namespaces of the instances and of the operator, with their
-                NetworkPolicies. False: they exist, and their owner opens what is needed.
-            opts: Pulumi's options.
+            name: The name of the CloudNativePG Cluster. Its pods are ``NAME-1``, ``NAME-2`` and so on.
+            password: The password of ``owner``. A change takes effect without a restart. ``None`` generates one and
+                stores it in the Secret ``NAME-password``.
+            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images.
+            namespace: The namespace of the instances. It defaults to ``name``.
+            database: The database to create at the first start.
+            owner: The role that owns the database. The superuser can log in over the network only if this is
+                ``postgres``.
+            clients: The namespaces whose pods may connect, in addition to the apps that list the database in ``uses``.
+            instances: 1, or at least 3 for a primary with standbys on separate nodes. A single instance is unavailable
+                while its pod restarts. You can raise the number later without changing the data or the URL, but commits
+                wait until the first standby has copied the database.
+            storage: The volume size of each instance.
+            resources: The CPU and memory of each instance.
+            parameters: PostgreSQL settings, such as ``{"max_connections": 200}``.
+            backups: Scheduled backups to an S3 bucket. By default, there are no backups.
+            restore: The backups from which a new database is restored. Adding this to an existing database is an error.
+            install_operator: Installs CloudNativePG's operator. Removing the operator deletes every CloudNativePG
+                database in the cluster.
+            operator_namespace: The operator's namespace, if ``install_operator`` is ``False``.
+            create_namespaces: Creates the namespaces of the instances and the operator, with their NetworkPolicies. If
+                ``False``, they must exist, and their owner must allow the traffic.
         """
         self.name, self.namespace = name, namespace or name
         check_name("The database's name", name, _LONGEST_NAME)
@@ -137,11 +148,11 @@ class PostgreSQL(Store):
         self.register_outputs({"host": self.host})
 
     def _imported(self) -> _spec.Import | None:
-        """The server whose data a subclass starts with."""
+        """Returns the server from which a subclass imports its data."""
         return None
 
     def _before_start(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
-        """What a subclass declares between the operator and the first instance."""
+        """Lets a subclass declare resources after the operator and before the first instance."""
         return ()
 
     def _closed(self, clients: Sequence[str], own_operator: bool, operator_namespace: str) -> pulumi.Resource:
@@ -174,7 +185,7 @@ class PostgreSQL(Store):
             if bucket._has_keys
         }
         contents[database.secret_name] = {"username": database.owner, "password": self.password}
-        # By this label the operator notices a change.
+        # This label makes the operator reload the Secret when it changes.
         watched = {**labels(self.name, _COMPONENT), "cnpg.io/reload": "true"}
         return [
             secret(
@@ -213,9 +224,10 @@ class PostgreSQL(Store):
 
 
 def _ready(database: _spec.Database) -> str:
-    """The operator refuses to archive into a path that has another database's backups, so the update fails there.
+    """Returns the conditions that Pulumi waits for.
 
-    An import does not wait for the bucket, because its clients wait meanwhile.
+    Waiting for archiving fails the update if the path already has another database's backups. An import does not wait
+    for it, because that would prolong its clients' outage.
     """
     if database.backups and not isinstance(database.source, _spec.Import):
         return json.dumps(["condition=Ready", "condition=ContinuousArchiving"])
@@ -233,17 +245,17 @@ def _check_operator(name: str, cluster: Cluster, is_installed_here: bool, namesp
         )
     if cluster is _ANY_CLUSTER:
         raise SettingsError(
-            f"The database {name} needs the checksum of the operator's manifest, which comes with "
-            "cluster=cluster_from_config(), or install_operator=False if the cluster has CloudNativePG."
+            f"The database {name} needs the checksum of the operator's manifest. Pass cluster=cluster_from_config(), "
+            "or install_operator=False if the cluster has CloudNativePG."
         )
     _operator.manifest(cluster).verified()
 
 
 def _check_restore(old: Inputs, new: Inputs) -> None:
-    """The operator would accept the change and restore nothing."""
+    """Rejects a restore into an existing database. The operator would accept the change and restore nothing."""
     wanted = _spec.restored_from(new["spec"])
     if wanted and wanted != _spec.restored_from(old["spec"]):
         raise SettingsError(
-            f"The database {new['metadata']['name']} exists, so nothing would be restored from {wanted[0]}. Restore "
-            "into a new stack, and take the setting out of this one. See docs/how-to/high-availability.md."
+            f"The database {new['metadata']['name']} exists, so nothing would be restored from {wanted[0]}. Remove "
+            "the setting from this stack, and restore into a new one. See docs/how-to/backup-and-restore.md."
         )

@@ -1,8 +1,8 @@
-"""Celery's own command line, for an app that has been given the settings and the probes that its pods need.
+"""Runs Celery's command line with the settings and probes that the app's pods need.
 
-The files of this folder reach the pods as a ConfigMap, and run there with the image's Python (3.9 or later) and Celery.
-They import nothing else of this package. ``eco2_dns`` is app/runtime/_dns.py, which ``launcher_files`` adds.
-Their names differ from any module that an app could have.
+The pods mount this folder from a ConfigMap, and run it with the image's Python (3.9 or later) and Celery. Its files
+import nothing else from this package. The ``eco2_`` prefix avoids collisions with the app's modules. ``eco2_dns`` is
+app/runtime/_dns.py, which ``launcher_files`` adds.
 """
 
 import importlib
@@ -15,11 +15,11 @@ import eco2_hook  # type: ignore[import-not-found]
 
 
 def main() -> None:
-    # A container's first process ignores a signal that has no handler, and Celery's come only after the app's import.
+    # A container's first process ignores signals without a handler. Celery adds its handlers only after the import.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     python_loads_hook = eco2_hook.is_installed()
     eco2_hook.install()
-    # For the pool gevent, before anything imports threads or sockets.
+    # The gevent pool must patch before anything imports threads or sockets.
     celery.maybe_patch_concurrency()
     # This import runs the hook, which must precede the imports below.
     commands = importlib.import_module("celery.bin.celery").celery

@@ -1,6 +1,6 @@
-"""Reports each setting that cannot work when a worker or beat starts, in one sentence.
+"""Logs a warning for each app setting that cannot work, when a worker or beat starts.
 
-They are warnings, because the rest of the app works, and a send that cannot work raises an error.
+These are not errors, because the rest of the app still works, and an affected send raises its own error.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def _report(*problems: Iterator[str]) -> None:
 
 
 def _drop_added_queues(app: Any, own: set[str]) -> Iterator[str]:
-    """The app's signal handlers may add queues, for which the broker would refuse the whole worker."""
+    """Removes queues that the app's signal handlers have added. The broker would otherwise refuse the whole worker."""
     queues = app.amqp.queues
     for name in sorted(queues.consume_from.keys() - own):
         queues.deselect(name)
@@ -127,7 +127,7 @@ def _attribute(task: Any) -> str | None:
 
 
 def _queue_of(app: Any, name: str, task: Any) -> str | None:
-    """Returns None if a router function decides, which is not called without a task's arguments."""
+    """Returns the task's queue, or None if a router function decides it. Routers need the task's arguments."""
     if queue := _attribute(task):
         return queue
     if len(_fixed_routes(app)) < len(app.amqp.routes):

@@ -19,7 +19,7 @@ from celery import Celery
 
 _UNROUTED = "unrouted"
 _OF_THE_BROKER = ("x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count")
-"""How the headers begin by which the broker counts a message's deliveries and deaths."""
+"""The prefixes of the headers in which the broker counts deliveries and dead-letterings."""
 _LIMIT = click.IntRange(1, 10_000)
 _ROW = "{:<16}  {:<36}  {:<14}  {:<20}  {}"
 
@@ -70,7 +70,9 @@ class _Letter:
         try:
             message.channel.basic_publish(message, exchange=target["exchange"], routing_key=target["routing_key"])
         except Exception as error:
-            raise click.ClickException(f"The queue {queue} has not taken the task, which stays: {error!r}") from None
+            raise click.ClickException(
+                f"The queue {queue} did not accept the task, so it remains a dead letter: {error!r}"
+            ) from None
         message.channel.basic_ack(message.delivery_tag)
 
 
@@ -83,7 +85,7 @@ def _read(queues: list[str]) -> Iterator[_Letter]:
         try:
             channel = connection.connect().channel()
             context.call_on_close(channel.close)
-            # Counted first: a task that dies again is not taken a second time.
+            # Count the messages first, so that a retried task that fails again is not read twice.
             for _ in range(channel.queue_declare(source, passive=True).message_count):
                 if (message := channel.basic_get(source)) is None:
                     break
@@ -173,7 +175,7 @@ def _retry(limit: int | None, to: str | None, everything: bool, yes: bool, **fil
 
 
 def _exit_if_none(count: int) -> None:
-    """The exit code 1 without a message means that nothing matches, as in Eco²'s own command."""
+    """Exits with code 1 and no message if nothing matched, as Eco²'s own command does."""
     if not count:
         click.get_current_context().exit(1)
 
@@ -181,9 +183,9 @@ def _exit_if_none(count: int) -> None:
 @click.command("dead-letters")
 @click.argument("queue")
 @click.option("--send-to", metavar="QUEUE", help="Move the tasks to this queue, where they run again.")
-@click.option("--limit", type=_LIMIT, default=100, show_default=True, help="The most tasks to take.")
+@click.option("--limit", type=_LIMIT, default=100, show_default=True, help="The maximum number of tasks.")
 def dead_letters(queue: str, send_to: str | None, limit: int) -> None:
-    """List the oldest dead letters of QUEUE, one a line: id, task and reason."""
+    """List the oldest dead letters of QUEUE, one per line: id, task and reason."""
     if send_to is not None:
         _known(send_to, list(eco2_settings.QUEUES))
     for letter in islice(_read([queue]), limit):

@@ -1,4 +1,4 @@
-"""Lets a worker that is told to end acknowledge the tasks that it finishes. The broker would deliver them again."""
+"""Lets a terminating worker acknowledge the tasks that it finishes, so that the broker does not redeliver them."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class _Drain(bootsteps.StartStopStep):  # type: ignore[misc]
 
 
 class _LastAcks(bootsteps.StartStopStep):  # type: ignore[misc]
-    """RabbitMQ drops acknowledgements that it has not yet passed to a quorum queue when their channel closes."""
+    """Delays closing the channel. RabbitMQ would drop acknowledgements that have not yet reached a quorum queue."""
 
     requires = ("celery.worker.consumer.tasks:Tasks",)
 

@@ -1,7 +1,7 @@
-"""The pages /livez and /readyz of a worker or of beat, served by a thread of its main process.
+"""The /livez and /readyz endpoints of a worker or beat, served by a thread of its main process.
 
-A process is not alive once it has been stuck for a while although the broker answers. So neither an outage of the
-broker nor a long task gets it restarted. A probe only reads what another thread has found out, and never waits.
+Liveness fails only if the process stays stuck while the broker is reachable. So neither a broker outage nor a long task
+causes a restart. A probe only reads the result of a background thread, and never blocks.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from celery import bootsteps, signals
 from celery.worker import state
 
 PATIENCE_SECONDS = float(os.environ.get("ECO2_PATIENCE_SECONDS", "120"))
-"""So long may a process be stuck. Celery waits for up to 32 s between two tries to connect."""
+"""How long a process may be stuck. Celery waits up to 32 s between connection attempts."""
 _LOOK_SECONDS = PATIENCE_SECONDS / 12
 _BROKER_SECONDS = 10
 
@@ -33,11 +33,11 @@ class _Process(Protocol):
     def is_ready(self) -> bool: ...
 
     def trouble(self, channel: Any) -> str:
-        """Why it seems stuck at this moment; empty if it does not."""
+        """Returns why the process seems stuck right now, or an empty string."""
 
 
 def install(app: Any) -> None:
-    """Other commands than ``worker`` and ``beat`` serve nothing."""
+    """Adds the probes to ``worker`` and ``beat``. Other commands serve no probes."""
     worker = _Worker(app)
 
     class Probes(bootsteps.StartStopStep):  # type: ignore[misc]
@@ -84,11 +84,13 @@ class _Worker:
         self._ticked = time.monotonic()
 
     def is_ready(self) -> bool:
-        """Whether its event loop turns, and it has subscribed to all of its queues."""
+        """Returns whether the event loop is running and the worker has subscribed to all of its queues."""
         return self._is_turning() and self._is_subscribed()
 
     def _is_turning(self) -> bool:
-        """The pool ``solo`` runs its tasks in the event loop, which stands still meanwhile."""
+        """Returns whether the event loop is running. The ``solo`` pool blocks it during a task, which counts as
+        running.
+        """
         if self._is_solo and self._runs_a_task():
             self._tick()
         return self._consumer is not None and time.monotonic() - self._ticked <= 3 * _LOOK_SECONDS
@@ -108,7 +110,7 @@ class _Worker:
         return "it takes none of the tasks that wait" if waiting or state.reserved_requests else ""
 
     def _is_busy(self) -> bool:
-        """Whether it has taken a task since the last look, runs one within its time, or waits for a rate limit."""
+        """Returns whether the worker has taken a new task, runs one within its limit, or waits for a rate limit."""
         before, self._taken = self._taken, state.all_total_count[0]
         limited = list(self._consumer.task_buckets.values()) if self.is_ready() else []
         return self._taken != before or self._runs_a_task() or any(bucket and bucket.contents for bucket in limited)
@@ -124,7 +126,7 @@ class _Worker:
 class _Beat:
     def __init__(self, scheduler: Any) -> None:
         self._due: float | None = None
-        """When the scheduler means to look at its schedule again."""
+        """When the scheduler's next tick is due."""
         tick = scheduler.tick
 
         def noted_tick(*args: Any, **kwargs: Any) -> Any:
@@ -138,13 +140,13 @@ class _Beat:
         return self._due is not None and time.monotonic() < self._due + _LOOK_SECONDS
 
     def trouble(self, channel: Any) -> str:
-        # Any question will do that shows that the broker is there.
+        # This request only verifies that the broker is reachable.
         channel.basic_qos(0, 0, False)
         return "" if self.is_ready() else "it does not follow its schedule"
 
 
 class _Watch(threading.Thread):
-    """Looks at a process again and again, with a connection of its own to the broker."""
+    """Checks a process periodically, over a separate connection to the broker."""
 
     def __init__(self, app: Any, process: _Process) -> None:
         super().__init__(name="eco2-watch", daemon=True)
@@ -175,8 +177,8 @@ class _Watch(threading.Thread):
             connection, self._connection = self._connection, None
             with suppress(Exception):
                 connection.collect()
-            # A refusal is an answer. All else counts as an outage, which a restart would not end.
-            # Before 5.7, a worker whose queue was deleted still considers itself subscribed.
+            # A refusal shows that the broker is reachable. Any other error counts as an outage, which a restart would
+            # not fix. Before Celery 5.7, a worker whose queue was deleted still considers itself subscribed.
             is_missing = isinstance(error, NotFound)
             is_refused = is_missing or (isinstance(error, ChannelError) and not self._process.is_ready())
             return f"it refuses this process: {error}" if is_refused else ""
@@ -194,12 +196,12 @@ def _serve(app: Any, process: _Process) -> None:
                 self.send_response(HTTPStatus.OK if pages[self.path]() else HTTPStatus.SERVICE_UNAVAILABLE)
             else:
                 self.send_response(HTTPStatus.NOT_FOUND)
-            # The length ends the answer: a process that is forked at this moment keeps the connection open.
+            # Without a length, the client would wait for the connection to close, and a fork can keep it open.
             self.send_header("Content-Length", "0")
             self.end_headers()
 
         def log_message(self, *_: Any) -> None:
-            """Probes are not worth a line."""
+            """Suppresses the access log."""
 
     address = ("", int(os.environ["ECO2_PROBES_PORT"]))
     if socket.has_dualstack_ipv6():

@@ -18,7 +18,7 @@ _GIVEN = json.loads(os.environ["ECO2_CELERY_SETTINGS"])
 QUEUES: dict[str, dict[str, Any]] = _GIVEN.pop("task_queues")
 
 OVERRIDES: dict[str, Any] = {
-    # The URL says all about the broker.
+    # The broker URL alone determines the connection.
     "broker_transport": None,
     "broker_login_method": None,
     "broker_use_ssl": False,

@@ -28,7 +28,7 @@ DEFAULTS = {
     "task_publish_retry_policy": {"max_retries": 60, "interval_start": 0, "interval_step": 0.5, "interval_max": 2},
     "result_backend_always_retry": True,
 }
-"""They take the place of Celery's defaults, so the app's own settings win."""
+"""These values replace Celery's defaults, so the app's own settings override them."""
 
 _DELAY = re.compile(rf"^([01]\.){{{delays.MAX_NUMBER_OF_BITS_TO_USE}}}")
 """The routing key of a delayed task begins with the binary digits of its seconds."""
@@ -48,7 +48,7 @@ def load(name: str) -> Any:
     if os.environ.get("CELERY_RESULT_BACKEND", "").startswith("sentinel://"):
         _retry_during_failover()
     if os.geteuid() != 0:
-        # Celery takes a group without a name for root's, and then refuses to start if the app accepts pickle.
+        # Celery mistakes a group without a name for root's group, and refuses to start if the app accepts pickle.
         worker_command.check_privileges = lambda *_, **__: None
     app.steps["consumer"].add(_Delays)
     signals.task_received.connect(_forget_the_way)
@@ -69,7 +69,7 @@ def _prepare_worker(sender: Any, **_: Any) -> None:
 
 
 def _refuse_other_queues(own: list[str]) -> None:
-    """The broker would refuse the subscription by closing the channel, again after each reconnection."""
+    """Rejects ``add_consumer`` for other queues. The broker would close the channel after every reconnection."""
 
     def add_consumer(state: Any, queue: str, *_: Any, **__: Any) -> Any:
         if queue not in own:
@@ -87,9 +87,10 @@ def _reject_undecodable(_: Any, message: Any, error: Exception) -> None:
 
 
 def _retry_during_failover() -> None:
-    """A primary without replicas refuses writes, and a replica without a primary refuses reads.
+    """Makes Redis' refusals during a failover count as connection errors.
 
-    Celery would give the result up. After an error of the connection it asks the Sentinels and tries again.
+    A primary without replicas refuses writes, and a replica without a primary refuses reads. Celery would drop the
+    result. After a connection error, it asks the Sentinels again and retries.
     """
     from redis import connection, exceptions
 

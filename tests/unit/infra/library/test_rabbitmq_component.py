@@ -209,7 +209,7 @@ def test_operators_that_nobody_has_pinned_are_not_installed() -> None:
         ({"resources": Resources(**SMALL | {"cpu_request": "2"})}, "resources.cpu_request (2) is above"),
         ({"resources": Resources(**SMALL | {"cpu_limit": "one"})}, "resources.cpu_limit: 'one'"),
         ({"tls_secret": "tls"}, "tls_secret and tls_ca need each other"),
-        ({"tls_secret": "tls", "tls_ca": "ca.crt"}, "tls_ca is no PEM certificate"),
+        ({"tls_secret": "tls", "tls_ca": "ca.crt"}, "tls_ca is not a PEM certificate"),
         ({"termination_grace_seconds": 5}, "termination_grace_seconds must be 30 or more"),
         ({"plugins": "rabbitmq_shovel"}, "plugins must be a list"),
         ({"allowed_namespaces": "shop"}, "allowed_namespaces must be a list"),

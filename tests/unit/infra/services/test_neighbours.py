@@ -96,7 +96,7 @@ def test_the_stack_lets_itself_in_to_a_closed_broker_with_tls(tmp_path: Path) ->
         ({"rabbitmqOperators": "none"}, "one of own, shared, existing"),
         ({"rabbitmqOperatorsNamespace": "operators"}, "needs rabbitmqOperators existing"),
         (BROKER | {"rabbitmqTlsSecret": "tls"}, "set rabbitmqTlsCa alone"),
-        (BROKER | {"rabbitmqTlsCa": "ca.crt"}, "rabbitmqTlsCa is no PEM certificate"),
+        (BROKER | {"rabbitmqTlsCa": "ca.crt"}, "rabbitmqTlsCa is not a PEM certificate"),
     ],
 )
 def test_settings_that_do_not_go_together_are_named(overlay: dict[str, Any], message: str) -> None:
