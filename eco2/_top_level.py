@@ -31,7 +31,7 @@ class _TopLevel:
         sys.modules[module.__name__] = __import__(_ALIASES[module.__name__], fromlist=["__name__"])
 
     def _is_the_users(self, name: str, path: list[str] | None) -> bool:
-        """Python takes every folder for a package. One without modules, such as a project's policies, is none."""
+        """Returns whether the user has a package of this name. A folder without modules does not count."""
         if path is not None:
             return not any(folder.startswith(_FOLDER) for folder in path)
         found = (finder.find_spec(name, None) for finder in sys.meta_path if finder is not self)

@@ -1,4 +1,4 @@
-description: What a change of Eco² async must never break
+description: Security, availability and messaging rules for Eco² stacks
 runtime:
   name: python
   options:

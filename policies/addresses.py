@@ -1,17 +1,17 @@
-"""Whether address ranges let some networks in, or anybody."""
+"""Decides whether address ranges allow specific networks or the whole internet."""
 
 from collections.abc import Iterable
 from ipaddress import IPv4Network, IPv6Network, collapse_addresses, ip_network
 
 SHARE = 8
-"""Ranges with an eighth of all addresses are no list of networks: 2000::/3, the whole IPv6 internet, has that many."""
+"""Ranges that cover an eighth of all addresses count as the internet. 2000::/3, the IPv6 internet, is that large."""
 
 PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16")
-"""Where clusters have their pods and nodes, and clouds their metadata."""
+"""The private ranges of pods and nodes, and the range of cloud metadata services."""
 
 
 def networks(ranges: Iterable[object]) -> list[IPv4Network | IPv6Network]:
-    """Without those that are not known yet."""
+    """Parses the ranges, and skips those that are not known yet."""
     return [ip_network(one.strip(), strict=False) for one in ranges if isinstance(one, str) and one.strip()]
 
 

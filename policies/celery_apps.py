@@ -1,4 +1,4 @@
-"""How the rules know the objects of a ``CeleryApp`` (infra/library/celery), whatever the app is called."""
+"""Recognises the objects of a ``CeleryApp`` (infra/library/celery), whatever the app's name is."""
 
 import re
 from collections.abc import Mapping
@@ -22,7 +22,7 @@ def is_celery_vhost(stack: Stack, vhost: Any) -> bool:
 
 
 def celery_process(labels: Mapping[str, str]) -> str:
-    """``worker``, ``beat``, ``web``, ``flower`` or ``migrate`` for the labels of such pods, else nothing."""
+    """Returns ``worker``, ``beat``, ``web``, ``flower`` or ``migrate`` for such a pod's labels, or an empty string."""
     app = re.escape(str(labels.get(APP)))
     found = re.fullmatch(rf"{app}-(?:(worker)-.+|(beat|web|flower|migrate))", str(labels.get(COMPONENT)))
     return str(found[1] or found[2]) if found else ""

@@ -1,8 +1,8 @@
-"""Resources out of Pulumi's protocol, each decoded once, and only when a rule looks at it.
+"""Decodes resources from Pulumi's protocol lazily, and only once.
 
-pulumi-policy decodes every resource anew for every policy, and drops which values are secret. The operators'
-definitions are megabytes: with dozens of policies a preview would take minutes. Its three functions for this are
-replaced here; ``install`` fails at the start of the pack if a version of it no longer has them.
+pulumi-policy decodes every resource again for every policy, and loses which values are secret. The operators' CRDs are
+megabytes large, so a preview would take minutes. ``install`` replaces three of its functions, and fails at startup if a
+version of pulumi-policy no longer has them.
 """
 
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ UNKNOWNS = frozenset(value for name, value in vars(proxy).items() if name.starts
 
 
 class Messages:
-    """Properties by their message. A message is kept with them, so that no other one can get its identity."""
+    """Caches properties by message. The cache holds each message, so that its ``id`` cannot be reused."""
 
     def __init__(self) -> None:
         self._properties: dict[int, tuple[Any, Properties]] = {}
@@ -32,7 +32,7 @@ class Messages:
 
 
 def install() -> None:
-    """Let pulumi-policy hand each rule ``Properties``. Its proxies for unknown values are not needed beside them."""
+    """Makes pulumi-policy pass ``Properties`` to each rule, in place of its proxies for unknown values."""
     for name, replacement in (
         ("json_format", Messages()),
         ("deserialize_properties", lambda properties, proxy_secrets=False: properties),
@@ -43,7 +43,7 @@ def install() -> None:
 
 
 def plain(properties: Mapping[str, Any]) -> Decoded:
-    """Values without the protocol's wrapping, and the paths of the secret ones."""
+    """Returns the values without the protocol's wrappers, and the paths of the secret values."""
     secrets: set[str] = set()
     return _plain(properties, "", secrets), frozenset(secrets)
 

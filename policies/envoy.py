@@ -1,4 +1,4 @@
-"""Whether a configuration of Envoy asks the clients of a port for a token.
+"""Decides whether an Envoy configuration requires a token on a port.
 
 https://www.envoyproxy.io/docs/envoy/latest/configuration/http/http_filters/jwt_authn_filter
 """
@@ -31,7 +31,7 @@ def asks_for_tokens(bootstrap: str, port: int) -> bool:
 
 
 def _filters(filters: Any, message: str) -> list[Any]:
-    """Envoy knows a filter by the type of its configuration, whatever its name."""
+    """Returns the enabled filters of one type. Envoy identifies a filter by its configuration type, not by its name."""
     return [
         one
         for one in sequence(filters)
@@ -40,7 +40,7 @@ def _filters(filters: Any, message: str) -> list[Any]:
 
 
 def _verifies(manager: Any) -> bool:
-    """The JWT filter alone asks nobody for a token: one of its rules, or a route, has to require one."""
+    """Returns whether a rule or route requires a token. The JWT filter alone requires none."""
     routes = at(manager, "typed_config.route_config")
     filters = _filters(at(manager, "typed_config.http_filters"), JWT)
     return any(_needs_token(requirement) for jwt in filters for requirement in _requirements(jwt, routes))
@@ -57,7 +57,7 @@ def _requirements(jwt: Mapping[str, Any], routes: Any) -> Iterator[Any]:
 
 
 def _needs_token(requirement: Any) -> bool:
-    """``allow_missing`` and ``allow_missing_or_failed`` do not, nor does a choice of which one of them is a part."""
+    """Returns False for ``allow_missing``, ``allow_missing_or_failed``, and any choice that includes one of them."""
     if choices := sequence(at(requirement, "requires_any.requirements")):
         return all(map(_needs_token, choices))
     if parts := sequence(at(requirement, "requires_all.requirements")):

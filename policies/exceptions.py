@@ -11,7 +11,7 @@ class Exempt:
     rule: str
     kind: str
     names: tuple[str, ...]
-    """Patterns, for any namespace."""
+    """Name patterns, which apply in every namespace."""
     reason: str
 
     def covers(self, rule: str, resource: Resource) -> bool:
@@ -23,7 +23,7 @@ EXEMPT = (
         "forbid-service-account-tokens",
         "Deployment",
         ("rabbitmq-cluster-operator", "messaging-topology-operator", "prometheus-operator", "cnpg-controller-manager"),
-        "An operator works by asking the Kubernetes API.",
+        "An operator needs the Kubernetes API.",
     ),
     Exempt(
         "require-read-only-root",

@@ -1,4 +1,4 @@
-"""IAM policy documents, wherever a resource of AWS holds one: as text, or as the data that becomes it."""
+"""Reads the IAM policy documents of an AWS resource, whether they are JSON strings or structured data."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -8,9 +8,10 @@ from .resources import Part, Resource, mapping, sequence
 
 
 def statements(resource: Resource) -> Iterator[Part]:
-    """Of all documents of the resource, with the names of their elements in small letters, as AWS accepts any.
+    """Yields the statements of all documents, with lowercase element names because AWS ignores their case.
 
-    A part of a text has a path as well, as if it were data. Other policies, like ECR's on the age of images, have none.
+    A statement in a JSON string gets a path as if it were structured data. Other policies, such as ECR's lifecycle
+    policy, have no statements.
     """
     documents = [resource.part("policy"), resource.part("assumeRolePolicy")]
     for document in (*documents, *(inline.part("policy") for inline in resource.each("inlinePolicies"))):
@@ -23,7 +24,7 @@ def statements(resource: Resource) -> Iterator[Part]:
 
 
 def wildcards(value: Any) -> list[str]:
-    """Texts with a wildcard in a single one, a list, or principals by their type."""
+    """Returns the strings that contain a wildcard, from a string, a list, or a mapping of principals."""
     if isinstance(value, str):
         return [value] if "*" in value or "?" in value else []
     parts = value.values() if isinstance(value, Mapping) else sequence(value)
@@ -34,7 +35,7 @@ def _decoded(document: Any) -> Any:
     try:
         return json.loads(document) if isinstance(document, str) else document
     except json.JSONDecodeError:
-        return None  # AWS takes no such document, so it allows nothing.
+        return None  # AWS rejects such a document, so it allows nothing.
 
 
 def _lowered(value: Any) -> dict[str, Any]:

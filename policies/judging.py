@@ -1,4 +1,4 @@
-"""Runs rules, and words what they find. What a rule cannot know yet is no violation; a rule that fails is one."""
+"""Runs rules and formats their violations. An unknown value is never a violation, but a crashed rule is."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,21 +14,21 @@ SECRET = "[secret]"
 
 @dataclass(frozen=True)
 class Report:
-    """What people read. ``urn`` is empty where it is the rule itself that failed on the whole stack."""
+    """A message for the user. ``urn`` is empty if a stack rule itself crashed."""
 
     urn: str
     message: str
 
 
 def judge(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any]) -> list[Report]:
-    """What the rule finds in a resource, or in a stack."""
+    """Returns the rule's reports for a resource or a stack."""
     reports: list[Report] = []
     try:
         for violation in rule.violations(subject, given):
             if is_known(violation) and not is_exempt(rule.name, violation.resource):
                 reports.append(Report(violation.resource.urn, message(rule, violation)))
     except Exception as error:
-        # A rule that crashes must stop the change, but the other rules must still be heard.
+        # A rule that crashes must stop the update, but the other rules must still run.
         urn = subject.urn if isinstance(subject, Resource) else ""
         reports.append(Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}"))
     return reports
@@ -39,7 +39,7 @@ def is_known(violation: Violation) -> bool:
 
 
 def message(rule: Rule, violation: Violation) -> str:
-    """Resource, property, what it is and must be, and how to fix it."""
+    """Returns a message with the resource, the property, its actual and expected values, and the fix."""
     found = SECRET if violation.resource.is_secret(violation.property) else shown(violation.found)
     found = found if len(found) <= LONGEST_VALUE else f"{found[:LONGEST_VALUE]} …"
     return f"{violation.resource.title}: {violation.property} is {found}, wanted {violation.wanted}. {rule.remedy}"

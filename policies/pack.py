@@ -1,4 +1,4 @@
-"""The rules as policies of Pulumi's, and the pack that the engine runs."""
+"""Converts the rules to Pulumi policies, and serves them as a policy pack."""
 
 from typing import Any
 
@@ -22,7 +22,7 @@ from .rule import Rule
 
 
 def run() -> None:
-    """Serve the pack to the engine until that ends the process."""
+    """Serves the pack until the engine ends the process."""
     decoding.install()
     PolicyPack("eco2", [policy(rule) for rule in RULES])
 
@@ -50,6 +50,6 @@ def policy(rule: Rule) -> Policy:
 
 
 def resource(args: ResourceValidationArgs | PolicyResource) -> Resource:
-    # What decoding.install() lets pulumi-policy hand out.
+    # decoding.install() makes pulumi-policy pass this type.
     assert isinstance(args.props, Properties)
     return Resource(args.resource_type, args.name, args.urn, args.props, args.opts.protect)

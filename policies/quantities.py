@@ -9,6 +9,6 @@ QUANTITY = re.compile(rf"(\d+(?:\.\d+)?)({'|'.join(SUFFIXES)})")
 
 
 def amount(quantity: Any) -> float | None:
-    """``500m`` or ``1Gi`` in cores or bytes; None for what is no quantity."""
+    """Converts a quantity such as ``500m`` or ``1Gi`` to cores or bytes. Returns None if it is malformed."""
     match = QUANTITY.fullmatch(str(quantity))
     return float(match[1]) * SUFFIXES[match[2]] if match else None

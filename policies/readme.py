@@ -15,16 +15,16 @@ BEGIN, END = "<!-- rules: python -m policies.readme -->\n", "<!-- end of rules -
 
 
 def written(text: str) -> str:
-    """The README's text with the table as the code has it now."""
+    """Returns the README's text with an up-to-date table."""
     before, _, rest = text.partition(BEGIN)
     _, _, after = rest.partition(END)
     return f"{before}{BEGIN}\n{table()}\n{END}{after}"
 
 
 def table() -> str:
-    header = ["| rule | level | what must hold | settings |", "|---|---|---|---|"]
+    header = ["| Rule | Level | Requirement | Settings |", "|---|---|---|---|"]
     exempt = [f"| `{one.rule}` | {one.kind} `{'`, `'.join(one.names)}` | {one.reason} |" for one in EXEMPT]
-    return "\n".join([*header, *map(_row, RULES), "", "| rule | exempted | why |", "|---|---|---|", *exempt, ""])
+    return "\n".join([*header, *map(_row, RULES), "", "| Rule | Exempt | Reason |", "|---|---|---|", *exempt, ""])
 
 
 def _row(rule: Rule) -> str:
@@ -38,7 +38,7 @@ def _settings(rule: Rule) -> Iterator[str]:
 
 
 def _values(rule: str, name: str, default: Any) -> str:
-    """The default, and what stacks have chosen otherwise."""
+    """Returns the default, followed by each stack's override."""
     others = {stack: chosen(stack).get(rule, {}).get(name, default) for stack in stacks()}
     return ", ".join(
         [_shown(default), *(f"{stack}: {_shown(value)}" for stack, value in others.items() if value != default)]

@@ -1,4 +1,4 @@
-"""All rules of the pack: those of each module in ``rules/``, in the order in which people read them there."""
+"""All rules of the pack, in the order of their definitions in ``rules/``."""
 
 from importlib import import_module
 from pkgutil import iter_modules

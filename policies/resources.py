@@ -1,4 +1,4 @@
-"""Resources as the rules see them: plain data, with what Pulumi does not know yet and what it keeps secret."""
+"""Resources as the rules see them: plain data, with markers for unknown and secret values."""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -7,10 +7,9 @@ from typing import Any
 
 
 class Unknown:
-    """A value that is known only once the update has made something.
+    """A value that is known only after the update has created a resource.
 
-    It equals nothing and is neither above nor below anything, so that a rule meets no error on it. What a rule finds
-    wrong with it is not reported (policies/judging.py).
+    All comparisons with it are false, so that rules do not crash on it. judging.py drops violations that involve it.
     """
 
     def __bool__(self) -> bool:
@@ -29,11 +28,11 @@ UNKNOWN = Unknown()
 
 
 Decoded = tuple[Mapping[str, Any], frozenset[str]]
-"""Properties, and the paths of those that are kept encrypted, like ``data.password``."""
+"""A resource's properties, and the paths of the secret ones, such as ``data.password``."""
 
 
 class Properties(Mapping[str, Any]):
-    """A resource's properties as plain data, decoded when somebody first looks at them."""
+    """A resource's properties as plain data, decoded on first access."""
 
     def __init__(self, decode: Callable[[], Decoded]) -> None:
         self._decode = decode
@@ -47,7 +46,7 @@ class Properties(Mapping[str, Any]):
         return self._decoded[1]
 
     def copy(self) -> dict[str, Any]:
-        """pulumi-policy makes one of a rule's settings, which come the same way."""
+        """Returns a copy. pulumi-policy calls this on a rule's settings, which are decoded the same way."""
         return dict(self)
 
     def __getitem__(self, key: str) -> Any:
@@ -62,9 +61,9 @@ class Properties(Mapping[str, Any]):
 
 @dataclass(frozen=True)
 class Violation:
-    """One property that is not as it must be.
+    """One property that violates a rule.
 
-    ``found`` is shown as it is: never give it what may be confidential and is not marked as a secret.
+    ``found`` is printed as it is. Never pass a confidential value that is not marked as a secret.
     """
 
     resource: "Resource"
@@ -74,13 +73,13 @@ class Violation:
 
 
 class Part:
-    """A part of a resource's properties, and the path at which it stands."""
+    """A part of a resource's properties, with its path."""
 
     def __init__(self, resource: "Resource", path: str, value: Any) -> None:
         self.resource, self.path, self.value = resource, path, value
 
     def get(self, path: str, default: Any = None) -> Any:
-        """The property at a path like ``spec.template.spec``, or all of it; ``default`` if there is none."""
+        """Returns the property at a path such as ``spec.template.spec``, or ``default``. "" selects the whole part."""
         return at(self.value, path, default) if path else self.value
 
     def at(self, path: str) -> str:
@@ -91,7 +90,7 @@ class Part:
         return Part(self.resource, self.at(path), self.get(path))
 
     def each(self, path: str) -> list["Part"]:
-        """The items of a list. A path like ``containers[].env`` goes through lists on its way."""
+        """Returns the items of a list. A path such as ``containers[].env`` flattens nested lists."""
         first, _, rest = path.partition("[].")
         found = [
             Part(self.resource, f"{self.at(first)}[{index}]", item)
@@ -100,11 +99,11 @@ class Part:
         return [inner for item in found for inner in item.each(rest)] if rest else found
 
     def violation(self, path: str, wanted: str, found: Any = ...) -> Violation:
-        """``found`` is the value itself unless the rule has a better word for it."""
+        """Returns a violation at ``path``. ``found`` defaults to the property's value."""
         return Violation(self.resource, self.at(path), self.get(path) if found is ... else found, wanted)
 
     def must_be(self, path: str, *allowed: Any, wanted: str = "") -> Iterator[Violation]:
-        """The property has one of these values. In a path like ``disks[].encrypted`` that of every item, and of one."""
+        """Requires one of these values. A path such as ``disks[].encrypted`` checks every item, and needs at least one."""
         wanted = wanted or shown(allowed[0])
         items, _, field = path.rpartition("[].")
         if items:
@@ -116,13 +115,13 @@ class Part:
             yield self.violation(path, wanted)
 
     def must_have(self, fields: Mapping[str, tuple[Any, ...]]) -> Iterator[Violation]:
-        """Each of these properties has one of its values."""
+        """Requires each property to have one of its allowed values."""
         for path, allowed in fields.items():
             yield from self.must_be(path, *allowed)
 
 
 class Resource(Part):
-    """One resource of the stack. ``properties`` are its inputs, or its outputs to a rule on the whole stack."""
+    """One resource of the stack. ``properties`` are its inputs in a resource rule, and its outputs in a stack rule."""
 
     def __init__(self, type: str, name: str, urn: str, properties: Properties, protected: bool = False) -> None:
         """``type`` is Pulumi's token, like ``kubernetes:apps/v1:Deployment``."""
@@ -139,9 +138,9 @@ class Resource(Part):
 
     @cached_property
     def kind(self) -> str:
-        """``Deployment`` for a Kubernetes object, ``aws:ec2:LaunchTemplate`` for a resource of AWS.
+        """The kind, such as ``Deployment`` for Kubernetes or ``aws:ec2:LaunchTemplate`` for AWS.
 
-        Many operators define a ``Cluster``, so this kind has its group behind it.
+        Many operators define a ``Cluster``, so that kind is followed by its API group.
         """
         package, module, kind = (*self.type.split(":"), "", "")[:3]
         if (package, kind) == ("kubernetes", "Cluster"):
@@ -150,7 +149,7 @@ class Resource(Part):
 
     @property
     def object_name(self) -> str:
-        """A Kubernetes object's own name, or the logical one of what has none."""
+        """The Kubernetes object's name, or else the Pulumi resource name."""
         return str(self.get("metadata.name") or self.name)
 
     @property
@@ -159,7 +158,7 @@ class Resource(Part):
 
     @property
     def full_name(self) -> str:
-        """Namespace and name."""
+        """The name as ``NAMESPACE/NAME``."""
         return "/".join(part for part in (self.namespace, self.object_name) if part)
 
     @property
@@ -168,15 +167,15 @@ class Resource(Part):
 
     @property
     def title(self) -> str:
-        """For messages."""
+        """The kind and name, for messages."""
         return f"{self.kind} {self.full_name}"
 
     def knows(self, path: str) -> bool:
-        """Whether neither a property nor anything that it is a part of is unknown."""
+        """Returns whether the property and all of its parents are known."""
         return self.get(path) is not UNKNOWN
 
     def is_secret(self, path: str) -> bool:
-        """Whether the property, or something that it is a part of or that is a part of it, is kept encrypted."""
+        """Returns whether the property, one of its parents or one of its children is secret."""
         return any(inside(path, secret) or inside(secret, path) for secret in self.properties.secrets)
 
 
@@ -185,7 +184,7 @@ def inside(path: str, whole: str) -> bool:
 
 
 def at(value: Any, path: str, default: Any = None) -> Any:
-    """The part of nested data at a path like ``spec.containers[0]``; ``UNKNOWN`` when a part on the way is unknown."""
+    """Returns the value at a path such as ``spec.containers[0]``, or ``UNKNOWN`` if a parent is unknown."""
     for key in path.replace("[", ".").replace("]", "").split("."):
         if value is UNKNOWN:
             return UNKNOWN
@@ -197,7 +196,7 @@ def at(value: Any, path: str, default: Any = None) -> Any:
 
 
 def is_same(found: Any, wanted: Any) -> bool:
-    """Some resources, like a launch template, have their booleans as text."""
+    """Compares two values. Some resources, such as a launch template, store booleans as strings."""
     return bool(found == wanted or (isinstance(wanted, bool) and found == shown(wanted)))
 
 
@@ -206,7 +205,7 @@ def mapping(value: Any) -> Mapping[str, Any]:
 
 
 def sequence(value: Any) -> list[Any]:
-    """The items of a list; none for what is missing or unknown."""
+    """Returns the items of a list, or an empty list for a missing or unknown value."""
     return list(value) if isinstance(value, list | tuple) else []
 
 
@@ -220,7 +219,7 @@ def has_unknown(value: Any) -> bool:
 
 
 def shown(value: Any) -> str:
-    """For messages."""
+    """Formats a value for a message."""
     if value is None or value in ("", [], {}):
         return "not set"
     return str(value).lower() if isinstance(value, bool) else str(value)
@@ -236,6 +235,6 @@ class Stack:
         return [resource for resource in self.resources if resource.kind in kinds]
 
     def find(self, kind: str, **properties: object) -> list[Resource]:
-        """Those of a kind with these fields in ``spec``."""
+        """Returns the resources of a kind that have these fields in ``spec``."""
         wanted = properties.items()
         return [one for one in self.of(kind) if all(one.get(f"spec.{key}") == value for key, value in wanted)]

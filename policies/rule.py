@@ -1,4 +1,4 @@
-"""What a rule is: a function that yields what it finds, and beside it everything that people are told of it."""
+"""Defines a rule: a function that yields violations, with its description, fix and settings."""
 
 import inspect
 from collections.abc import Callable, Iterator, Mapping
@@ -16,14 +16,14 @@ Violations = Iterator[Violation]
 
 @dataclass(frozen=True)
 class Setting:
-    """One setting of a rule, which a stack's file in this folder may change. The default is the strict one."""
+    """A rule's setting, which policies/<stack>.json can override. The default is the strictest value."""
 
     default: Any
     description: str
 
     @property
     def schema(self) -> dict[str, Any]:
-        """As JSON Schema; the engine refuses a value of another type."""
+        """The setting as JSON Schema. The engine rejects a value of another type."""
         types: dict[type, dict[str, Any]] = {
             bool: {"type": "boolean"},
             int: {"type": "integer"},
@@ -39,17 +39,18 @@ class Rule:
     name: str
     description: str
     remedy: str
-    """Ends every message: how to fix it."""
+    """How to fix a violation. It is appended to every message."""
     check: Callable[..., Violations]
-    """Gets the settings as arguments, by their names."""
+    """The rule's function, which receives the settings as keyword arguments."""
     settings: Mapping[str, Setting]
     kinds: tuple[str, ...]
-    """Patterns like ``aws:iam:*`` for the resources that it looks at, one at a time. Without any, it looks at the whole
-    stack, once everything is registered."""
+    """Patterns such as ``aws:iam:*`` for the resources to check one by one. If empty, the rule checks the whole stack
+    after all resources are registered.
+    """
     level: EnforcementLevel
 
     def violations(self, subject: Resource | Stack, given: Mapping[str, Any]) -> Violations:
-        """``given`` is what the stack's file says."""
+        """Yields the rule's violations. ``given`` holds the settings from the stack's file."""
         if isinstance(subject, Stack) or _is_of_kinds(subject.kind, self.kinds):
             chosen = {name: given.get(name, setting.default) for name, setting in self.settings.items()}
             yield from self.check(subject, **chosen)
@@ -58,7 +59,7 @@ class Rule:
 def rule(
     *kinds: str, remedy: str, level: EnforcementLevel = EnforcementLevel.MANDATORY, **settings: Setting
 ) -> Callable[[Callable[..., Violations]], Rule]:
-    """Makes a rule of a function: its name is the rule's, and its docstring begins with what must hold."""
+    """Turns a function into a rule of the same name. The docstring's first paragraph becomes its description."""
 
     def made(check: Callable[..., Violations]) -> Rule:
         return Rule(

@@ -1,6 +1,7 @@
-"""What a stack chooses for rules: its file in this folder, which ``pulumi preview --policy-pack-config`` takes.
+"""Reads policies/<stack>.json, the file that ``pulumi preview --policy-pack-config`` takes.
 
-In the file a rule's name leads to a level (``"advisory"``), or to its settings and, among them, ``enforcementLevel``.
+The file maps a rule's name to a level such as ``"advisory"``, or to its settings, which can include
+``enforcementLevel``.
 """
 
 import json
@@ -18,6 +19,6 @@ def stacks() -> list[str]:
 
 
 def chosen(stack: str) -> Mapping[str, Mapping[str, Any]]:
-    """A stack's choices by the rule's name; a level stands under ``enforcementLevel``."""
+    """Returns a stack's settings, keyed by rule name. A level is under ``enforcementLevel``."""
     content: dict[str, Any] = json.loads((FOLDER / f"{stack}.json").read_text())
     return {rule: choice if isinstance(choice, dict) else {LEVEL: choice} for rule, choice in content.items()}

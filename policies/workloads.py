@@ -1,4 +1,4 @@
-"""Pods, whatever makes them, and how labels select them."""
+"""A common view of the pods of every kind of workload, and label selectors."""
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import wraps
@@ -13,9 +13,9 @@ CLUSTER, PROMETHEUS, ALERTMANAGER = "RabbitmqCluster", "Prometheus", "Alertmanag
 POSTGRES = "Cluster.postgresql.cnpg.io"
 MONITORING = (PROMETHEUS, ALERTMANAGER)
 OPERATED = (CLUSTER, POSTGRES, *MONITORING)
-"""An operator makes the pods of these, and what it adds by itself cannot be seen here."""
+"""The kinds whose pods an operator creates. The rules cannot see what the operator adds."""
 ENDING = ("Job", "CronJob")
-"""Their pods end, and serve nobody."""
+"""The kinds whose pods run to completion and serve no clients."""
 
 PODS = {
     **dict.fromkeys(
@@ -32,9 +32,9 @@ PODS = {
 WORKLOADS = tuple(PODS)
 
 BROKER_METRICS = {"name": "prometheus", "containerPort": 15692}
-"""As the cluster operator names it. https://www.rabbitmq.com/docs/networking#ports"""
+"""The brokers' metrics port, as the cluster operator names it. https://www.rabbitmq.com/docs/networking#ports"""
 PORTS = {ALERTMANAGER: {"web": 9093}, POSTGRES: {"postgresql": 5432, "metrics": 9187}}
-"""As the other operators name them."""
+"""The ports that the other operators add, by name."""
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 ROLE = "cnpg.io/instanceRole"
 
@@ -44,11 +44,11 @@ REFERENCES = (
     ("Secret", "volumes", "secret", "secretName"),
     ("ConfigMap", "volumes", "configMap", "name"),
 )
-"""How pods ask for a Secret or a ConfigMap: its kind, a list, the reference in an item, and the field of its name."""
+"""How pods refer to a Secret or ConfigMap: the kind, the list, the reference in each item, and its name field."""
 
 
 class Pods(Part):
-    """The pods of one resource, as far as the resource says what they are. The part is the pods' ``spec``."""
+    """The pod ``spec`` of one resource, as far as the resource declares it."""
 
     def __init__(self, workload: Resource) -> None:
         path, labels = PODS[workload.kind]
@@ -67,7 +67,7 @@ class Pods(Part):
             self._runs_alone(name=workload.kind.lower())
 
     def _runs_alone(self, **known: Any) -> None:
-        """The resource lists no containers: its ``spec`` describes the main one."""
+        """Sets the only container, for a resource that describes it in its ``spec`` instead of a list."""
         ports = [{"name": name, "containerPort": port} for name, port in PORTS.get(self.resource.kind, {}).items()]
         self.init_containers, self.running = [], [self._operated(Part(self.resource, "spec", {}), ports=ports, **known)]
 
@@ -84,7 +84,7 @@ class Pods(Part):
         return {**filled_in, **mapping(self.get("securityContext"))}
 
     def _operated(self, container: Part, **known: Any) -> Part:
-        """With the image and the resources that the operator takes from its object."""
+        """Adds the image and resources that the operator copies from its custom resource."""
         own = {key: self.resource.get(f"spec.{key}") for key in ("image", "resources")}
         return Part(self.resource, container.path, {**own, **known, **mapping(container.value)})
 
@@ -113,7 +113,7 @@ class Pods(Part):
         return f"{self.resource.full_name}{suffix}" if self.is_operated else ""
 
     def has_pod(self, name: str) -> bool:
-        """Only the pods of a StatefulSet have names that are known beforehand."""
+        """Returns whether a pod has this name. Only a StatefulSet has predictable pod names."""
         count = self.replicas if isinstance(self.replicas, int) else 1
         own = (f"{self.resource.object_name}-{number}" for number in range(count))
         return self.resource.kind == "StatefulSet" and name in own
@@ -131,7 +131,7 @@ class Pods(Part):
 
 
 def pod_rule(*, remedy: str, **settings: Setting) -> Callable[[Callable[..., Violations]], Rule]:
-    """A rule on the pods of each workload."""
+    """Declares a rule that checks the pods of each workload."""
 
     def made(check: Callable[..., Violations]) -> Rule:
         @wraps(check)
@@ -165,7 +165,7 @@ def behind(stack: Stack, service: Resource) -> list[Pods]:
 
 
 def selects(selector: Any, labels: Mapping[str, str]) -> bool:
-    """Whether a label selector takes these labels. An empty one takes all, a missing one none."""
+    """Returns whether a selector matches these labels. An empty selector matches all, and a missing one none."""
     if selector is None or selector is UNKNOWN:
         return False
     wanted = mapping(at(selector, "matchLabels"))

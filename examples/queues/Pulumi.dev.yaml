@@ -1,4 +1,4 @@
-# One broker, for a cluster on one machine. Still to be set: appImage, and the operators' manifests by their checksums.
+# One broker, for a cluster on one machine. Also set appImage and the checksums of the operators' manifests.
 config:
   eco2:rabbitmqReplicas: 1
   eco2:rabbitmqStorage: 10Gi

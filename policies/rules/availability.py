@@ -1,4 +1,4 @@
-"""What keeps a service up while nodes are drained, pods are replaced and programs hang."""
+"""Rules that keep a service available during node drains, updates and hangs."""
 
 from ..celery_apps import COMPONENT, LONGEST_TASK, NODE_GROUP, celery_process
 from ..resources import UNKNOWN, Part, Resource, Stack
@@ -11,11 +11,11 @@ HOSTNAME = "kubernetes.io/hostname"
 AFFINITY = "affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution"
 ANTI_AFFINITY = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"
 APART = {"podAntiAffinityType": ("required",), "topologyKey": (HOSTNAME, None), "enablePodAntiAffinity": (True, None)}
-"""By which CloudNativePG gives each instance a node of its own."""
+"""The settings that make CloudNativePG put each instance on its own node."""
 
 
 def spreads(term: Part, pods: Pods) -> bool:
-    """Whether a term of an affinity, or a spread constraint, is about these pods and their nodes."""
+    """Returns whether an affinity term or spread constraint selects these pods and applies per node."""
     return term.get("topologyKey") == HOSTNAME and pods.selected_by(term.get("labelSelector"))
 
 
@@ -24,9 +24,9 @@ def share_a_node(pods: Pods) -> bool:
     return NODE_GROUP in pods.labels and any(spreads(term, pods) for term in pods.each(AFFINITY))
 
 
-@pod_rule(remedy="Give it a probe; infra/library/kubernetes/workload.py has the pages")
+@pod_rule(remedy="Add the probe, as infra/library/kubernetes/workload.py does")
 def require_probes(pods: Pods) -> Violations:
-    """Kubernetes can tell whether a container hangs, and whether a pod is ready."""
+    """Every container of a server has a liveness probe, and every such pod has a readiness probe."""
     if pods.resource.kind not in SERVERS:
         return
     for container in pods.running:
@@ -36,7 +36,7 @@ def require_probes(pods: Pods) -> Violations:
         yield pods.running[0].violation("readinessProbe", "a probe, so that an update waits for the new pods")
 
 
-@pod_rule(remedy="Use spread of infra/library/kubernetes/placement.py")
+@pod_rule(remedy="Use spread() from infra/library/kubernetes/placement.py")
 def spread_replicas(pods: Pods) -> Violations:
     """The replicas of a workload run on different nodes, unless a `SharedVolume` ties them to one."""
     kind, constraints = pods.resource.kind, pods.each("topologySpreadConstraints")
@@ -54,7 +54,7 @@ def spread_replicas(pods: Pods) -> Violations:
 
 
 def has_sentinels(workload: Resource) -> bool:
-    """Whether its servers are told of Sentinels. What is not known yet may tell them."""
+    """Returns whether the Redis servers are configured with Sentinels. An unknown value counts as yes."""
     containers = "spec.template.spec.containers"
     lists = [workload.get(containers), *(one.get("env") for one in workload.each(containers))]
     names = [one.get("name") for one in workload.each(f"{containers}[].env")]
@@ -64,16 +64,16 @@ def has_sentinels(workload: Resource) -> bool:
 @rule(
     "Deployment",
     "StatefulSet",
-    remedy="Keep its one replica, and NEVER_TWO of infra/library/kubernetes/workload.py",
+    remedy="Use one replica and the rollout NEVER_TWO from infra/library/kubernetes/workload.py",
     workloads=Setting(
         ["*/celery-beat", "*/redis", "*/postgres"],
-        "what must not run twice, as namespace/name or a pattern for it, besides beat and Redis of the components",
+        "singletons as namespace/name patterns, in addition to the components' beat and Redis",
     ),
 )
 def keep_single_pods(workload: Resource, workloads: list[str]) -> Violations:
-    """Workloads that must not run twice have one pod: two timers send every task twice, two stores share no data.
+    """Singletons have one pod: two schedulers would send every task twice, and two stores would split the data.
 
-    Servers of Redis that have Sentinels do share their data.
+    Redis servers with Sentinels are exempt, because they replicate.
     """
     is_redis = (workload.labels.get(COMPONENT), workload.labels.get("app.kubernetes.io/part-of")) == ("redis", "eco2")
     if is_redis and has_sentinels(workload):
@@ -87,10 +87,10 @@ def keep_single_pods(workload: Resource, workloads: list[str]) -> Violations:
 
 @pod_rule(
     remedy="Raise grace_seconds of its Workload",
-    longest_task_seconds=Setting(60, "the longest that a task may take, unless it is the `longest_task` of a `Worker`"),
+    longest_task_seconds=Setting(60, "the longest task in seconds, unless a `Worker` sets `longest_task`"),
 )
 def require_grace_periods(pods: Pods, longest_task_seconds: int) -> Violations:
-    """A worker that is told to stop has enough time to finish its tasks."""
+    """A worker's grace period is longer than its longest task."""
     seconds = pods.get("terminationGracePeriodSeconds", 30)
     own = named(pods.resource, LONGEST_TASK) if celery_process(pods.labels) else []
     longest = int(own[0]) if own else longest_task_seconds
@@ -99,9 +99,9 @@ def require_grace_periods(pods: Pods, longest_task_seconds: int) -> Violations:
         yield pods.violation("terminationGracePeriodSeconds", wanted, seconds)
 
 
-@rule(remedy="Use one_at_a_time of infra/library/kubernetes/disruption.py")
+@rule(remedy="Use one_at_a_time() from infra/library/kubernetes/disruption.py")
 def require_disruption_budgets(stack: Stack) -> Violations:
-    """Nodes can be drained: of several replicas one pod may go at a time, and a single pod may always go."""
+    """Replicated workloads have a disruption budget of one pod. Single pods have none, so that nodes can drain."""
     everything = all_pods(stack)
     selected = {
         budget: [

@@ -1,4 +1,4 @@
-"""What the stack asks of AWS: encrypted, for nobody but the cluster, and with no more rights than needed."""
+"""Rules for AWS resources: encryption, private access and least privilege."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -23,14 +23,14 @@ ACCESS_BLOCK = "aws:s3:BucketPublicAccessBlock"
 SECURITY_GROUPS = ("aws:ec2:SecurityGroup", "aws:ec2:DefaultSecurityGroup")
 
 Fields = Mapping[str, Mapping[str, tuple[Any, ...]]]
-"""By kind: what each property must be. The first value is the one that a message asks for; None: it may be missing."""
+"""The allowed values of each property, by kind. Messages ask for the first value. None means that it may be unset."""
 
 ENCRYPTED: Fields = {
     TEMPLATE: {"blockDeviceMappings[].ebs.encrypted": (True,), "blockDeviceMappings[].ebs.volumeType": ("gp3",)},
     "aws:ebs:Volume": {"encrypted": (True,), "type": ("gp3",)},
     CACHE: {"atRestEncryptionEnabled": (True,)},
     DATABASE: {"storageEncrypted": (True,)},
-    # ECR also encrypts without a key of KMS, but then nobody can see who used the key, or withdraw it.
+    # ECR also encrypts without a KMS key, but then nobody can audit or revoke the key.
     REPOSITORY: {"encryptionConfigurations[].encryptionType": ("KMS", "KMS_DSSE")},
 }
 PRIVATE: Fields = {
@@ -40,11 +40,11 @@ PRIVATE: Fields = {
 
 FORCE_TLS = "rds.force_ssl"
 TAGGED_BY_TEMPLATE = {"instance", "volume"}
-"""What a launch template makes, and what does not take over the tags of the template itself."""
+"""The resources that a launch template creates. They do not inherit the template's own tags."""
 PRIVATE_NETWORKS = tuple(
     map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7", "fe80::/10"))
 )
-"""RFC 1918, 6598, 4193 and 4291: what no address of the internet is in."""
+"""The non-public ranges of RFC 1918, 6598, 4193 and 4291."""
 MANAGED = "arn:aws:iam::aws:policy"
 OBJECTS = re.compile(r"arn:[a-z-]+:s3:::[^*?/]+/([^*?]+/)?\*")
 """Every object below one path of one bucket. Objects that do not exist yet cannot be named otherwise."""
@@ -58,7 +58,7 @@ UNTAGGABLE = [
     "aws:s3:BucketVersioning",
     "aws:s3:BucketLifecycleConfiguration",
 ]
-DOMAIN = Setting("data", "label and taint of the brokers' nodes, empty where they have none of their own")
+DOMAIN = Setting("data", "label and taint of the brokers' nodes, or empty without dedicated nodes")
 
 
 @rule(*ENCRYPTED, remedy="Keep the encryption in infra/services/aws/nodes.py, elasticache.py, rds.py and registry.py")
@@ -79,7 +79,7 @@ def require_encrypted_connections(resource: Resource) -> Violations:
             {"transitEncryptionEnabled": (True,), "transitEncryptionMode": ("required", None)}
         )
     elif str(resource.get("family")).startswith("postgres"):
-        # Newer versions of PostgreSQL have it as their default, but a group may be for an older one.
+        # Newer PostgreSQL versions force TLS by default, but a parameter group may be for an older one.
         found = [one for one in resource.each("parameters") if one.get("name") == FORCE_TLS]
         for parameter in found:
             yield from parameter.must_be("value", "1", 1, wanted=f"1, for {FORCE_TLS}")
@@ -90,10 +90,10 @@ def require_encrypted_connections(resource: Resource) -> Violations:
 @rule(
     TEMPLATE,
     remedy="Keep metadata_options in infra/services/aws/nodes.py",
-    hops=Setting(1, "the most hops of an answer: with one it ends at the node"),
+    hops=Setting(1, "the maximum hop limit; 1 keeps responses on the node"),
 )
 def require_instance_tokens(template: Resource, hops: int) -> Violations:
-    """Only the node itself gets the rights of its role: IMDSv2 refuses pods, and programs made to fetch any URL."""
+    """Nodes require IMDSv2 with one hop, so that pods and forged requests cannot get the node's role."""
     options = template.part("metadataOptions")
     if options.get("httpEndpoint") != "disabled":
         yield from options.must_be("httpTokens", "required")
@@ -104,7 +104,7 @@ def require_instance_tokens(template: Resource, hops: int) -> Violations:
 
 @rule("aws:*", remedy="Name each action, ARN and principal")
 def forbid_wildcard_rights(resource: Resource) -> Violations:
-    """An IAM policy names the actions, resources and principals that it allows. A path in a bucket is a name."""
+    """IAM policies allow no wildcard actions, resources or principals, except for the objects under an S3 path."""
     for statement in statements(resource):
         if statement.get("effect") != "Allow":
             continue
@@ -129,20 +129,20 @@ def forbid_wildcard_rights(resource: Resource) -> Violations:
     ),
 )
 def limit_managed_policies(resource: Resource, policies: list[str]) -> Violations:
-    """Roles have only managed policies that somebody has checked: no smaller one would do."""
+    """Roles use only approved managed policies."""
     for arn in (resource.part("policyArn"), *resource.each("managedPolicyArns"), *resource.each("policyArns")):
         if arn.value is not None and not is_named(str(arn.value), policies):
-            yield arn.violation("", "one that somebody has chosen")
+            yield arn.violation("", "an approved policy")
 
 
 @rule(
     "aws:*",
-    remedy="Give it TAGS of infra/services/aws/iam.py",
-    tags=Setting({"part-of": "eco2", "managed-by": "pulumi"}, "tags"),
-    untaggable=Setting(UNTAGGABLE, "kinds to which AWS gives no tags"),
+    remedy="Add TAGS from infra/services/aws/iam.py",
+    tags=Setting({"part-of": "eco2", "managed-by": "pulumi"}, "required tags"),
+    untaggable=Setting(UNTAGGABLE, "kinds that AWS cannot tag"),
 )
 def require_tags(resource: Resource, tags: dict[str, str], untaggable: list[str]) -> Violations:
-    """Everything in the account says which project it belongs to, and that Pulumi made it."""
+    """Every AWS resource has tags that name its project and Pulumi."""
     if resource.kind in untaggable:
         return
     specifications = resource.each("tagSpecifications") if resource.kind == TEMPLATE else []
@@ -198,17 +198,17 @@ def _denies_plain_http(policy: Resource) -> bool:
     *SECURITY_GROUPS,
     "aws:ec2:SecurityGroupRule",
     "aws:vpc:SecurityGroupIngressRule",
-    remedy="Use private_access of infra/services/aws/private_access.py",
+    remedy="Use private_access() from infra/services/aws/private_access.py",
 )
 def forbid_open_ingress(resource: Resource) -> Violations:
-    """No security group lets anybody in from the internet."""
+    """No security group allows ingress from the internet."""
     for cidr in _ingress(resource):
         if cidr.value is not None and not is_private(cidr.value):
             yield cidr.violation("", "private addresses, or a security group")
 
 
 def _ingress(resource: Resource) -> Iterator[Part]:
-    """The ranges of addresses that may connect."""
+    """Yields the address ranges that may connect."""
     yield from (resource.part("cidrIpv4"), resource.part("cidrIpv6"))
     own = [resource] if resource.get("type") == "ingress" else []
     for entry in (*own, *resource.each("ingress")):
@@ -216,7 +216,7 @@ def _ingress(resource: Resource) -> Iterator[Part]:
 
 
 def is_private(cidr: Any) -> bool:
-    """False for what is no range at all. Halves of the internet are as open as the whole."""
+    """Returns whether the range lies entirely within a private network. A malformed range does not."""
     try:
         network = ip_network(str(cidr))
     except ValueError:
@@ -225,7 +225,7 @@ def is_private(cidr: Any) -> bool:
 
 
 def data_groups(stack: Stack, domain: str) -> list[Resource]:
-    """Node groups that are for the brokers by label or taint. If none is, all should be: one has lost both."""
+    """Returns the node groups with the brokers' label or taint. If none has either, returns all, so that rules fail."""
     groups = stack.of(NODES) if domain else []
     return [one for one in groups if one.get("labels.domain") == domain or has_taint(one, domain)] or groups
 
@@ -247,12 +247,12 @@ def require_tainted_nodes(stack: Stack, domain: str) -> Violations:
 @rule(
     remedy="Set eco2:awsSubnetIds to a subnet in each zone, and keep size in infra/services/aws/nodes.py",
     domain=DOMAIN,
-    zones=Setting(3, "the smallest number of zones: of two, one has the majority of the brokers"),
+    zones=Setting(3, "the minimum number of zones; with two, one zone would hold the majority"),
 )
 def spread_data_nodes(stack: Stack, domain: str, zones: int) -> Violations:
-    """The brokers have a node in each of several zones, and one node for each broker.
+    """The brokers' node group spans several zones, and has a node for each broker.
 
-    The program is given one subnet in each zone, so that subnets tell how many zones there are.
+    The program gets one subnet per zone, so the number of subnets is the number of zones.
     """
     brokers = [one.get("spec.replicas", 1) for one in stack.of(CLUSTER)]
     for group in data_groups(stack, domain):
@@ -268,11 +268,11 @@ def spread_data_nodes(stack: Stack, domain: str, zones: int) -> Violations:
 
 @rule(REPOSITORY, remedy="Keep image_tag_mutability in infra/services/aws/registry.py")
 def require_immutable_tags(repository: Resource) -> Violations:
-    """A tag always means the same image."""
+    """Image tags in ECR are immutable."""
     return repository.must_be("imageTagMutability", "IMMUTABLE")
 
 
 @rule(REPOSITORY, remedy="Keep image_scanning_configuration in infra/services/aws/registry.py")
 def require_image_scans(repository: Resource) -> Violations:
-    """Every image is searched for known vulnerabilities when it is pushed."""
+    """ECR scans every pushed image for known vulnerabilities."""
     return repository.must_be("imageScanningConfiguration.scanOnPush", True)

@@ -1,4 +1,4 @@
-"""The RabbitmqCluster: how many brokers there are, where they run, and what keeps them alive."""
+"""Rules for the RabbitmqCluster: the number of brokers, their placement and their resources."""
 
 from ..resources import Resource, mapping, sequence
 from ..rule import Setting, Violations, rule
@@ -11,10 +11,10 @@ REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 @rule(
     CLUSTER,
     remedy="Set eco2:rabbitmqReplicas, or replicas of RabbitMQ",
-    least=Setting(3, "the smallest number of brokers that is allowed"),
+    least=Setting(3, "the minimum number of brokers"),
 )
 def require_broker_majority(cluster: Resource, least: int) -> Violations:
-    """The number of brokers is odd: an even number can be cut into halves of which neither has the majority."""
+    """The number of brokers is odd, because an even cluster can split into halves without a majority."""
     replicas = cluster.get("spec.replicas", 1)
     if not isinstance(replicas, int) or replicas % 2 == 0 or replicas < least:
         yield cluster.violation("spec.replicas", f"an odd number, {least} or more", replicas)
@@ -22,7 +22,7 @@ def require_broker_majority(cluster: Resource, least: int) -> Violations:
 
 @rule(CLUSTER, remedy="Keep one_per_node in infra/library/rabbitmq/cluster.py")
 def spread_brokers(cluster: Resource) -> Violations:
-    """Each broker runs on a node of its own: a lost node would otherwise take two members of every queue with it."""
+    """Each broker runs on its own node, so that a node failure takes only one replica of each queue."""
     replicas, terms = cluster.get("spec.replicas", 1), f"spec.affinity.podAntiAffinity.{REQUIRED}"
     is_spread = any(spreads(term, Pods(cluster)) for term in cluster.each(terms))
     if isinstance(replicas, int) and replicas > 1 and not is_spread:
@@ -32,10 +32,10 @@ def spread_brokers(cluster: Resource) -> Violations:
 @rule(
     CLUSTER,
     remedy="Set eco2:rabbitmqNodeDomain, or node_domain of Cluster",
-    domain=Setting("data", "label and taint of their nodes, empty where there are none"),
+    domain=Setting("data", "label and taint of the brokers' nodes, or empty without dedicated nodes"),
 )
 def require_data_nodes(cluster: Resource, domain: str) -> Violations:
-    """Brokers run on nodes of their own: a neighbour that fills the disk or the memory would stop every queue."""
+    """Brokers run on dedicated nodes, so that other pods cannot exhaust their disk or memory."""
     if not domain:
         return
     tolerated = {"key": "domain", "operator": "Equal", "value": domain, "effect": "NoSchedule"}
@@ -49,8 +49,8 @@ def require_data_nodes(cluster: Resource, domain: str) -> Violations:
 
 @rule(
     CLUSTER,
-    remedy="Set memoryRequest and memoryLimit of eco2:rabbitmqResources, or of RabbitMQ's resources, to the same",
-    request_is_limit=Setting(True, "whether the request must be as large"),
+    remedy="Set equal memoryRequest and memoryLimit in eco2:rabbitmqResources, or in RabbitMQ's resources",
+    request_is_limit=Setting(True, "whether the request must equal the limit"),
 )
 def require_broker_memory(cluster: Resource, request_is_limit: bool) -> Violations:
     """A broker has a memory limit and requests as much, so that the kernel kills other processes first."""
@@ -65,11 +65,11 @@ def require_broker_memory(cluster: Resource, request_is_limit: bool) -> Violatio
     CLUSTER,
     remedy="Set it in broker_config of infra/library/rabbitmq/cluster.py",
     lines=Setting(
-        {"cluster_partition_handling": "pause_minority", "consumer_timeout": "1800000"}, "lines of rabbitmq.conf"
+        {"cluster_partition_handling": "pause_minority", "consumer_timeout": "1800000"}, "required rabbitmq.conf lines"
     ),
 )
 def require_broker_settings(cluster: Resource, lines: dict[str, str]) -> Violations:
-    """Brokers pause when they are cut off from the majority, and no consumer keeps a message for ever."""
+    """Brokers pause when they are cut off from the majority, and consumers have a timeout."""
     path = "spec.rabbitmq.additionalConfig"
     there = dict(line.split(" = ", 1) for line in str(cluster.get(path, "")).splitlines() if " = " in line)
     for key, wanted in lines.items():

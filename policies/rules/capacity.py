@@ -1,4 +1,4 @@
-"""What pods request, against the nodes that there are."""
+"""Compares the pods' resource requests with the capacity of the nodes."""
 
 from ..quantities import amount
 from ..resources import Stack, Violation
@@ -11,19 +11,19 @@ GIB = 2**30
 
 
 def pool(pods: Pods) -> str:
-    """The domain of the nodes that the pods tolerate, for others all other nodes."""
+    """Returns the node domain that the pods tolerate, or ``OTHER``."""
     holder = pods.resource.part("spec") if pods.resource.kind == CLUSTER else pods
     domains = [one.get("value", OTHER) for one in holder.each("tolerations") if one.get("key") == "domain"]
     return str(domains[0]) if domains else OTHER
 
 
 def request(pods: Pods, unit: str) -> float:
-    """Of one pod. Init containers are not counted: ours request less than the containers that follow them."""
+    """Returns one pod's request. Init containers are ignored, because ours request less than the main containers."""
     return sum(amount(container.get(f"resources.requests.{unit}")) or 0.0 for container in pods.running)
 
 
 def most(pods: Pods) -> int:
-    """Pods during an update, with those that it may add."""
+    """Returns the number of pods during an update, including the surge."""
     replicas = pods.replicas if isinstance(pods.replicas, int) else 1
     surge = pods.resource.get("spec.strategy.rollingUpdate.maxSurge", 0)
     return replicas + (surge if isinstance(surge, int) else 0)
@@ -35,16 +35,16 @@ def shown(value: float, unit: str) -> str:
 
 @rule(
     remedy="Lower requests or replicas in the stack's file, or add nodes there and in policies/<stack>.json",
-    nodes=Setting({"data": "3", "other": "3"}, "nodes by their domain"),
-    cpu=Setting({"data": "1930m", "other": "1930m"}, "CPU of one such node that pods may request"),
-    memory=Setting({"data": "7Gi", "other": "7Gi"}, "memory of one such node that pods may request"),
+    nodes=Setting({"data": "3", "other": "3"}, "the number of nodes in each domain"),
+    cpu=Setting({"data": "1930m", "other": "1930m"}, "allocatable CPU per node"),
+    memory=Setting({"data": "7Gi", "other": "7Gi"}, "allocatable memory per node"),
 )
 def limit_requests_to_nodes(stack: Stack, nodes: dict[str, str], **sizes: dict[str, str]) -> Violations:
     """The requests of all pods together, even during an update, fit the nodes."""
     everything = all_pods(stack)
     for pods in everything:
         if pool(pods) not in nodes:
-            yield pods.violation("tolerations", f"nodes that there are: {', '.join(nodes)}", pool(pods))
+            yield pods.violation("tolerations", f"an existing node domain: {', '.join(nodes)}", pool(pods))
     for name, number in nodes.items():
         here = [pods for pods in everything if pool(pods) == name]
         for unit, by_name in sizes.items():
@@ -63,6 +63,6 @@ def _limit(everything: list[Pods], unit: str, size: float, nodes: int, name: str
 
 
 def _too_much(pods: Pods, unit: str, wanted: str, found: str) -> Violation:
-    """Names the request of the first container, which is the largest of ours."""
+    """Returns a violation for the first container, which is the largest in our pods."""
     holder = pods.resource.part("spec") if pods.is_operated or not pods.running else pods.running[0]
     return holder.violation(f"resources.requests.{unit}", wanted, found)

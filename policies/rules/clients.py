@@ -1,6 +1,6 @@
-"""What services consume and publish, against the queues and exchanges that there are.
+"""Checks what services consume and publish against the declared queues and exchanges.
 
-A Deployment says it by annotations, which ``AppService`` and ``CeleryApp`` give it. Names count within one vhost.
+``AppService`` and ``CeleryApp`` record this in annotations on each Deployment. Names are compared within one vhost.
 """
 
 from collections.abc import Iterator
@@ -12,11 +12,11 @@ from ..workloads import Pods
 from .queues import ARCHIVE, DEAD, DELAY, matches, queue_name, work_queues
 
 CONSUMES, PUBLISHES, LISTENS = "eco2.dev/consumes", "eco2.dev/publishes", "eco2.dev/listens"
-"""Annotations: queues, exchanges, and fanout exchanges that each pod binds a queue of its own to. By commas."""
+"""Comma-separated annotations: queues, exchanges, and fanout exchanges to which each pod binds its own queue."""
 SENDS = "eco2.dev/sends"
-"""Annotation: tasks, each as the exchange and the key that it is published with, ``exchange/key``. By commas."""
+"""A comma-separated annotation with each task's exchange and routing key, as ``exchange/key``."""
 CREDENTIALS = "-user-credentials"
-"""How the name of the Secret ends that the topology operator makes of a User."""
+"""The suffix of the Secret that the topology operator creates for a User."""
 RIGHTS = {CONSUMES: "read", PUBLISHES: "write", LISTENS: "read"}
 
 TOPOLOGY = "Change the Worker, or the Service of app/topology.py, together with what it consumes"
@@ -53,13 +53,13 @@ def user_of(stack: Stack, service: Resource) -> tuple[str, Resource | None]:
 
 
 def vhost_of(stack: Stack, service: Resource) -> Any:
-    """None where no Permission says it."""
+    """Returns the vhost in the service's Permission, or None."""
     _, permission = user_of(stack, service)
     return (permission.get("spec.vhost") or None) if permission else None
 
 
 def within(stack: Stack, kind: str, vhost: Any) -> list[Resource]:
-    """None stands for every vhost."""
+    """Returns the resources of a kind in a vhost, or in all vhosts if it is None."""
     return stack.of(kind) if vhost is None else stack.find(kind, vhost=vhost)
 
 

@@ -1,4 +1,4 @@
-"""What holds data: its volumes are encrypted, and no update deletes it."""
+"""Rules for stored data: volumes are encrypted, and no update deletes them."""
 
 from ..resources import Resource, Stack, mapping
 from ..rule import Setting, Violations, rule
@@ -65,9 +65,9 @@ def protect_data(stack: Stack, kinds: list[str]) -> Violations:
             yield resource.violation("protect", "true", False)
 
 
-@rule(POSTGRES, remedy="Declare it by the component PostgreSQL")
+@rule(POSTGRES, remedy="Declare it with the PostgreSQL component")
 def require_synchronous_standby(database: Resource) -> Violations:
-    """A commit of PostgreSQL with standbys waits for one of them, and goes on when one is lost."""
+    """PostgreSQL with standbys commits synchronously, and keeps accepting writes if one standby fails."""
     instances, awaited = database.get("spec.instances", 1), database.get("spec.postgresql.synchronous.number", 0)
     if instances > 1 and awaited < 1:
         yield database.violation("spec.postgresql.synchronous.number", "1 or more, or a failover loses commits")

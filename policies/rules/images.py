@@ -1,4 +1,4 @@
-"""Where images come from, and that everybody knows which one runs."""
+"""Rules for images: approved registries and fixed versions."""
 
 import re
 
@@ -25,7 +25,7 @@ def images_of(resource: Resource) -> list[Part]:
 
 
 def repository(image: str) -> str:
-    """With its registry: ``docker.io/library/redis`` for ``redis:8.0.2``."""
+    """Returns the full repository name, such as ``docker.io/library/redis`` for ``redis:8.0.2``."""
     name = re.sub(r"(:[^/:]*)?(@.*)?$", "", image)
     first, has_folder, _ = name.partition("/")
     if not has_folder:
@@ -35,7 +35,7 @@ def repository(image: str) -> str:
 
 @rule(*WITH_IMAGES, remedy="Name a version in the stack's file")
 def forbid_latest_images(resource: Resource) -> Violations:
-    """Every image has a version."""
+    """Every image has a digest, or a tag other than `latest`."""
     for image in images_of(resource):
         if not re.search(r":(?!latest$)[^/:@]+$|@sha256:", str(image.value)):
             yield image.violation("", "an image with a tag other than latest, or with a digest")
@@ -62,7 +62,7 @@ def limit_images_by_tag(stack: Stack) -> Violations:
 
 @rule(
     *WITH_IMAGES,
-    remedy="Take another image, or add its repository to own in policies/<stack>.json",
+    remedy="Use another image, or add its repository to the setting own in policies/<stack>.json",
     repositories=Setting(
         [
             "docker.io/library/rabbitmq",
@@ -81,12 +81,12 @@ def limit_images_by_tag(stack: Stack) -> Violations:
             "*.dkr.ecr.*.amazonaws.com/eco2-app",
             "registry.example/*",
         ],
-        "repositories with their registry, as patterns; registry.example stands for a preview's image",
+        "approved repositories, as patterns; registry.example is the placeholder in previews",
     ),
-    own=Setting([], "further ones, such as those of your own apps"),
+    own=Setting([], "additional repositories, such as those of your own apps"),
 )
 def limit_image_registries(resource: Resource, repositories: list[str], own: list[str]) -> Violations:
-    """Images come only from repositories that somebody has chosen."""
+    """Images come only from approved repositories."""
     repositories = [*repositories, *own]
     for image in images_of(resource):
         if not is_named(repository(str(image.value)), repositories):

@@ -1,4 +1,4 @@
-"""What Prometheus measures: it finds every monitor and every alert, and reaches the ports behind them."""
+"""Rules for monitoring: Prometheus selects every monitor and alert, and can reach every scrape target."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -10,7 +10,7 @@ from ..workloads import PROMETHEUS, Pods, all_pods, selects
 from .network import lets_in, numbers, open_to, served
 
 SELECTORS = {"ServiceMonitor": "serviceMonitorSelector", "PrometheusRule": "ruleSelector"}
-"""By which Prometheus looks for them."""
+"""The field by which Prometheus selects each kind."""
 
 
 def is_watched(monitor: Resource, namespace: str, labels: Any) -> bool:
@@ -25,13 +25,13 @@ def services(stack: Stack, monitor: Resource) -> list[Resource]:
 
 
 def operated(stack: Stack, monitor: Resource) -> list[Pods]:
-    """Those behind a Service that an operator makes, with the pods' labels, and that cannot be seen here."""
+    """Returns the monitored pods behind an operator's Service, which is not in the stack but has their labels."""
     everything = [pods for pods in all_pods(stack) if pods.is_operated]
     return [pods for pods in everything if is_watched(monitor, pods.resource.namespace, pods.labels)]
 
 
 def watches_others(stack: Stack, monitor: Resource) -> bool:
-    """Whether it is for a broker that the cluster has already, whose Service cannot be seen here."""
+    """Returns whether the monitor is for an existing broker, whose Service is not in the stack."""
     own = {monitor.namespace, *(namespace.object_name for namespace in stack.of("Namespace"))}
     watched = sequence(monitor.get("spec.namespaceSelector.matchNames"))
     is_broker = mapping(monitor.get("spec.selector.matchLabels")).get(COMPONENT) == "rabbitmq"
@@ -39,7 +39,7 @@ def watches_others(stack: Stack, monitor: Resource) -> bool:
 
 
 def targets(stack: Stack, monitor: Resource, port: Any) -> Iterator[tuple[Pods, int]]:
-    """The pods that a monitor's endpoint measures, and their own port."""
+    """Yields the pods that a monitor's endpoint scrapes, with their container port."""
     for service in services(stack, monitor):
         for entry in service.each("spec.ports"):
             if entry.get("name") == port:
@@ -49,7 +49,7 @@ def targets(stack: Stack, monitor: Resource, port: Any) -> Iterator[tuple[Pods, 
 
 
 def is_measurable(stack: Stack, pods: Pods, port: int) -> bool:
-    """Whether policies let Prometheus in; where the stack has none, they must let in some whole namespace."""
+    """Returns whether policies allow Prometheus. If the stack has no Prometheus, they must allow a whole namespace."""
     if own := [one for one in all_pods(stack) if one.resource.kind == PROMETHEUS]:
         return any(pods.resource is one.resource or lets_in(stack, one, pods, port) for one in own)
     peers = open_to(stack, pods, "ingress", pods, port)
@@ -58,7 +58,7 @@ def is_measurable(stack: Stack, pods: Pods, port: int) -> bool:
 
 @rule(remedy="Add the pods to MEASURED in infra/services/flows.py")
 def require_measurable_pods(stack: Stack) -> Violations:
-    """Prometheus can reach every port that it is told to measure."""
+    """NetworkPolicies allow Prometheus to reach every scrape target."""
     for monitor in stack.of("ServiceMonitor"):
         for endpoint in monitor.each("spec.endpoints"):
             name = endpoint.get("port", endpoint.get("targetPort"))

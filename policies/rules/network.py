@@ -1,4 +1,4 @@
-"""NetworkPolicies: everything is closed unless a policy opens it, and what is open to everybody is named."""
+"""Rules for networking: traffic is denied by default, and every exception for the internet is listed."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -22,8 +22,8 @@ ADDRESS = re.compile(r"(?P<name>[a-z0-9-]+)\.(?P<namespace>[a-z0-9-]+)\.svc(\.|$
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 AWS = "service.beta.kubernetes.io/aws-load-balancer-"
 TLS_PORT = re.compile(r"(https|tls)(-.*)?")
-"""The name, or the application protocol, of a port whose pods end TLS."""
-FLOWS = "Change the table of infra/services/flows.py"
+"""Matches the name or application protocol of a port on which the pods terminate TLS."""
+FLOWS = "Change the flows in infra/services/flows.py"
 
 
 def closed_by(policy: Resource) -> set[str]:
@@ -34,7 +34,7 @@ def closed_by(policy: Resource) -> set[str]:
     return {way for way in sequence(policy.get("spec.policyTypes")) if not policy.get(f"spec.{str(way).lower()}")}
 
 
-@rule(remedy="Add the namespace to the names that Network closes (infra/library/kubernetes/network.py)")
+@rule(remedy="Add the namespace to the names of a Network component (infra/library/kubernetes/network.py)")
 def require_default_deny(stack: Stack) -> Violations:
     """Every namespace refuses all traffic, in and out, that no policy allows."""
     for namespace in stack.of("Namespace"):
@@ -54,11 +54,11 @@ def policies_for(stack: Stack, pods: Pods) -> list[Resource]:
 
 
 @rule(
-    remedy="Run it in a namespace that the stack closes, or name its namespace in policies/<stack>.json",
-    closed=Setting([], "namespaces whose NetworkPolicies somebody else makes"),
+    remedy="Run it in a default-deny namespace, or list its namespace in policies/<stack>.json",
+    closed=Setting([], "namespaces whose NetworkPolicies are managed elsewhere"),
 )
 def cover_workloads(stack: Stack, closed: list[str]) -> Violations:
-    """Policies select every pod in both directions: a pod without a policy is open, whatever its neighbours have."""
+    """NetworkPolicies select every pod for both ingress and egress. A pod without a policy is unrestricted."""
     for pods in all_pods(stack):
         covered = {way for policy in policies_for(stack, pods) for way in sequence(policy.get("spec.policyTypes"))}
         if (missing := BOTH - covered) and not is_named(pods.resource.namespace, closed):
@@ -87,7 +87,7 @@ def is_egress_of_app(policy: Resource, entry: Part) -> bool:
 
 
 def is_for_hostname_of_app(policy: Resource) -> bool:
-    """Whether it is for a Celery app's server, or for the pods that get its certificate. A proxy may be anywhere."""
+    """Returns whether the policy is for a Celery app's server or its ACME solver. Their proxy may have any address."""
     labels = mapping(policy.get("spec.podSelector.matchLabels"))
     return celery_process(labels) in ("web", "flower") or ACME_SOLVER in labels
 
@@ -115,9 +115,8 @@ def is_for_postgres(policy: Resource) -> bool:
             "scan/builtin-model",
             "scan/gateway",
         ],
-        "policies of pods that may call every address: only the cluster knows that of its API, the model or an issuer, "
-        "and users name the receivers of webhooks and alerts, and the addresses of photos; a `CeleryApp` needs no "
-        "entry for `Egress.internet`, nor do the instances of a `PostgreSQL`, which call the API and their bucket",
+        "policies that may allow egress to every address, for the Kubernetes API, the model, a token issuer, "
+        "receivers or photo URLs; `Egress.internet` and `PostgreSQL` need no entry",
     ),
     ingress=Setting(
         [
@@ -127,12 +126,12 @@ def is_for_postgres(policy: Resource) -> bool:
             "scan/gateway",
             "scan/scan-api",
         ],
-        "policies of pods that everybody may call, or the Kubernetes API for its webhooks; a `CeleryApp` needs no "
-        "entry for the `host` of its `Web` or `Flower`",
+        "policies that may allow ingress from every address, for public pods and admission webhooks; the `host` of "
+        "a `Web` or `Flower` needs no entry",
     ),
 )
 def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
-    """Only named policies are open to every address, and every policy names its ports."""
+    """Only listed NetworkPolicies allow every address, and every policy lists its ports."""
     for direction, peers in PEERS.items():
         for one in rules(policy, direction):
             may_be_open = is_named(policy.full_name, named[direction]) or is_egress_of_app(policy, one)
@@ -149,7 +148,7 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
     services=Setting([], "Services that may be a LoadBalancer or NodePort, as namespace/name"),
 )
 def forbid_public_services(service: Resource, services: list[str]) -> Violations:
-    """A Service can be reached only within the cluster, unless it is named."""
+    """Only listed Services are exposed outside the cluster."""
     if not is_named(service.full_name, services):
         yield from service.must_be("spec.type", "ClusterIP", "ExternalName", None)
     if service.get("spec.externalIPs"):
@@ -170,7 +169,7 @@ def served(stack: Stack, service: Resource, entry: Part) -> list[tuple[Pods, int
 
 
 def open_to(stack: Stack, own: Pods, direction: str, server: Pods, port: int) -> list[Mapping[str, Any]]:
-    """The peers with whom policies for ``own`` allow connections to a port of the server."""
+    """Returns the peers for which the policies of ``own`` allow connections to a port of the server."""
     return [
         mapping(peer)
         for policy in policies_for(stack, own)
@@ -209,7 +208,7 @@ def is_public(service: Resource) -> bool:
 
 
 def balances_for_anybody(service: Resource) -> bool:
-    """Whether a load balancer's source ranges fail to keep the internet out. What is not known yet may do so."""
+    """Returns whether a load balancer's source ranges admit the internet. Unknown ranges count as restricted."""
     annotations, ranges = service.get("metadata.annotations"), service.get("spec.loadBalancerSourceRanges")
     if has_unknown([annotations, ranges]):
         return False
@@ -223,9 +222,9 @@ def balances_for_anybody(service: Resource) -> bool:
 
 
 def lets_anybody_in(stack: Stack, service: Resource, pods: Pods, port: int) -> bool:
-    """A NetworkPolicy counts only where it sees the client's address, which nodes and load balancers replace.
+    """Returns whether the internet can reach the pods. A NetworkPolicy counts only if it sees the client's address.
 
-    The node ports of a load balancer do not count: the nodes' firewall, which no rule sees, has to close them.
+    A load balancer's node ports are ignored. The nodes' firewall must close them, and no rule can see it.
     """
     if service.get("spec.type") == "LoadBalancer" and not service.get("spec.externalIPs"):
         return balances_for_anybody(service)
@@ -233,20 +232,20 @@ def lets_anybody_in(stack: Stack, service: Resource, pods: Pods, port: int) -> b
 
 
 def checks_tokens(stack: Stack, pods: Pods, port: int) -> bool:
-    """Whether a ConfigMap that the pods read has Envoy check tokens on this port. What is not known yet may do so."""
+    """Returns whether the pods' ConfigMap makes Envoy check tokens on this port. An unknown value counts as yes."""
     names = {f"{pods.resource.namespace}/{name.value}" for kind, name, _ in pods.references() if kind == "ConfigMap"}
     data = [one.get("data") for one in stack.of("ConfigMap") if one.full_name in names]
     return has_unknown(data) or any(asks_for_tokens(text, port) for one in data for text in mapping(one).values())
 
 
 @rule(
-    remedy="Set eco2:authIssuer, list in eco2:clientCidrs who may call it, or name it in policies/<stack>.json",
+    remedy="Set eco2:authIssuer, restrict its clients with eco2:clientCidrs, or list it in policies/<stack>.json",
     services=Setting([], "Services that the internet may call without a token, as namespace/name"),
 )
 def require_tokens(stack: Stack, services: list[str]) -> Violations:
-    """Whoever calls from the internet has to show a token, unless the Service is named or admits some networks only.
+    """A public Service requires a token, unless it is listed or restricted to specific networks.
 
-    Pods ask for one if they run Envoy with a JWT filter on that port, and some route requires it.
+    Pods require a token if they run Envoy with a JWT filter on that port, and some route uses the filter.
     """
     for service in stack.of("Service"):
         if not is_public(service) or is_named(service.full_name, services):
@@ -258,7 +257,7 @@ def require_tokens(stack: Stack, services: list[str]) -> Violations:
 
 
 def has_tls(service: Resource, port: Part) -> bool:
-    """Whether the pods end TLS on this port, or a load balancer of AWS does. What is not known yet may."""
+    """Returns whether the pods or an AWS load balancer terminate TLS on this port. An unknown value counts as yes."""
     annotations = service.get("metadata.annotations")
     if has_unknown([annotations, port.value]):
         return True
@@ -271,11 +270,11 @@ def has_tls(service: Resource, port: Part) -> bool:
 
 @rule(
     "Service",
-    remedy="Set eco2:apiCertificateArn or eco2:gatewayTlsSecret; name a port of your own https if its pods end TLS",
+    remedy="Set eco2:apiCertificateArn or eco2:gatewayTlsSecret; if the pods terminate TLS, name the port https",
     level=EnforcementLevel.ADVISORY,
 )
 def require_tls(service: Resource) -> Violations:
-    """A Service that can be reached from outside of the cluster should take TLS on every port."""
+    """A Service that is exposed outside the cluster should use TLS on every port."""
     for port in service.each("spec.ports") if is_public(service) else ():
         if not has_tls(service, port):
             yield port.violation("port", "a port with TLS", f"{port.get('port')} without TLS")
@@ -283,9 +282,9 @@ def require_tls(service: Resource) -> Violations:
 
 @rule(remedy=FLOWS)
 def require_ways_to_services(stack: Stack) -> Violations:
-    """The Services that pods are told to call exist, and policies on both sides allow the connection.
+    """The Services that pods are configured to call exist, and NetworkPolicies on both sides allow the connection.
 
-    A pod is told so by a pair of variables, ``X_HOST`` and ``X_PORT``.
+    The rule finds such a Service in a pair of variables, ``X_HOST`` and ``X_PORT``.
     """
     own = {namespace.object_name for namespace in stack.of("Namespace")}
     for client in all_pods(stack):
@@ -301,7 +300,7 @@ def require_ways_to_services(stack: Stack) -> Violations:
 
 
 def _missing(stack: Stack, client: Pods, service_name: str, port: int) -> Iterator[str]:
-    """What there must be for the client to reach the Service."""
+    """Yields each thing that is missing for the client to reach the Service."""
     ends = [(pods, port) for pods in all_pods(stack) if pods.operated_service == service_name]
     for service in stack.of("Service"):
         for entry in service.each("spec.ports"):

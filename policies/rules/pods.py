@@ -1,4 +1,4 @@
-"""Pods: the whole of Pod Security ``restricted``, and what keeps a node whole.
+"""Rules for pods: all of Pod Security ``restricted``, and protections for the node.
 
 https://kubernetes.io/docs/concepts/security/pod-security-standards/
 """
@@ -42,9 +42,9 @@ KERNEL_SETTINGS = {
     "seLinuxOptions.user": (None, ""),
     "seLinuxOptions.role": (None, ""),
 }
-"""Of a security context, with the values that are safe. None: it is not set."""
+"""The safe values of each security context field. None means that it is unset."""
 
-SECURITY = "Use pod_context and container_context of infra/library/kubernetes/security.py"
+SECURITY = "Use pod_context and container_context from infra/library/kubernetes/security.py"
 
 
 def hardened(pods: Pods) -> list[Part]:
@@ -53,7 +53,7 @@ def hardened(pods: Pods) -> list[Part]:
 
 
 def decided_by(pods: Pods, container: Part, path: str) -> Part:
-    """Pods and containers may both have a security setting. The container's own one counts, if it has one."""
+    """Returns the part that decides a security setting. A container's value overrides the pod's."""
     return pods if container.get(path) is None else container
 
 
@@ -119,7 +119,7 @@ def forbid_kernel_settings(pods: Pods) -> Violations:
         yield from holder.part("securityContext").must_have(KERNEL_SETTINGS)
 
 
-@pod_rule(remedy="Use requirements of infra/library/kubernetes/resources.py")
+@pod_rule(remedy="Use requirements() from infra/library/kubernetes/resources.py")
 def require_resources(pods: Pods) -> Violations:
     """Every container has requests and limits for CPU and memory."""
     for container in pods.containers:
@@ -128,9 +128,9 @@ def require_resources(pods: Pods) -> Violations:
                 yield container.violation(f"resources.{path}", "a quantity")
 
 
-@pod_rule(remedy="Mount an emptyDir where it writes to")
+@pod_rule(remedy="Mount an emptyDir at each path that the container writes to")
 def require_read_only_root(pods: Pods) -> Violations:
-    """No container can change its own files."""
+    """Every container has a read-only root file system."""
     for container in hardened(pods):
         yield from container.must_be("securityContext.readOnlyRootFilesystem", True)
 
@@ -142,7 +142,7 @@ def forbid_service_account_tokens(pods: Pods) -> Violations:
         yield from pods.must_be("automountServiceAccountToken", False)
 
 
-@pod_rule(remedy="Make a ServiceAccount for it, as Workload does")
+@pod_rule(remedy="Create a ServiceAccount for it, as Workload does")
 def require_service_accounts(pods: Pods) -> Violations:
     """No pod runs under the default service account of its namespace."""
     if pods.resource.kind not in (CLUSTER, POSTGRES) and pods.get("serviceAccountName") in (None, "", "default"):

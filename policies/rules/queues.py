@@ -1,4 +1,4 @@
-"""Queues, their policies, and the ways of dead letters."""
+"""Rules for queues, their RabbitMQ policies and their dead-letter routes."""
 
 import re
 from typing import Any
@@ -8,7 +8,7 @@ from ..resources import Part, Resource, Stack
 from ..rule import Setting, Violations, is_named, rule
 
 DEAD, ARCHIVE, DELAY = "dlq.", "archive.", "retry."
-"""How app/topology.py begins the names of queues for dead letters, for their archives and for delayed retries."""
+"""The name prefixes of dead-letter queues, archives and retry delay queues in app/topology.py."""
 
 OF_QUEUES = ("queues", "quorum_queues", "all")
 OF_EXCHANGES = ("exchanges", "all")
@@ -16,7 +16,7 @@ EXACT = re.compile(r"\^((?:[A-Za-z0-9_]|\\[^A-Za-z0-9])+)\$")
 """A pattern for one name: anchored, and every character that could mean something else is escaped."""
 MILLISECONDS_A_DAY = 86_400_000
 
-TOPOLOGY = "Change the definitions that the component Topology gets (app/topology.py)"
+TOPOLOGY = "Change the definitions of the Topology component (app/topology.py)"
 
 
 def queue_name(queue: Resource) -> str:
@@ -24,7 +24,7 @@ def queue_name(queue: Resource) -> str:
 
 
 def matches(pattern: Any, name: str) -> bool:
-    """As RabbitMQ does it, which looks for a pattern anywhere in the name."""
+    """Matches as RabbitMQ does: the pattern may occur anywhere in the name."""
     try:
         return re.search(str(pattern), name) is not None
     except re.error:
@@ -40,7 +40,7 @@ def policies_for(stack: Stack, name: str, vhost: Any, applies_to: tuple[str, ...
 
 
 def limits(stack: Stack, queue: Resource) -> Part:
-    """The definition of the policy that the broker applies: of several that with the highest priority."""
+    """Returns the definition of the policy that the broker applies, which is the match with the highest priority."""
     found = policies_for(stack, queue_name(queue), queue.get("spec.vhost"))
     policy = max(found, key=lambda one: one.get("spec.priority", 0), default=queue)
     return policy.part("spec.definition")
@@ -73,7 +73,7 @@ def ends(stack: Stack, queue: Resource) -> list[Resource]:
 
 
 def work_queues(stack: Stack) -> list[Resource]:
-    """Queues that somebody consumes: all that neither keep dead letters nor delay messages, whatever their names."""
+    """Returns the queues that are meant to be consumed: all except dead-letter, archive and delay queues."""
     kept = [end for queue in stack.of("Queue") for end in ends(stack, queue)]
     return [
         queue
@@ -90,16 +90,16 @@ def require_quorum_queues(queue: Resource) -> Violations:
     yield from queue.must_have({"spec.type": ("quorum",), "spec.durable": (True,)})
 
 
-@rule("Queue", remedy="Say it in the queue's Policy (app/topology.py)")
+@rule("Queue", remedy="Set it in the queue's Policy (app/topology.py)")
 def forbid_queue_arguments(queue: Resource) -> Violations:
-    """Queues have no arguments, which could never be changed: a Policy can say the same."""
+    """Queues have no arguments, because those can never be changed. Use a Policy instead."""
     if queue.get("spec.arguments"):
         yield queue.violation("spec.arguments", "none")
 
 
 @rule("Policy", remedy=TOPOLOGY)
 def require_exact_policy_patterns(policy: Resource) -> Violations:
-    """Every policy is for one name: an open pattern also matches a queue's dead-letter queue."""
+    """Every RabbitMQ policy matches exactly one name. A wider pattern would also match the dead-letter queue."""
     if not EXACT.fullmatch(str(policy.get("spec.pattern", ""))):
         yield policy.violation("spec.pattern", "one name, anchored by ^ and $, with its dots and other signs escaped")
 
@@ -117,10 +117,10 @@ def require_one_policy_per_queue(stack: Stack) -> Violations:
 @rule(
     remedy=TOPOLOGY,
     without_dead_letters=Setting(["scan.dead"], "queues of copies, whose originals are kept elsewhere"),
-    without_ttl=Setting(["celery"], "queues whose messages are never too old, besides those of a `CeleryApp`"),
+    without_ttl=Setting(["celery"], "queues that need no TTL, besides those of a `CeleryApp`"),
 )
 def require_work_queue_limits(stack: Stack, without_dead_letters: list[str], without_ttl: list[str]) -> Violations:
-    """Every work queue has a dead-letter route, a delivery limit and a TTL, so that no message stays in it for ever."""
+    """Every work queue has a dead-letter route, a delivery limit and a TTL, so that no message stays in it forever."""
     for queue in work_queues(stack):
         name, definition = queue_name(queue), limits(stack, queue)
         needed = {
@@ -165,7 +165,7 @@ def require_safe_dead_lettering(policy: Resource) -> Violations:
     archive_days=Setting(30, "days that an archive keeps a message, as docs/how-to/operations.md says"),
 )
 def require_archives(stack: Stack, archive_days: int) -> Violations:
-    """A dead-letter queue ends in its archive, which keeps messages for as long as is documented.
+    """A dead-letter queue expires into its archive, which keeps messages for the documented time.
 
     The dead-letter queues of a Celery app are their own archives.
     """
@@ -195,7 +195,7 @@ def require_retry_delays(stack: Stack) -> Violations:
 
 @rule(remedy=TOPOLOGY, copies=Setting(["scan.dead"], "queues that get copies of messages for other queues"))
 def require_own_routing_keys(stack: Stack, copies: list[str]) -> Violations:
-    """A direct exchange leads to each queue by the queue's own name, which messages are published with."""
+    """A direct exchange binds each queue with the queue's name as the routing key."""
     for binding in stack.of("Binding"):
         vhost, name, key = (binding.get(f"spec.{field}") for field in ("vhost", "destination", "routingKey"))
         if key == name or not stack.find("Exchange", vhost=vhost, name=binding.get("spec.source"), type="direct"):
@@ -209,11 +209,11 @@ def require_own_routing_keys(stack: Stack, copies: list[str]) -> Violations:
 
 @rule(remedy=TOPOLOGY)
 def require_alternate_exchanges(stack: Stack) -> Violations:
-    """Messages that a direct exchange has no queue for are kept: the broker confirms them to their publisher as well.
+    """Every direct exchange has an alternate exchange, because the broker also confirms unroutable messages.
 
-    A message takes its own expiration through an alternate exchange, and loses it when it is dead-lettered. So a retry
-    that went straight into a dead-letter queue would expire there within seconds. A Celery app has no such retries, and
-    its exchange of tasks routes like a direct one.
+    A message keeps its expiration through an alternate exchange, and loses it when it is dead-lettered. So a retry that
+    went straight into a dead-letter queue would expire there within seconds. A Celery app has no such retries, and its
+    task exchange routes like a direct exchange.
     """
     for policy in stack.of("Policy"):
         other = policy.get("spec.definition.alternate-exchange")

@@ -1,4 +1,4 @@
-"""What objects say of each other: a name, a port or a key that the other one does not have stops both in silence."""
+"""Rules for references between objects, where a wrong name, port or key would fail silently."""
 
 import re
 from typing import Any
@@ -16,11 +16,11 @@ PORTS_OF_PROBES = tuple(
     for action in ("httpGet", "tcpSocket")
 )
 QUEUES_ASKED_FOR = re.compile(r'\bqueue=~?"([^"]*)"')
-"""In PromQL, by value or pattern."""
+"""Matches a ``queue`` label matcher in PromQL."""
 
 
 def has_port(containers: list[Part], port: Any) -> bool:
-    """Whether one of them has a port of this name. A number need not be listed, and is believed."""
+    """Returns whether a container has a port with this name. A port number is always accepted."""
     listed = [entry.get("name") for container in containers for entry in container.each("ports")]
     return not isinstance(port, str) or port in listed
 
@@ -53,7 +53,7 @@ def require_ports_of_probes(pods: Pods) -> Violations:
 
 @rule(
     remedy="Declare it in the pods' own namespace, or name it in policies/<stack>.json",
-    given=Setting([], "Secrets and ConfigMaps that the stack does not make, as namespace/name"),
+    given=Setting([], "Secrets and ConfigMaps that are created outside the stack, as namespace/name"),
 )
 def require_secrets_of_pods(stack: Stack, given: list[str]) -> Violations:
     """The Secrets and ConfigMaps that pods need exist and have the right keys: otherwise no pod starts."""
@@ -72,12 +72,12 @@ def require_secrets_of_pods(stack: Stack, given: list[str]) -> Violations:
 
 
 def known_keys(stack: Stack) -> dict[tuple[str, str], set[str] | None]:
-    """Of each Secret and ConfigMap, by its kind and full name; None where they are not known yet."""
+    """Returns the keys of each Secret and ConfigMap, by kind and full name. None means that they are not known yet."""
     there: dict[tuple[str, str], set[str] | None] = {}
     for one in stack.of("Secret", "ConfigMap"):
         parts = [one.get(field) for field in ("data", "binaryData")]
         there[one.kind, one.full_name] = None if UNKNOWN in parts else {key for part in parts for key in mapping(part)}
-    # What operators make of other objects.
+    # The Secrets that operators create from other objects.
     for user in stack.of("User"):
         there["Secret", f"{user.full_name}{CREDENTIALS}"] = {"username", "password"}
     for account in stack.of("KafkaUser"):
@@ -108,7 +108,7 @@ def require_targets_of_autoscalers(stack: Stack) -> Violations:
 
 
 def _counted(stack: Stack, scaler: Resource, workload: Resource) -> Violations:
-    """KEDA counts messages by a pattern: those that wait for the pods that it adds, and no others."""
+    """Requires KEDA's queue pattern to match exactly the queues that the workload consumes."""
     consumed = set(named(workload, CONSUMES))
     queues = [queue_name(queue) for queue in within(stack, "Queue", vhost_of(stack, workload))]
     for trigger in scaler.each("spec.triggers"):
@@ -119,13 +119,13 @@ def _counted(stack: Stack, scaler: Resource, workload: Resource) -> Violations:
             yield trigger.violation("metadata.queueName", wanted)
 
 
-@rule(remedy="Take the names from app/topology.py by infra/services/monitoring/queries.py")
+@rule(remedy="Take the names from app/topology.py through infra/services/monitoring/queries.py")
 def require_queues_of_alerts(stack: Stack) -> Violations:
     """Alerts name only queues that exist: an alert on any other queue never fires."""
     queues = [queue_name(queue) for queue in stack.of("Queue")]
     for rules in stack.of("PrometheusRule"):
         for alert in rules.each("spec.groups[].rules"):
-            # In PromQL's text a backslash is written twice.
+            # A PromQL string escapes each backslash.
             patterns = [found.replace("\\\\", "\\") for found in QUEUES_ASKED_FOR.findall(str(alert.get("expr")))]
             names = {name for pattern in patterns for name in ([pattern] if "(" in pattern else pattern.split("|"))}
             if missing := [name for name in sorted(names) if not any(matches(f"^({name})$", one) for one in queues)]:
@@ -133,16 +133,19 @@ def require_queues_of_alerts(stack: Stack) -> Violations:
 
 
 @rule(
-    remedy="Use what infra/services/platform.py has for it, or name the shared variables in policies/<stack>.json",
-    shared=Setting(["RABBITMQ_*", "REDIS_*", "POSTGRES_*", "STATE_*"], "variables with one value for all, as patterns"),
+    remedy="Use the shared values of infra/services/platform.py, or list the shared variables in policies/<stack>.json",
+    shared=Setting(
+        ["RABBITMQ_*", "REDIS_*", "POSTGRES_*", "STATE_*"],
+        "patterns for variables that must have the same value everywhere",
+    ),
 )
 def keep_settings_alike(stack: Stack, shared: list[str]) -> Violations:
-    """Programs that share something have the same setting for it: otherwise they look for it in different places."""
+    """Processes that share a service have the same settings for it."""
     first: dict[tuple[str, str], tuple[Any, str]] = {}
     for pods in all_pods(stack):
         # A Celery app shares nothing with other programs.
         app = f"{pods.resource.namespace}/{pods.labels[APP]}" if celery_process(pods.labels) else ""
-        # An exporter is told of the server beside it.
+        # An exporter's variables refer to the server in its own pod.
         programs = [container for container in pods.containers if container.get("name") != "metrics"]
         for entry in (entry for container in programs for entry in container.each("env")):
             name, value = str(entry.get("name")), entry.get("value")

@@ -1,4 +1,4 @@
-"""No secret in plain text: in no environment, no ConfigMap, and not in the stack's state."""
+"""Rules that forbid plain-text secrets in environment variables, ConfigMaps and the stack's state."""
 
 import re
 from typing import Any
@@ -18,20 +18,20 @@ TEXTS = (
         r"(?:\s*[:=]\s*|[ \t]+)[^\s$<{(]\S{7,}\s*$"
     ),
 )
-"""Keys, and passwords in URLs and in lines of configuration. What begins with $ or is in brackets is put in later."""
+"""Matches keys, and passwords in URLs and configuration lines. Placeholders with $ or brackets do not match."""
 OPTION = re.compile(r"(?i)^--?[\w-]*(password|secret|token|api-?key)[\w-]*(?<!-name)=(?!\$)\S+")
-"""But for those that only name one, as CloudNativePG's ``--secret-name`` does."""
+"""Matches options with a secret value, except those that only name a Secret, such as ``--secret-name``."""
 
-TO_SECRET = "Put it into a Secret by infra/library/kubernetes/credentials.py"
+TO_SECRET = "Store it with secret() from infra/library/kubernetes/credentials.py"
 
 
 def looks_secret(text: Any) -> bool:
     return isinstance(text, str) and any(pattern.search(text) for pattern in TEXTS)
 
 
-@pod_rule(remedy=TO_SECRET, harmless=Setting([], "names of variables that only sound like a secret"))
+@pod_rule(remedy=TO_SECRET, harmless=Setting([], "variables whose names only look like secrets"))
 def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
-    """No container gets a secret in plain text, where everybody who may see the pod can read it."""
+    """No container has a plain-text secret in its variables or arguments."""
     for container in pods.containers:
         for entry in container.each("env"):
             name, value = str(entry.get("name", "")), entry.get("value")
@@ -52,9 +52,9 @@ def forbid_secrets_in_config_maps(config_map: Resource) -> Violations:
             yield config_map.violation(f"data.{key}", "a Secret", "a secret in plain text")
 
 
-@rule("Secret", remedy="Wrap it in pulumi.Output.secret, as secret of infra/library/kubernetes/credentials.py does")
+@rule("Secret", remedy="Wrap it in pulumi.Output.secret, or use secret() from infra/library/kubernetes/credentials.py")
 def keep_secrets_encrypted(secret: Resource) -> Violations:
-    """Pulumi's state holds the content of every Secret encrypted, which takes an output that is marked as a secret."""
+    """The content of every Secret is a secret Output, so that Pulumi encrypts it in the state."""
     for field in ("data", "stringData"):
         for key, value in mapping(secret.get(field)).items():
             if value and not secret.is_secret(f"{field}.{key}"):

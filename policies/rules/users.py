@@ -1,4 +1,4 @@
-"""RabbitMQ's users and what they may touch."""
+"""Rules for RabbitMQ users and their permissions."""
 
 import re
 
@@ -7,13 +7,13 @@ from ..rule import Setting, Violations, rule
 from .queues import matches
 
 STRANGER = "nobody.has.this-name_0"
-"""A name that no pattern for named things matches."""
+"""A name that only a wildcard pattern would match."""
 
 
 @rule(
     "User",
     remedy="Leave the tag out: a service needs permissions, not tags",
-    tags=Setting(["administrator", "policymaker"], "tags that nobody may have"),
+    tags=Setting(["administrator", "policymaker"], "forbidden user tags"),
 )
 def forbid_powerful_users(user: Resource, tags: list[str]) -> Violations:
     """No user of the application may administer the broker."""
@@ -34,7 +34,7 @@ def forbid_wildcard_permissions(permission: Resource) -> Violations:
             yield permission.violation(path, "a pattern that begins with ^")
 
 
-@rule(remedy="Make both by User of infra/library/rabbitmq/users.py")
+@rule(remedy="Create both with User from infra/library/rabbitmq/users.py")
 def require_known_users(stack: Stack) -> Violations:
     """Each permission belongs to a user in its namespace, and each user has a permission."""
     users = {(user.namespace, user.object_name): user for user in stack.of("User")}

@@ -25,7 +25,7 @@ def total(numbers: list[int]) -> int:
 
 @app.task(bind=True, max_retries=3)
 def charge(self: Task, order: int) -> str:
-    """Stands for a payment provider that answers only at the third attempt."""
+    """Simulates a payment provider that succeeds only at the third attempt."""
     if self.request.retries < 2:
         raise self.retry(countdown=1)
     return f"order {order} was charged at attempt {self.request.retries + 1}"
@@ -33,7 +33,7 @@ def charge(self: Task, order: int) -> str:
 
 @app.task
 def report(seconds: float) -> float:
-    """Stands for long work, which has a queue and workers of its own."""
+    """Simulates long work, which has its own queue and workers."""
     time.sleep(seconds)
     return seconds
 

@@ -1,4 +1,4 @@
-"""A message-driven service of one's own: two queues, a worker for each, and a user for whoever fills them."""
+"""A message-driven service: two queues, a worker for each, and a RabbitMQ user for the publisher."""
 
 from pathlib import Path
 
@@ -75,7 +75,7 @@ users = {
     for service in (PUBLISHER, *WORKERS)
 }
 
-# Until there is an image of your own (eco2:appImage), the workers' program comes to Eco²'s by a ConfigMap.
+# Until you set your own image (eco2:appImage), a ConfigMap mounts the workers' code into Eco²'s image.
 program = ConfigMap(
     "program",
     metadata=ObjectMetaArgs(name="program", namespace=SHOP, labels=labels(SHOP, "program")),

@@ -1,4 +1,4 @@
-"""Takes the messages of one queue: ``python -m shop.worker QUEUE``. What you do with them goes into ``work``."""
+"""Consumes one queue: ``python -m shop.worker QUEUE``. Put your own code into ``work``."""
 
 import sys
 from typing import Any
@@ -22,7 +22,7 @@ class Worker(ConsumerMixin):
         return [consumer([Queue(self.queue, no_declare=True)], callbacks=[self.work], prefetch_count=10)]
 
     def work(self, body: Any, message: Message) -> None:
-        """A message that is rejected, or that fails too often, goes to the queue's dead letters."""
+        """Handles one message. A message that is rejected or fails too often becomes a dead letter."""
         sys.stdout.write(f"{self.queue}: {body!r}\n")
         message.ack()
 

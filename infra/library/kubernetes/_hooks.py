@@ -1,4 +1,4 @@
-"""Checks of a resource's inputs against those of the last update, which only Pulumi's engine knows."""
+"""Compares a resource's inputs with those of the last update, which only Pulumi's engine knows."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -11,7 +11,10 @@ Inputs = Mapping[str, Any]
 
 
 def before_update(name: str, check: Callable[[Inputs, Inputs], None]) -> pulumi.ResourceHookBinding | None:
-    """``check`` gets the old and the new inputs, also in a preview, and refuses by raising. Mocks have no hooks."""
+    """Runs ``check`` on the old and new inputs before an update or preview. Returns None under Pulumi's mocks.
+
+    ``check`` rejects the update by raising an error.
+    """
     if isinstance(get_monitor(), MockMonitor):
         return None
 

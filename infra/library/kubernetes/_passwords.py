@@ -1,4 +1,4 @@
-"""Passwords that nobody has to choose or to know."""
+"""Generated passwords."""
 
 import base64
 import os
@@ -11,15 +11,18 @@ from .credentials import secret
 
 _KEY = "password"
 _RENDERING = "ECO2_PASSWORD_MARKER"
-"""Set by ``eco2 render``, whose files must hold no password: it finds this marker and asks for the value instead."""
+"""``eco2 render`` sets this variable. Rendered files get the marker instead of a password, and the user supplies the
+value.
+"""
 
 
 def kept_password(
     name: str, metadata: ObjectMetaArgs, opts: pulumi.ResourceOptions, length: int = 48
 ) -> pulumi.Output[str]:
-    """Random, made with the Secret ``name`` and the same for as long as that is in the stack. It needs no quoting.
+    """Returns a random password that stays the same while the Secret ``name`` is in the stack. It needs no quoting.
 
-    Each run offers a new one, which Pulumi ignores once the Secret exists. So the password is read from the Secret.
+    Each run generates a new value, which Pulumi ignores once the Secret exists. The result is therefore read from the
+    Secret.
     """
     once = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(ignore_changes=["data"]))
     kept = secret(name, metadata, {_KEY: _new_password(metadata, length)}, once)

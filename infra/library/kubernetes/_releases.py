@@ -1,4 +1,4 @@
-"""Reads from an operator's manifest its version, and where it serves metrics and admission webhooks."""
+"""Reads an operator's version, metrics port and webhook port from its manifest."""
 
 import re
 from collections.abc import Sequence

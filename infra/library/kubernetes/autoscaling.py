@@ -1,4 +1,4 @@
-"""Autoscalers of a Deployment: by CPU (HorizontalPodAutoscaler), or by how many messages wait for it (KEDA)."""
+"""Autoscalers for a Deployment: by CPU (HorizontalPodAutoscaler) or by queue length (KEDA)."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,23 +13,24 @@ from ..rabbitmq.objects import TIMEOUTS, wait_for
 from .labels import metadata_of
 
 CALM_SECONDS = 300
-"""The load must have been lower for so long before a pod goes: work comes in waves."""
+"""How long the load must stay lower before a pod is removed. Work arrives in bursts."""
 LAST_POD_SECONDS = 60
-"""Between two pods that go. Each hands what it has not finished to the others."""
+"""The interval between pod removals. Each removed pod returns its unfinished work to the others."""
 
 KEDA_API_VERSION = "keda.sh/v1alpha1"
 MAY_BE_REPLACED = "validations.keda.sh/hpa-ownership"
-"""With ``false`` on a HorizontalPodAutoscaler, KEDA accepts a ScaledObject for the Deployment that it has. When the
-settings go from one to the other, the old one is deleted at the end of the update."""
+"""If a HorizontalPodAutoscaler sets this annotation to ``false``, KEDA accepts a ScaledObject for the same Deployment.
+Both exist briefly when a stack switches between them, because Pulumi deletes the old one last.
+"""
 LOOK_SECONDS = 15
-"""The broker's own counts are some 5 s old."""
+"""KEDA's polling interval. The broker's own counts are about 5 s old."""
 COUNTER_TAGS = ("management",)
-"""Of the RabbitMQ user by which KEDA counts. Without ``monitoring``, which would show it all connections."""
+"""The tags of KEDA's RabbitMQ user. It lacks ``monitoring``, which would show it all connections."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Scaled:
-    """A ``Workload`` by its name, and the bounds of its replicas."""
+    """The ``Workload`` to scale, and its minimum and maximum number of replicas."""
 
     name: str
     namespace: str
@@ -58,7 +59,7 @@ def by_cpu(scaled: Scaled, percent: int, opts: pulumi.ResourceOptions) -> None:
 
 
 def by_queue_length(scaled: Scaled, trigger: Mapping[str, str], secret_name: str, opts: pulumi.ResourceOptions) -> None:
-    """``trigger`` is a ``queue_trigger``. ``secret_name`` is that of a user with ``COUNTER_TAGS`` in the vhost."""
+    """Declares a KEDA autoscaler for a ``queue_trigger``. The user in ``secret_name`` needs ``COUNTER_TAGS``."""
     login = _keda("TriggerAuthentication", scaled, login_spec(secret_name), opts)
     spec = queue_length_spec(scaled.name, scaled.least, scaled.most, trigger)
     after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[login]))
@@ -96,13 +97,13 @@ def calm() -> autoscaling.HorizontalPodAutoscalerBehaviorArgs:
 
 
 def login_spec(secret_name: str) -> dict[str, Any]:
-    """KEDA reads the user's name and password where the topology operator leaves them."""
+    """Returns a TriggerAuthentication spec that reads the username and password from the user's Secret."""
     keys = ("username", "password")
     return {"secretTargetRef": [{"parameter": key, "name": secret_name, "key": key} for key in keys]}
 
 
 def queue_length_spec(name: str, least: int, most: int, trigger: Mapping[str, str]) -> dict[str, Any]:
-    """Without a fallback: when the broker cannot be asked, there are as many pods as there were."""
+    """Returns a ScaledObject spec. It has no fallback, so the number of pods stays the same during a broker outage."""
     return {
         "scaleTargetRef": {"name": name},
         "pollingInterval": LOOK_SECONDS,
@@ -114,9 +115,9 @@ def queue_length_spec(name: str, least: int, most: int, trigger: Mapping[str, st
 
 
 def queue_trigger(management_url: str, vhost: str, queues: str, messages_per_pod: int) -> dict[str, str]:
-    """Counts the messages of the queues whose names match the pattern ``queues``.
+    """Returns a trigger that counts the messages in the queues that match the pattern ``queues``.
 
-    By the management API: over AMQP KEDA sees no message that a worker holds, and a full worker holds them all.
+    It uses the management API, because over AMQP KEDA cannot see unacknowledged messages, which may be all of them. See
     https://keda.sh/docs/latest/scalers/rabbitmq-queue/
     """
     return {

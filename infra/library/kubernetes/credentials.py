@@ -1,4 +1,4 @@
-"""Secrets that come from the stack's configuration, and how a change of them reaches the pods."""
+"""Secrets with values from the stack's configuration, and the annotation that restarts pods when they change."""
 
 import base64
 import hashlib
@@ -9,7 +9,7 @@ from pulumi_kubernetes.core.v1 import EnvVarArgs, EnvVarSourceArgs, Secret, Secr
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 FINGERPRINT = "eco2.dev/credentials"
-"""Annotation of a pod template. It changes with the credentials, and a Deployment replaces its pods then."""
+"""A pod template annotation that changes with the credentials, so that a Deployment replaces its pods."""
 
 
 def secret(
@@ -18,7 +18,7 @@ def secret(
     values: Mapping[str, pulumi.Input[str]],
     opts: pulumi.ResourceOptions,
 ) -> Secret:
-    """A Secret with ``data``: ``stringData`` never comes back from the API server and would look changed for ever."""
+    """Declares a Secret with ``data``. The API server never returns ``stringData``, so it would always show a diff."""
     return Secret(
         resource_name,
         metadata=metadata,
@@ -29,7 +29,7 @@ def secret(
 
 
 def fingerprint(*values: pulumi.Input[str]) -> pulumi.Output[str]:
-    """A digest that shows that credentials changed. The settings refuse passwords that could be guessed from it."""
+    """Returns a digest of the values. It is not secret: the settings reject passwords that could be guessed from it."""
     return pulumi.Output.unsecret(pulumi.Output.all(*values).apply(_digest))
 
 

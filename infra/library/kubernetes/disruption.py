@@ -1,4 +1,4 @@
-"""PodDisruptionBudgets: how many pods of a kind may be taken away at the same time, as when nodes are drained."""
+"""PodDisruptionBudgets, which limit how many pods a node drain may evict at the same time."""
 
 from collections.abc import Mapping
 
@@ -10,10 +10,10 @@ from pulumi_kubernetes.policy.v1 import PodDisruptionBudget, PodDisruptionBudget
 def one_at_a_time(
     name: str, metadata: ObjectMetaArgs, pods: Mapping[str, str], opts: pulumi.ResourceOptions, quorum: bool = False
 ) -> PodDisruptionBudget:
-    """For what has several pods: a budget for a single one would keep its node from ever being drained.
+    """Allows one unavailable pod. Use it only with several replicas: a budget for a single pod can block a drain.
 
-    A pod that is not ready may always go, or a drain would wait for it for ever. With ``quorum``, it may go only
-    while all others are ready: a primary that is handing over is not ready, but the failover still needs it.
+    By default, a pod that is not ready may always be evicted, so that it cannot block a drain. With ``quorum``, it may
+    be evicted only while all other pods are ready: a primary is not ready during a switchover, but is still needed.
     """
     spec = PodDisruptionBudgetSpecArgs(
         max_unavailable=1,

@@ -1,7 +1,7 @@
-"""What the manifests' checkers (kube-score, checkov) are told to leave out, object by object, and why.
+"""The kube-score and checkov checks that are skipped for single objects, and why.
 
-Every row is about what an operator needs or makes. Our own workloads have none: they pass all that is asked. Which
-checks are left out for everything, and why, says tests/render/test_checks.py.
+Every exemption concerns an operator. Our own workloads have none. tests/render/test_checks.py lists the checks that are
+skipped for all objects.
 """
 
 from collections.abc import Mapping
@@ -13,7 +13,7 @@ class Exempt:
     kind: str
     name: str
     check: str
-    """checkov's are named CKV…, all others are kube-score's."""
+    """The ID of the check. checkov's IDs begin with CKV, and all others belong to kube-score."""
     reason: str
     namespace: str = ""
 
@@ -41,7 +41,7 @@ EXEMPT = (
 
 
 def annotations(kind: str, name: str, namespace: str = "") -> dict[str, str]:
-    """What tells the checkers about an object; empty for nearly all."""
+    """Returns the annotations that exempt an object from checks. Most objects have none."""
     own = [row for row in EXEMPT if (row.kind, row.name, row.namespace) == (kind, name, namespace)]
     kube_score = [row.check for row in own if not row.check.startswith("CKV")]
     checkov = [row for row in own if row.check.startswith("CKV")]
@@ -50,7 +50,7 @@ def annotations(kind: str, name: str, namespace: str = "") -> dict[str, str]:
 
 
 def annotated(manifest: Mapping[str, object]) -> dict[str, object]:
-    """An object of somebody else's manifest, with what the checkers are told about it."""
+    """Returns an object from a third-party manifest with its exemption annotations added."""
     metadata = manifest["metadata"]
     assert isinstance(metadata, Mapping)
     told = annotations(str(manifest["kind"]), metadata["name"], metadata.get("namespace", ""))

@@ -1,4 +1,4 @@
-"""The terms in which a program says who may open a connection to whom. NetworkPolicies follow from them."""
+"""Types that describe allowed network connections. NetworkPolicies are generated from them."""
 
 import re
 from dataclasses import dataclass
@@ -7,18 +7,18 @@ from .labels import selector
 
 ANYWHERE = "0.0.0.0/0"
 NAMESPACE_NAME = "kubernetes.io/metadata.name"
-"""The label by which Kubernetes itself names each namespace."""
+"""The label in which Kubernetes stores each namespace's name."""
 DNS_PORT = 53
 _SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
 
 
 @dataclass(frozen=True)
 class Pods:
-    """Pods of one kind, by namespace and labels. ``name`` is their policies'.
+    """Selects pods by namespace and labels. ``name`` is the name of their NetworkPolicy.
 
-    The labels are the selector of the Service by which clients call them. Some network plugins, such as that of EKS,
-    judge a client before the Service's address is translated to a pod's, and let it through if the Service's selector
-    has all labels of the policy's peer. With one label more than the selector, nobody would reach the Service.
+    The labels must be those of the Service's selector. Some network plugins, such as that of EKS, check a connection
+    before the Service's address is translated to a pod's. They allow it only if the selector has all labels of the
+    policy's peer, so one extra label would make the Service unreachable.
     """
 
     namespace: str
@@ -35,11 +35,11 @@ class Namespace:
 
 @dataclass(frozen=True)
 class Addresses:
-    """What is outside of the cluster, or runs on a node's own address."""
+    """Address ranges outside the cluster, or on the nodes' own network."""
 
     cidrs: tuple[str, ...]
     excluded: tuple[str, ...] = ()
-    """Ranges within each of them that do not belong to it."""
+    """Ranges to exclude from each of the ``cidrs``."""
 
 
 Peer = Pods | Namespace | Addresses
@@ -47,7 +47,7 @@ Peer = Pods | Namespace | Addresses
 
 @dataclass(frozen=True)
 class DnsServers:
-    """Whom every pod may ask for addresses, by UDP and TCP."""
+    """The DNS servers that every pod may query, over UDP and TCP."""
 
     peers: tuple[Peer, ...]
     ports: tuple[int, ...]
@@ -65,7 +65,7 @@ class Flow:
 
 
 def pods_of(namespace: str, application: str, component: str) -> Pods:
-    """The pods of one ``Workload``, or of what is labelled like one."""
+    """Selects the pods of a ``Workload``, or of anything with the same labels."""
     return Pods(namespace, component, tuple(selector(application, component).items()))
 
 
@@ -75,5 +75,5 @@ INTERNET = Addresses(
     (ANYWHERE,),
     excluded=("10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"),
 )
-"""Without private networks, and without what nodes and clouds tell about themselves."""
+"""All public addresses: excludes private networks and the metadata addresses of nodes and clouds."""
 EVERY_NAMESPACE = Namespace("")

@@ -1,4 +1,4 @@
-"""Labels of everything that this program makes, from one function."""
+"""The standard labels of all objects that the components create."""
 
 from collections.abc import Mapping
 
@@ -9,12 +9,12 @@ PART_OF = "eco2"
 
 
 def selector(name: str, component: str) -> dict[str, str]:
-    """The part of the labels that never changes; a Deployment's selector is immutable."""
+    """Returns the labels that never change. A Deployment's selector is immutable."""
     return {"app.kubernetes.io/name": name, "app.kubernetes.io/component": component}
 
 
 def labels(name: str, component: str) -> dict[str, str]:
-    """``name`` is the application (``shop``), ``component`` is the part of it (``api``, ``worker``)."""
+    """Returns all labels for a ``component`` (such as ``worker``) of the application ``name`` (such as ``shop``)."""
     return {
         **selector(name, component),
         "app.kubernetes.io/part-of": PART_OF,

@@ -1,4 +1,4 @@
-"""Manifests of others, pinned by checksum: fetched once, verified on every read, parsed into objects."""
+"""Third-party manifests, pinned by checksum. They are downloaded once and verified on every read."""
 
 import hashlib
 import urllib.error
@@ -17,17 +17,17 @@ CACHE = Path.home() / ".cache" / "eco2" / "manifests"
 PROJECT_ROOT = Path(__file__).resolve().parents[3]
 
 _PIN = f"python -m {__name__.partition('.library.')[0]}.manifests pin --stack <stack>"
-"""Installed, the package is ``eco2.infra``: ``infra`` may be the user's own."""
+"""The command that pins manifests. When installed, the package is ``eco2.infra``, and ``infra`` may be the user's."""
 
 KubernetesObject = dict[str, Any]
 
 
 class Loader(yaml.CSafeLoader):
-    """In C, which takes a second for the largest manifest."""
+    """The C loader, which parses the largest manifest in about a second."""
 
 
 def _text(loader: Loader, node: yaml.ScalarNode) -> str:
-    """YAML 1.1 has a type of its own for a bare ``=``, which PyYAML knows and cannot make. Everybody means the text."""
+    """Loads a bare ``=`` as a string. YAML 1.1 gives it a special type, which PyYAML cannot construct."""
     return str(node.value)
 
 
@@ -35,11 +35,11 @@ Loader.add_constructor("tag:yaml.org,2002:value", _text)
 
 
 class ManifestError(pulumi.RunError):
-    """A manifest that cannot be had or is not the pinned one. Ends the program without a trace."""
+    """A manifest is unavailable or does not match its checksum. Pulumi prints the message without a stack trace."""
 
 
 def _project() -> Path:
-    """The nearest folder with a Pulumi.yaml, which Pulumi takes as well. Without one, the package's own."""
+    """Returns the nearest folder with a Pulumi.yaml, as Pulumi does, or else the package's root."""
     for folder in (Path.cwd(), *Path.cwd().parents):
         if (folder / "Pulumi.yaml").is_file():
             return folder
@@ -48,25 +48,25 @@ def _project() -> Path:
 
 @dataclass(frozen=True)
 class Manifest:
-    """Where a manifest is and what it must be. ``key`` is the setting that errors name."""
+    """A manifest's location and expected checksum. ``key`` is the name of the setting, for error messages."""
 
     key: str
     location: str
-    """URL or file; a relative file is taken from ``root``."""
+    """A URL or a file. A relative path starts at ``root``."""
     sha256: str
     root: Path = field(default_factory=_project)
     cache: Path = CACHE
 
     def objects(self) -> list[KubernetesObject]:
-        """Raises ``ManifestError`` when the manifest is missing, too large, not pinned, or another one than pinned."""
+        """Returns the parsed objects. Raises ``ManifestError`` if the manifest is missing, too large, or fails its
+        checksum.
+        """
         documents = yaml.load_all(self.verified(), Loader=Loader)
         return [document for document in documents if document]
 
     def verified(self) -> bytes:
         if not self.sha256:
-            raise ManifestError(
-                f"{self.key}Sha256 is empty: nobody has vouched for {self.location} yet. Pin it: {_PIN}"
-            )
+            raise ManifestError(f"{self.key}Sha256 is empty, so {self.location} cannot be verified. Pin it: {_PIN}")
         cached = self.cache / f"{self.sha256}.yaml"
         if is_url(self.location) and cached.is_file() and digest(body := cached.read_bytes()) == self.sha256:
             return body
@@ -74,14 +74,14 @@ class Manifest:
         if digest(body) != self.sha256:
             raise ManifestError(
                 f"{self.location} has the checksum {digest(body)}, but {self.key}Sha256 is {self.sha256}. "
-                f"If the change is wanted, look at it and pin it: {_PIN}"
+                f"If you expect this change, review the manifest and pin it: {_PIN}"
             )
         if is_url(self.location):
             self._store(cached, body)
         return body
 
     def _store(self, cached: Path, body: bytes) -> None:
-        """Renamed into place, so that a second run beside this one never reads half a file."""
+        """Writes the cache file atomically, so that a concurrent run never reads a partial file."""
         cached.parent.mkdir(parents=True, exist_ok=True)
         unfinished = cached.with_suffix(".unfinished")
         unfinished.write_bytes(body)
@@ -97,13 +97,13 @@ def digest(body: bytes) -> str:
 
 
 def read(location: str, root: Path = PROJECT_ROOT) -> bytes:
-    """The manifest's bytes. Raises ``ManifestError`` when there is none or it is larger than ``MAX_BYTES``."""
+    """Returns the manifest's bytes. Raises ``ManifestError`` if it is unreadable or larger than ``MAX_BYTES``."""
     try:
         body = _download(location) if is_url(location) else (root / location).read_bytes()
     except (OSError, urllib.error.URLError) as error:
         raise ManifestError(f"Cannot read the manifest {location}: {error}") from error
     if len(body) > MAX_BYTES:
-        raise ManifestError(f"{location} is larger than {MAX_BYTES} bytes, which no operator's manifest is.")
+        raise ManifestError(f"{location} is larger than {MAX_BYTES} bytes. Check that it is an operator's manifest.")
     return body
 
 

@@ -1,4 +1,4 @@
-"""Namespaces, each of which lets in only pods that satisfy Pod Security ``restricted``."""
+"""Namespaces that enforce Pod Security ``restricted``."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,9 +16,9 @@ from .security import NAMESPACE_LABELS
 class NamespacesArgs:
     names: Sequence[str]
     protect: bool = False
-    """Deleting a namespace deletes the volumes in it."""
+    """Makes Pulumi refuse to delete the namespaces. Deleting a namespace deletes its volumes."""
     in_mesh: bool = False
-    """Istio puts sidecars into the app's pods."""
+    """Enables Istio's sidecar injection."""
     priority_class: str = ""
     """Name of a PriorityClass to create for the stores in these namespaces. Empty: none."""
 
@@ -29,12 +29,15 @@ class NamespacesArgs:
         return {}
 
     def _first_name(self, namespace: str) -> str | None:
-        """Another name for a namespace that is made anew. One that exists keeps the name that it has."""
+        """Returns an alternative name to use when the namespace is first created. An existing one keeps its name."""
         return None
 
 
 class Namespaces(pulumi.ComponentResource):
-    """What everything in a namespace depends on, so that the namespace comes first and goes last."""
+    """Namespaces that enforce Pod Security ``restricted``.
+
+    Everything in a namespace should depend on this component, so that the namespace is created first and deleted last.
+    """
 
     def __init__(self, name: str, args: NamespacesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:namespaces:Namespaces", name, None, opts)
@@ -48,7 +51,7 @@ class Namespaces(pulumi.ComponentResource):
         return Namespace(
             f"{name}-{namespace}",
             metadata=ObjectMetaArgs(name=other or namespace, labels=namespace_labels(namespace, args)),
-            # A change of its name would delete it, and all that is in it.
+            # Renaming a namespace would delete it with all of its contents.
             opts=pulumi.ResourceOptions(
                 parent=self, protect=args.protect, ignore_changes=["metadata.name"] if other else None
             ),

@@ -1,4 +1,4 @@
-"""NetworkPolicies: every namespace is closed both ways, and what a flow allows is open."""
+"""NetworkPolicies that deny all traffic in a namespace by default, and allow the given flows."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -28,7 +28,7 @@ COMPONENT = "network-policy"
 class NetworkArgs:
     flows: Sequence[Flow]
     names: Sequence[str]
-    """The namespaces that are closed."""
+    """The namespaces that get a default-deny policy."""
     dns: DnsServers = KUBE_DNS
 
     def _name_in_cluster(self, namespace: str) -> pulumi.Input[str]:
@@ -36,7 +36,10 @@ class NetworkArgs:
 
 
 class Network(pulumi.ComponentResource):
-    """Needs the namespaces. What runs in them depends on this, so that no pod is open for a moment."""
+    """Default-deny NetworkPolicies for namespaces, and policies that allow each ``Flow`` of ``kubernetes.flows``.
+
+    The namespaces must exist. Workloads should depend on this component, so that no pod starts unprotected.
+    """
 
     def __init__(self, name: str, args: NetworkArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:network:Network", name, None, opts)
@@ -49,7 +52,7 @@ class Network(pulumi.ComponentResource):
         self.register_outputs({})
 
     def add(self, namespace: str, name: str, spec: NetworkPolicySpecArgs) -> NetworkPolicy:
-        """One policy more. Policies add up: what any of them lets through is let through."""
+        """Adds a policy. Policies are additive: traffic is allowed if any policy allows it."""
         return NetworkPolicy(
             f"{namespace}-{name}",
             metadata=ObjectMetaArgs(
@@ -64,7 +67,7 @@ class Network(pulumi.ComponentResource):
 
 
 def closed() -> NetworkPolicySpecArgs:
-    """All pods of a namespace, both ways, and nothing that is let through."""
+    """Returns a policy that denies all ingress and egress for all pods of a namespace."""
     return NetworkPolicySpecArgs(pod_selector=LabelSelectorArgs(), policy_types=["Ingress", "Egress"])
 
 
@@ -79,13 +82,13 @@ def may_ask_dns(servers: DnsServers = KUBE_DNS) -> NetworkPolicySpecArgs:
 
 
 def policed(flows: Iterable[Flow], own: Sequence[str]) -> set[Pods]:
-    """The pods of the namespaces ``own`` that a row names."""
+    """Returns the pods in the namespaces ``own`` that appear in a flow."""
     ends = {end for flow in flows for end in (flow.client, flow.server)}
     return {end for end in ends if isinstance(end, Pods) and end.namespace in own}
 
 
 def policy_spec(pods: Pods, flows: Sequence[Flow]) -> NetworkPolicySpecArgs:
-    """Both sides of every row that names these pods. A kind without rows on one side stays closed by the namespace."""
+    """Returns a policy that allows these pods' flows. A direction without flows is left to the default-deny policy."""
     ingress = [
         NetworkPolicyIngressRuleArgs(from_=peers(flow.client), ports=ports(flow))
         for flow in flows
@@ -97,7 +100,7 @@ def policy_spec(pods: Pods, flows: Sequence[Flow]) -> NetworkPolicySpecArgs:
     return NetworkPolicySpecArgs(
         pod_selector=LabelSelectorArgs(match_labels=dict(pods.labels)),
         policy_types=[*(["Ingress"] if ingress else []), *(["Egress"] if egress else [])],
-        # The API server stores no empty list, and one would look changed for ever.
+        # The API server drops empty lists, so an empty list would always show a diff.
         ingress=ingress or None,
         egress=egress or None,
     )
@@ -127,5 +130,5 @@ def _pods_peer(pods: Pods) -> NetworkPolicyPeerArgs:
 
 
 def _namespace(name: str) -> LabelSelectorArgs:
-    """Without a name: every one."""
+    """Selects a namespace, or all namespaces if the name is empty."""
     return LabelSelectorArgs(match_labels={NAMESPACE_NAME: name} if name else None)

@@ -1,8 +1,7 @@
-"""The operators, from their pinned manifests, changed where Pod Security ``restricted`` and this stack ask for it.
+"""Installs operators from their pinned manifests, adapted to Pod Security ``restricted`` and to this stack.
 
-Every object of a manifest becomes a resource of its own, in four layers: definitions, accounts and roles, the
-Deployment, and Services. What an operator reconciles depends on the operator: on the way down it then lives until its
-last object has gone, and takes that one's finalizer off.
+Each object of a manifest becomes its own resource, in four layers: CRDs, accounts and roles, the Deployment, and
+Services. Custom resources depend on their operator, so that it runs until it has removed their finalizers.
 """
 
 import copy
@@ -25,8 +24,9 @@ from .resources import DISK, DISK_LIMIT, DISK_REQUEST
 from .security import container_context, pod_context
 
 OPERATOR_UID = 10001
-"""The operators' programs may be run by anybody. The users of the released images are below 10,000, or ``nobody``, and
-may be somebody on the node."""
+"""The operators run as any user. The images' own UIDs are below 10,000 or ``nobody``, so they may collide with a user
+on the node.
+"""
 
 CLUSTER_OPERATOR_PORT = 9782
 TOPOLOGY_OPERATOR_PORT = 8080
@@ -38,32 +38,32 @@ WEBHOOK_CERTIFICATE = "webhook-server-cert"
 _CERTIFICATE_FLAGS = ("--metrics-cert-", "--webhook-cert-")
 
 CPU_REQUEST = "50m"
-"""Of each operator. They work for a minute at an update and hardly at all afterwards; what the nodes have is better
-promised to those who answer users."""
+"""Each operator's CPU request. Operators are nearly idle between updates, so they reserve little."""
 
 TOPOLOGY_RECONCILERS = 4
-"""Objects of one kind that the topology operator declares at a time; with one, every queue waits for the others."""
+"""How many objects of one kind the topology operator reconciles at once. With one, queues are created serially."""
 
 TOPOLOGY_RESYNC = "10m"
-"""So often the topology operator declares every object anew: what somebody has deleted on the broker comes back. By
-itself it looks every ten hours, and an update of the stack, for which nothing has changed, does not make it look."""
+"""How often the topology operator reconciles every object, which restores anything that was deleted on the broker. Its
+default is ten hours, and an update without changes does not trigger a reconciliation.
+"""
 
 PROVIDER_VERSION = version("pulumi-kubernetes")
-"""The one that the typed resources ask for; without a version the engine would start a second provider."""
+"""The provider version that the typed resources use. Without it, the engine would start a second provider."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class OperatorArgs:
     objects: Sequence[KubernetesObject]
     image: str
-    """Empty: the one that the manifest names."""
+    """Overrides the manifest's image, unless it is empty."""
     pull_policy: str
     env: dict[str, str] = field(default_factory=dict)
-    """Set in, or added to, each container."""
+    """Environment variables to set in each container."""
     metrics_port: int
-    """Where it shows its metrics, and that it is alive, if its manifest has no probes."""
+    """The metrics port. It is also probed if the manifest has no probes."""
     webhooks: bool = True
-    """False leaves out the admission webhooks and all certificates; ``env`` must tell the operator as well."""
+    """False omits the admission webhooks and all certificates. ``env`` must then disable them in the operator."""
     has_probes: bool = False
     """Keeps the manifest's probes even if it lacks a readiness or a liveness probe. With both, they always stay."""
     secure_metrics: bool = False
@@ -95,8 +95,8 @@ def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs
         image=images.topology_operator,
         pull_policy=images.pull_policy,
         env={
-            # Else it would take the brokers' certificates for the management API as well, and would need to believe
-            # them: rabbitmqTlsSecret is for AMQP.
+            # Otherwise the operator would use TLS for the management API too, and would need to trust the brokers'
+            # certificate. rabbitmqTlsSecret is only for AMQP.
             "CONNECT_USING_PLAIN_HTTP": "true",
             "ENABLE_WEBHOOKS": str(webhooks).lower(),
             "MAX_CONCURRENT_RECONCILES": str(TOPOLOGY_RECONCILERS),
@@ -141,7 +141,10 @@ def _with_own_certificates(objects: list[KubernetesObject], prefix: str) -> list
 
 
 class Operator(pulumi.ComponentResource):
-    """Ready when its Deployment is available. Depend on it with whatever its definitions define."""
+    """An operator, installed from its pinned manifest.
+
+    It is ready when its Deployment is available. Its custom resources must depend on it.
+    """
 
     def __init__(self, name: str, args: OperatorArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:operators:Operator", name, None, opts)
@@ -151,14 +154,14 @@ class Operator(pulumi.ComponentResource):
         self.register_outputs({})
 
     def _register(self, name: str, manifest: KubernetesObject, before: list[pulumi.Resource]) -> pulumi.Resource:
-        """The logical name comes from the object's own, so that a reordered manifest replaces nothing."""
+        """Registers an object under its own name, so that reordering the manifest replaces nothing."""
         kind, object_name = manifest["kind"], manifest["metadata"]["name"]
         opts = pulumi.ResourceOptions(parent=self, depends_on=before, version=PROVIDER_VERSION)
         return pulumi.CustomResource(type_token(manifest), f"{name}-{kind.lower()}-{object_name}", manifest, opts)
 
 
 def type_token(manifest: KubernetesObject) -> str:
-    """The Kubernetes provider's name for the object's type; it calls the group without a name ``core``."""
+    """Returns the Kubernetes provider's token for the object's type. The provider calls the unnamed group ``core``."""
     api_version = manifest["apiVersion"]
     return f"kubernetes:{api_version if '/' in api_version else f'core/{api_version}'}:{manifest['kind']}"
 
@@ -172,7 +175,7 @@ def in_layers(objects: Iterable[KubernetesObject]) -> list[list[KubernetesObject
 
 
 def adapted(args: OperatorArgs) -> list[KubernetesObject]:
-    """The manifest's objects as this stack wants them; the namespace is the stack's own."""
+    """Returns the adapted objects, without the Namespace, which the stack declares itself."""
     kept = [
         copy.deepcopy(manifest)
         for manifest in args.objects
@@ -193,11 +196,10 @@ def serves_webhooks(manifest: KubernetesObject, port: int = WEBHOOK_PORT) -> boo
 
 
 def adapt_role(role: KubernetesObject) -> None:
-    """Takes away the right to create a RabbitmqCluster, which is this stack's to do.
+    """Removes the permission to create a RabbitmqCluster.
 
-    The cluster operator creates one by mistake: taking the finalizer off a RabbitmqCluster that has just gone, it makes
-    an empty one of the same name (``removeFinalizer`` of version 2.16.0). That one is then in the way of a restore, and
-    of ``pulumi destroy``.
+    When the cluster operator removes the finalizer from a RabbitmqCluster that was just deleted, it creates an empty
+    one with the same name (``removeFinalizer`` in version 2.16.0). That object blocks a restore and ``pulumi destroy``.
     """
     for rule in role["rules"]:
         if rule.get("resources") == ["rabbitmqclusters"]:
@@ -205,7 +207,7 @@ def adapt_role(role: KubernetesObject) -> None:
 
 
 def adapt_pod(pod: dict[str, Any], args: OperatorArgs) -> None:
-    """Image, environment, resources, probes, and the security settings that Pod Security ``restricted`` asks for."""
+    """Sets the image, variables, resources, probes, and the security context for Pod Security ``restricted``."""
     pod["securityContext"] = pod_context(uid=OPERATOR_UID)
     for container in pod["containers"]:
         container["securityContext"] = container_context()
@@ -233,12 +235,12 @@ def _set_probes(container: dict[str, Any], args: OperatorArgs) -> None:
         if args.secure_metrics
         else by_http("/metrics", port, every=5, failures=3)
     )
-    # Two minutes without an open port are no start that a busy API server delays.
+    # Two minutes is longer than a startup that a busy API server delays.
     container["livenessProbe"] = by_connection(port, every=20, failures=6)
 
 
 def _drop_certificates(pod: dict[str, Any], args: OperatorArgs) -> None:
-    """Without cert-manager the certificates' Secrets never appear, and the pod would wait for them."""
+    """Removes the certificate volumes. Without cert-manager, the pod would wait forever for their Secrets."""
     issued = {WEBHOOK_CERTIFICATE, *(one["spec"]["secretName"] for one in args.objects if one["kind"] == "Certificate")}
     certificates = {volume["name"] for volume in pod.get("volumes", []) if secret_of(volume) in issued}
     _keep(pod, "volumes", lambda volume: volume["name"] not in certificates)
@@ -249,7 +251,7 @@ def _drop_certificates(pod: dict[str, Any], args: OperatorArgs) -> None:
 
 
 def _keep(holder: dict[str, Any], key: str, wanted: Callable[[Any], bool]) -> None:
-    """An empty list goes altogether: the API server does not store one, and it would look changed for ever."""
+    """Filters a list, and removes it if it is empty. The API server drops empty lists, which would cause a diff."""
     kept = [item for item in holder.pop(key, []) if wanted(item)]
     if kept:
         holder[key] = kept

@@ -1,7 +1,7 @@
-"""Which nodes a pod may run on, and how pods of a kind are spread over them.
+"""Node affinities, tolerations and spread constraints.
 
-Brokers run on nodes that carry the label and the taint ``domain=<their domain>``; everything else runs on the others.
-A cluster whose domain is empty has no such nodes.
+Brokers run on nodes with the label and taint ``domain=VALUE``, and all other pods avoid those nodes. An empty domain
+means that the cluster has no dedicated nodes.
 """
 
 from collections.abc import Mapping
@@ -19,7 +19,7 @@ def on_nodes(domain: str) -> core.NodeAffinityArgs | None:
 
 
 def off_nodes(domain: str) -> core.AffinityArgs | None:
-    """Asked for beside the taint, because a node may be labelled before it is tainted."""
+    """Returns an affinity that avoids the domain's nodes. The taint is not enough: a node may be labelled first."""
     return core.AffinityArgs(node_affinity=_required("NotIn", domain)) if domain else None
 
 
@@ -30,7 +30,7 @@ def tolerations(domain: str) -> list[core.TolerationArgs]:
 
 
 def _leaving_dead_nodes() -> list[core.TolerationArgs]:
-    """For a pod that has no second one: it is replaced seconds after its node was given up, not after five minutes."""
+    """Returns tolerations that replace a single pod 10 s after its node has failed, instead of after five minutes."""
     return [
         core.TolerationArgs(
             key=f"node.kubernetes.io/{state}", operator="Exists", effect="NoExecute", toleration_seconds=10
@@ -55,10 +55,10 @@ def _beside(labels: Mapping[str, str], affinity: core.AffinityArgs | None) -> co
 
 
 def spread(labels: Mapping[str, str]) -> list[core.TopologySpreadConstraintArgs]:
-    """Over the nodes that can take them, without exception; over zones as far as there are any.
+    """Spreads pods strictly across nodes, and across zones where possible.
 
-    Only nodes that take such pods count: a cluster of one node takes them all, and so does what is left when one dies.
-    Each version of a Deployment is spread by itself, so that an update's pods do not end where the old ones left room.
+    Only nodes that can run the pods count, so they still fit on a single node or after a node failure. Each revision of
+    a Deployment is spread separately, so that old pods do not skew the placement of new ones.
     """
     return [
         core.TopologySpreadConstraintArgs(

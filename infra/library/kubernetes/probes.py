@@ -1,4 +1,4 @@
-"""Probes of containers: by HTTP, by a connection alone, or by a shell script that must succeed; and where they ask."""
+"""HTTP, TCP and shell probes for containers."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ class Port:
 
 
 METRICS = Port(name="metrics", number=9000)
-"""Health pages and metrics of what is not called by HTTP."""
+"""The port for health endpoints and metrics in processes that serve no other HTTP."""
 
 
 def by_http(
@@ -33,5 +33,5 @@ def by_script(script: str, *, every: int, failures: int) -> core.ProbeArgs:
 
 
 def _probe(every: int, failures: int | None, **action: Any) -> core.ProbeArgs:
-    """``every`` so many seconds. Three seconds for an answer: kubelet's one is too short for a busy node."""
+    """Returns a probe that runs every ``every`` seconds. The default timeout of 1 s is too short for a busy node."""
     return core.ProbeArgs(period_seconds=every, failure_threshold=failures, timeout_seconds=3, **action)

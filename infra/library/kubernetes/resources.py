@@ -11,8 +11,9 @@ from ..checks import SettingsError
 DISK = "ephemeral-storage"
 DISK_REQUEST = "64Mi"
 DISK_LIMIT = "2Gi"
-"""What a container may leave on its node's disk, logs included: twice TMP_SIZE of workload.py. A pod that goes
-on writing is evicted before the node is full and all of its pods are. Volumes do not count."""
+"""The limit on a container's local disk use, including logs but not persistent volumes. It is twice TMP_SIZE in
+workload.py. A pod that exceeds it is evicted before the node's disk fills up.
+"""
 
 QUANTITY_SUFFIXES = {
     "": 1.0,
@@ -37,10 +38,10 @@ def quantity(name: str, value: str) -> float:
 
 
 def amount(quantity: str) -> float:
-    """The quantity in cores or bytes. Raises ``ValueError`` with the accepted forms."""
+    """Converts a quantity to cores or bytes. Raises ``ValueError`` if it is malformed."""
     match = QUANTITY.fullmatch(quantity)
     if match is None or match[2] not in QUANTITY_SUFFIXES:
-        raise ValueError(f"{quantity!r} is no Kubernetes quantity. Write 500m or 2 for CPU, 512Mi or 1Gi for memory.")
+        raise ValueError(f"{quantity!r} is not a Kubernetes quantity. Use 500m or 2 for CPU, 512Mi or 1Gi for memory.")
     return float(match[1]) * QUANTITY_SUFFIXES[match[2]]
 
 
@@ -49,9 +50,13 @@ class Resources:
     """CPU and memory of one container, as Kubernetes quantities."""
 
     cpu_request: str
+    """The CPU that the node reserves, such as ``"500m"``."""
     cpu_limit: str
+    """The CPU above which the container is throttled."""
     memory_request: str
+    """The memory that the node reserves, such as ``"2Gi"``."""
     memory_limit: str
+    """The memory above which the container is killed."""
 
 
 class Sized(Protocol):

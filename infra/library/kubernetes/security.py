@@ -1,13 +1,13 @@
-"""What Pod Security ``restricted`` asks of a pod, and of a namespace to enforce it."""
+"""The security contexts and namespace labels for Pod Security ``restricted``."""
 
 from pulumi_kubernetes.core import v1 as core
 
 APP_UID = 10001
-"""The user of the app image. Above 10,000 it collides with no user of the node."""
+"""The app image's UID. A value above 10,000 avoids collisions with users on the node."""
 
 NAMESPACE_LABELS = {
     "pod-security.kubernetes.io/enforce": "restricted",
-    # A version of its own, so that an upgrade of the cluster does not change what is let in.
+    # A pinned version keeps a cluster upgrade from changing which pods are admitted.
     "pod-security.kubernetes.io/enforce-version": "v1.30",
 }
 
@@ -16,7 +16,7 @@ _ONLY_NEW_VOLUMES = "OnRootMismatch"
 
 
 def pod_context(uid: int | None = None, fs_group: int | None = None) -> core.PodSecurityContextArgs:
-    """Without ``uid`` the image's user, or whoever else makes the pod, decides; root is refused either way."""
+    """Returns a pod's security context. Without ``uid``, the image or the operator chooses a non-root user."""
     return core.PodSecurityContextArgs(
         run_as_non_root=True,
         run_as_user=uid,

@@ -1,4 +1,4 @@
-"""Pods of one kind, from any image: ServiceAccount, Deployment and, where they are called, a Service."""
+"""``Workload``: a Deployment from any image, with its ServiceAccount and an optional Service."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -17,34 +17,34 @@ from .resources import DISK_REQUEST, Resources, requirements
 from .security import APP_UID, container_context, pod_context
 
 GRACE_SECONDS = 90
-"""From SIGTERM to SIGKILL: a worker ends, or hands back, the tasks that it holds."""
+"""The time from SIGTERM to SIGKILL, in which a worker finishes or returns its tasks."""
 ROUTES_SETTLE_SECONDS = 5
-"""How long nodes may still send a pod new connections after it was told to end."""
+"""How long nodes may still send new connections to a terminating pod."""
 NAMES_SETTLE_SECONDS = 35
-"""The same for a client that finds the pods by DNS, and must not miss one: answers are kept for up to 30 s."""
+"""The same delay for clients that discover pods through DNS, whose answers are cached for up to 30 s."""
 TMP_SIZE = "1Gi"
-"""/tmp, the only place that a pod may write to. A web server may spool 64 uploads of 10 MiB there at the same time."""
+"""The size limit of /tmp. A web server may spool 64 uploads of 10 MiB there at the same time."""
 _NODE_GROUP = "eco2.dev/node-group"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Exposure:
-    """The Service by which others call a service: its port, and the one of the pods that is behind it."""
+    """A workload's Service: its port, and the container port that it targets."""
 
     port: int
     target: Port
     type: str = "ClusterIP"
     headless: bool = False
-    """Clients get the pods' own addresses and spread their calls over them; then both ports must be the same."""
+    """Clients get the pods' addresses and balance their own calls. ``port`` must then equal the target port."""
     name: str = ""
-    """The Service's name, where it is not that of its pods."""
+    """The Service's name. It defaults to the workload's name."""
     settle_seconds: int = ROUTES_SETTLE_SECONDS
     annotations: Mapping[str, str] = field(default_factory=dict, hash=False)
     source_ranges: tuple[str, ...] = ()
-    """The addresses that a load balancer lets in. Empty: any."""
+    """The address ranges that a load balancer accepts. If empty, it accepts any address."""
     load_balancer_class: str = ""
     external_traffic_policy: str = ""
-    """``Local``: a node passes what a load balancer sends it to its own pods alone. Empty: to those of any node."""
+    """With ``Local``, a node forwards load balancer traffic only to its own pods. If empty, it forwards to any pod."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -54,19 +54,19 @@ class Rollout:
 
 
 KEEP_ALL = Rollout(surge=1, unavailable=0)
-"""For servers: a new pod is ready before an old one goes."""
+"""For servers: a new pod becomes ready before an old one is removed."""
 REPLACE_ONE = Rollout(surge=0, unavailable=1)
-"""For consumers: their messages wait, and no node needs room for one pod more."""
+"""For consumers: messages can wait, so the update needs no room for an extra pod."""
 NEVER_TWO = None
-"""For what must not run twice: the old pod has ended before the new one starts."""
+"""For singletons: the old pod terminates before the new one starts."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Probes:
-    """The pages by which kubelet judges a pod.
+    """The HTTP paths that the kubelet probes.
 
-    ``startup`` is asked every second until it is fine once, and liveness not before that: a pod whose start hangs is
-    restarted after ``startup_seconds``. Liveness is the process' own page: no restart brings a dependency back.
+    ``startup`` is probed every second until it succeeds, and a pod that has not started after ``startup_seconds`` is
+    restarted. Liveness checks only the process itself, because a restart cannot fix a dependency.
     """
 
     startup: str
@@ -100,23 +100,25 @@ class _PortProbes:
 
 
 SERVER = Probes(startup="/readyz", startup_seconds=600, readiness="/livez")
-"""For servers: a new pod must have reached what it needs before an old one goes. Later its loss takes no pod out
-of the Service: all pods share it, and clients would be refused instead of told 503 and when to come back. Ten
-minutes outlast an outage, and are what a rollout has before it is reported as stuck."""
+"""For servers: a new pod must reach its dependencies before an old one is removed. A later outage leaves the pods in
+the Service, so that clients get a 503 with a retry time instead of a refused connection. Ten minutes outlasts an
+outage, and matches the rollout's progress deadline.
+"""
 CONSUMER = Probes(startup="/livez", startup_seconds=60, readiness="/readyz")
-"""For consumers: nobody calls them, so readiness may tell people and rollouts whether they consume."""
+"""For consumers: they receive no requests, so readiness can report whether they are consuming."""
 CACHE = Probes(startup="/livez", startup_seconds=60, readiness="/readyz")
-"""For servers that answer from a copy of data elsewhere, and whose readiness says that they have it: nobody asks them
-before that, however long the source is away, and they answer when it goes away later."""
+"""For servers that answer from a cached copy of other data. They get no requests until they have loaded it, and stay
+ready if the source becomes unavailable later.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PodArgs:
-    """One container, which satisfies Pod Security ``restricted`` and may write to /tmp and its volumes alone."""
+    """A pod with one container. It satisfies Pod Security ``restricted``, and writes only to /tmp and its volumes."""
 
     namespace: str
     application: str
-    """What the pod belongs to; its own name is the component within that."""
+    """The application that the pod belongs to. The workload's name is the component within it."""
     image: pulumi.Input[str]
     command: Sequence[str]
     resources: Resources
@@ -127,23 +129,23 @@ class PodArgs:
     env: Sequence[core.EnvVarArgs] = ()
     env_from: Sequence[core.EnvFromSourceArgs] = ()
     config_maps: Mapping[str, str] = field(default_factory=dict)
-    """Folders by the names of the ConfigMaps that are mounted there."""
+    """Mount paths, keyed by ConfigMap name."""
     volumes: Sequence[core.VolumeArgs] = ()
     volume_mounts: Sequence[core.VolumeMountArgs] = ()
     uid: int | None = APP_UID
-    """None: the image's user, which has to be a number other than 0."""
+    """With None, the image's user applies, which must be numeric and not 0."""
     fs_group: int | None = None
     """The group that owns its volumes."""
     avoid_domain: str = ""
-    """The brokers' nodes."""
+    """The domain of the brokers' nodes, which the pods avoid."""
     node_selector: Mapping[str, str] = field(default_factory=dict)
     tolerations: Sequence[core.TolerationArgs] = ()
     affinity: core.AffinityArgs | None = None
-    """In place of what follows from ``avoid_domain``."""
+    """Replaces the affinity that ``avoid_domain`` would set."""
     service_account: str = ""
-    """One that exists. Empty: one of its own, without any rights."""
+    """An existing ServiceAccount. If empty, the workload gets its own, without permissions."""
     service_account_annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
-    """Of its own one, such as the cloud's role that it takes on."""
+    """Annotations for the workload's own ServiceAccount, such as a cloud role."""
     keeps_entrypoint: bool = False
     """The image's entrypoint runs, with ``command`` as its arguments."""
     reports_log: bool = False
@@ -155,26 +157,29 @@ class PodArgs:
 @dataclass(frozen=True, kw_only=True)
 class WorkloadArgs(PodArgs):
     port: Port = METRICS
-    """The port of the health pages and the metrics; for a web server its API as well."""
+    """The port of the health endpoints and metrics. A web server also serves its API there."""
     lives_on: Port | None = None
-    """Where liveness and readiness are asked for, if that is not ``port``."""
+    """The port of the liveness and readiness probes, if it differs from ``port``."""
     replicas: int = 1
     most_replicas: int | None = None
-    """What an autoscaler may go up to from ``replicas``. None: there is no autoscaler."""
+    """The autoscaler's maximum, with ``replicas`` as its minimum. None means that there is no autoscaler."""
     rollout: Rollout | None = REPLACE_ONE
     probes: Probes | _PortProbes = CONSUMER
     min_ready_seconds: int = 0
     """How long a new pod must stay ready before an update removes an old one."""
     grace_seconds: int = GRACE_SECONDS
     annotations: Mapping[str, str] = field(default_factory=dict)
-    """Of the Deployment."""
+    """Annotations for the Deployment."""
     pod_annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
-    """What must replace the pods when it changes, and is in no other part of them."""
+    """Annotations for the pods. Use them for values whose change must replace the pods."""
     exposure: Exposure | None = None
 
 
 class Workload(pulumi.ComponentResource):
-    """``name`` is the name of each of its objects. Ready when all replicas are."""
+    """A Deployment for Pod Security ``restricted``, with its ServiceAccount, probes, disruption budget and Service.
+
+    Each object is named ``name``. The component is ready when all replicas are ready.
+    """
 
     service: core.Service | None
     _TYPE = "eco2:workload:Workload"
@@ -204,7 +209,7 @@ class Workload(pulumi.ComponentResource):
 
 
 def own_account(name: str, args: PodArgs, parent: pulumi.Resource) -> list[core.ServiceAccount]:
-    """Makes the pods' ServiceAccount, unless they use one that exists."""
+    """Creates the pods' ServiceAccount, unless they use an existing one."""
     if args.service_account:
         return []
     metadata = metadata_of(name, args.namespace, args.application, name, args.service_account_annotations)
@@ -230,7 +235,7 @@ def deployment_spec(name: str, args: WorkloadArgs) -> apps.DeploymentSpecArgs:
         name,
         args.application,
         pod_spec(name, args),
-        # What is said here is said again with every update: it would undo what an autoscaler has done.
+        # With an autoscaler, omit the replicas. Otherwise every update would undo its scaling.
         replicas=args.replicas if args.most_replicas is None else None,
         rollout=args.rollout,
         annotations=args.pod_annotations,
@@ -287,7 +292,7 @@ def container(name: str, args: WorkloadArgs) -> core.ContainerArgs:
 
 
 def app_pod_spec(name: str, args: PodArgs, container: core.ContainerArgs) -> core.PodSpecArgs:
-    """What services and jobs have in common."""
+    """Returns the pod spec that Deployments and Jobs share."""
     tmp = core.VolumeArgs(name="tmp", empty_dir=core.EmptyDirVolumeSourceArgs(size_limit=TMP_SIZE))
     volumes = [tmp, *map(volume, args.config_maps), *args.volumes]
     spec = own_pod_spec(args.service_account or name, container, volumes=volumes, avoid_domain=args.avoid_domain)
@@ -304,7 +309,7 @@ def app_pod_spec(name: str, args: PodArgs, container: core.ContainerArgs) -> cor
 def own_pod_spec(
     name: str, container: core.ContainerArgs, *, volumes: Sequence[core.VolumeArgs], avoid_domain: str
 ) -> core.PodSpecArgs:
-    """``name`` is the service account's as well."""
+    """Returns a hardened pod spec that uses the ServiceAccount ``name``."""
     return core.PodSpecArgs(
         service_account_name=name,
         automount_service_account_token=False,

@@ -1,1 +1,1 @@
-"""Monitoring by prometheus-operator: what is measured (targets), what is told (rules), what is shown (dashboards)."""
+"""Monitoring with prometheus-operator: scrape targets, alert rules and dashboards."""

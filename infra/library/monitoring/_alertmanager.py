@@ -1,4 +1,4 @@
-"""The Alertmanager beside the stack's Prometheus, of which prometheus-operator makes the pods."""
+"""The Alertmanager for the stack's Prometheus. prometheus-operator creates its pods."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -26,11 +26,11 @@ from .targets import PROMETHEUS, _declare_monitor, endpoint
 
 PORT = 9093
 GOSSIP_PORT = 9094
-"""By which the pods tell each other of silences and of what they have sent, so that a message is sent once."""
+"""The port on which the pods share silences and sent notifications, so that each is sent only once."""
 RESOURCES = Resources(cpu_request="10m", cpu_limit="500m", memory_request="64Mi", memory_limit="256Mi")
 STORAGE = "1Gi"
 FILES = "/etc/alertmanager/config"
-"""Where the operator puts the other keys of the configuration's Secret. They are read for each message."""
+"""Where the operator mounts the other keys of the configuration Secret. They are read for each notification."""
 
 SLACK_TITLE = (
     '{{ if eq .Status "firing" }}{{ .CommonLabels.severity | title }}{{ else }}Resolved{{ end }}: '
@@ -42,13 +42,13 @@ SLACK_TEXT = """\
 {{ end }}{{ if eq .Status "firing" }}{{ with .CommonAnnotations.description }}{{ . }}
 {{ end }}{{ end }}{{ with index (or .Alerts.Firing .Alerts.Resolved) 0 }}\
 {{ with .Annotations.runbook_url }}Runbook: {{ . }}{{ end }}{{ end }}"""
-"""The link is the first alert's: the alerts have none in common while some stem from before a change of it."""
+"""The runbook link comes from the first alert. After the link has changed, the alerts have none in common."""
 
 UNDELIVERED: Alert = warning(
     name="AlertsUndelivered",
     expr=f'sum by (integration) (increase(alertmanager_notifications_failed_total{{job="{NAME}"}}[15m])) > 0',
     summary="Alertmanager could not send a message by {{ $labels.integration }}",
-    description="The receiver is down or refuses its URL, or a NetworkPolicy keeps Alertmanager from it.",
+    description="The receiver is down or rejects the URL, or a NetworkPolicy blocks Alertmanager.",
 )
 
 
@@ -58,7 +58,7 @@ class AlertmanagerArgs:
     receivers: AlertReceivers
     replicas: int
     version: str
-    """Of Alertmanager in its image: the operator chooses flags by it."""
+    """The Alertmanager version in the image. The operator uses it to choose flags."""
     images: Images
     storage: Storage
     avoid_domain: str
@@ -67,7 +67,7 @@ class AlertmanagerArgs:
 
 
 class Alertmanager(pulumi.ComponentResource):
-    """Ready when all of its pods answer. They have no access to the Kubernetes API."""
+    """An Alertmanager without access to the Kubernetes API. It is ready when all of its pods respond."""
 
     def __init__(self, args: AlertmanagerArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Alertmanager", NAME, None, opts)
@@ -110,7 +110,7 @@ class Alertmanager(pulumi.ComponentResource):
 
 
 def configuration(receivers: AlertReceivers) -> dict[str, Any]:
-    """alertmanager.yaml. It names the files that hold the URLs."""
+    """Returns alertmanager.yaml, which refers to the receivers' URLs by file name."""
     people: dict[str, Any] = {"name": "people"}
     if receivers.webhook_url is not None:
         people["webhook_configs"] = [{"url_file": f"{FILES}/webhook_url", "send_resolved": True}]
@@ -143,7 +143,7 @@ def _spec(args: AlertmanagerArgs) -> dict[str, Any]:
         "priorityClassName": args.storage.priority_class or None,
         "affinity": _apart(selector(NAME, NAME), args.replicas, args.avoid_domain),
         "resources": requirements(RESOURCES),
-        # Silences outlast a pod, but not the Alertmanager.
+        # Silences survive a pod restart, and are deleted with the Alertmanager.
         "storage": {"volumeClaimTemplate": {"spec": volume_claim(args.storage, STORAGE)}},
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Delete"},
     }

@@ -1,6 +1,6 @@
-"""The monitors and alerts of stores with replicas: Redis with Sentinel, and PostgreSQL by CloudNativePG.
+"""The monitors and alerts of replicated stores: Redis with Sentinel, and PostgreSQL with CloudNativePG.
 
-Pods are judged by what Prometheus can reach, so that silence counts as absence.
+A pod that Prometheus cannot reach counts as down.
 """
 
 from collections.abc import Iterator, Mapping
@@ -21,7 +21,7 @@ POSTGRES_METRICS_PORT = 9187
 def watch_redis(
     name: str, *, servers: Pods, sentinels: Pods, pods: int, cluster: Cluster, opts: pulumi.ResourceOptions
 ) -> None:
-    """There are ``pods`` of each kind, each with an exporter. Declares nothing in a cluster without Prometheus."""
+    """Monitors ``pods`` servers and as many Sentinels. Declares nothing in a cluster without Prometheus."""
     if not cluster.prometheus_namespace:
         return
     watch = Watch(name, "redis", servers.namespace, cluster, opts)
@@ -39,7 +39,7 @@ def watch_postgres(
     cluster: Cluster,
     opts: pulumi.ResourceOptions,
 ) -> None:
-    """Watches CloudNativePG's Cluster ``name``, which has no backups if their age is 0.
+    """Monitors the CloudNativePG Cluster ``name``. A ``backup_max_age_hours`` of 0 means that it has no backups.
 
     Declares nothing in a cluster without Prometheus.
     """
@@ -51,12 +51,12 @@ def watch_postgres(
 
 
 def instances_of(name: str) -> dict[str, str]:
-    """The operator's labels."""
+    """Returns the labels that the operator gives the instances."""
     return {"cnpg.io/cluster": name, "cnpg.io/podRole": "instance"}
 
 
 def _monitor(watch: Watch, part: str, pods: Mapping[str, str], port: int | str) -> str:
-    """Returns the job."""
+    """Declares a ServiceMonitor for the pods, and returns its ``job`` label."""
     target, job = Target(name=f"{watch.name}-{part}", namespace=watch.namespace, pods=pods, port=port), watch.job(part)
     watch.monitor(part, _declare_service(target, watch.opts), endpoint(METRICS.name) | {"relabelings": [_as_job(job)]})
     return job
@@ -67,50 +67,50 @@ def _count(series: str) -> str:
 
 
 def redis_alerts(servers: str, sentinels: str, pods: int) -> Iterator[Alert]:
-    """``servers`` and ``sentinels`` are jobs."""
+    """Yields the Redis alerts. ``servers`` and ``sentinels`` are ``job`` labels."""
     primaries = _of_job("redis_instance_info", servers, 'role="master"')
     replicas = _count(f"{_of_job('redis_master_link_up', servers)} == 1")
     yield critical(
         name="RedisWithoutPrimary",
         expr=f"{_count(primaries)} == 0",
         lasting="1m",
-        summary="No server of Redis is the primary",
+        summary="Redis has no primary",
         description="Nothing can be written, and the Sentinels have not promoted a replica.",
     )
     yield critical(
         name="RedisWithoutReplicas",
         expr=f"{replicas} == 0 and on () {primaries}",
         lasting="1m",
-        summary="No replica follows the primary of Redis",
-        description="The primary refuses writes until one does.",
+        summary="The Redis primary has no connected replica",
+        description="The primary refuses writes until a replica connects.",
     )
     yield warning(
         name="RedisReplicaDown",
         expr=f"{replicas} < {pods - 1}",
         lasting="5m",
-        summary=f"{{{{ $value }}}} of {pods - 1} replicas follow the primary of Redis",
-        description="The next loss may stop all writes.",
+        summary=f"{{{{ $value }}}} of {pods - 1} Redis replicas are connected to the primary",
+        description="Another failure may stop all writes.",
     )
-    # A Sentinel says itself whether it reaches enough of the others, for the quorum and for the election.
+    # Each Sentinel reports whether it reaches enough others for the quorum and for the election.
     able = _count(f"{_of_job('redis_sentinel_master_ckquorum_status', sentinels)} == 1")
     yield critical(
         name="SentinelsWithoutQuorum",
         expr=f"{able} == 0",
         lasting="1m",
         summary="Too few Sentinels reach each other for a failover",
-        description="If the primary of Redis fails, no replica takes over.",
+        description="If the Redis primary fails, no replica takes over.",
     )
     yield warning(
         name="SentinelDown",
         expr=f"{able} < {pods}",
         lasting="5m",
         summary=f"{{{{ $value }}}} of {pods} Sentinels can take part in a failover",
-        description="After the next loss, a failover of Redis may be impossible.",
+        description="Another failure may make a Redis failover impossible.",
     )
 
 
 def postgres_alerts(job: str, name: str, instances: int, backup_max_age_hours: int) -> Iterator[Alert]:
-    # An instance that is down or fenced goes on showing the results of its last queries.
+    # An instance that is down or fenced keeps exporting the results of its last queries.
     primary = (
         f"({_of_job('cnpg_pg_replication_in_recovery', job)} == 0"
         f" and on (pod) {_of_job('cnpg_collector_up', job)} == 1"
@@ -120,7 +120,7 @@ def postgres_alerts(job: str, name: str, instances: int, backup_max_age_hours: i
         name="PostgresWithoutPrimary",
         expr=f"{_count(primary)} == 0",
         lasting="2m",
-        summary="No instance of PostgreSQL is the primary",
+        summary="PostgreSQL has no primary",
         description="Nothing can be read or written, and the operator has not promoted a standby.",
     )
     if instances > 1:
@@ -130,33 +130,33 @@ def postgres_alerts(job: str, name: str, instances: int, backup_max_age_hours: i
 
 
 def _standby_alerts(job: str, name: str, instances: int, primary: str) -> Iterator[Alert]:
-    # By the instances' names: Debezium and pg_basebackup are clients of replication as well.
+    # Match the instances by name, because Debezium and pg_basebackup are replication clients too.
     senders = _of_job("cnpg_pg_stat_replication_backend_start", job, f'application_name=~"{name}-[0-9]+"')
     standbys = _count(f"{senders} and on (pod) {primary}")
     yield critical(
         name="PostgresWithoutStandby",
         expr=f"{standbys} == 0 and on () {primary}",
         lasting="2m",
-        summary="No standby follows the primary of PostgreSQL",
+        summary="The PostgreSQL primary has no connected standby",
         description="Every commit waits for a synchronous standby.",
     )
     yield warning(
         name="PostgresStandbyDown",
         expr=f"{standbys} < {instances - 1}",
         lasting="5m",
-        summary=f"{{{{ $value }}}} of {instances - 1} standbys follow the primary of PostgreSQL",
-        description="The next loss may stop all writes.",
+        summary=f"{{{{ $value }}}} of {instances - 1} PostgreSQL standbys are connected to the primary",
+        description="Another failure may stop all writes.",
     )
 
 
 def _backup_alerts(job: str, max_age_hours: int, primary: str) -> Iterator[Alert]:
-    # The time is 0 before the first backup, which has as long as the alert lasts.
+    # The timestamp is 0 before the first backup, so that backup must finish within the alert's 30 minutes.
     last = f"(max({_of_job('cnpg_collector_last_available_backup_timestamp', job)}) or vector(0))"
     yield warning(
         name="BackupTooOld",
         expr=f"time() - {last} > {max_age_hours} * 3600",
         lasting="30m",
-        summary=f"PostgreSQL has no good backup of the last {max_age_hours} hours",
+        summary=f"PostgreSQL has had no successful backup in the last {max_age_hours} hours",
         description="A restore would begin at an older backup, if there is one.",
     )
     failed, archived = (_of_job(f"cnpg_pg_stat_archiver_last_{end}_time", job) for end in ("failed", "archived"))
@@ -164,6 +164,6 @@ def _backup_alerts(job: str, max_age_hours: int, primary: str) -> Iterator[Alert
         name="WalArchivingFails",
         expr=f"{failed} > {archived} and on (pod) {primary}",
         lasting="10m",
-        summary="{{ $labels.pod }} cannot write PostgreSQL's log to the backups' bucket",
-        description="A restore would lack all changes since then, and the log stays on the volume until that is full.",
+        summary="{{ $labels.pod }} cannot archive PostgreSQL's write-ahead log to the backup bucket",
+        description="A restore would miss all later changes, and the log will eventually fill the volume.",
     )

@@ -1,4 +1,4 @@
-"""The monitors, alerts and dashboard of one component, named so that they meet no other component's."""
+"""The monitors, alerts and dashboard of one component, with names that are unique in the cluster."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -23,11 +23,11 @@ class Watch:
     opts: pulumi.ResourceOptions
 
     def job(self, part: str) -> str:
-        """The label ``job`` of what one monitor measures. No other component of the cluster has the same."""
+        """Returns the ``job`` label of one monitor. It is unique in the cluster."""
         return f"{self.namespace}/{self.name}/{part}"
 
     def monitor(self, part: str, services: Mapping[str, str], endpoint: Mapping[str, Any], where: str = "") -> None:
-        """``where`` is the namespace of the Services, if it is another one."""
+        """Declares a ServiceMonitor. ``where`` is the namespace of the Services, if it is not the component's."""
         _declare_monitor(
             f"{self.name}-{part}",
             self.namespace,
@@ -39,7 +39,7 @@ class Watch:
         )
 
     def alerts(self, alerts: Iterable[Alert]) -> None:
-        # Alertmanager takes alerts with the same labels for one.
+        # Alertmanager treats alerts with the same labels as one alert.
         own = [replace(alert, labels={"namespace": self.namespace, self.kind: self.name}) for alert in alerts]
         spec = _groups({self._title: own}, self.cluster.runbooks)
         _declare_rules(self._title, self.namespace, spec, self.cluster.prometheus_release, self.after_operator)
@@ -51,7 +51,7 @@ class Watch:
 
     @property
     def after_operator(self) -> pulumi.ResourceOptions:
-        """prometheus-operator defines the kinds of monitors and rules."""
+        """Options that wait for prometheus-operator, which installs the CRDs of monitors and rules."""
         operator = self.cluster.prometheus_operator
         return pulumi.ResourceOptions.merge(
             self.opts, pulumi.ResourceOptions(depends_on=[operator] if operator else [])

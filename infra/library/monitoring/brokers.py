@@ -1,4 +1,4 @@
-"""The monitor, the alerts and the dashboard of a RabbitMQ cluster, whoever uses it."""
+"""The monitor, alerts and dashboard of a RabbitMQ cluster."""
 
 from collections.abc import Iterator, Sequence
 
@@ -25,26 +25,28 @@ def watch_brokers(name: str, *, namespace: str, replicas: int, cluster: Cluster,
     # The operator labels the brokers' Service like its pods.
     watch.monitor("brokers", selector(name, "rabbitmq"), endpoint(METRICS_PORT_NAME) | {"relabelings": [_as_job(job)]})
     waiting = "publishers and consumers wait"
-    watch.alerts([*_missing(job, replicas, waiting), *_alarms(job, "Consumers go on."), _certificate_ends(namespace)])
+    watch.alerts(
+        [*_missing(job, replicas, waiting), *_alarms(job, "Consumers keep working."), _certificate_ends(namespace)]
+    )
     watch.dashboard(f"RabbitMQ {namespace}/{name}", _panels(job, job))
 
 
 def _missing(job: str, brokers: int, meanwhile: str) -> Iterator[Alert]:
-    """Brokers are judged by what Prometheus can reach, so that silence counts as absence."""
+    """Yields the alerts for missing brokers. A broker that Prometheus cannot reach counts as down."""
     up, majority = f"(sum({_of_job('up', job)}) or vector(0))", brokers // 2 + 1
     yield critical(
         name="NoMajority",
         expr=f"{up} < {majority}",
         lasting="1m",
-        summary="{{ $value }} of the brokers answer",
+        summary="{{ $value }} of the brokers are reachable",
         description=f"Quorum queues need {majority} of {brokers}. Until then {meanwhile}.",
     )
     yield warning(
         name="BrokerDown",
         expr=f"{up} < {brokers}",
         lasting="5m",
-        summary="{{ $value }} of the brokers answer",
-        description=f"There should be {brokers}. The next loss may stop the queues.",
+        summary="{{ $value }} of the brokers are reachable",
+        description=f"There should be {brokers}. Another failure may stop the queues.",
     )
 
 
@@ -57,26 +59,25 @@ def _alarms(job: str, meanwhile: str) -> Iterator[Alert]:
             name=name,
             expr=f"max by (pod) ({_of_job(metric, job)}) > 0",
             lasting="15s",
-            summary=f"{{{{ $labels.pod }}}} is short of {what}",
-            description=f"All brokers block all publishers until it has enough again. {meanwhile}",
+            summary=f"{{{{ $labels.pod }}}} is low on {what}",
+            description=f"All brokers block all publishers until the alarm clears. {meanwhile}",
         )
 
 
 def _certificate_ends(*namespaces: str) -> Alert:
-    """Where cert-manager makes the certificates and is watched: the brokers themselves tell nothing of theirs."""
+    """Returns an alert that needs cert-manager's metrics, because the brokers do not report their certificates."""
     return warning(
         name="CertificateEnds",
         expr="certmanager_certificate_expiration_timestamp_seconds"
         f'{{namespace=~"{"|".join(namespaces)}"}} - time() < {CERTIFICATE_DAYS} * 86400',
         lasting="1h",
-        summary="Certificate {{ $labels.name }} of {{ $labels.namespace }} ends in {{ $value | humanizeDuration }}",
-        description="cert-manager renews it a third of its time before, and has not. "
-        "Brokers without one refuse clients.",
+        summary="Certificate {{ $labels.name }} of {{ $labels.namespace }} expires in {{ $value | humanizeDuration }}",
+        description="cert-manager should have renewed it already. Clients cannot connect after it expires.",
     )
 
 
 def _panels(job: str, measured_by: str, of_queues: Sequence[Panel] = ()) -> tuple[Panel, ...]:
-    """Brokers are counted by ``job``. An empty ``measured_by`` shows the metrics of every broker in the cluster."""
+    """Returns the panels. ``job`` counts the brokers. An empty ``measured_by`` shows every broker in the cluster."""
 
     def own(metric: str) -> str:
         return _of_job(f"rabbitmq_{metric}", measured_by)

@@ -1,6 +1,6 @@
-"""The monitors, the alerts and the dashboard of a Celery app.
+"""The monitors, alerts and dashboard of a Celery app.
 
-All of it comes from the broker and from Redis' exporter, so the app's image needs no code for it.
+All metrics come from the broker and the Redis exporter, so the app's image needs no code for them.
 """
 
 import re
@@ -38,7 +38,7 @@ def watch_app(
     backlog: int,
     opts: pulumi.ResourceOptions,
 ) -> None:
-    """``broker`` has the name and the namespace of the RabbitmqCluster. Declares nothing without a Prometheus."""
+    """Monitors an app. ``broker`` identifies the RabbitmqCluster. Declares nothing in a cluster without Prometheus."""
     if not cluster.prometheus_namespace:
         return
     watch = Watch(name, "celery_app", namespace, cluster, opts)
@@ -59,7 +59,7 @@ def watch_app(
 
 
 def _queues_endpoint(job: str, broker: str, vhost: str, queues: Sequence[str]) -> dict[str, Any]:
-    """By the pods' port: the Service of a broker with TLS may list only the one with TLS."""
+    """Returns an endpoint that uses the pods' port, because a TLS broker's Service may list only the TLS port."""
     page = endpoint(METRICS_PORT_NAME) | _by_queue(vhost, (*QUEUE_FAMILIES, "queue_delivery_metrics"))
     page["targetPort"] = page.pop("port")
     return page | {
@@ -75,7 +75,7 @@ def _keep(label: str, pattern: str) -> dict[str, Any]:
 
 
 def _gauge(job: str, metric: str, queues: str) -> str:
-    """One value for each queue. The leader's broker tells it, and a former leader may tell its last value on."""
+    """Returns one value per queue. The leader reports it, and a former leader may keep reporting a stale value."""
     return f"max by (queue) ({_of_job(f'rabbitmq_detailed_queue_{metric}', job, queues)})"
 
 
@@ -83,7 +83,7 @@ def _queue_alerts(job: str, queues: Sequence[str], dead_letters: Sequence[str], 
     waiting = _gauge(job, "messages_ready", _among(queues))
     yield critical(
         name="CeleryQueueWithoutConsumers",
-        # An empty queue needs none: its workers may have been scaled to zero.
+        # An empty queue needs no consumer: its workers may have been scaled to zero.
         expr=f"{waiting} > 0 and {_gauge(job, 'consumers', _among(queues))} == 0",
         lasting="5m",
         summary="{{ $value }} tasks wait in {{ $labels.queue }}, and no worker consumes it",
@@ -94,14 +94,14 @@ def _queue_alerts(job: str, queues: Sequence[str], dead_letters: Sequence[str], 
         expr=f"{waiting} > {backlog}",
         lasting="10m",
         summary="{{ $value }} tasks wait in {{ $labels.queue }}",
-        description="More tasks arrive than the workers get done.",
+        description="Tasks arrive faster than the workers finish them.",
     )
     yield warning(
         name="CeleryDeadLetters",
         expr=f"{_gauge(job, 'messages', _among(dead_letters))} > 0",
         lasting="1m",
         summary="{{ $labels.queue }} has {{ $value }} messages",
-        description="These tasks were rejected, expired, found no queue or ended their workers. Nobody retries them.",
+        description="These tasks were rejected, expired, unroutable or killed their workers. They are not retried.",
     )
     declared = [*queues, *dead_letters]
     yield critical(
@@ -119,7 +119,7 @@ def _result_alerts(job: str) -> Iterator[Alert]:
         name="CeleryResultsDown",
         expr=f"(max({_of_job('redis_up', job)}) or vector(0)) == 0",
         lasting="2m",
-        summary="The Redis of the app's results does not answer",
+        summary="The app's Redis result backend is not responding",
         description="Results can be neither stored nor read, and chords do not finish.",
     )
     yield warning(
@@ -140,7 +140,7 @@ def _queue_panels(job: str, queues: Sequence[str], dead_letters: Sequence[str]) 
         ("Tasks that wait", "messages_ready", queues, ""),
         ("Tasks that workers hold", "messages_unacked", queues, "They run, or a worker has prefetched them."),
         ("Consumers", "consumers", queues, ""),
-        ("Dead letters", "messages", dead_letters, "Nobody tries these tasks again."),
+        ("Dead letters", "messages", dead_letters, "These tasks are not retried automatically."),
     ):
         yield Panel(title, Unit.COUNT, {"{{queue}}": _gauge(job, metric, _among(names))}, description)
     for title, event, description in (

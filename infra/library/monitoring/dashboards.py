@@ -1,4 +1,4 @@
-"""Dashboards in the cluster: a ConfigMap each, which Grafana's sidecar finds by its label."""
+"""Declares each dashboard as a ConfigMap, which Grafana's sidecar finds by its label."""
 
 import pulumi
 from pulumi_kubernetes.core.v1 import ConfigMap
@@ -14,7 +14,7 @@ FOUND_BY = {"grafana_dashboard": "1"}
 def _declare_dashboard(
     name: str, namespace: pulumi.Input[str], dashboard: Dashboard, opts: pulumi.ResourceOptions, *, called: str
 ) -> None:
-    """``name`` is Pulumi's, and ``called`` tells the ConfigMap from the others of its namespace."""
+    """Declares the ConfigMap ``dashboard-CALLED``. ``name`` is its Pulumi resource name."""
     ConfigMap(
         name,
         metadata=ObjectMetaArgs(

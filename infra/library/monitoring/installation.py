@@ -27,14 +27,17 @@ _RESOURCES = Resources(cpu_request="100m", cpu_limit="1", memory_request="256Mi"
 
 
 class Monitoring(pulumi.ComponentResource):
-    """Installs prometheus-operator and a Prometheus into the namespace ``name``. A cluster can have one of these.
+    """Installs prometheus-operator and Prometheus in a cluster that has neither. Use it at most once per cluster.
 
-    The Prometheus takes up the monitors and alerts of every namespace, also those of other stacks. With
-    ``receivers``, an Alertmanager sends the alerts to them.
+    Pass its ``cluster`` attribute to the other components to monitor them. Another stack can use the same Prometheus by
+    setting ``prometheus_namespace``, so Prometheus may list the pods and Services of every namespace.
+
+    Grafana is not included, and no pod may connect to Prometheus. To open it, forward port 9090 of the Service
+    ``prometheus``. See docs/how-to/monitoring.md.
     """
 
     cluster: Cluster
-    """The cluster with this Prometheus. Brokers that get it are watched, and so are their apps."""
+    """The ``Cluster`` with this Prometheus. Brokers that receive it are monitored, and so are their apps."""
 
     def __init__(
         self,
@@ -49,6 +52,18 @@ class Monitoring(pulumi.ComponentResource):
         replicas: int = 1,
         opts: pulumi.ResourceOptions | None = None,
     ) -> None:
+        """
+        Args:
+            name: The namespace to create and install into.
+            cluster: The Kubernetes cluster, with the operator's manifest, its checksum and the images.
+            storage: The size of Prometheus' volume. The oldest data is deleted when it is 80 % full.
+            retention_days: How many days metrics are kept.
+            resources: The CPU and memory of Prometheus.
+            metrics_ports: The pod ports that your own ServiceMonitors scrape. Ports 9000, 9187 and 15692 are always
+                allowed.
+            receivers: Where to send alerts. Setting this also installs Alertmanager.
+            replicas: The number of Prometheus pods and of Alertmanager pods. Replicas run on different nodes.
+        """
         _check(name, storage, retention_days, resources, metrics_ports)
         at_least(1)("Monitoring's replicas", replicas)
         settings = PrometheusSettings(
@@ -114,7 +129,7 @@ def _check(name: str, storage: str, retention_days: int, resources: Resources, p
 
 
 def _flows(namespace: str, cluster: Cluster, metrics_ports: Sequence[int]) -> tuple[Flow, ...]:
-    """Whoever is measured opens their own side."""
+    """Returns the outgoing flows. Each scrape target allows the incoming side itself."""
     server = pods_of(namespace, PROMETHEUS, PROMETHEUS)
     operator = Pods(namespace, OPERATOR, (("app.kubernetes.io/name", OPERATOR),))
     return (

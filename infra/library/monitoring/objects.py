@@ -13,12 +13,12 @@ RELEASE = "prometheus"
 
 
 def found_by(release: str) -> dict[str, str]:
-    """The label by which a Prometheus takes monitors and rules up, be it ours or one of kube-prometheus-stack."""
+    """Returns the label by which our Prometheus, or that of kube-prometheus-stack, selects monitors and rules."""
     return {"release": release}
 
 
 class MonitoringObject(CustomResource):
-    """A monitor, rules, or a server of the operator. ``condition`` is awaited in its status if there is one."""
+    """A custom resource of prometheus-operator. If ``condition`` is set, Pulumi waits for that status condition."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""prometheus-operator, from its pinned manifest: what of it this stack takes, and how it is changed."""
+"""Selects and adapts the objects of prometheus-operator's pinned manifest."""
 
 from typing import Any
 
@@ -9,20 +9,21 @@ from .prometheus import PrometheusSettings
 from .targets import OPERATOR, PROMETHEUS_OPERATOR_PORT
 
 NAME = OPERATOR
-"""Of its Deployment, in the manifest."""
+"""The name of the Deployment in the manifest."""
 
 DEFINITIONS = frozenset(
     f"{plural}.monitoring.coreos.com"
     for plural in ("prometheuses", "servicemonitors", "prometheusrules", "podmonitors", "probes")
 )
-"""Of the ten in the manifest, those without which the operator does not run a Prometheus. Nobody here makes a
-PodMonitor or a Probe, but the operator lists them before it begins."""
+"""The CRDs that the operator needs to run a Prometheus. The stack creates no PodMonitor or Probe, but the operator
+lists them at startup.
+"""
 _OF_ALERTMANAGER = frozenset(f"{plural}.monitoring.coreos.com" for plural in ("alertmanagers", "alertmanagerconfigs"))
-"""Those without which it does not run an Alertmanager."""
+"""The CRDs that the operator needs to run an Alertmanager."""
 
 RELOADER_FLAG = "--prometheus-config-reloader="
 KUBELET_FLAG = "--kubelet-"
-"""Flags that make it keep a Service of all kubelets in kube-system. Nothing here asks kubelets."""
+"""The prefix of the flags that maintain a Service for all kubelets in kube-system. Nothing here scrapes kubelets."""
 
 
 def operator_args(
@@ -71,8 +72,10 @@ def adapt(manifest: KubernetesObject, namespace: str, config_reloader: str) -> N
 
 
 def arguments(given: list[str], namespace: str, config_reloader: str) -> list[str]:
-    """``config_reloader`` is an image, empty for the manifest's. Only our namespace may have a Prometheus: the operator
-    keeps Secrets where those are."""
+    """Returns the operator's flags. ``config_reloader`` overrides the reloader's image, unless it is empty.
+
+    Prometheus instances are limited to our namespace, because the operator manages Secrets wherever they run.
+    """
     kept = [one for one in given if not one.startswith(KUBELET_FLAG)]
     if config_reloader:
         kept = [RELOADER_FLAG + config_reloader if one.startswith(RELOADER_FLAG) else one for one in kept]
@@ -80,13 +83,16 @@ def arguments(given: list[str], namespace: str, config_reloader: str) -> list[st
 
 
 def undescribed(schema: Any) -> Any:
-    """The schema without its descriptions. They are 0.44 of the objects' 0.59 MB, stored in the API server and in the
-    stack's state, compared at each update, and read by nobody but ``kubectl explain``."""
+    """Returns the schema without its descriptions.
+
+    They make up three quarters of the objects' size, which Pulumi stores and compares in every update. Only ``kubectl
+    explain`` reads them.
+    """
     if isinstance(schema, list):
         return [undescribed(item) for item in schema]
     if not isinstance(schema, dict):
         return schema
-    # A property may have this name as well; it is an object then.
+    # A property can also be named "description". Its value is then an object.
     return {
         key: undescribed(value)
         for key, value in schema.items()

@@ -1,4 +1,4 @@
-"""Dashboards as Grafana reads them, of as little as tells what is meant.
+"""A minimal model of Grafana's dashboard JSON.
 
 https://grafana.com/docs/grafana/latest/dashboards/build-dashboards/view-dashboard-json-model/
 """
@@ -13,21 +13,21 @@ from typing import Any
 from .queries import of_queues
 
 SCHEMA_VERSION = 39
-"""Grafana 10.4's. Newer ones read it and change it on the way."""
+"""The schema of Grafana 10.4. Newer versions migrate it when they load it."""
 
 _UID_LENGTH = 40
-"""Grafana refuses a dashboard with a longer one."""
+"""Grafana rejects a dashboard with a longer UID."""
 
 COLUMNS = 24
 PANEL_WIDTH = 8
 PANEL_HEIGHT = 8
 
 SOURCE = {"type": "prometheus", "uid": "${source}"}
-"""Chosen above the dashboard, since nobody knows here what a cluster's Grafana calls its Prometheus."""
+"""The user selects the data source in the dashboard, because its name differs between clusters."""
 
 
 class Unit(StrEnum):
-    """Grafana's names."""
+    """Grafana's unit identifiers."""
 
     COUNT = "short"
     SECONDS = "s"
@@ -38,7 +38,7 @@ class Unit(StrEnum):
 
 @dataclass(frozen=True)
 class Panel:
-    """Lines over time, by the title of each query; a title may name labels as ``{{queue}}``."""
+    """A time series panel. ``queries`` is keyed by legend, which can include labels such as ``{{queue}}``."""
 
     title: str
     unit: Unit
@@ -46,7 +46,7 @@ class Panel:
     description: str = ""
 
     def document(self, number: int) -> dict[str, Any]:
-        """``number`` counts from 0, row by row."""
+        """Returns the panel's JSON. ``number`` is its position, counted from 0, row by row."""
         per_row = COLUMNS // PANEL_WIDTH
         row, column = divmod(number, per_row)
         return {
@@ -67,7 +67,7 @@ class Panel:
 
 @dataclass(frozen=True, kw_only=True)
 class Dashboard:
-    """``name`` is its address in Grafana as well."""
+    """A dashboard. ``name`` also determines its URL in Grafana."""
 
     name: str
     title: str
@@ -108,7 +108,7 @@ def by_queue(title: str, series: str, queues: Iterable[str], description: str = 
 
 
 def quantiles(histogram: str, *, where: str = "", by: str | None = None) -> dict[str, str]:
-    """Half and nearly all of a histogram's last five minutes; ``where`` are its labels, ``by`` tells lines apart."""
+    """Returns p50 and p95 queries over five minutes. ``where`` filters by labels, and ``by`` groups by a label."""
     labels, title = ("le", "") if by is None else (f"le, {by}", f"{{{{{by}}}}} ")
     rate = f"sum by ({labels}) (rate({histogram}_bucket{{{where}}}[5m]))"
     return {f"{title}p{share * 100:.0f}": f"histogram_quantile({share}, {rate})" for share in (0.5, 0.95)}

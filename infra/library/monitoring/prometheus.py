@@ -1,4 +1,4 @@
-"""The Prometheus of this stack, of which prometheus-operator makes the pods."""
+"""The stack's Prometheus. prometheus-operator creates its pods."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -34,7 +34,7 @@ DISCOVERY = [
     for group, resources in (("", ["pods", "services"]), ("discovery.k8s.io", ["endpointslices"]))
 ]
 FULL_AT = 0.8
-"""The share of the volume at which the oldest measurements go, whatever their age."""
+"""The fraction of the volume at which the oldest data is deleted, regardless of its age."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,7 +45,7 @@ class PrometheusSettings(Resources):
     """URL or file of the operator's manifest."""
     sha256: str
     version: str
-    """Of Prometheus in its image: the operator chooses flags by it."""
+    """The Prometheus version in the image. The operator uses it to choose flags."""
     retention_days: int
     storage: str
 
@@ -59,15 +59,18 @@ class PrometheusArgs:
     watched: Sequence[str]
     avoid_domain: str
     watches_cluster: bool = False
-    """Every namespace is watched, also one that is made later."""
+    """Monitors every namespace, including those that are created later."""
     replicas: int = 1
-    """Each has a node of its own, measures everything and computes every alert."""
+    """Each replica runs on its own node, scrapes every target and evaluates every alert."""
     alertmanager: bool = False
     """Alerts go to the Alertmanager of the same namespace."""
 
 
 class Prometheus(pulumi.ComponentResource):
-    """Ready when it answers. Its pod may list Services and pods of the watched namespaces, and nothing else."""
+    """A Prometheus for an operator that is already installed.
+
+    It is ready when it responds. Its only permission is to discover the Services and pods of the monitored namespaces.
+    """
 
     def __init__(self, name: str, args: PrometheusArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Prometheus", name, None, opts)
@@ -91,7 +94,7 @@ class Prometheus(pulumi.ComponentResource):
         spec = ServiceSpecArgs(
             selector=selector(name, PROMETHEUS),
             ports=[ServicePortArgs(name="web", port=PORT, target_port="web")],
-            # The pods measure at different moments, so a dashboard that asked them in turn would flicker.
+            # The replicas scrape at different times, so a dashboard that alternated between them would flicker.
             session_affinity="ClientIP" if args.replicas > 1 else None,
         )
         told = exceptions.annotations("Service", name, args.namespace)
@@ -150,7 +153,7 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
         "ruleSelector": ours,
         "ruleNamespaceSelector": everywhere,
         "serviceDiscoveryRole": "EndpointSlice",
-        # A monitor must not make Prometheus read its own files, its token among them.
+        # A ServiceMonitor must not be able to make Prometheus read local files, such as its token.
         "arbitraryFSAccessThroughSMs": {"deny": True},
         "retention": f"{settings.retention_days}d",
         "retentionSize": f"{int(amount(settings.storage) * FULL_AT)}B",
@@ -160,7 +163,7 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
 
 
 def _apart(pods: Mapping[str, str], replicas: int, avoid_domain: str) -> AffinityArgs | None:
-    """Off the brokers' nodes, and each pod on another node."""
+    """Returns an affinity that avoids the brokers' nodes and puts each pod on a different node."""
     affinity = off_nodes(avoid_domain)
     if replicas == 1:
         return affinity

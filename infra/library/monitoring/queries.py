@@ -10,12 +10,12 @@ def of_queues(series: str, queues: Iterable[str]) -> str:
 
 def _among(queues: Iterable[str]) -> str:
     """The matcher for exactly these queues."""
-    # In PromQL's text a backslash is written twice, and a quote with one.
+    # A PromQL string must escape backslashes and quotes.
     pattern = "|".join(map(re.escape, queues)).replace("\\", "\\\\").replace('"', '\\"')
     return f'queue=~"{pattern}"'
 
 
 def _of_job(metric: str, job: str, *matchers: str) -> str:
-    """An empty ``job`` stands for all."""
+    """Returns a selector for the metric. An empty ``job`` matches all jobs."""
     chosen = ",".join((*([f'job="{job}"'] if job else []), *matchers))
     return f"{metric}{{{chosen}}}" if chosen else metric

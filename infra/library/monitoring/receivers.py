@@ -1,4 +1,4 @@
-"""Who is told of alerts, and the connections that Alertmanager needs to tell them."""
+"""Alert receivers, and the connections that Alertmanager needs to reach them."""
 
 import os
 import re
@@ -21,18 +21,21 @@ _SERVICE = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\..*)?")
 
 @dataclass(frozen=True, kw_only=True)
 class AlertReceivers:
-    """Each receiver gets every alert. The URLs are kept secret, so NetworkPolicies follow from the other fields."""
+    """Where Alertmanager sends alerts. Set at least one URL. Each receiver gets every alert.
+
+    The URLs are secret, so the NetworkPolicies are derived from ``ports``, ``cidrs`` and ``namespace`` instead.
+    """
 
     webhook_url: pulumi.Input[str] | None = field(default=None, repr=False)
-    """Gets Alertmanager's JSON by POST."""
+    """A URL that receives Alertmanager's JSON in a POST request."""
     slack_url: pulumi.Input[str] | None = field(default=None, repr=False)
-    """An incoming webhook of Slack, or of a server that takes the same messages."""
+    """The URL of a Slack incoming webhook, or of a compatible service."""
     ports: Sequence[int] = (_HTTPS,)
-    """The receivers' ports. For a Service of the cluster, those of its pods."""
+    """The receivers' ports. For a Service in the cluster, use the ports of its pods."""
     cidrs: Sequence[str] = ()
-    """Address ranges of the receivers. Without these and ``namespace``, they may have any public address."""
+    """The receivers' address ranges. If neither this nor ``namespace`` is set, any public address is allowed."""
     namespace: str = ""
-    """Namespace of a receiver that is a Service of the cluster."""
+    """The namespace of a receiver that is a Service in the cluster."""
 
     def __post_init__(self) -> None:
         if not self._urls:
@@ -45,7 +48,7 @@ class AlertReceivers:
             check_name(self._called("namespace"), self.namespace)
 
     def _called(self, argument: str) -> str:
-        """How messages name an argument."""
+        """Returns the argument's name for error messages."""
         return f"AlertReceivers' {argument}"
 
     @property
@@ -54,7 +57,7 @@ class AlertReceivers:
         return {argument: url for argument, url in given.items() if url is not None}
 
     def _destinations(self) -> Iterator[tuple[Namespace | Addresses, tuple[int, ...]]]:
-        """Whom Alertmanager may call, and on which ports. Slack itself is public, wherever the webhook is."""
+        """Yields the allowed peers and ports. Slack is always public, even if the webhook receiver is not."""
         ports = tuple(self.ports)
         if self.namespace:
             yield Namespace(self.namespace), ports
@@ -73,7 +76,7 @@ class AlertReceivers:
         }
 
     def _checked(self, argument: str, url: str) -> str:
-        """Refuses a URL to which no alert could be sent. No message repeats a part of it that could be a token."""
+        """Rejects a URL that Alertmanager could not reach. The errors omit the URL, which may contain a token."""
         # Manifests are rendered with markers in place of secrets.
         if pulumi.runtime.is_dry_run() and "ECO2_PASSWORD_MARKER" in os.environ:
             return url
@@ -98,11 +101,11 @@ def _host_and_port(called: str, url: str) -> tuple[str, int]:
         parts = urlsplit(url)
         if parts.scheme in ("http", "https") and parts.hostname and re.fullmatch(r"[!-~]+", url):
             return parts.hostname, parts.port or (_HTTPS if parts.scheme == "https" else 80)
-    raise SettingsError(f"{called} must be a URL that begins with https:// or http://, in ASCII and without blanks.")
+    raise SettingsError(f"{called} must be a URL that begins with https:// or http://, in ASCII and without spaces.")
 
 
 def _may_have(peer: Namespace | Addresses, host: str) -> bool:
-    """A name may stand for any address."""
+    """Returns whether the host can be within the peer's ranges. A hostname could resolve to any address."""
     if isinstance(peer, Namespace):
         return False
     try:

@@ -1,4 +1,4 @@
-"""Rules as a PrometheusRule has them."""
+"""Recording rules and alerts for a PrometheusRule."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,14 +14,14 @@ from .objects import MonitoringObject, found_by
 
 class Severity(StrEnum):
     CRITICAL = "critical"
-    """Users notice, or will within minutes: somebody is woken."""
+    """Users are affected, or will be within minutes. Page someone."""
     WARNING = "warning"
-    """Somebody looks within the day."""
+    """Someone should investigate within a day."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Rule:
-    """A series that is computed once, for all who ask for it."""
+    """A recording rule."""
 
     name: str
     expr: str
@@ -32,14 +32,14 @@ class Rule:
 
 @dataclass(frozen=True, kw_only=True)
 class Alert(Rule):
-    """Fires when ``expr`` has had a result for ``lasting``, a duration of Prometheus."""
+    """An alert that fires when ``expr`` has returned a result for ``lasting``, a Prometheus duration."""
 
     lasting: str = "0s"
     severity: Severity
     summary: str
     description: str
     labels: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """Beside its severity and the labels of its result."""
+    """Labels in addition to the severity and the labels of the result."""
 
     def document(self, runbooks: str) -> dict[str, Any]:
         return {

@@ -1,4 +1,4 @@
-"""What Prometheus asks for measurements: ServiceMonitors, and the Services by which they find pods."""
+"""Scrape targets: ServiceMonitors, and the Services through which they find pods."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -16,10 +16,12 @@ from .objects import MonitoringObject, found_by
 
 INTERVAL_SECONDS = 15
 TIMEOUT_SECONDS = 14
-"""Prometheus refuses one above the interval."""
+"""Prometheus rejects a timeout that is longer than the interval."""
 
 QUEUE_FAMILIES = ("queue_coarse_metrics", "queue_consumer_count")
-"""Of /metrics/detailed: by queue, which /metrics adds up. https://www.rabbitmq.com/docs/prometheus#detailed-endpoint"""
+"""The per-queue metric families of /metrics/detailed. /metrics has only their totals. See
+https://www.rabbitmq.com/docs/prometheus#detailed-endpoint
+"""
 
 PROMETHEUS = "prometheus"
 _ALERTMANAGER = "alertmanager"
@@ -27,12 +29,12 @@ OPERATOR = "prometheus-operator"
 PROMETHEUS_OPERATOR_PORT = 8080
 
 JOB_LABEL = "app.kubernetes.io/component"
-"""The label of a Service whose value becomes the label ``job`` of what is measured."""
+"""The Service label whose value becomes the ``job`` label of the metrics."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Target:
-    """Pods with a page /metrics. ``name`` becomes their ``job``."""
+    """Pods that serve /metrics. ``name`` becomes their ``job`` label."""
 
     name: str
     namespace: str
@@ -41,7 +43,7 @@ class Target:
     is_secure: bool = False
     """The page requires HTTPS and a Kubernetes token."""
     certificate: Certificate | None = None
-    """What Prometheus verifies a secure page by. None: it does not verify the server."""
+    """The certificate with which Prometheus verifies a secure endpoint. With None, it skips verification."""
 
 
 def _declare_target(row: Target, *, release: str, opts: pulumi.ResourceOptions) -> None:
@@ -55,7 +57,7 @@ def _declare_target(row: Target, *, release: str, opts: pulumi.ResourceOptions) 
 
 
 def _declare_service(row: Target, opts: pulumi.ResourceOptions) -> dict[str, str]:
-    """Returns the labels by which a monitor selects it."""
+    """Declares the target's Service, and returns the labels by which a monitor selects it."""
     name = f"{row.name}-metrics"
     told = exceptions.annotations("Service", name, row.namespace)
     metadata = metadata_of(name, row.namespace, row.name, row.name, told)
@@ -73,7 +75,7 @@ def _declare_monitor(
     opts: pulumi.ResourceOptions,
     watched: str = "",
 ) -> None:
-    """``watched`` is the namespace of the Services, if it is not the monitor's own."""
+    """Declares a ServiceMonitor. ``watched`` is the namespace of the Services, if it is not the monitor's own."""
     MonitoringObject(
         f"{name}-monitor",
         "ServiceMonitor",
@@ -91,7 +93,7 @@ def _declare_monitor(
 
 
 def service_spec(row: Target) -> ServiceSpecArgs:
-    """Without an address: it is there to be listed. A pod that is not ready is watched all the more."""
+    """Returns a headless Service for discovery. It includes pods that are not ready, so they are scraped too."""
     return ServiceSpecArgs(
         cluster_ip="None",
         publish_not_ready_addresses=True,
@@ -105,10 +107,10 @@ def endpoint(port: str) -> dict[str, Any]:
 
 
 def _by_queue(vhost: str, families: Sequence[str] = QUEUE_FAMILIES) -> dict[str, Any]:
-    """What an endpoint of the brokers needs for the page that tells of each queue of a vhost."""
+    """Returns the endpoint settings that scrape the per-queue metrics of a vhost."""
     return {"path": "/metrics/detailed", "params": {"vhost": [vhost], "family": list(families)}}
 
 
 def _as_job(job: str) -> dict[str, str]:
-    """A relabeling."""
+    """Returns a relabeling that sets the ``job`` label."""
     return {"action": "replace", "targetLabel": "job", "replacement": job}

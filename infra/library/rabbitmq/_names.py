@@ -1,4 +1,4 @@
-"""Names for Kubernetes, from those of RabbitMQ, which may have any character."""
+"""Derives valid Kubernetes names from RabbitMQ names, which can contain any character."""
 
 import hashlib
 import json
@@ -14,11 +14,11 @@ def is_object_name(name: str) -> bool:
 
 
 def readable(text: str) -> str:
-    """As much of the text as the value of a label can have."""
+    """Converts the text to a valid label value, truncating it if necessary."""
     return re.sub(r"[^a-z0-9]+", "-", text.lower())[:_READABLE_LENGTH].strip("-") or "x"
 
 
 def unique(*parts: str) -> str:
-    """A valid name that depends on the parts alone. A digest tells apart what reads the same, as a_b and a-b do."""
+    """Returns a stable, valid name for the parts. A digest distinguishes parts such as a_b and a-b."""
     digest = hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:10]
     return f"{readable('-'.join(parts))}-{digest}"

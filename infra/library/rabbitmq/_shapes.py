@@ -1,4 +1,4 @@
-"""The fields that ``Topology`` and ``User`` read. ``definitions`` says what they mean."""
+"""The fields that ``Topology`` and ``User`` read. They are documented in ``definitions``."""
 
 from collections.abc import Mapping, Sequence
 from typing import Protocol

@@ -1,4 +1,4 @@
-"""The RabbitmqCluster, of which the cluster operator makes the brokers."""
+"""The RabbitmqCluster, from which the cluster operator creates the brokers."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -24,42 +24,41 @@ COMPONENT = "rabbitmq"
 """The label ``app.kubernetes.io/component`` that the operator gives the brokers' pods."""
 AMQP_PORT = 5672
 AMQPS_PORT = 5671
-"""AMQP by TLS."""
+"""AMQP over TLS."""
 MANAGEMENT_PORT = 15672
 METRICS_PORT = 15692
 METRICS_PORT_NAME = "prometheus"
-"""As the cluster operator calls it in the brokers' Service."""
+"""The name that the cluster operator gives this port in the brokers' Service."""
 
 _NEEDED_PLUGINS = ("rabbitmq_prometheus", "rabbitmq_management")
 PLUGINS = (*_NEEDED_PLUGINS, "rabbitmq_shovel")
-"""With a shovel, people can move messages to another broker."""
+"""The shovel plugin lets an administrator move messages to another broker."""
 
 KHEPRI = "[{rabbit, [{forced_feature_flags_on_init, [khepri_db]}]}]."
-"""The metadata store of a new cluster. Supported from RabbitMQ 4.0 on, and the default from 4.2 on.
+"""Makes Khepri the metadata store of a new cluster. It is supported from RabbitMQ 4.0 and the default from 4.2.
 
-Mnesia stays in two halves for ever when a cut ends before the smaller one has paused itself (seen with a cut of 40 s at
-a `net_ticktime` of 20 s; rabbitmq/rabbitmq-server#17319). Khepri is a Raft group, like a quorum queue: the smaller half
-catches up. What this list leaves out, every stable feature flag, the operator enables.
-https://www.rabbitmq.com/docs/4.0/metadata-store/how-to-enable-khepri
+Mnesia stays partitioned if a network partition ends before the minority has paused itself
+(rabbitmq/rabbitmq-server#17319). Khepri uses Raft, so the minority catches up. The operator enables all other stable
+feature flags. See https://www.rabbitmq.com/docs/4.0/metadata-store/how-to-enable-khepri
 """
 
 MIB = 1024 * 1024
 RAFT_WAL_BYTES = 64 * MIB
-"""Every queue's entries stay in memory until this file rolls over: RabbitMQ's 512 MiB are half of a small broker."""
+"""Queue entries stay in memory until this file rolls over. The default of 512 MiB is too much for a small broker."""
 CONSUMER_TIMEOUT_MS = 30 * 60 * 1000
-"""A message that is not acknowledged for so long goes back to its queue: far above any task, not for ever."""
+"""A message that stays unacknowledged for this long returns to its queue. No task should take that long."""
 NET_TICKTIME_SECONDS = 20
-"""A broker cut off without a closed connection is noticed after this, not after a minute."""
+"""How soon brokers notice a peer that has become unreachable. The default is one minute."""
 QUORUM_GROUP_SIZE = 3
 MEMBERSHIP_CHECK_MS = 60_000
 MEMORY_HIGH_WATERMARK = 0.8
 DISK_FREE_FOR_MEMORY = 1.5
-"""Free disk that a broker must have, in units of its memory, so that all of it can be written out."""
+"""The free disk space that a broker needs, as a multiple of its memory, so that it can page all of it out."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class BrokerSettings:
-    """``RabbitMQ`` has the defaults, and says what each means."""
+    """Validated broker settings. ``RabbitMQ`` documents them and sets their defaults."""
 
     node_domain: str
     replicas: int
@@ -81,7 +80,7 @@ class BrokerSettings:
         if self.replicas < 1 or self.replicas % 2 == 0:
             raise SettingsError(
                 f"{called('replicas')} must be odd (got {self.replicas}): an even cluster can split into halves, and "
-                f"without a majority none of them goes on. Use {max(self.replicas, 0) + 1}."
+                f"neither half has a majority. Use {max(self.replicas, 0) + 1}."
             )
         at_least(0)(called("delay_start_seconds"), self.delay_start_seconds)
         at_least(30)(called("termination_grace_seconds"), self.termination_grace_seconds)
@@ -99,20 +98,20 @@ class BrokerSettings:
         if quantity(called("storage"), str(self.storage)) < 2 * amount(self.memory_limit):
             raise SettingsError(
                 f"{called('storage')} ({self.storage}) must be twice {called('memory_limit')} ({self.memory_limit}) "
-                "or more: below 1.5 times the memory free disk the brokers block every publisher."
+                "or more: brokers block all publishers when free disk space falls below 1.5 times their memory."
             )
 
     def _check_tls(self) -> None:
         if bool(self.tls_secret) != bool(self.tls_ca):
             raise SettingsError(
-                f"{self._called('tls_secret')} and {self._called('tls_ca')} need each other: brokers with TLS have no "
-                "clients without its authority, and brokers without TLS none that ask for it."
+                f"{self._called('tls_secret')} and {self._called('tls_ca')} must be set together: the brokers need "
+                "the certificate, and clients need its CA. Set both or neither."
             )
         if self.tls_ca:
             check_certificates(self._called("tls_ca"), self.tls_ca)
 
     def _called(self, field: str) -> str:
-        """The name by which the user knows a field."""
+        """Returns the field's name for error messages."""
         return f"resources.{field}" if field.startswith(("cpu", "memory")) else field
 
 
@@ -128,12 +127,15 @@ class BrokerArgs:
 
 
 class Broker(pulumi.ComponentResource):
-    """Ready when every replica is. ``name`` is the RabbitmqCluster's name as well."""
+    """A RabbitmqCluster with its disruption budget, without operators or a namespace.
+
+    The RabbitmqCluster is named ``name``. The component is ready when every replica is ready.
+    """
 
     host: str
     """DNS name within the cluster."""
     reference: dict[str, str]
-    """What a topology object's ``rabbitmqClusterReference`` takes."""
+    """The value for a topology object's ``rabbitmqClusterReference``."""
 
     def __init__(self, name: str, args: BrokerArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:rabbitmq:Broker", name, None, opts)
@@ -168,7 +170,7 @@ def _startup_probe(image: str) -> dict[str, str]:
 
 
 def _step_check(name: str, args: BrokerArgs) -> pulumi.ResourceHookBinding | None:
-    """Only the engine knows the image of the last update. It tells a hook, also in a preview; its mocks have none."""
+    """Returns a hook that checks an image change, also in a preview. Only the engine knows the previous image."""
     if isinstance(get_monitor(), MockMonitor):
         return None
     options = pulumi.ResourceHookOptions(on_dry_run=True)
@@ -178,7 +180,7 @@ def _step_check(name: str, args: BrokerArgs) -> pulumi.ResourceHookBinding | Non
 
 def _check_step(update: pulumi.ResourceHookArgs) -> None:
     old, new = ((inputs or {})["spec"]["image"] for inputs in (update.old_inputs, update.new_inputs))
-    # A secret is an Output, and what is not known yet is no text either.
+    # Skip images that are secret or not yet known. Neither is a string here.
     if isinstance(old, str) and isinstance(new, str):
         _check_images(old, new)
 
@@ -189,7 +191,7 @@ def _check_images(old: str, new: str) -> None:
 
 
 def amqp_port(settings: BrokerSettings) -> int:
-    """The one port by which clients come in."""
+    """Returns the only AMQP port that is open to clients."""
     return AMQPS_PORT if settings.tls_ca else AMQP_PORT
 
 
@@ -208,7 +210,7 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
             "additionalConfig": broker_config(settings),
             "advancedConfig": KHEPRI,
         },
-        # Once all brokers have a new image: the series after it requires these flags.
+        # Enable the feature flags after each upgrade, because the next release series requires them.
         "autoEnableAllFeatureFlags": True,
         "delayStartSeconds": settings.delay_start_seconds,
         "terminationGracePeriodSeconds": settings.termination_grace_seconds,
@@ -220,41 +222,41 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
 
 
 def metrics_in_plain() -> dict[str, Any]:
-    """Where there is TLS, the operator's Service names the measurements' port by TLS and leaves out the other one."""
+    """Returns a Service override that adds the plain metrics port. With TLS, the operator lists only the TLS one."""
     port = {"name": METRICS_PORT_NAME, "protocol": "TCP", "port": METRICS_PORT, "targetPort": METRICS_PORT}
     return {"ports": [port]}
 
 
 def broker_config(settings: BrokerSettings) -> str:
-    """The lines that differ from, or must not depend on, the operator's own rabbitmq.conf."""
+    """Returns the rabbitmq.conf lines that override or pin the operator's defaults."""
     reconciliation = "quorum_queue.continuous_membership_reconciliation"
     lines = {
         "vm_memory_high_watermark.relative": MEMORY_HIGH_WATERMARK,
         "disk_free_limit.absolute": disk_free_bytes(settings.memory_limit),
-        # For a cluster that still has Mnesia: Khepri needs no such strategy, and is not asked.
+        # This applies only to clusters that still use Mnesia. Khepri ignores it.
         "cluster_partition_handling": "pause_minority",
         "consumer_timeout": CONSUMER_TIMEOUT_MS,
         "net_ticktime": NET_TICKTIME_SECONDS,
         "raft.wal_max_size_bytes": RAFT_WAL_BYTES,
         "queue_leader_locator": "balanced",
-        # A cluster that grows from one broker to three gives its queues their other members by itself.
+        # When a cluster grows from one broker to three, its queues gain replicas automatically.
         f"{reconciliation}.enabled": "true",
         f"{reconciliation}.target_group_size": QUORUM_GROUP_SIZE,
         f"{reconciliation}.interval": MEMBERSHIP_CHECK_MS,
-        # Not the operator's disableNonTLSListeners, which closes management and measurements in plain as well: the
-        # operators' and Prometheus' ways, on which no message goes, and which would each need the authority too.
+        # The operator's disableNonTLSListeners would also close the plain management and metrics ports. Those carry no
+        # messages, and the operators and Prometheus would each need the CA.
         **({"listeners.tcp": "none"} if settings.tls_secret else {}),
     }
     return "".join(f"{key} = {value}\n" for key, value in lines.items())
 
 
 def disk_free_bytes(memory_limit: str) -> int:
-    """Absolute: the operator sets ``disk_free_limit.absolute`` itself, and that one wins over a relative limit."""
+    """Returns an absolute limit, because the operator's ``disk_free_limit.absolute`` overrides a relative one."""
     return int(amount(memory_limit) * DISK_FREE_FOR_MEMORY)
 
 
 def affinity(name: str, settings: BrokerSettings) -> AffinityArgs:
-    """On data nodes only, and no two brokers on one of them. The operator labels its pods with the cluster's name."""
+    """Returns an affinity for the dedicated nodes, one broker per node. The operator labels pods by cluster name."""
     return AffinityArgs(
         node_affinity=on_nodes(settings.node_domain),
         pod_anti_affinity=one_per_node({"app.kubernetes.io/name": name}) if settings.replicas > 1 else None,
@@ -262,7 +264,7 @@ def affinity(name: str, settings: BrokerSettings) -> AffinityArgs:
 
 
 def pod_override(args: BrokerArgs) -> dict[str, Any]:
-    """Merged into the operator's pod template: Pod Security ``restricted``, and a readiness probe that looks sooner."""
+    """Returns overrides for the operator's pod template: Pod Security ``restricted`` and a faster readiness probe."""
     hardened = {"securityContext": container_context(read_only_root=False), "imagePullPolicy": args.images.pull_policy}
     probe = readiness("amqps" if args.settings.tls_secret else "amqp")
     return {
@@ -275,7 +277,7 @@ def pod_override(args: BrokerArgs) -> dict[str, Any]:
 
 
 def readiness(port: str) -> ProbeArgs:
-    """A connection only: a probe that starts an Erlang node costs half a core and fails on a busy broker."""
+    """Returns a TCP probe. A probe that starts an Erlang node costs half a core and fails on a busy broker."""
     return ProbeArgs(
         tcp_socket=TCPSocketActionArgs(port=port),
         initial_delay_seconds=3,

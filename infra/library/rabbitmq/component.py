@@ -1,4 +1,4 @@
-"""``RabbitMQ``: a broker with all that it needs, or one that the cluster has already."""
+"""``RabbitMQ``: deploys a broker with its operators, or refers to an existing one."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict
@@ -44,9 +44,15 @@ _installers: WeakKeyDictionary[pulumi.Resource, str] = WeakKeyDictionary()
 
 
 class RabbitMQ(pulumi.ComponentResource):
-    """A RabbitmqCluster in a closed namespace of its own, with its operators and its monitoring.
+    """Runs a RabbitMQ cluster with the RabbitMQ cluster operator and topology operator.
 
-    Ready when every replica is. What uses the broker has to depend on this component.
+    The component creates a namespace with default-deny NetworkPolicies, the operators, a RabbitmqCluster and its
+    monitoring. It is ready when every replica is ready. Clients must depend on it. Its attributes are plain values, not
+    Outputs.
+
+    Only one broker per cluster installs the operators, and its ``cluster`` needs the manifests' checksums. Give every
+    other broker ``install_operators=False`` and, in the same program, a ``depends_on`` on the first. Destroy the
+    installing stack last. To share the operators of Eco²'s own stack, set its ``eco2:rabbitmqOperators`` to ``shared``.
     """
 
     name: str
@@ -54,21 +60,21 @@ class RabbitMQ(pulumi.ComponentResource):
     namespace: str
     """The RabbitmqCluster's namespace."""
     cluster: Cluster
-    """The Kubernetes cluster, as it was given."""
+    """The ``cluster`` argument."""
     host: str
-    """DNS name within the cluster."""
+    """The hostname within the cluster."""
     port: int
     """The AMQP port: 5671 with TLS, else 5672."""
     ca_certificate: str
     """PEM certificates that clients trust. Empty without TLS."""
     management_url: str
-    """Address of the management API within the cluster."""
+    """The URL of the management API within the cluster."""
     reference: dict[str, str]
-    """What ``Topology`` and ``User`` take as their ``cluster``."""
+    """The value for the ``cluster`` argument of ``Topology`` and ``User``."""
     pods: Pods
     """The brokers, as the server of a ``Flow``."""
     namespaces: Sequence[pulumi.Resource] = ()
-    """What a resource depends on that must be in the namespace before the brokers start, such as ``tls_secret``."""
+    """Use this as the ``depends_on`` of a resource that the brokers need to start, such as ``tls_secret``."""
 
     def __init__(
         self,
@@ -92,28 +98,28 @@ class RabbitMQ(pulumi.ComponentResource):
     ) -> None:
         """
         Args:
-            name: Name of the RabbitmqCluster and of its Service.
-            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus, and the images to use.
-            namespace: Where the brokers run. Empty: the namespace that is called like the broker.
-            replicas: Number of brokers, odd, each on a node of its own. Three keep working when a node is lost. The
-                number can be raised, but never reduced.
-            storage: Volume of each broker, at least twice its memory limit.
-            resources: CPU and memory of each broker.
-            plugins: Plugins besides those for management and metrics, such as ``rabbitmq_shovel``.
-            tls_secret: Secret in the brokers' namespace with ``tls.crt`` and ``tls.key`` for ``NAME.NAMESPACE.svc``,
-                which you make and renew. AMQP then uses TLS only.
-            tls_ca: PEM certificates of the authority that has signed ``tls.crt``. Clients trust these only.
+            name: The name of the RabbitmqCluster and its Service.
+            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images. The broker's apps use
+                it too.
+            namespace: The namespace of the brokers. It defaults to ``name``.
+            replicas: An odd number of brokers, each on its own node. Three survive the loss of a node. You can raise
+                the number later, but never reduce it.
+            storage: The volume size of each broker, at least twice its memory limit.
+            resources: The CPU and memory of each broker.
+            plugins: Plugins in addition to management and metrics, such as ``rabbitmq_shovel``.
+            tls_secret: A Secret in the brokers' namespace with ``tls.crt`` and ``tls.key`` for ``NAME.NAMESPACE.svc``.
+                You create and renew it. AMQP then accepts only TLS.
+            tls_ca: The PEM certificates of the CA that signed ``tls.crt``. Clients trust only these.
             delay_start_seconds: How long a broker waits for its DNS name before it starts.
-            termination_grace_seconds: How long a broker may take to hand over its queues, 30 or more.
-            allowed_namespaces: Namespaces in which the topology operator accepts users and queues for this broker.
-                None: all, so whoever may create a ``User`` of rabbitmq.com anywhere can make an administrator. Take a
-                namespace off the list only after its objects are deleted: the operator refuses that as well.
-            install_operators: Installs RabbitMQ's cluster operator and topology operator, which a cluster can have
-                only once. Removing them deletes every broker of the cluster.
-            operators_namespace: Where the topology operator runs, if it is not installed here.
-            create_namespaces: Creates the namespaces of the brokers and of the operators, with their NetworkPolicies.
-                False: they exist, and their owner opens what is needed.
-            opts: Pulumi's options.
+            termination_grace_seconds: How long a stopping broker may take to hand over its queues. The minimum is 30.
+            allowed_namespaces: The namespaces from which the topology operator accepts users and queues for this
+                broker. ``None`` allows all, so anyone who can create a rabbitmq.com ``User`` in any namespace can
+                create an administrator. Delete a namespace's objects before you remove it from the list, because the
+                operator refuses deletions too.
+            install_operators: Installs both operators. Removing them deletes every broker in the cluster.
+            operators_namespace: The topology operator's namespace, if ``install_operators`` is ``False``.
+            create_namespaces: Creates the namespaces of the brokers and the operators, with their NetworkPolicies. If
+                ``False``, they must exist, and their owner must allow the traffic.
         """
         self._locate(name, namespace or name, cluster, tls_ca)
         self._allowed = _checked_namespaces(allowed_namespaces)
@@ -158,19 +164,20 @@ class RabbitMQ(pulumi.ComponentResource):
         network_policies: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> "RabbitMQ":
-        """A RabbitmqCluster that the cluster has, with both operators. This program neither changes nor deletes it.
+        """Refers to an existing RabbitmqCluster, which this program neither changes nor deletes.
 
-        Its annotation ``rabbitmq.com/topology-allowed-namespaces`` has to name the apps' namespaces, or be ``*``.
+        Both operators must be installed. The RabbitmqCluster's annotation ``rabbitmq.com/topology-allowed-namespaces``
+        must list the apps' namespaces, or be ``*``.
 
         Args:
             name: The RabbitmqCluster's name.
             namespace: The RabbitmqCluster's namespace.
             cluster: The Kubernetes cluster, for the apps that use the broker.
-            tls_ca: PEM certificates of the authority that has signed the brokers' certificate. Empty: AMQP without TLS.
-            network_policies: NetworkPolicies protect the brokers, as they do if another stack has made them by
-                ``RabbitMQ``. Each app then adds a policy that lets it in. Leave it off for brokers without any: their
-                first policy would shut out all other clients.
-            opts: Pulumi's options.
+            tls_ca: The PEM certificates of the CA that signed the brokers' certificate. If empty, clients do not use
+                TLS.
+            network_policies: Set this if NetworkPolicies protect the brokers, as they do if another stack created them
+                with ``RabbitMQ``. Each app then adds a policy that allows it. Otherwise leave it off, because the first
+                policy would block all other clients.
         """
         broker = RabbitMQ.__new__(RabbitMQ)
         if tls_ca:
@@ -185,13 +192,14 @@ class RabbitMQ(pulumi.ComponentResource):
     def admit(
         self, name: str, namespace: str, flows: Iterable[Flow], opts: pulumi.ResourceOptions | None = None
     ) -> list[pulumi.Resource]:
-        """Lets clients in, by a NetworkPolicy in the brokers' namespace. Returns what the clients have to wait for.
+        """Allows clients to connect, with a NetworkPolicy in the brokers' namespace. ``CeleryApp`` calls this for you.
+
+        Returns the resources that the clients must wait for.
 
         Args:
-            name: What the clients are called, unique within their namespace.
-            namespace: Where their ``User`` objects are. It is refused if ``allowed_namespaces`` does not have it.
-            flows: Their connections. Those whose server is not ``pods`` are ignored.
-            opts: Options of the policy, which depends on this component in any case.
+            name: A name for the clients that is unique within their namespace.
+            namespace: The namespace of their ``User`` objects. It must be in ``allowed_namespaces``, if that is set.
+            flows: The clients' connections. Flows to other servers than ``pods`` are ignored.
         """
         if self._allowed is not None and namespace not in (self.namespace, *self._allowed):
             raise SettingsError(f"{name} needs {namespace!r} in allowed_namespaces of the broker {self.name}.")
@@ -220,7 +228,7 @@ class RabbitMQ(pulumi.ComponentResource):
         self.pods = flows.pods_of_brokers(name, namespace)
 
     def _operators(self, namespace: str) -> dict[str, OperatorArgs]:
-        """By their Pulumi names, the cluster operator first. A cluster has each once, so no name has the broker's."""
+        """Returns the operators by resource name, the cluster operator first. The names never include the broker's."""
         if namespace != flows.OPERATORS_NAMESPACE:
             raise SettingsError(
                 f"operators_namespace needs install_operators=False: the manifests install the operators in "
@@ -228,7 +236,7 @@ class RabbitMQ(pulumi.ComponentResource):
             )
         if self.cluster is _ANY_CLUSTER:
             raise SettingsError(
-                f"The broker {self.name} needs the checksums of the operators' manifests, which come with "
+                f"The broker {self.name} needs the checksums of the operators' manifests. Pass "
                 "cluster=cluster_from_config(), or install_operators=False if the cluster has the operators."
             )
         program = pulumi.runtime.get_root_resource()
@@ -252,7 +260,7 @@ class RabbitMQ(pulumi.ComponentResource):
         return Network(self.name, network, self._after(self.namespaces))
 
     def _flows(self, own_operators: bool, operators_namespace: str) -> Iterator[Flow]:
-        """Operators that others have installed are known by their namespace: each Helm chart has its own labels."""
+        """Yields the flows. An existing operator is selected by namespace, because its labels depend on its chart."""
         operator = flows.TOPOLOGY_OPERATOR if own_operators else Namespace(operators_namespace)
         yield from flows.of_brokers(self.cluster, self.pods, operator)
         if own_operators:

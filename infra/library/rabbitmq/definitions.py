@@ -1,6 +1,6 @@
-"""What a vhost has and what a user may do in it, as plain data.
+"""Plain data classes for the contents of a vhost and the permissions of a user.
 
-``Topology`` and ``User`` also take objects of other classes that have the same fields (see ``_shapes``).
+``Topology`` and ``User`` also accept other objects with the same fields (see ``_shapes``).
 """
 
 import re
@@ -29,7 +29,7 @@ class Queue:
 
 @dataclass(frozen=True, kw_only=True)
 class Binding:
-    """Leads the messages of an exchange that have the routing key to a queue."""
+    """Routes an exchange's messages with this routing key to a queue."""
 
     exchange: str
     queue: str
@@ -50,7 +50,7 @@ class Policy:
 
 @dataclass(frozen=True, kw_only=True)
 class Definitions:
-    """All that one vhost has."""
+    """The contents of one vhost."""
 
     vhost: str
     exchanges: Sequence[Exchange] = ()
@@ -65,9 +65,9 @@ class Rights:
 
     name: str
     namespace: str
-    """Where the Secret with its login is made."""
+    """The namespace of the Secret with the user's login."""
     configure: str = NOTHING
-    """What it may declare and delete."""
+    """The queues and exchanges that the user may declare and delete."""
     write: str = NOTHING
     """The exchanges that it may publish to, and the queues that it may bind."""
     read: str = NOTHING
@@ -75,11 +75,11 @@ class Rights:
 
 
 def exactly(name: str) -> str:
-    """A pattern for this name alone."""
+    """Returns a pattern that matches only this name."""
     return f"^{re.escape(name)}$"
 
 
 def any_of(names: Iterable[str], patterns: Iterable[str] = ()) -> str:
-    """A pattern for exactly these names, and for all that one of ``patterns`` matches as a whole."""
+    """Returns a pattern that matches these names, and any name that fully matches one of ``patterns``."""
     alternatives = (*map(re.escape, names), *patterns)
     return f"^({'|'.join(alternatives)})$" if alternatives else NOTHING

@@ -1,4 +1,4 @@
-"""The connections that brokers and their operators need, whoever uses them."""
+"""The network connections that brokers and their operators need, independent of any client."""
 
 from collections.abc import Iterator
 
@@ -13,10 +13,11 @@ OPERATORS_NAMESPACE = "rabbitmq-system"
 
 EPMD_PORT = 4369
 ERLANG_PORT = 25672
-"""Between brokers: who listens where, and everything else. https://www.rabbitmq.com/docs/networking#ports"""
+"""The ports for peer discovery and for traffic between brokers. https://www.rabbitmq.com/docs/networking#ports"""
 RABBITMQCTL_PORTS = tuple(range(35672, 35683))
-"""Where ``rabbitmqctl`` listens on one broker for what the others say of their queues. Each port stands by itself: not
-every network plugin knows ranges."""
+"""The ports on which ``rabbitmqctl`` receives replies from other brokers. They are listed one by one, because some
+network plugins do not support ranges.
+"""
 
 _NAME = "app.kubernetes.io/name"
 """The one label by which the manifests select the operators' pods, and the cluster operator the brokers."""
@@ -29,7 +30,7 @@ def _operator(name: str) -> Pods:
 CLUSTER_OPERATOR = _operator("rabbitmq-cluster-operator")
 TOPOLOGY_OPERATOR = _operator("messaging-topology-operator")
 TO_OTHER_BROKERS = Flow(TOPOLOGY_OPERATOR, EVERY_NAMESPACE, (MANAGEMENT_PORT,))
-"""For the brokers that other stacks add later. The policies of each still decide whether the operator gets in."""
+"""Lets the operator reach brokers that other stacks add later, if their own policies allow it."""
 
 
 def pods_of_brokers(name: str, namespace: str) -> Pods:
@@ -37,14 +38,14 @@ def pods_of_brokers(name: str, namespace: str) -> Pods:
 
 
 def of_brokers(cluster: Cluster, brokers: Pods, topology_operator: Peer) -> Iterator[Flow]:
-    """The brokers find each other by asking the Kubernetes API for their StatefulSet's Endpoints."""
+    """Yields the brokers' flows. They discover each other through their Endpoints in the Kubernetes API."""
     yield Flow(brokers, brokers, (EPMD_PORT, ERLANG_PORT, *RABBITMQCTL_PORTS))
     yield Flow(topology_operator, brokers, (MANAGEMENT_PORT,))
     yield Flow(brokers, Addresses(cluster.api_cidrs), cluster.api_ports)
 
 
 def of_operators(cluster: Cluster, releases: Releases = DEFAULT_RELEASES) -> Iterator[Flow]:
-    """With webhooks, the Kubernetes API asks an operator about each object of its kinds."""
+    """Yields the operators' flows. With webhooks, the API server also connects to the operators."""
     api = Addresses(cluster.api_cidrs)
     for operator, release in ((CLUSTER_OPERATOR, releases.cluster), (TOPOLOGY_OPERATOR, releases.topology)):
         yield Flow(operator, api, cluster.api_ports)

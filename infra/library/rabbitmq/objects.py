@@ -1,4 +1,4 @@
-"""Objects of the group rabbitmq.com, which an operator makes real and whose status says when it has."""
+"""Custom resources of the group rabbitmq.com, whose status reports when an operator has applied them."""
 
 import json
 from collections.abc import Mapping
@@ -11,11 +11,11 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 API_VERSION = "rabbitmq.com/v1beta1"
 
 TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
-"""Bounds every wait for an operator. The longest is the start of three brokers."""
+"""The limit on every wait for an operator. Starting three brokers takes longest."""
 
 
 class RabbitmqObject(CustomResource):
-    """Counts as created once each of ``conditions`` is true in its status: seen there, never slept for."""
+    """A custom resource that Pulumi considers created when all ``conditions`` are true in its status."""
 
     metadata: pulumi.Output[Mapping[str, Any]]
 
@@ -48,6 +48,6 @@ class RabbitmqObject(CustomResource):
 
 
 def wait_for(conditions: tuple[str, ...]) -> str:
-    """The provider takes one condition as it is, and several as a JSON list."""
+    """Returns the value for ``pulumi.com/waitFor``: one condition as a string, or several as a JSON list."""
     wanted = [f"condition={condition}" for condition in conditions]
     return wanted[0] if len(wanted) == 1 else json.dumps(wanted)

@@ -1,4 +1,4 @@
-"""A vhost's exchanges, queues, bindings and policies as the topology operator's custom resources, one for one."""
+"""Declares a vhost's exchanges, queues, bindings and policies as the topology operator's custom resources."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -21,23 +21,27 @@ _RESERVED = "amq."
 @dataclass(frozen=True, kw_only=True)
 class TopologyArgs:
     namespace: str
-    """Where the objects are made: the broker's namespace, or one that the broker allows."""
+    """The namespace of the objects: the broker's own, or one that the broker allows."""
     cluster: Mapping[str, str]
-    """The broker, as ``RabbitMQ.reference`` names it."""
+    """The broker's ``RabbitMQ.reference``."""
     protect: bool = False
-    """Protects what deletes messages with it: the vhost and the queues."""
+    """Protects the vhost and the queues, because deleting them deletes their messages."""
     definitions: Definitions
-    """The vhost and all that it has."""
+    """The vhost and its contents."""
     qualified_names: bool = True
-    """Each object's name has the vhost's in it, and a digest. Without them, a program and a namespace have room for one
-    topology only. Changing this deletes the queues with their messages."""
+    """Includes the vhost and a digest in each object's name. Without that, a program or namespace can hold only one
+    topology. Changing this deletes the queues with their messages.
+    """
 
 
 class Topology(pulumi.ComponentResource):
-    """Vhost, exchanges, queues, policies and bindings. Ready when the broker has all of them."""
+    """A vhost with its exchanges, quorum queues, bindings and policies, from ``rabbitmq.definitions.Definitions``.
+
+    It is ready when the broker has all of them.
+    """
 
     vhost: RabbitmqObject
-    """What users of the vhost have to wait for."""
+    """The resource that the vhost's users must wait for."""
 
     def __init__(self, name: str, args: TopologyArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         wanted = args.definitions
@@ -63,7 +67,7 @@ class Topology(pulumi.ComponentResource):
     def _declare(
         self, kind: str, parts: tuple[str, ...], short: str, spec: Mapping[str, Any], after: Sequence[pulumi.Resource]
     ) -> RabbitmqObject:
-        """``parts`` tell it from the others of its kind in the vhost, and ``short`` is its unqualified name."""
+        """Declares one object. ``parts`` identify it in its kind and vhost. ``short`` is its unqualified name."""
         args, vhost = self._args, self._args.definitions.vhost
         name = unique(vhost, *parts) if args.qualified_names or not is_object_name(short) else short
         self._claim(kind, name, parts)
@@ -80,7 +84,7 @@ class Topology(pulumi.ComponentResource):
         )
 
     def _claim(self, kind: str, name: str, parts: tuple[str, ...]) -> None:
-        """Neither of two with one short name can get another: it may be the one that a live stack has already."""
+        """Rejects two objects with the same name. Neither is renamed, because a deployed stack may already have it."""
         other, own = self._declared.get((kind, name)), ", ".join(map(repr, parts))
         if other == parts:
             raise SettingsError(f"The {kind.lower()} {own} is in the definitions twice: leave one out.")
@@ -93,14 +97,14 @@ class Topology(pulumi.ComponentResource):
 
 
 def _check(wanted: Definitions) -> None:
-    """The broker would refuse these only when the update has begun, and Pulumi would wait for ten minutes."""
+    """Validates the definitions early. The broker would reject them only mid-update, after a ten-minute wait."""
     names = {"exchange": [one.name for one in wanted.exchanges], "queue": [one.name for one in wanted.queues]}
     for kind, own in (("vhost", [wanted.vhost]), *names.items()):
         for name in own:
             if not 0 < len(name.encode()) <= _NAME_BYTES:
                 raise SettingsError(f"The {kind} {name!r} needs a name of 1 to {_NAME_BYTES} bytes.")
             if kind in names and name.startswith(_RESERVED):
-                raise SettingsError(f"The {kind} {name!r} needs another name: {_RESERVED} begins RabbitMQ's own.")
+                raise SettingsError(f"The {kind} {name!r} needs another name: RabbitMQ reserves the prefix {_RESERVED}")
     for binding in wanted.bindings:
         for kind, name in (("exchange", binding.exchange), ("queue", binding.queue)):
             if name not in names[kind]:
@@ -108,12 +112,12 @@ def _check(wanted: Definitions) -> None:
 
 
 def object_name(name: str) -> str:
-    """RabbitMQ's name with a hyphen for each character that Kubernetes refuses, and for dots."""
+    """Replaces dots, and characters that Kubernetes rejects, with hyphens."""
     return re.sub(r"[^a-z0-9]", "-", name)
 
 
 def binding_name(binding: Binding) -> str:
-    """An exchange may lead to a queue by several keys; a key that is the queue's name goes without saying."""
+    """Returns a binding's object name. It includes the routing key, unless that is empty or the queue's name."""
     name = f"{object_name(binding.exchange)}--{object_name(binding.queue)}"
     is_plain = binding.routing_key in ("", binding.queue)
     return name if is_plain else f"{name}--{object_name(binding.routing_key)}"
@@ -128,7 +132,7 @@ def exchange_spec(exchange: Exchange) -> dict[str, Any]:
 
 
 def queue_spec(queue: Queue) -> dict[str, Any]:
-    """The type and nothing more: arguments can never change, what must be able to stands in the queue's policy."""
+    """Returns a spec without arguments, which could never change. Limits belong in the queue's policy."""
     return {"name": queue.name, "type": "quorum", "durable": True}
 
 
@@ -142,6 +146,6 @@ def policy_spec(policy: Policy) -> dict[str, Any]:
 
 
 def binding_spec(binding: Binding) -> dict[str, Any]:
-    """Without an empty routing key: the operator drops it when it saves the object, and it would come back for ever."""
+    """Returns a binding's spec. An empty routing key is omitted: the operator drops it, which would cause a diff."""
     spec = {"source": binding.exchange, "destination": binding.queue, "destinationType": "queue"}
     return {**spec, "routingKey": binding.routing_key} if binding.routing_key else spec

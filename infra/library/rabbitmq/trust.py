@@ -18,15 +18,18 @@ COMPONENT = "rabbitmq-ca"
 @dataclass(frozen=True, kw_only=True)
 class BrokerTrustArgs:
     namespaces: Sequence[str]
-    """Those of the clients."""
+    """The clients' namespaces."""
     certificates: str
-    """PEM, as ``RabbitMQ.ca_certificate``. Empty: the broker has no TLS, and nothing is made."""
+    """The PEM text from ``RabbitMQ.ca_certificate``. If empty, the broker has no TLS and nothing is created."""
     config_map: str = NAME
     """The ConfigMap's name. Its key is ``ca.crt``."""
 
 
 class BrokerTrust(pulumi.ComponentResource):
-    """A ConfigMap in each namespace. Pods see its changes while they run, and use them for new connections."""
+    """The broker's CA certificate, as a ConfigMap in each client namespace.
+
+    Running pods see changes to the ConfigMap, and use them for new connections.
+    """
 
     def __init__(self, name: str, args: BrokerTrustArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:broker_trust:BrokerTrust", name, None, opts)

@@ -1,4 +1,4 @@
-"""A RabbitMQ user with its rights in one vhost."""
+"""A RabbitMQ user with its permissions in one vhost."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -30,21 +30,23 @@ class UserArgs:
     service: Rights
     """The user's name and rights, and the namespace of its objects, which the broker has to allow."""
     cluster: Mapping[str, str]
-    """The broker, as ``RabbitMQ.reference`` names it."""
+    """The broker's ``RabbitMQ.reference``."""
     tags: Sequence[str] = ()
-    """What it may use of the management API. Without one of them: nothing."""
+    """RabbitMQ user tags. Without any, the user cannot use the management API."""
     vhost: str
-    """Where the rights hold."""
+    """The vhost to which the permissions apply."""
     password: pulumi.Input[str] | None = None
-    """None: a random one. A topology operator before 1.20 generates it, so that it is not in Pulumi's state. A changed
-    password recreates the user."""
+    """None generates a password. A topology operator before 1.20 generates it outside Pulumi's state. Changing the
+    password recreates the user.
+    """
     qualified_names: bool = True
-    """The broker knows the user as ``NAMESPACE.NAME``. Without that, users of the same name in two namespaces would be
-    one user, and overwrite each other's password. The operator reads this once, when it makes the user."""
+    """Names the user ``NAMESPACE.NAME`` on the broker. Otherwise users with the same name in two namespaces would
+    overwrite each other's password. The operator reads this only when it creates the user.
+    """
 
 
 class User(pulumi.ComponentResource):
-    """A RabbitMQ user with its rights and nothing more. Needs the vhost."""
+    """The RabbitMQ user ``NAMESPACE.NAME`` with its ``Rights``, and a Secret with its login. The vhost must exist."""
 
     secret_name: str
     """The Secret with ``username`` and ``password``. Its name depends on the topology operator's version."""
@@ -84,7 +86,7 @@ class User(pulumi.ComponentResource):
         return ObjectMetaArgs(name=name, namespace=self._args.service.namespace, labels=labels)
 
     def _login(self, name: str, password: pulumi.Input[str] | None) -> Secret:
-        """The Secret that the operator imports. If it has no password, the operator makes one up."""
+        """Declares the Secret that the operator imports. If it has no password, the operator generates one."""
         metadata = self._metadata(import_name(self._args.service), self._labels | _READ_BY_OPERATOR)
         values = {"username": self.username, **({} if password is None else {"password": password})}
         return secret(f"{name}-name", metadata, values, pulumi.ResourceOptions(parent=self))

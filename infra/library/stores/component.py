@@ -1,4 +1,4 @@
-"""``Redis``: a store for a program of one's own, with all that it needs."""
+"""``Redis``: a persistent Redis with its namespace, NetworkPolicies and password."""
 
 from collections.abc import Iterator, Sequence
 
@@ -23,19 +23,23 @@ _LEAST_MEMORY = "64Mi"
 
 
 class Redis(Store):
-    """A Redis that keeps its data, in a closed namespace of its own. docs/how-to/high-availability.md says what it survives.
+    """Runs a persistent Redis in its own namespace, with default-deny NetworkPolicies.
 
-    Ready when every server is. What uses it has to depend on this component.
+    The component is ready when every server is ready. Clients must depend on it. Redis never evicts keys, so give cache
+    entries a timeout. See docs/how-to/high-availability.md for the failures that it survives.
+
+    In the ``uses`` argument of ``CeleryApp``, it provides the URL ``redis://:{password}@{host}:{port}/0``. With
+    ``high_availability``, there is no single URL: use ``format`` instead.
     """
 
     namespace: str
-    """Where it runs."""
+    """The namespace of the servers."""
     host: str
-    """DNS name within the cluster. With ``high_availability``, clients ask the ``sentinels`` instead."""
+    """The hostname within the cluster. With ``high_availability``, clients must ask the ``sentinels`` instead."""
     port: int
     """The port of the servers."""
     sentinels: tuple[str, ...]
-    """Each as ``host:port``. They take the servers' password. Empty without ``high_availability``."""
+    """The Sentinels as ``host:port``, or empty without ``high_availability``. They use the same password."""
     primary_name: str
     """The name by which clients ask the Sentinels for the primary."""
     password: pulumi.Output[str]
@@ -57,16 +61,16 @@ class Redis(Store):
     ) -> None:
         """
         Args:
-            name: Name of the servers' StatefulSet, and of the Secret that has the ``password``.
-            password: At least 16 of the characters ``A-Z a-z 0-9 . _ ~ + / = -``. None: a random one.
-            clients: Namespaces whose pods may connect, besides the apps that have this Redis in ``uses``.
-            high_availability: Three servers and three Sentinels on three nodes, with monitors and alerts if the
-                cluster has a Prometheus. Switching it on or off keeps the data.
-            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus, and the images to use.
-            namespace: Where it runs. Empty: the namespace that is called like it.
-            memory: Memory of each server. It holds half as much data, and refuses writes beyond that.
-            storage: Volume of each server, at least twice its memory. It cannot be changed later.
-            opts: Pulumi's options.
+            name: The name of the servers' StatefulSet, and of the Secret with the key ``password``.
+            password: At least 16 characters from ``A-Z a-z 0-9 . _ ~ + / = -``. ``None`` generates one and stores it in
+                the Secret ``NAME-password``.
+            clients: The namespaces whose pods may connect, in addition to the apps that list this Redis in ``uses``.
+            high_availability: Runs three servers and three Sentinels on three nodes, with alerts if the cluster has a
+                Prometheus. Turning it on or off keeps the data.
+            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images.
+            namespace: The namespace to create. It defaults to ``name``.
+            memory: The memory of each server. Redis refuses writes when the data fills half of it.
+            storage: The volume size of each server, at least twice ``memory``. You cannot change it later.
         """
         self.namespace, self.port = namespace or name, redis.PORT
         _check_names(name, self.namespace, clients)

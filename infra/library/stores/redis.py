@@ -1,4 +1,4 @@
-"""Redis: one pod with an append-only file, for what must outlive a restart."""
+"""A single Redis pod that persists its data in an append-only file."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,7 +19,7 @@ SECRET_DIR = "/run/secrets/redis"
 INCLUDE_KEY = "auth.conf"
 _START = Path(__file__).with_name("redis-start.sh")
 _REWRITE_BYTES = 256 * 2**20
-"""Redis reads a file of this size in a second when it starts, even if it is all small changes."""
+"""Redis loads a file of this size in about a second at startup, even if it contains only small writes."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,27 +28,28 @@ class RedisSettings(Resources):
     storage: str
     """The size of its volume: twice ``max_memory`` or more."""
     max_memory: str
-    """What it may hold: at most three quarters of ``memory_limit``."""
+    """The maximum size of the data: at most three quarters of ``memory_limit``."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RedisArgs(StoreArgs):
-    """An ``external_host`` takes TLS alone."""
+    """The arguments of ``Redis``. Clients connect to an ``external_host`` only over TLS."""
 
     settings: RedisSettings
 
 
 class Redis(pulumi.ComponentResource):
-    """Ready when Redis answers. It runs beside the data nodes, not on them: its memory is not the brokers'.
+    """One Redis server with an append-only file, a password and a metrics exporter.
 
-    With an external server it is nothing but that server's name.
+    It is ready when Redis responds, and it avoids the brokers' nodes. With ``external_host``, the component creates
+    nothing and only provides that hostname.
     """
 
     host: pulumi.Input[str]
     tls: bool
-    """Whether clients connect by TLS: outside of the cluster's network they must."""
+    """Whether clients must use TLS, which is the case for an external server."""
     sentinels: tuple[str, ...] = ()
-    """Each as ``host:port``. Clients ask them for the primary, if there are any, and do not call ``host``."""
+    """The Sentinels as ``host:port``. If there are any, clients ask them for the primary instead of using ``host``."""
     primary_name: str = ""
     """The Sentinels' name for the group."""
 
@@ -71,7 +72,7 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
         port=PORT,
         files={"redis.conf": redis_config(args.settings), "start.sh": _START.read_text()},
         password=password,
-        # For clients, and as the line by which the server reads it: from a file, never from its arguments.
+        # Clients read the first key. The server includes the second as a file, which keeps it out of its arguments.
         secrets={PASSWORD_KEY: password, INCLUDE_KEY: password.apply(lambda value: f"requirepass {value}\n")},
         storage=args.settings.storage,
         grace_seconds=30,
@@ -89,10 +90,9 @@ def _directives(memory: str) -> dict[str, object]:
         "dir": DATA_DIR,
         "appendonly": "yes",
         "appendfsync": "everysec",
-        # The append-only file is the record; snapshots beside it would fork for nothing.
+        # The append-only file has all data, so snapshots would only add forks.
         "save": '""',
-        # Every value goes through the file. At Redis' own 64 MB it is rewritten each half minute of 2 MB a second, and
-        # clients wait for the CPU meanwhile.
+        # With Redis' default of 64 MB, a load of 2 MB/s would trigger a rewrite every 30 s, which delays clients.
         "auto-aof-rewrite-min-size": min(max_memory, _REWRITE_BYTES),
         "maxmemory": max_memory,
         # A full Redis refuses writes. Evicting would drop what clients believe to be stored.
@@ -134,4 +134,4 @@ def metrics(args: RedisArgs, name: str = COMPONENT) -> core.ContainerArgs:
 
 
 ANSWERS = f'REDISCLI_AUTH="$(cat {SECRET_DIR}/{PASSWORD_KEY})" redis-cli -p {PORT} ping | grep -q PONG'
-"""PONG only comes once the append-only file is loaded. The password comes from its file: arguments can be seen."""
+"""Redis returns PONG only after it has loaded its data. The password is read from a file, to keep it out of ps."""

@@ -1,6 +1,6 @@
-"""Three Redis servers and three Sentinels, which replace a primary that is lost. docs/how-to/high-availability.md says how.
+"""Three Redis servers and three Sentinels, with automatic failover. See docs/how-to/high-availability.md.
 
-The servers' StatefulSet has the name, the selector and the claims of a single Redis, so one becomes the other in place.
+The servers' StatefulSet has the same name, selector and claims as a single Redis, so a stack can switch in place.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -26,17 +26,17 @@ from .redis import CONFIG_DIR, PORT, SECRET_DIR, Redis, RedisArgs
 from .store import DATA_DIR, PASSWORD_KEY, Server, exporter, pod_spec, service_spec, stateful_set_spec
 
 PODS = 3
-"""Of each kind."""
+"""The number of servers, and of Sentinels."""
 SENTINEL = "sentinel"
 SENTINEL_PORT = 26379
 LONGEST_NAME = 43
 """The Sentinels' StatefulSet is NAME-sentinel. Kubernetes adds 11 characters to that for a label, which may have 63."""
 _SCRIPTS = Path(__file__).with_name("_scripts")
 _AOF_FOLDER = "replicated"
-"""Not where a single Redis looks for its data: server.sh says why."""
+"""This differs from a single Redis' data folder. server.sh explains why."""
 _BACKLOG_BYTES = 64 * 2**20
 _SENTINEL_RESOURCES = Resources(cpu_request="50m", cpu_limit="200m", memory_request="64Mi", memory_limit="128Mi")
-"""A Sentinel takes all the CPU that it may while a Service that it calls has no pod."""
+"""A Sentinel uses its whole CPU limit while it connects to a Service without endpoints."""
 
 
 def servers_of(name: str, namespace: str) -> Pods:
@@ -48,14 +48,14 @@ def sentinels_of(name: str, namespace: str) -> Pods:
 
 
 def client_flows(name: str, namespace: str, clients: Iterable[Peer]) -> Iterator[Flow]:
-    """What clients need. The component itself lets its pods reach each other."""
+    """Yields the flows from clients to servers and Sentinels. The component allows its internal traffic itself."""
     for client in clients:
         yield Flow(client, servers_of(name, namespace), (PORT,))
         yield Flow(client, sentinels_of(name, namespace), (SENTINEL_PORT,))
 
 
 def files(max_memory: str) -> dict[str, str]:
-    """The folder from which servers and Sentinels start, on Kubernetes or elsewhere."""
+    """Returns the configuration and scripts of servers and Sentinels, keyed by file name."""
     directives = redis._directives(max_memory) | {
         "appenddirname": _AOF_FOLDER,
         # A primary that is cut off stops accepting writes at about the time when it is replaced.
@@ -64,7 +64,7 @@ def files(max_memory: str) -> dict[str, str]:
         "replica-serve-stale-data": "no",
         # Writes wait for the first replica, so it must not wait for a second one.
         "repl-diskless-sync-delay": 0,
-        # After a failover, replicas fetch only what they lack if this holds it.
+        # After a failover, replicas need no full resync if this backlog covers what they missed.
         "repl-backlog-size": min(int(amount(max_memory)) // 16, _BACKLOG_BYTES),
         "repl-timeout": 30,
     }
@@ -76,9 +76,10 @@ def files(max_memory: str) -> dict[str, str]:
 
 
 class RedisWithSentinels(Redis):
-    """Ready when the servers have a primary and are synchronised. ``host`` leads to the first one, whatever its role.
+    """A replicated Redis that is ready when it has a primary and synchronised replicas.
 
-    Its NetworkPolicies admit only its own pods: the caller adds ``client_flows``, and the way to DNS.
+    ``host`` is the first server, whatever its role. The NetworkPolicies allow only the component's own pods, so the
+    caller must add ``client_flows`` and DNS.
     """
 
     def _serve(self, name: str, args: RedisArgs) -> None:
@@ -103,7 +104,7 @@ class _Group:
 
     @property
     def scripts(self) -> str:
-        """Not the ConfigMap of a single Redis: pods of both forms run while one becomes the other."""
+        """The ConfigMap's name. It differs from a single Redis' ConfigMap, because both exist during a switch."""
         return f"{self.name}-scripts"
 
     def addresses(self, pods: Pods, port: int) -> tuple[str, ...]:
@@ -119,17 +120,19 @@ class _Group:
             core.ConfigMap(self.scripts, metadata=of_scripts, data=server.files, opts=self._after()),
             secret(name, metadata, server.secrets, self._after()),
             *self._policies(),
-            # Clients of a single Redis call this one until they are replaced, and must not reach the new replicas.
+            # Clients of a single Redis use this Service until they are replaced, and must not reach the new replicas.
             self._service_of_pod(name, f"{name}-0", server),
             *self._services(self.servers, server),
             *self._services(self.sentinels, sentinel),
         ]
-        # Sentinels hold no pod back: two of them have to answer before any server starts.
+        # Start the Sentinels in parallel: two of them must respond before any server starts.
         sentinels = self._run(self.sentinels, sentinel, needed, pod_management_policy="Parallel")
         self._run(self.servers, server, [*needed, sentinels])
 
     def _policies(self) -> Iterator[NetworkPolicy]:
-        """Pulumi deletes last, so these still let the primary hand over while the group becomes a single Redis."""
+        """Yields the internal policies. Pulumi deletes them last, so a failover still works during a switch to one
+        Redis.
+        """
         both = (self.servers, self.sentinels)
         flows = list(client_flows(self.name, self.args.namespace, both))
         for pods in both:
@@ -145,7 +148,7 @@ class _Group:
             yield self._service_of_pod(pod, pod, kind)
 
     def _service_of_pod(self, called: str, pod: str, kind: Server) -> core.Service:
-        """An address that outlives the pod: Sentinel would take a new one for one more server."""
+        """Declares a stable address for one pod. Sentinel would treat a new pod address as an additional server."""
         spec = service_spec(self.name, kind)
         spec.selector = selector(self.name, kind.component) | {"statefulset.kubernetes.io/pod-name": pod}
         spec.publish_not_ready_addresses = True
@@ -208,7 +211,7 @@ class _Group:
         container = redis.container(self.args)
         container.command = [*run, "start"]
         container.env = [*plain_env(group), core.EnvVarArgs(name="POD_NAME", value_from=own_name)]
-        # Readiness would not be asked before a startup probe has passed, and a pod that waits may have to be ready.
+        # A startup probe would delay the readiness probe, but a pod that is still waiting may have to be ready.
         container.startup_probe = None
         container.liveness_probe = by_script(" ".join([*run, "alive"]), every=60, failures=3)
         stop = core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=[*run, "stop"]))

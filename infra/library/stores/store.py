@@ -1,4 +1,4 @@
-"""A store in the cluster: one pod with a volume and an exporter of its metrics. Redis and PostgreSQL are made of it."""
+"""The common parts of a single Redis or PostgreSQL: one pod with a volume and a metrics exporter."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -28,23 +28,23 @@ class StoreArgs:
     images: Images
     storage: Storage
     avoid_domain: str
-    """The brokers' nodes."""
+    """The domain of the brokers' nodes, which the pod avoids."""
     external_host: pulumi.Input[str] | None = None
-    """Of a server that this program makes elsewhere. None: one in the cluster."""
+    """The hostname of a server outside the cluster. With None, the store runs in the cluster."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Server:
-    """What tells one store from another. Its containers find the volumes ``data``, ``config`` and ``credentials``."""
+    """The parts that differ between stores. The containers can mount ``data``, ``config`` and ``credentials``."""
 
     component: str
-    """Of the labels, and the name of the port."""
+    """The component label, which is also the name of the port."""
     port: int
     files: Mapping[str, str]
-    """The volume ``config``."""
+    """The files in the volume ``config``."""
     password: pulumi.Output[str]
     secrets: Mapping[str, pulumi.Input[str]]
-    """The volume ``credentials``."""
+    """The files in the volume ``credentials``."""
     storage: str
     grace_seconds: int
     containers: Sequence[core.ContainerArgs]
@@ -52,12 +52,12 @@ class Server:
 
 
 def serve(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> None:
-    """Makes the store's objects below ``parent``. Clients call the Service ``name``, whose address outlives the pod."""
+    """Declares the store's objects under ``parent``. Clients connect to the Service ``name``."""
     _expose(name, args, server, parent, _run(name, args, server, parent))
 
 
 def _run(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> apps.StatefulSet:
-    """All but the clients' Service."""
+    """Declares all of the store's objects except the clients' Service."""
     headless = f"{name}-headless"
     metadata = metadata_of(name, args.namespace, name, server.component)
     child = pulumi.ResourceOptions(parent=parent)
@@ -141,9 +141,9 @@ def pod_spec(name: str, args: StoreArgs, server: Server, config_map: str = "") -
 
 
 def exporter(image: str, pull_policy: str, env: Sequence[core.EnvVarArgs]) -> core.ContainerArgs:
-    """A container beside a store, which tells its metrics to Prometheus. It runs as any user.
+    """Returns the sidecar that exports a store's metrics. It can run as any user.
 
-    One that hangs is restarted long before it would make its store unready: a store that nobody measures still answers.
+    A hung exporter is restarted long before its readiness probe fails, so that it never takes the store out of service.
     """
     return core.ContainerArgs(
         name="metrics",

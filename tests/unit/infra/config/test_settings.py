@@ -111,7 +111,7 @@ def test_the_program_looks_for_misspelt_keys(monkeypatch: pytest.MonkeyPatch) ->
         ("imagePullPolicy", "Sometimes", "Always, IfNotPresent, Never"),
         ("modelBaseUrl", "model.example/v1", "https://"),
         ("logLevel", "LOUD", "DEBUG, INFO"),
-        ("apiMemoryLimit", "1 GB", "no Kubernetes quantity"),
+        ("apiMemoryLimit", "1 GB", "not a Kubernetes quantity"),
     ],
 )
 def test_a_value_that_cannot_work_is_refused_with_its_reason(key: str, value: object, message: str) -> None:
@@ -139,7 +139,7 @@ def test_an_object_has_the_last_word_on_cpu_and_memory_and_the_flat_keys_say_wha
     ("given", "message"),
     [
         ({"cpuRequst": "1"}, r"apiResources\.cpuRequst is no setting\. Use cpuRequest, cpuLimit, memoryRequest"),
-        ({"memoryLimit": "1 GB"}, r"apiResources\.memoryLimit: '1 GB' is no Kubernetes quantity\. Write .*512Mi"),
+        ({"memoryLimit": "1 GB"}, r"apiResources\.memoryLimit: '1 GB' is not a Kubernetes quantity\. Write .*512Mi"),
         ({"memoryLimit": "512m"}, r"apiResources\.memoryLimit must be a quantity, .* 1Gi for memory \(got '512m'\)"),
         ({"cpuLimit": True}, r"apiResources\.cpuLimit must be a quantity, such as 500m for CPU"),
         ({"cpuLimit": None}, r"apiResources\.cpuLimit must be a quantity.*got None"),

@@ -60,7 +60,7 @@ def test_prometheus_may_call_the_ports_of_metrics_in_every_namespace_and_nobody_
     ("arguments", "says"),
     [
         ({"name": "Metrics"}, "name of Monitoring must be"),
-        ({"storage": "10GB"}, "storage: '10GB' is no Kubernetes quantity"),
+        ({"storage": "10GB"}, "storage: '10GB' is not a Kubernetes quantity"),
         ({"retention_days": 0}, "retention_days must be 1 or more"),
         ({"metrics_ports": [70000]}, "metrics_ports must be numbers"),
         ({"resources": Resources(cpu_request="a", cpu_limit="1", memory_request="1Gi", memory_limit="1Gi")}, "cpu_req"),

@@ -14,5 +14,5 @@ def test_a_quantity_is_read_in_cores_or_bytes(quantity: str, number: float) -> N
 
 @pytest.mark.parametrize("text", ["", "1 Gi", "Gi", "1GB", "-1"])
 def test_what_kubernetes_would_refuse_is_refused_here(text: str) -> None:
-    with pytest.raises(ValueError, match="no Kubernetes quantity"):
+    with pytest.raises(ValueError, match="not a Kubernetes quantity"):
         amount(text)

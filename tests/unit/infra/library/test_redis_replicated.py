@@ -132,7 +132,7 @@ def test_only_clients_and_prometheus_are_let_in_from_outside(single: Recording) 
         ({"clients": [""]}, "Each of clients"),
         ({"password": "short"}, "16 or more"),
         ({"password": "with a blank in the middle"}, "16 or more"),
-        ({"memory": "lots"}, "no Kubernetes quantity"),
+        ({"memory": "lots"}, "not a Kubernetes quantity"),
         ({"memory": "1Mi"}, "64Mi or more"),
         ({"memory": "2Gi"}, "twice memory"),
     ],

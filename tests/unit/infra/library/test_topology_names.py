@@ -88,7 +88,7 @@ def test_two_queues_with_one_short_name_are_refused() -> None:
         (with_queues(""), "The queue '' needs a name of 1 to 255 bytes"),
         (with_queues("é" * 128), "needs a name of 1 to 255 bytes"),
         (with_queues("a", vhost=""), "The vhost '' needs a name"),
-        (with_queues("amq.mine"), "begins RabbitMQ's own"),
+        (with_queues("amq.mine"), "RabbitMQ reserves the prefix"),
         (Definitions(vhost="v", bindings=[Binding(exchange="x", queue="q")]), "A binding names the exchange 'x'"),
     ],
 )

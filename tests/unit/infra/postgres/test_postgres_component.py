@@ -140,7 +140,7 @@ def test_the_major_version_is_what_the_tag_begins_with(image: str, version: int)
     ("make", "words"),
     [
         (lambda: database(instances=2), "instances must be 1, or 3 or more"),
-        (lambda: database(storage="much"), "no Kubernetes quantity"),
+        (lambda: database(storage="much"), "not a Kubernetes quantity"),
         (lambda: database(owner="a b"), "owner must be"),
         (lambda: database(clients="shop"), "must be a list"),
         (lambda: database(cluster=Cluster()), "postgresOperatorManifestSha256 is empty"),

@@ -137,9 +137,9 @@ def test_the_topology_operator_stays_with_the_management_port_that_it_may_reach(
 
 
 def test_one_of_the_two_settings_alone_is_refused(pem: str) -> None:
-    with pytest.raises(SettingsError, match="need each other"):
+    with pytest.raises(SettingsError, match="must be set together"):
         load(rabbitmqTlsSecret="rabbitmq-tls")
-    with pytest.raises(SettingsError, match="need each other"):
+    with pytest.raises(SettingsError, match="must be set together"):
         load(rabbitmqTlsCa=pem)
 
 
