@@ -103,7 +103,7 @@ class Part:
         return Violation(self.resource, self.at(path), self.get(path) if found is ... else found, wanted)
 
     def must_be(self, path: str, *allowed: Any, wanted: str = "") -> Iterator[Violation]:
-        """Requires one of these values. A path such as ``disks[].encrypted`` checks every item, and needs at least one."""
+        """Requires one of these values. A path such as ``disks[].encrypted`` checks each item of a non-empty list."""
         wanted = wanted or shown(allowed[0])
         items, _, field = path.rpartition("[].")
         if items:

@@ -30,9 +30,9 @@ def test_the_readme_shows_the_program_that_eco2_init_writes() -> None:
     assert (ROOT / "examples" / "celery" / "stacks" / "__main__.py").read_text().endswith(f'"""\n\n{shown}')
 
 
-def test_the_django_page_shows_the_program_that_eco2_init_writes() -> None:
+def test_the_django_tutorial_shows_the_program_that_eco2_init_writes() -> None:
     program = (ROOT / "examples" / "django" / "stacks" / "__main__.py").read_text().partition('"""\n\n')[2]
-    assert f"```python\n{program}```" in (ROOT / "docs" / "django.md").read_text()
+    assert f"```python\n{program}```" in (ROOT / "docs" / "tutorials" / "celery-app.md").read_text()
 
 
 def test_make_has_what_the_pages_ask_it_for() -> None:

@@ -1,4 +1,4 @@
-"""An ordinary Celery app. As a publisher it has the lines that docs/how-to/celery.md asks for; as a worker it has none."""
+"""An ordinary Celery app. Only as a publisher does it use the lines from docs/how-to/celery.md."""
 
 import json
 import os

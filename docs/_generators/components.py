@@ -1,0 +1,199 @@
+"""Writes docs/reference/components.md from the signatures and docstrings of the names that ``eco2`` exports."""
+
+import ast
+import dataclasses
+import inspect
+import re
+import textwrap
+from collections.abc import Callable, Iterable, Iterator
+from importlib import import_module
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import infra
+
+PAGE = Path(__file__).parents[1] / "reference" / "components.md"
+
+SECTIONS = {
+    "Celery apps": "CeleryApp Publisher Worker Scale Beat RedisResults ResultsFromSecret Egress Pod SharedVolume",
+    "Web processes and migrations": "Web Ingress HTTPRoute Migration Flower",
+    "Broker and stores": "RabbitMQ Redis PostgreSQL Backups Restore Bucket",
+    "Kubernetes cluster": "cluster_from_config Cluster Images Operators Resources",
+    "Alerts and metrics": "Monitoring AlertReceivers",
+}
+LOWER_LEVEL = {
+    "Topology": "rabbitmq.topology",
+    "User": "rabbitmq.users",
+    "Broker": "rabbitmq.cluster",
+    "BrokerTrust": "rabbitmq.trust",
+    "Workload": "kubernetes.workload",
+    "Namespaces": "kubernetes.namespaces",
+    "Network": "kubernetes.network",
+    "Operator": "kubernetes.operators",
+    "Redis": "stores.redis",
+    "Prometheus": "monitoring.prometheus",
+}
+_RETURNED_BY_METHODS = ("Egress", "Publisher")
+"""Users do not call these classes, so their fields are listed as attributes."""
+
+_INTRODUCTION = """\
+<!-- Generated from the docstrings by `python -m docs._generators.components`. Do not edit. -->
+
+# Components
+
+This page describes everything that you can import from `eco2`. For a walkthrough, see
+[Deploy your own Celery app](../how-to/celery.md).
+
+```python
+from eco2 import CeleryApp, Monitoring, RabbitMQ, cluster_from_config
+
+cluster = Monitoring("monitoring", cluster=cluster_from_config()).cluster
+broker = RabbitMQ("mq", cluster=cluster, replicas=3)
+CeleryApp("shop", broker=broker, image="registry.example/shop:1.4", app="shop.tasks:app")
+```
+
+Arguments after `*` in a signature are keyword-only. Every component also accepts Pulumi's resource options as `opts`.
+An invalid argument stops the preview with an error that names it."""
+
+_LOWER_LEVEL_INTRODUCTION = """\
+## Lower-level components
+
+Use these to build a service that is not a Celery app. Each takes a name, a dataclass with the same name plus `Args`,
+and `opts`. Import both from their module under `eco2.infra.library`, where the fields are documented."""
+
+
+def page() -> str:
+    """Returns the page's Markdown. Raises ``ValueError`` if a public name or argument has no description."""
+    blocks = [_INTRODUCTION]
+    for title, names in SECTIONS.items():
+        blocks += [f"## {title}", *(block for name in names.split() for block in _entry(name, getattr(infra, name)))]
+    rows = ((f"`{name}`", f"`{module}`", _summary(name, module)) for name, module in LOWER_LEVEL.items())
+    blocks += [_LOWER_LEVEL_INTRODUCTION, _table(("Component", "Module", "Description"), rows)]
+    return "\n\n".join(filter(None, blocks)) + "\n"
+
+
+def _summary(name: str, module: str) -> str:
+    return _paragraphs(name, getattr(import_module(f"infra.library.{module}"), name))[0]
+
+
+def _entry(name: str, item: Any) -> Iterator[str]:
+    """Yields the blocks for a function or class, followed by those for its methods."""
+    is_called = name not in _RETURNED_BY_METHODS
+    yield f"{'####' if '.' in name else '###'} `{name}`"
+    if is_called:
+        yield f"`{name}({_signature(item)})`"
+    for paragraph in _paragraphs(name, item):
+        yield textwrap.fill(paragraph, 120, break_long_words=False, break_on_hyphens=False)
+    if is_called:
+        yield _table(("Argument", "Type", "Default", "Description"), _arguments(name, item))
+    if not inspect.isclass(item):
+        return
+    if not (is_called and dataclasses.is_dataclass(item)):
+        rows = ((f"`{key}`", kind, text) for key, (kind, text) in _fields(item).items() if text)
+        yield _table(("Attribute", "Type", "Description"), rows)
+    for method in dict.fromkeys(key for base in _own_classes(item) for key in vars(base) if key[0] != "_"):
+        if inspect.isroutine(getattr(item, method)):
+            yield from _entry(f"{name}.{method}", getattr(item, method))
+
+
+def _paragraphs(name: str, item: Any) -> list[str]:
+    if not (text := ast.get_docstring(_definition(item))):
+        raise ValueError(f"{name} has no docstring. Add one.")
+    return [_markdown(paragraph) for paragraph in text.partition("Args:\n")[0].strip().split("\n\n")]
+
+
+def _parameters(item: Callable[..., Any]) -> dict[str, inspect.Parameter]:
+    return {key: one for key, one in inspect.signature(item).parameters.items() if key not in ("self", "opts")}
+
+
+def _signature(item: Callable[..., Any]) -> str:
+    """Returns the positional parameters, and an ellipsis for the keyword-only ones."""
+    parameters = _parameters(item).values()
+    words = ["*" * (one.kind is one.VAR_POSITIONAL) + one.name for one in parameters if one.kind < one.KEYWORD_ONLY]
+    if len(words) < len(parameters):
+        words += ["..."] if words and words[-1].startswith("*") else ["*", "..."]
+    return ", ".join(words)
+
+
+def _arguments(name: str, item: Any) -> Iterator[tuple[str, ...]]:
+    parameters = _parameters(item)
+    if dataclasses.is_dataclass(item):
+        described = _fields(item)
+    else:
+        described = _documented_parameters(vars(item)["__init__"] if inspect.isclass(item) else item)
+    if missing := [key for key in parameters if not described[key][1]]:
+        raise ValueError(f"{name} does not describe {', '.join(missing)}. Add a field docstring or a line to Args.")
+    for key, (kind, text) in described.items():
+        if key in parameters:
+            yield f"`{key}`", kind, _default(item, parameters[key]), text
+
+
+def _default(item: Any, parameter: inspect.Parameter) -> str:
+    value = parameter.default
+    if value is parameter.empty:
+        return "required"
+    field = getattr(item, "__dataclass_fields__", {}).get(parameter.name)
+    if field and field.default_factory is not dataclasses.MISSING:
+        value = field.default_factory()
+    return f"`{type(value).__name__}()`" if _has_only_defaults(value) else f"`{value!r}`".replace("'", '"')
+
+
+def _has_only_defaults(value: object) -> bool:
+    """Returns whether the value is a dataclass instance that equals one created without arguments."""
+    kind: Any = type(value)
+    if not hasattr(kind, "__dataclass_fields__") or any(one.default is one.empty for one in _parameters(kind).values()):
+        return False
+    return bool(value == kind())
+
+
+def _documented_parameters(function: Callable[..., Any]) -> dict[str, tuple[str, str]]:
+    """Returns each parameter's type, and its description from the docstring's ``Args`` section."""
+    definition = _definition(function)
+    section = textwrap.dedent((ast.get_docstring(definition) or "").partition("Args:\n")[2])
+    texts = dict(re.findall(r"(?m)^(\w+): (.*(?:\n .*)*)", section))
+    annotated = (node for node in ast.walk(definition) if isinstance(node, ast.arg))
+    return {one.arg: (_type(one.annotation), _markdown(texts.get(one.arg, ""))) for one in annotated if one.annotation}
+
+
+def _fields(cls: Any) -> dict[str, tuple[str, str]]:
+    """Returns the type and docstring of each public field, the class's own fields before the inherited ones."""
+    fields: dict[str, tuple[str, str]] = {}
+    for base in _own_classes(cls):
+        for node, following in pairwise([*_definition(base).body, None]):
+            if isinstance(node, ast.AnnAssign) and not (key := ast.unparse(node.target)).startswith("_"):
+                text = ast.literal_eval(following.value) if isinstance(following, ast.Expr) else ""
+                fields.setdefault(key, (_type(node.annotation), _markdown(text)))
+    return fields
+
+
+def _own_classes(cls: type) -> list[type]:
+    return [base for base in cls.__mro__ if base.__module__.startswith("infra.")]
+
+
+def _definition(item: Any) -> ast.ClassDef | ast.FunctionDef:
+    [node] = ast.parse(textwrap.dedent(inspect.getsource(item))).body
+    assert isinstance(node, ast.ClassDef | ast.FunctionDef)
+    return node
+
+
+def _type(annotation: ast.expr) -> str:
+    """Writes unions with "or", because GitHub and MkDocs disagree on how to escape a pipe in a table."""
+    text = re.sub(r"\b(pulumi|core)\.", "", ast.unparse(annotation))
+    return f"`{text}`".replace(" | ", " or ").replace("'", '"')
+
+
+def _markdown(docstring: str) -> str:
+    """Converts a docstring's paragraph to one line, and its paths of manual pages to links."""
+    text = " ".join(docstring.replace("``", "`").split())
+    return re.sub(r"\bdocs/([\w/-]+\.md)", r"[\1](../\1)", text)
+
+
+def _table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
+    """Returns an empty string if there are no rows."""
+    lines = [f"| {' | '.join(row)} |" for row in rows]
+    return "\n".join([f"| {' | '.join(header)} |", "|---" * len(header) + "|", *lines]) if lines else ""
+
+
+if __name__ == "__main__":
+    PAGE.write_text(page(), encoding="utf-8")
