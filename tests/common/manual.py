@@ -55,6 +55,7 @@ NOT_HERE = {
     r"(cd|pip install|uv tool install) ": "tests install the package with uv, from a wheel and by a local address",
     r"kubectl -n events |.* --consumer kafka$": "only a stack with Kafka has these",
     r"kubectl -n shop ": "its stack is an example of its own, which tests/cluster/test_example*.py run",
+    r"eco2 setup --stack dev --app-image IMAGE$": "it asks questions, and needs the image of the reader's own app",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",
     r"kubectl -n cnpg-system |kubectl -n postgres \w+ \w+\.postgresql\.cnpg\.io": (
         "only a stack with highAvailability has these; its own tests run them"
