@@ -38,7 +38,7 @@ _RETURNED_BY_METHODS = ("Egress", "Publisher")
 """Users do not call these classes, so their fields are listed as attributes."""
 
 _INTRODUCTION = """\
-<!-- Generated from the docstrings by `python -m docs._generators.components`. Do not edit. -->
+<!-- Generated from the docstrings by docs/_generators/components.py. Do not edit. -->
 
 # Components
 
