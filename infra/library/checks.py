@@ -57,7 +57,7 @@ def check_image(name: str, image: str) -> None:
     tag = image.rpartition("/")[2].partition(":")[2]
     if image and "@" not in image and tag in ("", "latest"):
         raise SettingsError(
-            f"{name} {image!r} needs a tag other than latest, or a digest. With latest, nodes can run different "
+            f"{name} {image!r} needs a tag other than latest, or a digest: otherwise nodes can run different "
             "versions, and you cannot roll back."
         )
     if "@" in image and DIGEST.fullmatch(image) is None:

@@ -79,7 +79,7 @@ class Pod:
         if self.service_account and self.service_account_annotations:
             raise SettingsError(
                 "Pod's service_account_annotations cannot be set on the existing ServiceAccount "
-                f"{self.service_account!r}. Annotate it yourself."
+                f"{self.service_account!r}: annotate it yourself."
             )
 
 

@@ -245,7 +245,7 @@ def _check_operator(name: str, cluster: Cluster, is_installed_here: bool, namesp
         )
     if cluster is _ANY_CLUSTER:
         raise SettingsError(
-            f"The database {name} needs the checksum of the operator's manifest. Pass cluster=cluster_from_config(), "
+            f"The database {name} needs the checksum of the operator's manifest: pass cluster=cluster_from_config(), "
             "or install_operator=False if the cluster has CloudNativePG."
         )
     _operator.manifest(cluster).verified()

@@ -105,7 +105,7 @@ class BrokerSettings:
         if bool(self.tls_secret) != bool(self.tls_ca):
             raise SettingsError(
                 f"{self._called('tls_secret')} and {self._called('tls_ca')} must be set together: the brokers need "
-                "the certificate, and clients need its CA. Set both or neither."
+                "the certificate, and clients need its CA."
             )
         if self.tls_ca:
             check_certificates(self._called("tls_ca"), self.tls_ca)

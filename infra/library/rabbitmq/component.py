@@ -236,7 +236,7 @@ class RabbitMQ(pulumi.ComponentResource):
             )
         if self.cluster is _ANY_CLUSTER:
             raise SettingsError(
-                f"The broker {self.name} needs the checksums of the operators' manifests. Pass "
+                f"The broker {self.name} needs the checksums of the operators' manifests: pass "
                 "cluster=cluster_from_config(), or install_operators=False if the cluster has the operators."
             )
         program = pulumi.runtime.get_root_resource()

@@ -104,7 +104,9 @@ def _check(wanted: Definitions) -> None:
             if not 0 < len(name.encode()) <= _NAME_BYTES:
                 raise SettingsError(f"The {kind} {name!r} needs a name of 1 to {_NAME_BYTES} bytes.")
             if kind in names and name.startswith(_RESERVED):
-                raise SettingsError(f"The {kind} {name!r} needs another name: RabbitMQ reserves the prefix {_RESERVED}")
+                raise SettingsError(
+                    f"The {kind} {name!r} needs another name: RabbitMQ reserves the prefix {_RESERVED!r}."
+                )
     for binding in wanted.bindings:
         for kind, name in (("exchange", binding.exchange), ("queue", binding.queue)):
             if name not in names[kind]:
