@@ -137,17 +137,17 @@ def test_the_topology_operator_stays_with_the_management_port_that_it_may_reach(
 
 
 def test_one_of_the_two_settings_alone_is_refused(pem: str) -> None:
-    with pytest.raises(SettingsError, match="need each other"):
+    with pytest.raises(SettingsError, match="must be set together"):
         load(rabbitmqTlsSecret="rabbitmq-tls")
-    with pytest.raises(SettingsError, match="need each other"):
+    with pytest.raises(SettingsError, match="must be set together"):
         load(rabbitmqTlsCa=pem)
 
 
 def test_an_authority_must_be_certificates_and_nothing_that_is_secret(pem: str, authority: Authority) -> None:
     for other in ("ca.crt", "인증서"):
-        with pytest.raises(SettingsError, match=r"rabbitmqTlsCa is no PEM certificate.*the text of ca.crt"):
+        with pytest.raises(SettingsError, match=r"rabbitmqTlsCa is not a PEM certificate.*the content of ca.crt"):
             load(rabbitmqTlsSecret="rabbitmq-tls", rabbitmqTlsCa=other)
     key = authority.issue("broker").key.read_text()
-    with pytest.raises(SettingsError, match="has a private key in it"):
+    with pytest.raises(SettingsError, match="contains a private key"):
         load(rabbitmqTlsSecret="rabbitmq-tls", rabbitmqTlsCa=pem + key)
     load(rabbitmqTlsSecret="rabbitmq-tls", rabbitmqTlsCa=pem + pem)
