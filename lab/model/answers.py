@@ -11,6 +11,7 @@ ANSWER_SCHEMA = "disposal_answer"
 
 LABEL = "[모의 모델]"
 """Stands before every answer, so that nobody takes it for a real model's."""
+ENGLISH_LABEL = "[stand-in model]"
 
 _MOST_STEPS = 10
 _STEPS_KEY = "배출방법_공통"
@@ -56,13 +57,15 @@ def _classification(major: str, middle: str) -> dict[str, Any]:
 
 def _disposal(prompt: str) -> dict[str, Any]:
     """The steps of the rule that the prompt quotes, or two that hold for everything."""
-    general = ["내용물을 비우고 이물질을 제거합니다.", "거주지의 분리배출 안내에 따라 내놓습니다."]
+    name = _quoted(prompt, "이름")
+    if _quoted(prompt, "language") == "en":
+        general = ["Empty it and remove any dirt.", "Put it out as your district's recycling guide says."]
+        opening = f"{ENGLISH_LABEL} This belongs with {name or 'recyclable waste'}."
+    else:
+        general = ["내용물을 비우고 이물질을 제거합니다.", "거주지의 분리배출 안내에 따라 내놓습니다."]
+        opening = f"{LABEL} 사진 속 물건은 {name or '분리배출 대상'}입니다."
     steps = _quoted(prompt, _STEPS_KEY) or general
-    return {
-        "disposal_steps": steps[:_MOST_STEPS],
-        "insufficiencies": [],
-        "user_answer": f"{LABEL} 사진 속 물건은 {_quoted(prompt, '이름') or '분리배출 대상'}입니다. {steps[0]}",
-    }
+    return {"disposal_steps": steps[:_MOST_STEPS], "insufficiencies": [], "user_answer": f"{opening} {steps[0]}"}
 
 
 def _quoted(text: str, key: str) -> Any:

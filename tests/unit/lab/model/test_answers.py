@@ -55,6 +55,12 @@ def test_every_answer_for_people_says_whose_it_is() -> None:
     assert json.loads(content_for(call(ANSWER_SCHEMA, DISPOSAL), None))["user_answer"].startswith(LABEL)
 
 
+def test_it_answers_in_english_when_asked_to() -> None:
+    said = json.loads(content_for(call(ANSWER_SCHEMA, DISPOSAL, json.dumps({"language": "en"})), None))
+    assert said["user_answer"].startswith("[stand-in model]")
+    assert all(text.isascii() for text in (said["user_answer"], *said["disposal_steps"]))
+
+
 def test_a_value_outside_the_enum_gives_way() -> None:
     assert fill(closed(kind={"enum": ["a", "b"]}), {"kind": "c"}) == {"kind": "a"}
 
