@@ -1,6 +1,7 @@
 """Decides which character a scan has earned, and keeps each decision in PostgreSQL before anybody hears of it."""
 
-from dataclasses import dataclass, fields
+import logging
+from dataclasses import dataclass, fields, replace
 from datetime import UTC, datetime
 
 from sqlalchemy import Engine, RowMapping, column, exists, or_, select, text, true
@@ -15,6 +16,8 @@ from app.events.store import Recording, event_type
 from app.rules import RECYCLABLE
 from app.settings import EventBus
 from app.tracing.spans import current_traceparent
+
+logger = logging.getLogger(__name__)
 
 _COLUMNS = ", ".join(column.name for column in reward_decisions.columns)
 
@@ -130,10 +133,23 @@ class Decisions:
         possible = _possible_events(self._completed(request, now), character, now)
         for _ in range(_TRIES):
             if made := self._deciding.commit(possible, values):
-                return _read(made, request, is_repeated=False)
+                return self._unless_dropped(_read(made, request, is_repeated=False), request)
             if kept := self._kept(request):
                 return kept
         raise AssertionError("nothing but its own task can stand in the way of a decision that grants nothing")
+
+    def _unless_dropped(self, made: Decision, request: RewardRequest) -> Decision:
+        """Withdraws a grant that PostgreSQL has silently dropped because the scan predates the user's erasure."""
+        if made.reward.status is not RewardStatus.GRANTED or self._kept(request):
+            return made
+        erased_at = last_erasure(self._database, request.user_id)
+        if erased_at is not None and erased_at > datetime.now(UTC):
+            logger.warning(
+                "The reward was dropped because the user's erasure is dated in the future (%s). "
+                "Correct the clocks, then erase the user again.",
+                erased_at.isoformat(timespec="seconds"),
+            )
+        return replace(made, reward=replace(made.reward, status=RewardStatus.NONE, character=None))
 
     def _completed(self, request: RewardRequest, now: datetime) -> ScanCompleted:
         # A message that does not say its time is of a release without erasures, and so older than any of them.

@@ -15,6 +15,13 @@ _USER_IDS = (
 _STATEMENT_SECONDS = 30
 """A user may have more rows than the usual limit lets a statement delete."""
 
+_REPAIR_FUTURE_ERASURE = text("""
+    UPDATE erasures SET erased_at = clock_timestamp()
+    WHERE user_hash = sha256(convert_to(:user_id, 'UTF8')) AND erased_at > clock_timestamp() + interval '1 minute'
+""")
+"""``record_erasure`` never moves the time back, because the clocks of two primaries may differ slightly. A time far in
+the future comes from a wrong clock, and would drop all of the user's scans until it is reached."""
+
 
 def erase_user(database: Engine, user_id: str) -> None:
     """Deletes all rows of the user and notes when, in one transaction. Raises SQLAlchemy's errors."""
@@ -22,6 +29,7 @@ def erase_user(database: Engine, user_id: str) -> None:
         connection.execute(text(f"SET LOCAL statement_timeout = '{_STATEMENT_SECONDS}s'"))
         # It waits for those who are writing rows of the user, and makes later ones wait.
         connection.execute(select(func.record_erasure(user_id)))
+        connection.execute(_REPAIR_FUTURE_ERASURE, {"user_id": user_id})
         for column in _USER_IDS:
             connection.execute(delete(column.table).where(column == user_id))
 

@@ -195,15 +195,17 @@ def test_late_messages_and_replays_bring_nothing_back(
     def saved() -> list[float]:
         return [application.metric(saver, "batch_saved_total") for saver in (OWNERSHIPS, COPIES)]
 
+    def decisions() -> float:
+        return application.metric(CHARACTER, "character_decisions_total")
+
     queues = (reward.queue, topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER)
-    saved_before, dead = saved(), dead_letters(broker, *queues)
+    saved_before, decided_before, dead = saved(), decisions(), dead_letters(broker, *queues)
     for request in late:
         body = task_body(request.model_dump(mode="json", exclude_none=True))
         broker.publish(reward.exchange, reward.queue, body, headers=celery_headers(), **CELERY)
     broker.publish(topology.REWARD_EVENTS.name, "", write_event(granted), **EVENT)
-    # One more for each late scan that seems to earn something. Who is back has the can's character already.
-    grants = 1 + len(late) - is_back
-    wait_for("the savers", lambda: all(now >= was + grants for now, was in zip(saved(), saved_before, strict=True)))
+    wait_for("the late rewards", lambda: decisions() >= decided_before + len(late))
+    wait_for("the savers", lambda: all(now > was for now, was in zip(saved(), saved_before, strict=True)))
     assert dead_letters(broker, *queues) == dead
 
     # As from the topics, or by a replay that has read them before the erasure.
@@ -217,6 +219,20 @@ def test_late_messages_and_replays_bring_nothing_back(
     with closing(CharacterClient("127.0.0.1", application.port(CHARACTER, GRPC_PORT), timeout_seconds=20)) as client:
         assert client.grant_reward(paper(user, datetime.now(UTC))).status is RewardStatus.GRANTED
     assert (user, "char-paper") in rows.granted, "a late message has used the character up"
+
+
+@pytest.mark.rabbitmq
+def test_an_erasure_dated_in_the_future_announces_no_reward_and_is_repaired_by_erasing_again(
+    application: Application, scans: Scans, rows: Rows
+) -> None:
+    user = rows.user(0)
+    assert erase(scans, user).status_code == 204
+    application.query(f"UPDATE erasures SET erased_at = now() + interval '9 hours' WHERE user_hash = sha256('{user}')")
+    assert reward_of(scans.settle(scans.submit_url(CAN, user=user))) == {"status": "none"}
+    assert rows_with(application, user) == {}
+    assert "erasure is dated in the future" in application.logs(CHARACTER)
+    assert erase(scans, user).status_code == 204
+    earn(application, user)
 
 
 def test_a_batch_with_grants_from_before_and_after_an_erasure_keeps_the_later_one(
