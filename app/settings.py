@@ -142,6 +142,9 @@ class ApiSettings(Settings, WebhookSettings):
     character_host: str = "character"
     character_port: Port = 50051
 
+    model_kind: str = "external"
+    """The value "builtin" tells clients that the workers' model cannot answer questions."""
+
     outbox_max_entries: PositiveInt = 5000
     """Scans that may wait for the broker. Above it new ones are answered 429. Two minutes of 40 scans a second."""
 

@@ -130,6 +130,7 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
         env=[
             *redis_env(args.platform),
             *plain_env(about_users | limits),
+            *plain_env({"MODEL_KIND": "builtin"} if args.model.is_builtin else {}),
             *state_env(args.api),
             *(webhooks_env(webhooks) if webhooks else []),
         ],

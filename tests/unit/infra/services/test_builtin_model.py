@@ -55,6 +55,10 @@ def test_it_runs_from_its_own_image_and_is_told_no_secret(builtin: Recording) ->
     assert environment(builtin, NAME) == {"MODEL_THREADS": "1", "LOG_LEVEL": "INFO"}
 
 
+def test_the_api_knows_that_it_answers_no_questions(builtin: Recording) -> None:
+    assert environment(builtin, "scan-api")["MODEL_KIND"] == "builtin"
+
+
 def test_the_workers_start_after_it_and_call_it_without_a_key(builtin: Recording) -> None:
     told = environment(builtin, "scan-worker")
     assert told["MODEL_BASE_URL"] == "http://builtin-model.scan.svc:8000/v1"
