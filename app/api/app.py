@@ -9,7 +9,7 @@ from typing import Any
 
 from fastapi import FastAPI
 
-from app.api import classify, me, metrics, openapi, page, progress
+from app.api import _items, classify, me, metrics, openapi, page, progress
 from app.api.dead_letters import HEARTBEAT_SECONDS, DeadLetters, FailScan
 from app.api.event_stream import StreamingApp
 from app.api.hub import Hub
@@ -52,7 +52,9 @@ def create_app(settings: ApiSettings) -> FastAPI:
         redirect_slashes=False,
     )
     app.state.polls = progress.places_of_polls()
-    for module in (classify, progress, me, metrics, page, openapi):
+    app.state.searches = _items.places_of_searches()
+    app.state.features = page.features_of(settings)
+    for module in (classify, progress, _items, me, metrics, page, openapi):
         app.include_router(module.router)
     app.mount("/web", page.PageFiles(), name="web")
     app.add_middleware(metrics.CountedRequests)

@@ -11,6 +11,8 @@ from fastapi import APIRouter, Header, Request, Response
 from opentelemetry.trace import SpanKind
 from pydantic import BaseModel, Field
 
+from app._languages import Language
+from app.api._language import AcceptLanguage, negotiate
 from app.api.metrics import ACCEPTED, POST_ROUTE
 from app.api.problems import Problem, documented, overloaded, redis_unavailable
 from app.api.services import Services, ServicesOfApp
@@ -64,12 +66,17 @@ class Accepted(BaseModel):
     ),
 )
 async def classify(
-    request: Request, response: Response, user: UserId, services: ServicesOfApp, key: IdempotencyKey = None
+    request: Request,
+    response: Response,
+    user: UserId,
+    services: ServicesOfApp,
+    key: IdempotencyKey = None,
+    accepted: AcceptLanguage = None,
 ) -> Accepted:
     """Accepts a photo, or the address of a picture, and answers at once. The scan runs afterwards."""
     with span(f"POST {POST_ROUTE}", SpanKind.SERVER, parent=request.headers.get(traceparent.KEY)) as traced:
         try:
-            task_id, outcome = await _scan_of(request, services, user, key)
+            task_id, outcome = await _scan_of(request, services, user, key, negotiate(accepted))
         except Problem as problem:
             traced.ends(problem.name, is_fault=problem.status >= HTTPStatus.INTERNAL_SERVER_ERROR)
             raise
@@ -80,7 +87,9 @@ async def classify(
     return Accepted(task_id=uuid.UUID(task_id), status_url=status_url, events_url=f"/task/{task_id}/events")
 
 
-async def _scan_of(request: Request, services: Services, user: str, key: str | None) -> tuple[str, str]:
+async def _scan_of(
+    request: Request, services: Services, user: str, key: str | None, language: Language
+) -> tuple[str, str]:
     """The scan's id, and whether the request was accepted or is a repetition of one that was."""
     if services.memory.is_full:
         raise overloaded("The store of scans is nearly full. Try again in a moment.", "redis-full")
@@ -88,7 +97,7 @@ async def _scan_of(request: Request, services: Services, user: str, key: str | N
     with _refusals_as_problems(services.scans.limits):
         # Spares the decoding of a photo. Only ``accept`` decides, since other requests come between.
         await services.scans.check_limits(user, key)
-        scan = await services.uploads.read(request, user)
+        scan = await services.uploads.read(request, user, language)
         if scan.callback_url is not None:
             services.webhooks.check(scan.callback_url)
         task_id = await services.scans.accept(new_id, scan, key, traceparent=current_traceparent())

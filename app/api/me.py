@@ -8,11 +8,15 @@ import grpc
 from fastapi import APIRouter, Response
 from pydantic import BaseModel, Field
 
+from app.api._language import LanguageOfRequest
 from app.api.classify import UserId
 from app.api.problems import RETRY_SECONDS, Problem, documented
 from app.api.services import ServicesOfApp
 from app.api.webhooks import NO_WEBHOOKS
+from app.character._translations import for_clients
+from app.character.client import read_character
 from app.erasure import erase
+from app.rules.advice import category_name
 
 logger = logging.getLogger(__name__)
 
@@ -24,12 +28,14 @@ class CategoryScans(BaseModel):
 
     major_category: str = Field(description="The category of the things.")
     middle_category: str | None = Field(description="Only recyclable waste has one.")
+    category: str | None = Field(description="The display name of the category, or null for unidentified things.")
     count: int = Field(description="How many scans were completed.")
 
 
 class OwnedCharacter(BaseModel):
     """A character that the user has earned."""
 
+    code: str = Field(description="The character's id, which is the same in all languages.")
     name: str = Field(description="What it is called.")
     type: str = Field(description="What kind of character it is.")
     dialog: str = Field(description="What it says.")
@@ -50,8 +56,10 @@ class WebhookSecret(BaseModel):
     secret: str = Field(description="The secret, as libraries for Standard Webhooks take it.")
 
 
-@router.get("/me", responses=documented(HTTPStatus.BAD_REQUEST, HTTPStatus.SERVICE_UNAVAILABLE))
-async def me(response: Response, user: UserId, services: ServicesOfApp) -> User:
+@router.get(
+    "/me", responses=documented(HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.SERVICE_UNAVAILABLE)
+)
+async def me(response: Response, user: UserId, services: ServicesOfApp, language: LanguageOfRequest) -> User:
     """What the user has scanned and earned."""
     try:
         found = await services.users.get(user)
@@ -64,16 +72,14 @@ async def me(response: Response, user: UserId, services: ServicesOfApp) -> User:
             CategoryScans(
                 major_category=one.major_category,
                 middle_category=one.middle_category if one.HasField("middle_category") else None,
+                category=category_name(one.major_category, one.middle_category, language),
                 count=one.count,
             )
             for one in found.scans
         ],
         characters=[
             OwnedCharacter(
-                name=one.character.name,
-                type=one.character.type,
-                dialog=one.character.dialog,
-                granted_at=one.granted_at.ToDatetime(UTC),
+                **for_clients(read_character(one.character), language), granted_at=one.granted_at.ToDatetime(UTC)
             )
             for one in found.characters
         ],

@@ -3,10 +3,14 @@
 from pathlib import Path
 from typing import Any
 
-from fastapi import APIRouter
+from fastapi import APIRouter, Request
 from fastapi.responses import FileResponse
+from pydantic import BaseModel, Field
 from starlette.responses import Response
 from starlette.staticfiles import StaticFiles
+
+from app._languages import LANGUAGES, Language
+from app.settings import ApiSettings
 
 FILES = Path(__file__).parent.parent / "web"
 
@@ -34,6 +38,25 @@ class PageFiles(StaticFiles):
         response = super().file_response(*args, **kwargs)
         response.headers.update(HEADERS)
         return response
+
+
+class Features(BaseModel):
+    """What this deployment supports."""
+
+    languages: list[Language] = Field(description="The supported languages.")
+    questions: bool = Field(description="Whether the model answers `user_input`. The built-in model does not.")
+
+
+def features_of(settings: ApiSettings) -> Features:
+    """Returns ``app.state.features``."""
+    return Features(languages=list(LANGUAGES), questions=settings.model_kind != "builtin")
+
+
+@router.get("/features")
+async def features(request: Request) -> Features:
+    """Returns the features that this deployment supports."""
+    found: Features = request.app.state.features
+    return found
 
 
 @router.get("/", include_in_schema=False)

@@ -15,12 +15,14 @@ from typing import Any, BinaryIO, cast
 
 from fastapi import Request
 from fastapi.exceptions import RequestValidationError
-from pydantic import BaseModel, ConfigDict, Field, ValidationError
+from pydantic import BaseModel, ConfigDict, Field, TypeAdapter, ValidationError
 from python_multipart.exceptions import FormParserError
 from python_multipart.multipart import MultipartParser
 from starlette.datastructures import UploadFile
 
+from app._languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 from app.addresses import AddressRefused, check_url
+from app.api._language import FIELD_DESCRIPTION, LanguageField
 from app.api.problems import Problem, overloaded
 from app.api.shedding import WAIT_SECONDS, Places
 from app.gateway.public import BODY_BYTES
@@ -31,9 +33,12 @@ from app.state.scans import NewScan
 PHOTO = "image"
 TEXT = "user_input"
 CALLBACK = "callback_url"
+LANGUAGE = "language"
+_FIELDS = (PHOTO, TEXT, CALLBACK, LANGUAGE)
+_LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)
 
 _TEXT_BYTES = 8 * 1024
-_PARTS_MAX = 5
+_PARTS_MAX = 6
 _KOREAN = frozenset({"cp949", "euc-kr", "ks_c_5601-1987", "ms949", "windows-949"})
 """Names under which Windows and Java know the encoding that Korean texts had before UTF-8."""
 
@@ -66,6 +71,7 @@ class ScanByAddress(BaseModel):
     )
     user_input: str | None = Field(None, max_length=_USER_INPUT_CHARACTERS, description=_USER_INPUT)
     callback_url: str | None = Field(None, max_length=_URL_CHARACTERS, description=_CALLBACK)
+    language: LanguageField = Field(None, description=FIELD_DESCRIPTION)
 
 
 class ScanOfPhoto(BaseModel):
@@ -76,6 +82,7 @@ class ScanOfPhoto(BaseModel):
     image: bytes = Field(description=f"{PHOTO_FORMATS}, up to 10 MB.")
     user_input: str = Field("", max_length=_USER_INPUT_CHARACTERS, description=_USER_INPUT)
     callback_url: str = Field("", max_length=_URL_CHARACTERS, description=_CALLBACK)
+    language: Language = Field(DEFAULT_LANGUAGE, description=FIELD_DESCRIPTION)
 
 
 DOCUMENTED_BODY: dict[str, Any] = {
@@ -102,24 +109,28 @@ class Uploads:
     def close(self) -> None:
         self._decoders.close()
 
-    async def read(self, request: Request, user: str) -> NewScan:
-        """The scan that a request asks for, its photo prepared. Raises ``Problem`` or ``RequestValidationError``."""
+    async def read(self, request: Request, user: str, language: Language = DEFAULT_LANGUAGE) -> NewScan:
+        """Returns the requested scan with its photo prepared. Raises ``Problem`` or ``RequestValidationError``.
+
+        ``language`` applies if the body names none. It is not part of the digest, because a retry with the same
+        idempotency key may reach a pod of a release that knows no languages.
+        """
         match request.headers.get("content-type", "").partition(";")[0].strip().lower():
             case "application/json":
-                return await _read_json(request, user)
+                return await _read_json(request, user, language)
             case "multipart/form-data":
                 if self._in_hand > DECODERS and self._last_wait_seconds > _BEHIND_SECONDS:
                     raise _too_many()
                 # Who waits for a place has read nothing of its body yet.
                 async with self._places.taken() as waited_seconds:
-                    return await self._read_form(request, user, waited_seconds)
+                    return await self._read_form(request, user, language, waited_seconds)
         raise Problem(
             HTTPStatus.UNSUPPORTED_MEDIA_TYPE,
             "unsupported-media-type",
             "Send a form (multipart/form-data) with a photo, or a JSON document (application/json).",
         )
 
-    async def _read_form(self, request: Request, user: str, waited_seconds: float) -> NewScan:
+    async def _read_form(self, request: Request, user: str, language: Language, waited_seconds: float) -> NewScan:
         # Once it is larger than 1 MiB, the photo lies on disk and not in memory.
         with SpooledTemporaryFile(max_size=_MIB) as photo:
             body = _bounded(request, BODY_BYTES, PHOTO_TOO_LARGE)
@@ -127,6 +138,7 @@ class Uploads:
             for name, longest in ((TEXT, _USER_INPUT_CHARACTERS), (CALLBACK, _URL_CHARACTERS)):
                 if len(texts.get(name, "")) > longest:
                     raise invalid_form(f"The field `{name}` is longer than {longest} characters.")
+            language = _form_language(texts.get(LANGUAGE)) or language
             if photo.tell() > _PHOTO_BYTES:
                 raise _too_large(PHOTO_TOO_LARGE)
             digest, jpeg = await self._decoded(photo, time.monotonic() - waited_seconds)
@@ -135,7 +147,12 @@ class Uploads:
         if callback_url:
             digest.update(b"\0" + callback_url.encode())
         return NewScan(
-            user=user, digest=digest.hexdigest(), user_input=user_input, photo=jpeg, callback_url=callback_url
+            user=user,
+            digest=digest.hexdigest(),
+            user_input=user_input,
+            photo=jpeg,
+            callback_url=callback_url,
+            language=language,
         )
 
     async def _decoded(self, photo: SpooledTemporaryFile[bytes], waits_since: float) -> tuple[Any, bytes]:
@@ -150,6 +167,13 @@ class Uploads:
             return await self._decoders.run(in_its_turn)
         finally:
             self._in_hand -= 1
+
+
+def _form_language(text: str | None) -> Language | None:
+    try:
+        return _LANGUAGE_FIELD.validate_python(text)
+    except ValidationError:
+        raise invalid_form(f"Unsupported language {str(text)[:50]!r}. Use {' or '.join(LANGUAGES)}.") from None
 
 
 def _too_many() -> Problem:
@@ -240,7 +264,7 @@ class _Parts:
         name = _parameter(self._head, "name", of="Content-Disposition")
         if not name:
             raise _broken("A part of the form has no name in its header Content-Disposition")
-        if name not in (PHOTO, TEXT, CALLBACK):
+        if name not in _FIELDS:
             raise invalid_form(f"The form has a field that nobody knows: {name[:200]}.")
         if name == PHOTO and PHOTO in self._names:
             raise _broken(f"The form has more than one field `{PHOTO}`")
@@ -312,7 +336,7 @@ def _too_large(sentence: str) -> Problem:
     return Problem(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "too-large", sentence)
 
 
-async def _read_json(request: Request, user: str) -> NewScan:
+async def _read_json(request: Request, user: str, language: Language) -> NewScan:
     try:
         document = json.loads(b"".join([piece async for piece in _bounded(request, _JSON_BYTES, _JSON_TOO_LARGE)]))
     except ValueError as error:
@@ -327,7 +351,14 @@ async def _read_json(request: Request, user: str) -> NewScan:
     user_input, callback_url = _stripped(scan.user_input), _stripped(scan.callback_url)
     content = [scan.image_url, user_input, *([callback_url] if callback_url else [])]
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()
-    return NewScan(user=user, digest=digest, image_url=scan.image_url, user_input=user_input, callback_url=callback_url)
+    return NewScan(
+        user=user,
+        digest=digest,
+        image_url=scan.image_url,
+        user_input=user_input,
+        callback_url=callback_url,
+        language=scan.language or language,
+    )
 
 
 def check_image_url(url: str) -> None:

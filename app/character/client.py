@@ -168,17 +168,19 @@ def _translated(error: Any) -> CharacterUnavailable | CharacterRefused:
     return kind(f"{error.code().name}: {error.details()}")
 
 
+def read_character(given: character_pb2.Character) -> Character:
+    return Character(code=given.code, name=given.name, type=given.type, dialog=given.dialog)
+
+
 def read_reward(answer: character_pb2.GrantRewardResponse) -> Reward:
     """The decision that an answer carries. Raises CharacterUnavailable for a status that this client does not know."""
     try:
         status = RewardStatus[character_pb2.RewardStatus.Name(answer.status)]
     except (KeyError, ValueError):
         raise CharacterUnavailable(f"an answer of a newer service: status {answer.status}") from None
-    given = answer.character
-    character = Character(code=given.code, name=given.name, type=given.type, dialog=given.dialog)
     return Reward(
         status=status,
-        character=None if status is RewardStatus.NONE else character,
+        character=None if status is RewardStatus.NONE else read_character(answer.character),
         catalogue_version=answer.catalogue_version,
         # The last release does not say it.
         decided_at=answer.decided_at.ToDatetime(UTC) if answer.HasField("decided_at") else datetime.now(UTC),

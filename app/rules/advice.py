@@ -10,7 +10,7 @@ from datetime import date
 
 from pydantic import BaseModel, Field
 
-from app.rules import _search
+from app.rules import _search, rule_name
 from app.rules.catalogue import (
     CASES,
     DEFAULT_LANGUAGE,
@@ -50,9 +50,9 @@ class Guess(BaseModel):
 
 class ItemSummary(BaseModel):
     item: str = Field(description="The item's id.")
-    name: str
+    name: str = Field(description="The item's display name.")
     rule: str = Field(description="The identifier of the item's rule.")
-    category: str = Field(description="The rule's name for people.")
+    category: str = Field(description="The rule's display name.")
 
 
 class ConditionalAdvice(BaseModel):
@@ -62,9 +62,9 @@ class ConditionalAdvice(BaseModel):
 
 class Advice(BaseModel):
     item: str | None = Field(description="The item's id, or null if the item was not identified.")
-    name: str | None = Field(description="The item's name, or null if the item was not identified.")
+    name: str | None = Field(description="The item's display name, or null if the item was not identified.")
     rule: str | None = Field(description="The rule's identifier, or null if no rule applies.")
-    category: str | None = Field(description="The rule's name for people.")
+    category: str | None = Field(description="The rule's display name.")
     disposal_steps: list[str] = Field(description="The steps that apply to this thing, in order.")
     cases: list[ConditionalAdvice] = Field(description="Advice that applies only under a condition.")
     warnings: list[str] = Field(description="Dangers of the thing, or of what it may be.")
@@ -72,17 +72,17 @@ class Advice(BaseModel):
 
 
 class Citation(BaseModel):
-    title: str
-    url: str
-    checked: date
+    title: str = Field(description="The source's title.")
+    url: str = Field(description="The source's URL.")
+    checked: date = Field(description="When the rule was compared with the source.")
 
 
 class RuleSummary(BaseModel):
-    rule: str
-    category: str
-    description: str
+    rule: str = Field(description="The rule's identifier.")
+    category: str = Field(description="The rule's display name.")
+    description: str = Field(description="What the rule covers.")
     ask_locally: list[str] = Field(description="What differs between municipalities.")
-    sources: list[Citation]
+    sources: list[Citation] = Field(description="The pages with which the rule was compared.")
     verification: str = Field(description="How far the rule was checked against its sources.")
 
 
@@ -101,6 +101,12 @@ def summarize(item: str, language: Language = DEFAULT_LANGUAGE) -> ItemSummary:
     found = ITEMS[item]
     category = RULES[found.rule].name.to(language)
     return ItemSummary(item=item, name=found.label(language), rule=found.rule, category=category)
+
+
+def category_name(major_category: str, middle_category: str | None, language: Language) -> str | None:
+    """Returns the display name of the rule for these categories, or None if they have no rule."""
+    rule = RULES.get(rule_name(major_category, middle_category))
+    return rule.name.to(language) if rule else None
 
 
 def describe_rule(rule: str, language: Language = DEFAULT_LANGUAGE) -> RuleSummary:

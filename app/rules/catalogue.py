@@ -8,25 +8,17 @@ import tomllib
 from collections.abc import Iterable, Iterator
 from datetime import date
 from pathlib import Path
-from typing import Annotated, Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, TypeVar
 
 from pydantic import BaseModel, ConfigDict, Field
 
+from app._languages import DEFAULT_LANGUAGE as DEFAULT_LANGUAGE
+from app._languages import LANGUAGES as LANGUAGES
+from app._languages import Language as Language
+from app._languages import Text as Text
 from app.rules import RULE_NAMES
 
-Language = Literal["ko", "en"]
-LANGUAGES: tuple[Language, ...] = ("ko", "en")
-DEFAULT_LANGUAGE: Language = "ko"
-
 _FOLDER = Path(__file__).parent
-
-
-class Text(NamedTuple):
-    ko: Annotated[str, Field(min_length=1)]
-    en: Annotated[str, Field(min_length=1)]
-
-    def to(self, language: Language) -> str:
-        return self[LANGUAGES.index(language)]
 
 
 class _Entry(BaseModel):

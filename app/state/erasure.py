@@ -11,8 +11,10 @@ from typing import Any
 
 from redis.asyncio import Redis
 
+from app._languages import stored_language
 from app.state.connection import script
 from app.state.record import (
+    LANGUAGE_FIELD,
     WEBHOOKS,
     WORKED_STEPS,
     Reason,
@@ -77,9 +79,10 @@ class ErasureStore:
 
     async def _erase(self, task_id: str) -> None:
         steps = [step_key(task_id, step) for step in WORKED_STEPS]
+        language = stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         await self._erase_scan(
             keys=[task_key(task_id), erased_key(task_id), photo_key(task_id), *steps],
-            args=[json.dumps(error_of(Reason.ERASED), ensure_ascii=False), self._mark_seconds],
+            args=[json.dumps(error_of(Reason.ERASED, language), ensure_ascii=False), self._mark_seconds],
         )
 
     async def _erase_webhooks(self, users: Collection[str]) -> None:

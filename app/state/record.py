@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Any
 from urllib.parse import quote
 
+from app._languages import DEFAULT_LANGUAGE, Language, Text
 from app.topology import ANSWER, RULE, VISION
 
 CHANGES_CHANNEL = "task-changes"
@@ -29,6 +30,9 @@ WEBHOOKS = "webhooks"
 
 CALLBACK_FIELD = "callback_url"
 """Of a record: where its webhook goes."""
+
+LANGUAGE_FIELD = "language"
+"""The record field with the language of all texts for the user. Earlier releases ignore it, and write Korean."""
 
 QUARANTINE = "quarantine"
 """Held for a moment by the step that starts after it was in hand when workers were lost: no other such step starts."""
@@ -134,27 +138,45 @@ class Reason(StrEnum):
 
 
 _MESSAGES = {
-    Reason.MODEL_UNAVAILABLE: "지금은 답을 드릴 수 없어요. 잠시 뒤에 다시 시도해 주세요.",
-    Reason.MODEL_REJECTED: "이 사진은 분석할 수 없어요. 다른 사진으로 시도해 주세요.",
-    Reason.INPUT_EXPIRED: "사진의 보관 시간이 지났어요. 사진을 다시 올려 주세요.",
-    Reason.WAITED_TOO_LONG: "차례가 너무 오래 오지 않았어요. 다시 시도해 주세요.",
-    Reason.UNDELIVERABLE: "요청을 전달하지 못했어요. 다시 시도해 주세요.",
-    Reason.WORKERS_LOST: "이 사진은 처리할 수 없어요. 다른 사진으로 시도해 주세요.",
-    Reason.ERASED: "내 기록을 지워서 이 분석도 멈췄어요.",
-    Reason.INTERNAL: "처리하는 중에 문제가 생겼어요. 다시 시도해 주세요.",
+    Reason.MODEL_UNAVAILABLE: Text(
+        "지금은 답을 드릴 수 없어요. 잠시 뒤에 다시 시도해 주세요.",
+        "No answer is available right now. Try again in a moment.",
+    ),
+    Reason.MODEL_REJECTED: Text(
+        "이 사진은 분석할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be analysed. Try another photo."
+    ),
+    Reason.INPUT_EXPIRED: Text(
+        "사진의 보관 시간이 지났어요. 사진을 다시 올려 주세요.", "The photo has expired. Upload it again."
+    ),
+    Reason.WAITED_TOO_LONG: Text(
+        "차례가 너무 오래 오지 않았어요. 다시 시도해 주세요.", "The photo waited too long in the queue. Try again."
+    ),
+    Reason.UNDELIVERABLE: Text(
+        "요청을 전달하지 못했어요. 다시 시도해 주세요.", "The request could not be delivered. Try again."
+    ),
+    Reason.WORKERS_LOST: Text(
+        "이 사진은 처리할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be processed. Try another photo."
+    ),
+    Reason.ERASED: Text("내 기록을 지워서 이 분석도 멈췄어요.", "This scan was stopped because you erased your data."),
+    Reason.INTERNAL: Text(
+        "처리하는 중에 문제가 생겼어요. 다시 시도해 주세요.",
+        "Something went wrong while the photo was processed. Try again.",
+    ),
 }
+_WAITING = Text(
+    "지금은 바로 답을 드릴 수 없어 기다리고 있어요. 가능해지면 자동으로 이어서 분석할게요.",
+    "The model is busy. The scan will continue automatically.",
+)
 
 
-WAITING = {
-    "code": Reason.MODEL_UNAVAILABLE,
-    "message": "지금은 바로 답을 드릴 수 없어 기다리고 있어요. 가능해지면 자동으로 이어서 분석할게요.",
-}
-"""The status' ``waiting`` of a scan that the model has told to wait."""
+def error_of(reason: Reason, language: Language = DEFAULT_LANGUAGE) -> dict[str, str]:
+    """Returns the status field ``error``."""
+    return {"code": reason, "message": _MESSAGES[reason].to(language)}
 
 
-def error_of(reason: Reason) -> dict[str, str]:
-    """The status' ``error``."""
-    return {"code": reason, "message": _MESSAGES[reason]}
+def waiting_notice(language: Language) -> dict[str, str]:
+    """Returns the status field ``waiting``, for a scan that the model has told to wait."""
+    return {"code": Reason.MODEL_UNAVAILABLE, "message": _WAITING.to(language)}
 
 
 REWARD_PENDING = {"status": "pending"}

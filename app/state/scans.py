@@ -10,9 +10,11 @@ from typing import Any, NamedTuple, cast
 
 from redis.asyncio import Redis
 
+from app._languages import DEFAULT_LANGUAGE, Language, stored_language
 from app.state.connection import script
 from app.state.record import (
     CALLBACK_FIELD,
+    LANGUAGE_FIELD,
     OUTBOX,
     TRACE_PARENT_FIELD,
     Ending,
@@ -80,6 +82,7 @@ class NewScan:
     image_url: str | None = None
     user_input: str | None = None
     callback_url: str | None = None
+    language: Language = DEFAULT_LANGUAGE
 
 
 class ScanStore:
@@ -129,6 +132,7 @@ class ScanStore:
             "attempt": 1,
             "image_url": scan.image_url,
             "user_input": scan.user_input,
+            LANGUAGE_FIELD: scan.language,
             CALLBACK_FIELD: scan.callback_url,
             TRACE_PARENT_FIELD: traceparent,
         }
@@ -166,9 +170,10 @@ class ScanStore:
     async def fail_scan(self, task_id: str, step: Step, reason: Reason) -> Ending:
         """Fails a scan whose message for ``step`` has died, unless another message carries the scan on."""
         later = list(Step)[list(Step).index(step) + 1 :]
+        language = stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         answer = await self._fail_scan(
             keys=[task_key(task_id), step_key(task_id, step)],
-            args=["", json.dumps(error_of(reason), ensure_ascii=False), self._ttl_seconds, *later],
+            args=["", json.dumps(error_of(reason, language), ensure_ascii=False), self._ttl_seconds, *later],
         )
         return Ending(answer.decode())
 

@@ -12,8 +12,10 @@ from typing import Any, cast
 from redis import Redis, TimeoutError
 from redis.commands.core import Script
 
+from app._languages import DEFAULT_LANGUAGE, Language, stored_language
 from app.state.connection import LOST, script
 from app.state.record import (
+    LANGUAGE_FIELD,
     QUARANTINE,
     WORKED_STEPS,
     Ending,
@@ -75,6 +77,7 @@ class Given:
     photo: bytes | None = None
     image_url: str | None = None
     user_input: str | None = None
+    language: Language = DEFAULT_LANGUAGE
     outputs: Mapping[Step, dict[str, Any]]
 
 
@@ -148,12 +151,13 @@ class StepStore:
         if beginning is not Beginning.BEGUN:
             return beginning
         _, fence, losses, texts, photo, *outputs = answer
-        user, image_url, user_input = (text.decode() if text else None for text in texts)
+        user, image_url, user_input, language = (text.decode() if text else None for text in texts)
         given = Given(
             user=user or "",
             photo=photo,
             image_url=image_url,
             user_input=user_input,
+            language=stored_language(language),
             outputs={one: json.loads(output) for one, output in zip(before, outputs, strict=True) if output},
         )
         return Lease(task_id=task_id, step=step, fence=int(fence), losses=int(losses), given=given)
@@ -213,8 +217,13 @@ class RewardStore:
     """Rewards in the records of scans, for threads. Calls raise ``redis.RedisError`` when Redis is away or full."""
 
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
+        self._redis = redis
         self._ttl_seconds = ttl_seconds
         self._set_reward = redis.register_script(script("set_reward"))
+
+    def language_of(self, task_id: str) -> Language:
+        """Returns the scan's language, or the default if its record has expired."""
+        return stored_language(self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
 
     def show(self, task_id: str, reward: Mapping[str, Any]) -> bool:
         """Shows the reward in the scan's record; whether it is news. A record that has expired stays so."""

@@ -25,11 +25,12 @@ from pydantic import (
 )
 from pydantic.json_schema import SkipJsonSchema
 
+from app._languages import Text
 from app.model_client.chat import AnswerForm, Message, ModelClient
 from app.model_client.errors import ModelRejected, ModelUnavailable
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS
 from app.rules.advice import Guess
-from app.rules.catalogue import DEFAULT_LANGUAGE, ITEMS
+from app.rules.catalogue import ITEMS
 from app.settings import ScanWorkerSettings
 from app.state.record import REWARD_PENDING, Reason, Status, Step
 from app.state.steps import Given
@@ -192,7 +193,8 @@ class Vision(ScanStep):
             "classification": answer.model_dump(include={"major_category", "middle_category", "minor_category"}),
             "situation_tags": answer.situation_tags,
         }
-        partial_result = json.dumps(output, ensure_ascii=False)
+        names = advice_for(output, given.language).model_dump(include={"name", "category"})
+        partial_result = json.dumps(output | names, ensure_ascii=False)
         if answer.guesses:
             output["guesses"] = [guess.model_dump() for guess in answer.guesses]
         return Outcome(output=output, changes=[{"progress": 33, "partial_result": partial_result}])
@@ -230,6 +232,10 @@ _ANSWER_INSTRUCTION = (
     "user_answer에는 사용자에게 건네는 답을 세 문장 이내의 존댓말로 쓴다. "
     "이 물건에 해당하지 않거나 사진에서 확인되지 않는 경우의 안내는 disposal_steps에 넣지 않는다. "
 ) + UNTRUSTED
+_ANSWER_LANGUAGE = Text(
+    "모든 문장은 한국어로 쓴다.",
+    "Write disposal_steps, insufficiencies and user_answer in English, even where the data is Korean.",
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -245,14 +251,14 @@ class Answer(ScanStep):
     def run(self, task_id: str, given: Given) -> Outcome:
         seen = needed_output(given, Step.VISION)
         rule_name = needed_output(given, Step.RULE)["rule"]
-        language = DEFAULT_LANGUAGE
+        language = given.language
         advice = advice_for(seen, language)
         guesses = other_guesses(seen, advice, language)
         if advice.rule is None:
             wording = without_rule(seen, guesses, language)
         else:
-            wording = self._wording(rule_document(advice.rule, advice.item, language), seen, given.user_input)
-        result = {**seen, **advice.model_dump(), "rule": rule_name, **wording, "guesses": guesses}
+            wording = self._wording(rule_document(advice.rule, advice.item, language), seen, given)
+        result = {**seen, **advice.model_dump(), "rule": rule_name, **wording, "guesses": guesses, "language": language}
         return Outcome(
             # The fields of app.character.rewards.RewardRequest.
             output={
@@ -275,10 +281,11 @@ class Answer(ScanStep):
             ],
         )
 
-    def _wording(self, rule: Mapping[str, Any], seen: Mapping[str, Any], user_input: str | None) -> dict[str, Any]:
+    def _wording(self, rule: Mapping[str, Any], seen: Mapping[str, Any], given: Given) -> dict[str, Any]:
+        document = {"language": given.language, "rule": rule, **seen, "user_input": given.user_input}
         messages: list[Message] = [
-            {"role": "system", "content": _ANSWER_INSTRUCTION},
-            {"role": "user", "content": as_data({"rule": rule, **seen, "user_input": user_input})},
+            {"role": "system", "content": f"{_ANSWER_INSTRUCTION} {_ANSWER_LANGUAGE.to(given.language)}"},
+            {"role": "user", "content": as_data(document)},
         ]
         answer = ask(self.model, self.model_name, ANSWER_FORM, DisposalAnswer, messages)
         return {

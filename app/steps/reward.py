@@ -12,6 +12,8 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 from redis import RedisError
 
+from app._languages import Language
+from app.character._translations import for_clients
 from app.character.client import CharacterClient, CharacterRefused, CharacterUnavailable
 from app.character.rewards import Reward, RewardRequest, RewardStatus, faults_of
 from app.events import RewardGranted
@@ -71,7 +73,9 @@ class RewardStep:
                 granted_at=reward.decided_at,
             )
             self.publish(granted)
-        return request.may_earn and self.rewards.show(request.task_id, _shown(reward))
+        if not request.may_earn:
+            return False
+        return self.rewards.show(request.task_id, _shown(reward, self.rewards.language_of(request.task_id)))
 
     def _record(self, request: RewardRequest) -> bool:
         _answered(self.characters.record_scan, request)
@@ -102,9 +106,8 @@ def _later(reason: str, retries_left: int) -> Decision:
     return Retry(reason) if retries_left > 0 else Reject(reason)
 
 
-def _shown(reward: Reward) -> dict[str, Any]:
+def _shown(reward: Reward, language: Language) -> dict[str, Any]:
     """What clients see of a decision in ``result.reward``."""
     if reward.character is None:
         return {"status": RewardStatus.NONE}
-    character = {"name": reward.character.name, "type": reward.character.type, "dialog": reward.character.dialog}
-    return {"status": reward.status, "character": character}
+    return {"status": reward.status, "character": for_clients(reward.character, language)}

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from redis import RedisError
 
-from app.state.record import STEP_OF_QUEUE, WAITING, Ending, Reason, Step, error_of
+from app.state.record import STEP_OF_QUEUE, Ending, Reason, Step, error_of, waiting_notice
 from app.state.steps import Beginning, Change, Given, Lease, StepStore
 from app.topology import SCAN_LADDER, SCAN_WAITS, WORK_DELIVERY_LIMIT, Task
 
@@ -35,11 +35,6 @@ class StepFailed(Exception):
         self.reason = reason
         self.retryable = retryable
         self.retry_after_seconds = retry_after_seconds
-
-    @property
-    def error(self) -> dict[str, str]:
-        """What clients see of it."""
-        return error_of(self.reason)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -198,11 +193,11 @@ def _after_success(step: ScanStep, outcome: Outcome, lease: Lease, store: StepSt
 def _after_failure(failure: StepFailed, lease: Lease, store: StepStore, retries_left: int) -> Decision:
     if failure.retry_after_seconds > 0:
         seconds = min(failure.retry_after_seconds, _LONGEST_WAIT_SECONDS)
-        ending = store.wait(lease, seconds, WAITING)
+        ending = store.wait(lease, seconds, waiting_notice(lease.given.language))
         if ending is not Ending.LATE:
             return Duplicate() if ending is Ending.LOST else Wait(str(failure), seconds)
     elif failure.retryable and retries_left > 0:
         store.release(lease)
         return Retry(str(failure))
-    ending = store.fail(lease, failure.error)
+    ending = store.fail(lease, error_of(failure.reason, lease.given.language))
     return Duplicate() if ending is Ending.LOST else Reject(str(failure), is_news=ending is Ending.FAILED)

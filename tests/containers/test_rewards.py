@@ -31,7 +31,7 @@ def replaying(application: Application, broker: Broker) -> Iterator[None]:
 def test_a_scan_earns_a_character_once_and_both_tables_have_it(scans: Scans, model: Model, rows: Rows) -> None:
     first = reward_of(scans.settle(scans.submit_url(CAN, user=rows.user(0))))
     assert first["status"] == "granted"
-    assert set(first["character"]) == {"name", "type", "dialog"}
+    assert set(first["character"]) == {"code", "name", "type", "dialog"}
     second = reward_of(scans.settle(scans.submit_url(CAN, user=rows.user(0))))
     assert second == {"status": "owned", "character": first["character"]}
     wait_for("its rows", rows.are_whole)

@@ -68,3 +68,22 @@ def test_the_same_idempotency_key_starts_one_scan(photo: Path, scans: Scans, mod
         "/classify/async", json={"image_url": "https://x.example.com/a.jpg"}, headers={"X-User-ID": "tester", **headers}
     )
     assert other.status_code == 422, "the same key with another body is a client's mistake, never a second scan"
+
+
+@pytest.mark.usefixtures("no_letters_left")
+def test_a_scan_keeps_its_language_in_failures_and_rewards(
+    application: Application, scans: Scans, model: Model
+) -> None:
+    def in_english() -> Json:
+        headers = {"X-User-ID": f"english-{uuid.uuid4()}", "Accept-Language": "en-GB,en;q=0.9"}
+        accepted = scans.http.post(
+            "/classify/async", json={"image_url": "https://example.com/can.jpg"}, headers=headers
+        )
+        return scans.settle(accepted.json()["task_id"])
+
+    result = in_english()["result"]
+    assert (result["language"], result["rule"]) == ("en", "재활용폐기물_금속류")
+    assert result["answer"].startswith("[stand-in model] This belongs with cans")
+    assert (result["reward"]["character"]["code"], result["reward"]["character"]["name"]) == ("char-metal", "Metally")
+    with model.set(fault="error500"), application.quick_retries():
+        assert in_english()["error"]["message"] == "No answer is available right now. Try again in a moment."

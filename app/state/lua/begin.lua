@@ -2,12 +2,12 @@
 -- steps before.
 -- ARGV: owner, lease in ms, ttl, step's name, progress at its start, losses that make suspicious, quarantine in ms.
 -- Returns {'gone'}, {'failed'}, {'done'}, {'busy'}, {'suspect'} or
--- {'begun', fencing number, losses, {user, address, text}, photo, output of each step before}.
+-- {'begun', fencing number, losses, {user, address, text, language}, photo, output of each step before}.
 local task, step, quarantine = KEYS[1], KEYS[2], KEYS[3]
 local owner, lease_ms, ttl, name, progress = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4], tonumber(ARGV[5])
 local suspicious, quarantine_ms = tonumber(ARGV[6]), ARGV[7]
 
-local record = redis.call('HMGET', task, 'status', 'step', 'progress', 'user', 'image_url', 'user_input')
+local record = redis.call('HMGET', task, 'status', 'step', 'progress', 'user', 'image_url', 'user_input', 'language')
 if not record[1] then
   return {'gone'}
 end

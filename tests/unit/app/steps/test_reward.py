@@ -21,7 +21,7 @@ CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "
 REQUEST = dict(task_id=TASK, user_id="u1", classification=CAN, has_rules=True, insufficient=False)
 CANNY = Character(code="char-can", name="캐니", type="금속류", dialog="찌그러뜨려 줘요")
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
-SHOWN = {"name": "캐니", "type": "금속류", "dialog": "찌그러뜨려 줘요"}
+SHOWN = {"code": "char-can", "name": "캐니", "type": "금속류", "dialog": "찌그러뜨려 줘요"}
 
 
 def reward(status: RewardStatus) -> Reward:
@@ -53,6 +53,9 @@ class Neighbours:
         self.calls.append(("publish", event))
         if self.publishing:
             raise self.publishing
+
+    def language_of(self, task_id: str) -> str:
+        return "ko"
 
     def show(self, task_id: str, reward: Mapping[str, Any]) -> bool:
         self.calls.append(("show", (task_id, dict(reward))))

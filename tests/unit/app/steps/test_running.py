@@ -98,7 +98,7 @@ def test_a_failure_for_good_fails_the_scan_and_rejects_the_message(failure: Step
     decision = run_step(OneStep(failure), store, "id", retries_left=retries_left)
     assert isinstance(decision, Reject)
     assert decision.is_news
-    assert store.errors == [failure.error]
+    assert store.errors == [error_of(failure.reason)]
 
 
 @pytest.mark.parametrize("failure", [None, FINAL])

@@ -46,7 +46,7 @@ def test_vision_shows_what_it_saw_as_the_partial_result() -> None:
     assert outcome.output == SEEN
     [change] = outcome.changes
     assert change["progress"] == 33
-    assert json.loads(str(change["partial_result"])) == SEEN
+    assert json.loads(str(change["partial_result"])) == SEEN | {"name": "음료캔", "category": "캔과 고철"}
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,6 @@ def test_only_a_model_that_may_do_better_is_asked_again(error: Exception, reason
     with pytest.raises(StepFailed) as failure:
         vision(error).run("id", GIVEN)
     assert (failure.value.reason, failure.value.retryable) == (reason, retryable)
-    assert failure.value.error["code"] == reason
 
 
 @pytest.mark.parametrize(("seen", "rule"), [(SEEN, "재활용폐기물_금속류"), (UNKNOWN, None)])
@@ -111,6 +110,7 @@ def test_the_answer_completes_the_scan_and_leaves_its_reward_open() -> None:
         **SEEN,
         **advice_for_item("drink-can").model_dump(),
         "guesses": [],
+        "language": "ko",
         "rule": "재활용폐기물_금속류",
         "disposal_steps": ["비운다"],
         "insufficiencies": [],
@@ -170,3 +170,16 @@ def test_an_expired_output_of_an_earlier_step_fails_the_scan() -> None:
     with pytest.raises(StepFailed) as failure:
         Rule().run("id", GIVEN)
     assert failure.value.reason is Reason.INPUT_EXPIRED
+
+
+@pytest.mark.parametrize(("language", "instruction"), [("ko", "한국어로"), ("en", "in English")])
+def test_the_model_is_asked_in_the_language_of_the_scan(language: Any, instruction: str) -> None:
+    model = FakeModel(ADVICE)
+    given = replace(GIVEN, language=language, outputs={Step.VISION: SEEN, Step.RULE: {"rule": "재활용폐기물_금속류"}})
+    result = json.loads(str(Answer(model=model, model_name="mouth").run("id", given).changes[-1]["result"]))
+    system, user = (message["content"] for message in model.calls[0]["messages"])
+    expected = advice_for_item("drink-can", language)
+    assert instruction in system
+    assert json.loads(user)["language"] == result["language"] == language
+    assert json.loads(user)["rule"]["배출방법_공통"] == expected.disposal_steps
+    assert (result["name"], result["rule"], result["classification"]) == (expected.name, "재활용폐기물_금속류", CAN)

@@ -1,0 +1,81 @@
+"""Routes that list and search items and give advice without a photo. They need no user and earn no reward."""
+
+import asyncio
+from http import HTTPStatus
+from typing import Annotated
+
+from fastapi import APIRouter, Depends, Path, Query, Request, Response
+from pydantic import BaseModel, Field
+
+from app.api._language import LanguageOfRequest
+from app.api.problems import RETRY_SECONDS, Problem, documented
+from app.api.shedding import Places
+from app.rules.advice import Advice, ItemSummary, RuleSummary, advice_for_item, describe_rule, list_items, search_items
+from app.rules.catalogue import ITEMS, RULES
+
+_QUERY_CHARACTERS = 100
+_MATCHES_DEFAULT = 20
+_MATCHES_MAX = 100
+_QUOTED_CHARACTERS = 100
+
+
+async def _cacheable(response: Response) -> None:
+    """These responses are the same for all users, and change only with a new release."""
+    response.headers["Cache-Control"] = "public, max-age=300"
+
+
+router = APIRouter(dependencies=[Depends(_cacheable)])
+
+
+class Items(BaseModel):
+    """A list of items."""
+
+    items: list[ItemSummary] = Field(description="The best match first, or all items sorted by name.")
+
+
+def places_of_searches() -> Places:
+    """Returns ``app.state.searches``. One search runs at a time, in a thread, so that searches cannot starve scans."""
+    return Places(1, _too_many_searches)
+
+
+def _too_many_searches() -> Problem:
+    detail = "Too many searches are waiting. Try again in a moment."
+    return Problem(HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", detail, "searches-waiting", RETRY_SECONDS)
+
+
+@router.get("/items", responses=documented(HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.SERVICE_UNAVAILABLE))
+async def items(
+    request: Request,
+    language: LanguageOfRequest,
+    q: Annotated[
+        str, Query(max_length=_QUERY_CHARACTERS, description="The text to search for, in Korean or English.")
+    ] = "",
+    limit: Annotated[
+        int, Query(ge=1, le=_MATCHES_MAX, description="The maximum number of matches for `q`.")
+    ] = _MATCHES_DEFAULT,
+) -> Items:
+    """Lists all items, or searches them."""
+    async with request.app.state.searches.taken():
+        if q.strip():
+            return Items(items=await asyncio.to_thread(search_items, q, language, limit))
+        return Items(items=await asyncio.to_thread(list_items, language))
+
+
+@router.get("/items/{item}", responses=documented(HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY))
+async def item(item: Annotated[str, Path(description="The item's id.")], language: LanguageOfRequest) -> Advice:
+    """Returns the advice for an item, without a photo and without a reward."""
+    if item not in ITEMS:
+        detail = f"There is no item {item[:_QUOTED_CHARACTERS]!r}. Find its id with GET /items?q=TEXT."
+        raise Problem(HTTPStatus.NOT_FOUND, "unknown-item", detail)
+    return advice_for_item(item, language)
+
+
+@router.get("/rules/{rule}", responses=documented(HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY))
+async def rule(
+    rule: Annotated[str, Path(description="The rule's identifier.")], language: LanguageOfRequest
+) -> RuleSummary:
+    """Returns a rule's description, regional differences and sources."""
+    if rule not in RULES:
+        detail = f"There is no rule {rule[:_QUOTED_CHARACTERS]!r}. Use the field `rule` of an item or a result."
+        raise Problem(HTTPStatus.NOT_FOUND, "unknown-rule", detail)
+    return describe_rule(rule, language)

@@ -1,0 +1,72 @@
+"""Chooses the language of a response from the field ``language`` or the header ``Accept-Language``."""
+
+import re
+from typing import Annotated
+
+from fastapi import Depends, Header, Query, Response
+from pydantic import BeforeValidator
+
+from app._languages import DEFAULT_LANGUAGE, LANGUAGES, Language
+
+FIELD_DESCRIPTION = "The language of the answer: `ko` or `en`. It overrides `Accept-Language`."
+
+_HEADER_CHARACTERS = 1000
+_TAG = re.compile(r"([a-z]{2,8}|\*)(?:[-_][a-z0-9]{1,8})*")
+_WEIGHT = re.compile(r"q\s*=\s*(0(?:\.[0-9]*)?|1(?:\.0*)?|\.[0-9]+)")
+
+
+def _without_region(value: object) -> object:
+    """Turns "en-US" into "en", and an empty field into None."""
+    if not isinstance(value, str):
+        return value
+    text = value.strip().lower()
+    return found[1] if (found := _TAG.fullmatch(text)) else text or None
+
+
+LanguageField = Annotated[Language | None, BeforeValidator(_without_region)]
+AcceptLanguage = Annotated[
+    list[str] | None,
+    Header(alias="Accept-Language", description="The preferred languages. The default is Korean."),
+]
+
+
+def negotiate(header_lines: list[str] | None) -> Language:
+    """Returns the supported language with the highest weight (RFC 9110, section 12.5.4).
+
+    Regions and malformed entries are ignored. Among equal weights, the first entry wins. If the header accepts no
+    supported language, the result is the first one that it does not refuse with ``q=0``, or else the default.
+    """
+    weights = _weights(",".join(header_lines or ())[:_HEADER_CHARACTERS])
+    order = list(weights)
+
+    def preference(language: Language) -> tuple[float, bool, int]:
+        name = language if language in weights else "*"
+        weight = weights.get(name)
+        return (weight, True, -order.index(name)) if weight else (0, weight is None, 0)
+
+    return max((DEFAULT_LANGUAGE, *LANGUAGES), key=preference)
+
+
+def _weights(header: str) -> dict[str, float]:
+    weights: dict[str, float] = {}
+    for entry in header.lower().split(","):
+        tag, _, parameter = (part.strip() for part in entry.partition(";"))
+        language, weight = _TAG.fullmatch(tag), _WEIGHT.fullmatch(parameter or "q=1")
+        if language and weight:
+            weights[language[1]] = max(float(weight[1]), weights.get(language[1], 0))
+    return weights
+
+
+async def _of_request(
+    response: Response,
+    language: Annotated[LanguageField, Query(description=FIELD_DESCRIPTION)] = None,
+    accepted: AcceptLanguage = None,
+) -> Language:
+    chosen = language or negotiate(accepted)
+    response.headers["Content-Language"] = chosen
+    response.headers["Vary"] = "Accept-Language"
+    return chosen
+
+
+LanguageOfRequest = Annotated[Language, Depends(_of_request)]
+"""A parameter for GET routes. It also sets the response headers ``Content-Language`` and ``Vary``."""

@@ -1,0 +1,111 @@
+"""How a request chooses its language."""
+
+from dataclasses import asdict
+
+import pytest
+
+from app._languages import stored_language
+from app.api._language import negotiate
+from app.character import character_pb2
+from app.character._translations import for_clients
+from app.character.rewards import Character
+from app.db.migrations.versions.m0001_tables import CHARACTERS
+from tests.common.clients import ROOT
+from tests.unit.app.conftest import Api
+
+URL = {"image_url": "https://example.com/can.jpg"}
+PHOTO = {"image": ("can.jpg", (ROOT / "tests" / "data" / "can.jpg").read_bytes())}
+BUILT_IN = [Character(code=code, name=name, type=kind, dialog=dialog) for code, name, _, kind, dialog in CHARACTERS]
+
+
+@pytest.mark.parametrize(
+    ("header", "language"),
+    [
+        ("", "ko"),
+        ("en", "en"),
+        ("EN-us", "en"),
+        ("en_GB", "en"),
+        ("en-US,en;q=0.9,ko;q=0.8", "en"),
+        ("ko-KR,ko;q=0.9,en-US;q=0.8,en;q=0.7", "ko"),
+        ("de-DE,de;q=0.9,en;q=0.8", "en"),
+        ("ko;q=0.2, en ; Q=0.7", "en"),
+        ("en, ko", "en"),
+        ("ko, en", "ko"),
+        ("*", "ko"),
+        ("fr", "ko"),
+        ("fr, *;q=0.5", "ko"),
+        ("en;q=0.5, *;q=0.1", "en"),
+        ("en;q=0.1, *;q=0.5", "ko"),
+        ("en;q=0", "ko"),
+        ("ko;q=0", "en"),
+        ("ko;q=0.000, *", "en"),
+        ("*;q=0", "ko"),
+        ("ko;q=0, en;q=0", "ko"),
+        ("en;q=nan", "ko"),
+        ("ko;q=7, en;q=0.1", "en"),
+        ("eng, kok", "ko"),
+        (",;,;q=,한국어,,en", "en"),
+        pytest.param("x," * 10_000 + "en", "ko", id="endless"),
+    ],
+)
+def test_the_header_is_negotiated(header, language):
+    assert negotiate([header]) == language
+
+
+@pytest.mark.parametrize(
+    ("header", "field", "language"),
+    [("", None, "ko"), ("en-US", None, "en"), ("en", "ko", "ko"), ("ko", "en-GB", "en"), ("en", "", "en")],
+)
+@pytest.mark.parametrize("as_form", [False, True])
+def test_a_field_overrides_the_header(api: Api, as_form, header, field, language):
+    fields = {} if field is None else {"language": field}
+    body = {"files": PHOTO, "data": fields} if as_form else {"json": URL | fields}
+    task_id = api.post(headers={"Accept-Language": header}, **body).json()["task_id"]
+    assert api.scans.scans[task_id].language == language
+
+
+def test_all_lines_of_the_header_count(api: Api):
+    response = api.client.get("/items/drink-can", headers=[("Accept-Language", "fr"), ("Accept-Language", "en;q=0.5")])
+    assert (response.headers["Content-Language"], response.headers["Vary"]) == ("en", "Accept-Language")
+
+
+def test_an_unsupported_field_is_refused_with_the_supported_languages(api: Api):
+    for response in (
+        api.post(files=PHOTO, data={"language": "fr"}),
+        api.post(json=URL | {"language": "fr"}),
+        api.post(json=URL | {"language": 1}),
+        api.client.get("/items?language=fr"),
+    ):
+        assert response.status_code == 422
+        assert "ko or en" in response.json()["detail"].replace("'", "")
+
+
+def test_a_retry_in_another_language_gets_the_first_scan(api: Api):
+    first, second = (api.post(json=URL, headers={"Idempotency-Key": "k", "Accept-Language": one}) for one in ("en", ""))
+    assert first.json() == second.json()
+
+
+@pytest.mark.parametrize(("stored", "language"), [(None, "ko"), (b"en", "en"), ("en", "en"), (b"ja", "ko")])
+def test_records_of_other_releases_have_a_language(stored, language):
+    assert stored_language(stored) == language
+
+
+@pytest.mark.parametrize("character", BUILT_IN, ids=lambda character: character.code)
+def test_every_built_in_character_has_english_texts_and_a_picture(character):
+    assert for_clients(character, "ko") == asdict(character)
+    assert all(text.isascii() for text in for_clients(character, "en").values())
+    assert (ROOT / "app" / "web" / "characters" / f"{character.code}.svg").is_file()
+
+
+def test_the_history_is_translated_except_for_identifiers_and_changed_texts(api: Api):
+    renamed = asdict(BUILT_IN[1]) | {"name": "종이왕"}
+    api.users.known["u1"] = character_pb2.GetUserResponse(
+        scans=[{"major_category": "재활용폐기물", "middle_category": "금속류"}, {"major_category": "미분류"}],
+        characters=[{"character": renamed}],
+    )
+    me = api.client.get("/me", headers={"X-User-ID": "u1", "Accept-Language": "en"}).json()
+    assert [(one["major_category"], one["category"]) for one in me["scans"]] == [
+        ("재활용폐기물", "cans and scrap metal"),
+        ("미분류", None),
+    ]
+    assert [(one["name"], one["type"]) for one in me["characters"]] == [("종이왕", "Paper character")]
