@@ -1,8 +1,10 @@
 /** The API as the page uses it: sending a photo, asking what has become of a scan, and what it knows of the user. */
 
+import { language } from "/web/texts.js";
+
 const SEND_TIMEOUT_MS = 60_000;
 const STATUS_TIMEOUT_MS = 4_000;
-const ME_TIMEOUT_MS = 10_000;
+const READ_TIMEOUT_MS = 10_000;
 const IN_PROGRESS_TRIES = 5;
 const IN_PROGRESS_MS = 1_000;
 
@@ -57,7 +59,32 @@ export async function readStatus(taskId) {
 
 /** What a user has scanned and earned. Throws `Failure`. */
 export function readMe(user) {
-  return ask("/me", ME_TIMEOUT_MS, { headers: headersOf(user) });
+  return ask("/me", READ_TIMEOUT_MS, { headers: headersOf(user) });
+}
+
+/** Erases a user. Throws `Failure`. */
+export function eraseMe(user) {
+  return ask("/me", SEND_TIMEOUT_MS, { method: "DELETE", headers: headersOf(user) });
+}
+
+/** Returns the items that match a query, or all items for an empty query. Throws `Failure`. */
+export async function searchItems(query) {
+  return (await ask(`/items?${new URLSearchParams({ q: query })}`, READ_TIMEOUT_MS)).items;
+}
+
+/** Returns the advice for an item. Throws `Failure`. */
+export function readItem(item) {
+  return ask(`/items/${encodeURIComponent(item)}`, READ_TIMEOUT_MS);
+}
+
+/** Returns a rule's description and sources. Throws `Failure`. */
+export function readRule(rule) {
+  return ask(`/rules/${encodeURIComponent(rule)}`, READ_TIMEOUT_MS);
+}
+
+/** Returns the features of this deployment. Throws `Failure`. */
+export function readFeatures() {
+  return ask("/features", READ_TIMEOUT_MS);
 }
 
 /** The path below which a scan is found. */
@@ -75,8 +102,11 @@ function headersOf({ id, token }) {
   return { "X-User-ID": id, ...(token && { Authorization: `Bearer ${token}` }) };
 }
 
-async function ask(path, timeoutMs, options) {
-  const response = await fetch(path, { ...options, signal: AbortSignal.timeout(timeoutMs) }).catch(() => null);
+async function ask(path, timeoutMs, options = {}) {
+  // During an update, older pods ignore this header, but they would refuse a form field.
+  const headers = { "Accept-Language": language, ...options.headers };
+  const response = await fetch(path, { ...options, headers, signal: AbortSignal.timeout(timeoutMs) }).catch(() => null);
+  if (response?.status === 204) return null;
   // A connection may break in the middle of an answer, and a hotel's network answers everything with a page of its own.
   const body = await response?.json().catch(() => null);
   if (response?.ok && body) return body;

@@ -1,35 +1,49 @@
-/** What the server knows of the user: it is asked while that part of the page is open. */
+/** The user's history, which is loaded only while its section is open, and the erase button. */
 
-import { Failure, pause, readMe } from "/web/client.js";
+import { Failure, eraseMe, pause, readMe } from "/web/client.js";
+import { $, characterPicture, element, fillList } from "/web/elements.js";
 import { user } from "/web/storage.js";
-import * as texts from "/web/texts.js";
-import { fillList } from "/web/views.js";
-
-const $ = (id) => document.getElementById(id);
+import { texts } from "/web/texts.js";
 
 const TRIES = 5;
 const TRY_MS = 1_000;
 
-/** The number of the newest question: the answers to older ones count for nothing. */
+/** The number of the latest request. Responses to earlier ones are ignored. */
 let newest = 0;
 
-/** Asks anew if the part is open. `expected` names a character that was granted: the server may learn of it late. */
+/** Reloads the history if it is open. `expected` is a character that was just granted, which may be stored late. */
 export async function showMe(expected) {
   if (!$("me").open) return;
   newest += 1;
-  const question = newest;
+  const request = newest;
   if ($("me-found").hidden) $("me-summary").textContent = texts.me.loading;
   for (let tries = 1; tries <= TRIES; tries += 1) {
     const answer = await readMe(user()).catch((failure) => failure);
-    if (question !== newest) return;
+    if (request !== newest) return;
     const failed = answer instanceof Failure;
     $("me-retry").hidden = !failed;
     $("me-found").hidden = failed;
     if (failed) return void ($("me-summary").textContent = texts.failures[answer.kind].title);
     fill(answer);
-    if (!expected || answer.characters.some(({ name }) => name === expected)) return;
+    if (!expected || answer.characters.some(({ code, name }) => code === expected.code || name === expected.name)) return;
     await pause(TRY_MS);
   }
+}
+
+/** Erases the user's data after a confirmation, and returns whether it was erased. */
+export async function erase() {
+  if (!confirm(texts.me.confirmErase)) return false;
+  newest += 1;
+  $("me-summary").textContent = texts.me.erasing;
+  const answer = await eraseMe(user()).catch((failure) => failure);
+  newest += 1;
+  if (answer instanceof Failure) {
+    $("me-summary").textContent = texts.me.notErased(texts.failures[answer.kind].title);
+    return false;
+  }
+  fill({ scans: [], characters: [] });
+  $("me-summary").textContent = texts.me.erased;
+  return true;
 }
 
 function fill({ scans, characters, last_visit: visit }) {
@@ -38,17 +52,12 @@ function fill({ scans, characters, last_visit: visit }) {
   $("me-summary").textContent = known.filter(Boolean).join(" ") || texts.me.none;
   fillList(
     "me-scans",
-    scans.map((one) => texts.me.category(one.middle_category ?? one.major_category, one.count)),
+    scans.map((one) => texts.me.category(one.category ?? one.middle_category ?? one.major_category, one.count)),
   );
-  fillList(
-    "me-characters",
-    characters.map(({ name, type, dialog }) => [element("strong", name), element("span", type), element("q", dialog)]),
-  );
+  fillList("me-characters", characters.map(characterCard));
   $("me-visit").textContent = visit ? texts.me.visit(visit) : "";
 }
 
-function element(tag, text) {
-  const made = document.createElement(tag);
-  made.textContent = text;
-  return made;
+function characterCard({ code, name, type, dialog }) {
+  return [characterPicture(code), element("strong", name), element("span", type), element("q", dialog)];
 }

@@ -1,15 +1,26 @@
-/** The page: three views (start, scan, failure), of which one is shown, and what leads from one to another. */
+/** The page's four views (start, search, scan, failure) and the navigation. The URL fragment names the view. */
 
-import { Failure, pause, randomId, send } from "/web/client.js";
-import { showMe } from "/web/me.js";
+import { translated } from "/web/advice.js";
+import { Failure, pause, randomId, readFeatures, readItem, send } from "/web/client.js";
+import { $ } from "/web/elements.js";
+import { erase, showMe } from "/web/me.js";
 import { prepare } from "/web/photo.js";
-import { secondsSince, showConnection, showProgress, startProgress, stopProgress } from "/web/progress.js";
-import { recall, remember, user } from "/web/storage.js";
-import * as texts from "/web/texts.js";
-import { clearScan, showAnswer, showFailure, showReward, showThing } from "/web/views.js";
+import {
+  resetProgress,
+  secondsSince,
+  showConnection,
+  showProgress,
+  startProgress,
+  stopProgress,
+} from "/web/progress.js";
+import { listenToSearch, showMatches } from "/web/search.js";
+import { forget, recall, remember, user } from "/web/storage.js";
+import { switchLanguage, texts } from "/web/texts.js";
+import { clearScan, showAnswer, showFailure, showItem, showReward, showThing } from "/web/views.js";
 import { watch } from "/web/watch.js";
 
-const $ = (id) => document.getElementById(id);
+/** The fragment while a photo is being sent and its scan has no id yet. */
+const SENDING = "#sending";
 
 /** A server that wants to be left alone for longer than this is asked again all the same. */
 const LONGEST_WAIT_MS = 30_000;
@@ -27,9 +38,13 @@ let submission = null;
 /** The last status of the scan in sight. */
 let latest = null;
 let stopWatching = () => {};
+/** Counts the changes of view. A response that arrives after the user has moved on is ignored. */
+let visit = 0;
+/** The arguments of the last `showFailure`. */
+let lastFailure = null;
 
 function show(view, heading) {
-  for (const id of ["start", "scan", "failure"]) $(id).hidden = id !== view;
+  for (const id of ["start", "search", "scan", "failure"]) $(id).hidden = id !== view;
   document.body.dataset.view = view;
   scrollTo(0, 0);
   $(heading).focus({ preventScroll: true });
@@ -67,8 +82,9 @@ function forgetPhoto() {
 
 /** Stops what runs for the scan in sight. */
 function endScan() {
+  visit += 1;
   stopWatching();
-  stopProgress();
+  resetProgress();
 }
 
 /** Opens the view of a scan: `{ startedAt, thumbnail, seconds? }`, the first two null when they are not known. */
@@ -83,8 +99,8 @@ async function submit() {
   const sent = submission;
   const scan = { startedAt: Date.now(), thumbnail: sent.thumbnail };
   openScan(scan);
-  // Whoever has left the view meanwhile does not want to be brought back to it.
-  const isLeft = () => submission !== sent;
+  const opened = visit;
+  const isLeft = () => visit !== opened;
   try {
     await leaveServerAlone(sent.notBefore);
     if (isLeft()) return;
@@ -126,17 +142,25 @@ function onStatus(status) {
   if (status.status !== "completed") return;
   stopProgress();
   keepSeconds(status.task_id);
-  showThing(result);
-  showAnswer(result);
+  showResult(result);
+}
+
+async function showResult(result) {
+  const opened = visit;
+  const shown = await translated(result);
+  if (visit !== opened) return;
+  showAnswer(shown);
+  showReward(latest.result.reward);
 }
 
 function askForMe() {
-  showMe(latest?.result?.reward.character?.name);
+  showMe(latest?.result?.reward.character);
 }
 
-function fail(kind, { error = null, afterSeconds = 0 } = {}) {
+function fail(kind, { error = null, afterSeconds = 0, photo = submission } = {}) {
   endScan();
-  showFailure(kind, { error, afterSeconds, photo: submission });
+  lastFailure = { kind, afterSeconds, photo };
+  showFailure(kind, { error, afterSeconds, photo });
   show("failure", "failure-title");
 }
 
@@ -147,10 +171,9 @@ function keepSeconds(taskId) {
 }
 
 function restart() {
-  endScan();
   forgetPhoto();
-  history.replaceState(null, "", location.pathname);
-  show("start", "start-title");
+  if (location.hash) history.pushState(null, "", location.pathname);
+  route();
 }
 
 /** Sends the same photo again. */
@@ -158,14 +181,56 @@ function retry() {
   // What was accepted has come to its end: another try is a new scan. What was not keeps its key, so that an answer
   // that was lost on its way does not make two scans of one photo.
   if (submission.taskId !== null) submission = { ...submission, key: randomId(), taskId: null };
-  history.replaceState(null, "", location.pathname);
+  history.replaceState(null, "", SENDING);
   submit();
 }
 
-/** Shows the scan that the address names, if it names one. */
-function resume() {
-  const taskId = new URLSearchParams(location.hash.slice(1)).get("scan");
-  if (!taskId) return;
+/** Shows the view that the URL names. */
+function route() {
+  endScan();
+  const fragment = new URLSearchParams(location.hash.slice(1));
+  if (fragment.get("scan")) return resume(fragment.get("scan"));
+  if (fragment.get("item")) return openItem(fragment.get("item"));
+  if (fragment.has("search")) return openSearch(fragment.get("search"));
+  if (location.hash) history.replaceState(null, "", location.pathname);
+  show("start", "start-title");
+}
+
+function openSearch(query) {
+  $("query").value = query;
+  show("search", "query");
+  showMatches(query);
+}
+
+async function openItem(item) {
+  const opened = visit;
+  const advice = await readItem(item).catch((failure) => failure);
+  if (visit !== opened) return;
+  if (advice instanceof Failure) return fail(advice.status === 404 ? "unknownItem" : "noAdvice", { photo: null });
+  clearScan(null);
+  showItem(advice);
+  show("scan", "scan-title");
+}
+
+function changeLanguage() {
+  switchLanguage();
+  $("photo-error").textContent = "";
+  askForMe();
+  // The server's error message is in the previous language, so the page's own text replaces it.
+  if (!$("failure").hidden) return showFailure(lastFailure.kind, lastFailure);
+  if (location.hash !== SENDING) route();
+  $("language").focus();
+}
+
+async function eraseEverything() {
+  if (!(await erase())) return;
+  latest = null;
+  forget();
+  restart();
+  $("erase").focus();
+}
+
+function resume(taskId) {
   if (submission?.taskId !== taskId) submission = null;
   openScan(recall(taskId));
   const known = latest?.task_id === taskId ? latest : null;
@@ -182,10 +247,13 @@ function listen() {
     if (!chosen) return void ($("photo-error").textContent = texts.photo.none);
     const question = $("question").value.trim();
     submission = { ...chosen, question, key: randomId(), taskId: null, notBefore: 0 };
+    history.pushState(null, "", SENDING);
     submit();
   });
   $("retry").addEventListener("click", retry);
-  $("look").addEventListener("click", resume);
+  $("look").addEventListener("click", route);
+  $("language").addEventListener("click", changeLanguage);
+  $("erase").addEventListener("click", eraseEverything);
   $("me").addEventListener("toggle", askForMe);
   $("me-retry").addEventListener("click", () => {
     // The button may go, and the focus with it.
@@ -197,7 +265,8 @@ function listen() {
     event.preventDefault();
     restart();
   });
-  addEventListener("hashchange", resume);
+  addEventListener("popstate", route);
+  listenToSearch();
   const take = (files) => !$("start").hidden && choose(files?.[0]);
   addEventListener("paste", (event) => take(event.clipboardData?.files));
   const mark = (isDragging) => document.body.classList.toggle("dragging", isDragging);
@@ -218,4 +287,9 @@ listen();
 $("unloaded").remove();
 // Whoever was quicker than this script has chosen already.
 choose($("photo").files[0] ?? $("camera").files[0]);
-resume();
+if (location.hash) route();
+readFeatures().then(
+  ({ questions }) => ($("question-field").hidden = !questions),
+  // The question is optional, so the page works without the field.
+  () => {},
+);

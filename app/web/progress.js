@@ -1,8 +1,7 @@
 /** The bar, the four stages, the title and the clock of a running scan. */
 
-import * as texts from "/web/texts.js";
-
-const $ = (id) => document.getElementById(id);
+import { $ } from "/web/elements.js";
+import { texts } from "/web/texts.js";
 
 const STAGES = ["scan", "analyze", "answer", "complete"];
 /** Where a step's share of the bar begins and ends, and how long it usually takes. Others have none. */
@@ -37,9 +36,7 @@ let clock = null;
  * known to be over.
  */
 export function startProgress({ startedAt, seconds = null }) {
-  clearInterval(clock);
-  clearTimeout(stageTimer);
-  stageTimer = null;
+  resetProgress();
   wantedStage = shownStage = -1;
   offline = false;
   waiting = "";
@@ -56,6 +53,13 @@ export function startProgress({ startedAt, seconds = null }) {
   };
   tick();
   clock = setInterval(tick, TICK_MS);
+}
+
+/** Stops the clock and the stages, which would otherwise go on changing the title. */
+export function resetProgress() {
+  stopProgress();
+  clearTimeout(stageTimer);
+  stageTimer = null;
 }
 
 /** Stops the clock. */

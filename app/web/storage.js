@@ -43,6 +43,15 @@ export function remember(taskId, scan) {
   }
 }
 
+/** Deletes the stored scan with its thumbnail. */
+export function forget() {
+  try {
+    sessionStorage.removeItem(SCAN);
+  } catch {
+    // Without storage, nothing was stored.
+  }
+}
+
 /** What was kept of a scan; `startedAt` and `thumbnail` are null when nothing was. */
 export function recall(taskId) {
   try {

@@ -1,14 +1,16 @@
-/** What the scan and failure views show. Everything that comes from outside is set as text, never as markup. */
+/** Fills the scan view, which also shows a chosen item, and the failure view. */
 
-import * as texts from "/web/texts.js";
-
-const $ = (id) => document.getElementById(id);
+import { showAdvice } from "/web/advice.js";
+import { $, capitalized, characterPicture, fillList } from "/web/elements.js";
+import { language, texts } from "/web/texts.js";
 
 const UNKNOWN = "미분류";
+const NO_WASTE_TAG = "쓰레기_아님";
+const UNSURE_TAG = "판단_어려움";
 
-/** Empties the scan view; `thumbnail` is a data URL or null. */
+/** Empties the scan view. `thumbnail` is a data URL or null. */
 export function clearScan(thumbnail) {
-  for (const id of ["recognised", "answer", "again"]) $(id).hidden = true;
+  for (const id of ["recognised", "answer", "correction", "again", "reward-box"]) $(id).hidden = true;
   for (const id of ["cancel", "waiting"]) $(id).hidden = false;
   $("scan-photo").hidden = !thumbnail;
   $("photo-missing").hidden = Boolean(thumbnail);
@@ -16,45 +18,64 @@ export function clearScan(thumbnail) {
   $("scan").dataset.state = "running";
 }
 
-/** What was recognised. */
-export function showThing({ classification, situation_tags: tags }) {
-  const { major_category: major, middle_category: middle, minor_category: minor } = classification;
-  const thing = major === UNKNOWN ? texts.result.unknownThing : (minor ?? middle ?? major);
+/** Shows what the model recognised, from a partial or a final result. */
+export function showThing(seen) {
+  const thing = nameOf(seen);
   if ($("recognised").hidden) $("live").textContent = texts.result.announceThing(thing);
-  $("thing").textContent = thing;
-  fillList("categories", [...new Set([major, middle])].filter((category) => category && category !== thing));
-  fillList("tags", tags.map((tag) => tag.replaceAll("_", " ")));
+  const tags = seen.situation_tags.filter((tag) => ![NO_WASTE_TAG, UNSURE_TAG].includes(tag));
+  const eyebrow = seen.classification.major_category === UNKNOWN ? "" : texts.result.seen;
+  showHeading(eyebrow, thing, seen.category, tags);
+}
+
+function nameOf({ classification, situation_tags: tags, name, category }) {
+  const { major_category: major, middle_category: middle, minor_category: minor } = classification;
+  if (major === UNKNOWN) return tags.includes(NO_WASTE_TAG) ? texts.result.noWaste : texts.result.unknownThing;
+  // The classification is always Korean.
+  return name ?? (language === "ko" ? minor : null) ?? category ?? middle ?? major;
+}
+
+function showHeading(eyebrow, thing, category, tags) {
+  $("eyebrow").textContent = eyebrow;
+  $("thing").textContent = capitalized(thing);
+  fillList("categories", category && category !== thing ? [capitalized(category)] : []);
+  fillList("tags", tags.map(texts.result.tag));
   $("recognised").hidden = false;
 }
 
-/** The answer, which ends the scan. */
+/** Shows the result of a completed scan. */
 export function showAnswer(result) {
-  $("scan").dataset.state = "done";
-  for (const id of ["answer", "again"]) $(id).hidden = false;
-  // A button that is hidden loses the focus, and whoever uses the keyboard would start from the top of the page.
-  if (document.activeElement === $("cancel")) $("again").focus({ preventScroll: true });
-  for (const id of ["waiting", "cancel"]) $(id).hidden = true;
-  $("answer-text").textContent = result.answer;
-  fillList("how-steps", result.disposal_steps);
-  $("how").hidden = result.disposal_steps.length === 0;
-  fillList("caution-list", result.insufficiencies);
-  $("caution").hidden = result.insufficiencies.length === 0;
-  $("source").hidden = !result.rule;
-  // A rule's name is its category, with the major one in front where there is a middle one.
-  $("source").textContent = texts.result.source(result.rule?.split("_").at(-1));
-  showReward(result.reward);
+  showThing(result);
+  showEnd("done", result);
   $("live").textContent = texts.result.announceDone(result.answer);
 }
 
-/** The reward's state, if there is a reward to speak of. */
-export function showReward(reward) {
-  $("reward").textContent = texts.rewards[reward.status](reward.character?.name);
-  $("reward").hidden = reward.status === "none";
+/** Shows the advice for an item that the user chose. */
+export function showItem(advice) {
+  $("scan-title").textContent = capitalized(advice.name);
+  showHeading(texts.result.chosen, advice.name, advice.category, []);
+  showEnd("chosen", { ...advice, language });
+}
+
+function showEnd(state, advice) {
+  $("scan").dataset.state = state;
+  showAdvice(advice);
+  $("again").hidden = false;
+  // A hidden button loses the focus, which would send keyboard users back to the top of the page.
+  if (document.activeElement === $("cancel")) $("again").focus({ preventScroll: true });
+  for (const id of ["waiting", "cancel"]) $(id).hidden = true;
+}
+
+/** Shows the state of the reward, unless there is none. */
+export function showReward({ status, character }) {
+  $("reward-box").hidden = status === "none";
+  $("reward").textContent = texts.rewards[status](character?.name);
+  $("reward-dialog").textContent = character?.dialog ?? "";
+  $("reward-picture").replaceChildren(...(character ? [characterPicture(character.code)] : []));
 }
 
 /**
- * The failure view. `error` is the server's own about a failed scan, `afterSeconds` how long the server wants to be
- * left alone; `photo` is what another try would send (`{ thumbnail }`), null when it is not there any more.
+ * Fills the failure view. `error` is the server's error of a failed scan, and `afterSeconds` comes from Retry-After.
+ * `photo` is what a retry would send (`{ thumbnail }`), or null if it is no longer available.
  */
 export function showFailure(kind, { error, afterSeconds, photo }) {
   const failure = texts.failures[kind];
@@ -70,14 +91,4 @@ export function showFailure(kind, { error, afterSeconds, photo }) {
   const [first, ...others] = ["look", "retry", "restart"].map($).filter((button) => !button.hidden);
   first.classList.replace("quiet", "primary");
   for (const other of others) other.classList.replace("primary", "quiet");
-}
-
-/** Makes a list of its entries, each a text or several elements. */
-export function fillList(id, entries) {
-  const items = entries.map((entry) => {
-    const item = document.createElement("li");
-    item.append(...[entry].flat());
-    return item;
-  });
-  $(id).replaceChildren(...items);
 }

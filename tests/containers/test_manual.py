@@ -65,8 +65,12 @@ def test_the_application_runs_and_its_last_line_shows_what_becomes_of_a_photo(ru
 
 def test_a_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
     with chromium() as browser:
-        page = ScanPage(browser.new_page(), f"http://localhost:{ports['API_PORT']}")
-        page.open()
+        page = ScanPage(browser.new_page(locale="ko-KR"), f"http://localhost:{ports['API_PORT']}")
+        with page.tab.expect_response("**/features") as features:
+            page.open()
+        assert features.value.json()["questions"] is False
+        page.choose(DATA / "real" / "cup.jpg")
+        assert page.find("#question").is_hidden(), "the built-in model answers no questions"
         page.ask(DATA / "real" / "cup.jpg")
         page.expect_answer()
         assert page.find("#thing").inner_text() == "머그잔"

@@ -84,7 +84,8 @@ def test_a_state_can_be_read_and_used_by_everyone(
 def test_a_person_gets_the_answer_with_the_keyboard_alone(page: ScanPage, photo: Path, model: Model) -> None:
     page.tab.set_viewport_size(DESKTOP)
     keyboard = page.tab.keyboard
-    for stop in ("#home", "#photo", "#question"):
+    expect(page.find("#question")).to_be_visible()
+    for stop in ("#home", "#language", "#photo", "#question"):
         keyboard.press("Tab")
         expect(page.find(stop)).to_be_focused()
         assert page.tab.evaluate(_HAS_RING), f"nothing shows that {stop} has the focus"

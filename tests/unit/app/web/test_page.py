@@ -4,6 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from app.rules import SITUATION_TAGS
+
 WEB = Path(__file__).parents[4] / "app" / "web"
 SCRIPTS = sorted(WEB.glob("*.js"))
 HANGUL = re.compile("[가-힣]")
@@ -69,7 +71,7 @@ def test_texts_from_outside_never_become_markup(script: Path) -> None:
     assert markup == [], "a model's answer could bring a script along"
 
 
-@pytest.mark.parametrize("path", sorted(WEB.iterdir()), ids=lambda path: path.name)
+@pytest.mark.parametrize("path", sorted(WEB.rglob("*.*")), ids=lambda path: path.name)
 def test_nothing_comes_from_elsewhere(path: Path) -> None:
     addresses = re.findall(r"(?:https?:)?//[a-z0-9.-]+\.[a-z]{2,}[^\s\"')]*", path.read_text(encoding="utf-8"))
     assert [address for address in addresses if address != "http://www.w3.org/2000/svg"] == []
@@ -82,15 +84,37 @@ def test_the_page_says_that_it_is_korean_and_may_be_zoomed() -> None:
     assert "maximum-scale" not in html
 
 
-def test_every_text_that_people_see_is_korean() -> None:
-    texts = (WEB / "texts.js").read_text(encoding="utf-8")
+def keys(language: str) -> list[str]:
+    """Returns the names of the exports and of their properties, in order."""
+    texts = (WEB / f"{language}.js").read_text(encoding="utf-8")
+    return re.findall(r"(?m)^(?:export const | +)([A-Za-z]+)(?: =|:)", texts)
+
+
+def test_both_languages_have_the_same_texts() -> None:
+    assert len(keys("ko")) > 100
+    assert keys("ko") == keys("en")
+
+
+def test_every_text_that_the_html_names_exists() -> None:
+    named = re.findall(r'data-(?:text|alt|aria-label|placeholder)="(\w+)"', (WEB / "index.html").read_text("utf-8"))
+    block = (WEB / "ko.js").read_text(encoding="utf-8").partition("};")[0]
+    assert set(named) == set(re.findall(r"(?m)^  (\w+):", block))
+
+
+def test_every_situation_tag_has_an_english_name() -> None:
+    named = re.findall(r'(?m)^  (\w+): "[ -~]+",$', (WEB / "en.js").read_text(encoding="utf-8"))
+    assert set(SITUATION_TAGS) <= set(named)
+
+
+def test_the_korean_texts_are_korean() -> None:
+    texts = re.sub(r"(?s)/\*\*.*?\*/", "", (WEB / "ko.js").read_text(encoding="utf-8"))
     sentences = [found for found in re.findall(r'"([^"\n]+)"|`([^`\n]+)`', texts) for found in found if " " in found]
     assert len(sentences) > 30
-    assert [sentence for sentence in sentences if not HANGUL.search(sentence)] == []
+    assert [sentence for sentence in sentences if sentence.strip() and not HANGUL.search(sentence)] == []
 
 
 def test_every_kind_of_failure_has_words() -> None:
-    texts = (WEB / "texts.js").read_text(encoding="utf-8")
+    texts = (WEB / "ko.js").read_text(encoding="utf-8")
     block = re.search(r"^export const failures = \{\n(.*?)^\};", texts, re.MULTILINE | re.DOTALL)
     assert block
     worded = set(re.findall(r"^  (\w+): \{$", block[1], re.MULTILINE))

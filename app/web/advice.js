@@ -1,0 +1,69 @@
+/** Shows the advice of a scan or of a chosen item: warnings, steps, cases, the rule's sources and other guesses. */
+
+import { readItem, readRule } from "/web/client.js";
+import { $, element, fillList, itemLink } from "/web/elements.js";
+import { language, texts } from "/web/texts.js";
+
+/** The elements that show the server's texts, which may be in another language than the page. */
+const FROM_SERVER = ["answer-text", "warning-list", "how-steps", "caution-list", "case-list", "advice-notice"];
+
+/** The advice on screen. A rule that arrives for earlier advice is ignored. */
+let shown = null;
+
+/** Shows a scan's result or an item's advice. The results of earlier releases lack some of the fields. */
+export function showAdvice(advice) {
+  shown = advice;
+  const { rule, cases = [], warnings = [], guesses = [], insufficiencies = [] } = advice;
+  for (const id of FROM_SERVER) $(id).lang = advice.language;
+  $("untranslated").hidden = advice.language === language;
+  $("answer-text").textContent = advice.answer ?? "";
+  $("advice-notice").textContent = advice.notice ?? "";
+  fillSection("warnings", "warning-list", warnings);
+  fillSection("how", "how-steps", advice.disposal_steps);
+  // Without a rule, the insufficiencies only repeat the answer.
+  fillSection("caution", "caution-list", rule ? insufficiencies : []);
+  fillSection("cases", "case-list", cases.map(({ when, then }) => [element("strong", when), element("span", then)]));
+  $("correction-title").textContent = rule || guesses.length === 0 ? texts.result.wrong : texts.result.maybe;
+  fillList("guesses", guesses.map(itemLink));
+  for (const id of ["answer", "correction"]) $(id).hidden = false;
+  showRule(advice);
+}
+
+/**
+ * Returns a result in the page's language, as far as possible. After a switch of language, the item's advice replaces
+ * the model's wording. A result without an item, or with more warnings than its item, keeps its language.
+ */
+export async function translated(result) {
+  const original = { language: "ko", ...result };
+  if (original.language === language) return original;
+  const wanted = language;
+  const read = (item) => readItem(item).catch(() => null);
+  const [advice, ...guesses] = await Promise.all([
+    result.item && read(result.item),
+    ...(result.guesses ?? []).map(async (guess) => (await read(guess.item)) ?? guess),
+  ]);
+  const losesNothing = advice && advice.warnings.length >= result.warnings.length && !result.insufficiencies.length;
+  return losesNothing ? { ...result, ...advice, guesses, answer: "", language: wanted } : { ...original, guesses };
+}
+
+function fillSection(section, list, entries) {
+  fillList(list, entries);
+  $(section).hidden = entries.length === 0;
+}
+
+async function showRule(advice) {
+  $("rule").hidden = true;
+  const rule = advice.rule && (await readRule(advice.rule).catch(() => null));
+  if (!rule || advice !== shown) return;
+  $("source").textContent = texts.result.source(rule.category);
+  $("rule-description").textContent = rule.description;
+  fillSection("local", "local-list", rule.ask_locally);
+  $("verification").textContent = rule.verification;
+  fillList("source-list", rule.sources.map(sourceLink));
+  $("rule").hidden = false;
+}
+
+function sourceLink({ title, url, checked }) {
+  // A date without a time is read as UTC, which is still the previous day in America.
+  return element("a", `${title} (${texts.result.checked(`${checked}T12:00`)})`, { href: url, target: "_blank" });
+}

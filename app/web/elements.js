@@ -1,0 +1,40 @@
+/** Builds elements. Data from the server is always inserted as text, never as markup. */
+
+const FALLBACK_PICTURE = "/web/icon.svg";
+
+export const $ = (id) => document.getElementById(id);
+
+/** Returns a new element with the given text and properties. */
+export function element(tag, text = "", properties = {}) {
+  return Object.assign(document.createElement(tag), { textContent: text }, properties);
+}
+
+/** Replaces the items of a list. Each entry is a text, an element, or an array of them. */
+export function fillList(id, entries) {
+  const items = entries.map((entry) => {
+    const item = element("li");
+    item.append(...[entry].flat());
+    return item;
+  });
+  $(id).replaceChildren(...items);
+}
+
+/** Capitalizes a name for use as a heading or label. */
+export function capitalized(name) {
+  return name.charAt(0).toUpperCase() + name.slice(1);
+}
+
+/** Returns a link to the advice for an item. */
+export function itemLink({ item, name, category }) {
+  const link = element("a", "", { href: `#item=${encodeURIComponent(item)}` });
+  link.append(element("strong", capitalized(name)), " ", element("span", category));
+  return link;
+}
+
+/** Returns a character's picture. Characters that an operator has added get the logo. */
+export function characterPicture(code) {
+  const src = code ? `/web/characters/${encodeURIComponent(code)}.svg` : FALLBACK_PICTURE;
+  const picture = element("img", "", { src, alt: "", width: 64, height: 64 });
+  picture.addEventListener("error", () => (picture.src = FALLBACK_PICTURE), { once: true });
+  return picture;
+}

@@ -1,0 +1,144 @@
+"""The page in both languages: correcting a wrong answer, going back, switching the language, and erasing."""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Route, expect
+
+from app.rules.advice import advice_for_item, describe_rule, summarize
+from tests.common.clients import Model, Scans
+from tests.common.pages import EVENTS, PHONE, STATUS, Refusal, ScanPage
+from tests.common.usability import assert_usable_by_everyone
+
+HANGUL = re.compile("[가-힣]")
+RIGHT_ITEM = "butane-canister"
+
+
+@contextmanager
+def opened(browser: Browser, scans: Scans, locale: str) -> Iterator[ScanPage]:
+    with browser.new_context(locale=locale, viewport=PHONE) as context:
+        page = ScanPage(context.new_page(), str(scans.http.base_url).rstrip("/"))
+        page.open()
+        yield page
+
+
+def amend_result(page: ScanPage, **fields: object) -> None:
+    """Adds what only the built-in model reports to the stand-in's result."""
+
+    def amended(route: Route) -> None:
+        status = route.fetch().json()
+        route.fulfill(json=status | {"result": status["result"] and status["result"] | fields})
+
+    page.tab.route(EVENTS, lambda route: route.abort())
+    page.tab.route(STATUS, amended)
+
+
+@pytest.mark.parametrize(("locale", "query"), [("ko-KR", "부탄가스"), ("en-US", "butane")])
+def test_a_wrong_answer_is_corrected(
+    browser: Browser, scans: Scans, photo: Path, model: Model, locale: str, query: str
+) -> None:
+    language = locale[:2]
+    right = advice_for_item(RIGHT_ITEM, language)
+    with opened(browser, scans, locale) as page:
+        page.ask(photo)
+        page.expect_answer()
+        expect(page.find("#reward-picture img")).to_have_attribute("src", re.compile("/characters/char-"))
+        expect(page.find("#how-steps li").first).to_be_in_viewport(ratio=1)
+        expect(page.find("#source")).to_be_visible()
+        assert bool(HANGUL.search(page.find("main").inner_text())) == (language == "ko")
+        wrong = page.find("#thing").inner_text()
+
+        page.find("#correct").click()
+        expect(page.find("#query")).to_be_focused()
+        page.tab.keyboard.type(query)
+        expect(page.tab).to_have_url(re.compile("#search=."))
+        page.find(f"#matches a[href='#item={RIGHT_ITEM}']").click()
+        expect(page.find("#how-steps li")).to_have_text(right.disposal_steps)
+        expect(page.find("#warning-list li")).to_have_text(right.warnings)
+        expect(page.find("#case-list strong")).to_have_text([case.when for case in right.cases])
+        expect(page.find("#advice-notice")).to_have_text(right.notice)
+        expect(page.find("#reward-box")).to_be_hidden()
+        page.find("#source").click()
+        expect(page.find("#source-list a")).to_have_count(len(describe_rule(right.rule).sources))
+        assert len(page.submissions) == 1, "choosing an item must not make a scan"
+        assert_usable_by_everyone(page)
+
+        page.tab.go_back()
+        expect(page.find("#query")).to_have_value(query)
+        expect(page.find("#matches a").first).to_be_visible()
+        page.tab.go_back()
+        expect(page.find("#thing")).to_have_text(wrong)
+        expect(page.find("#reward-box")).to_be_visible()
+        page.tab.go_back()
+        expect(page.find("#start-title")).to_be_focused()
+
+
+def test_a_guess_leads_to_its_advice(page: ScanPage, photo: Path, model: Model) -> None:
+    amend_result(page, guesses=[summarize(RIGHT_ITEM).model_dump() | {"probability": 0.2}])
+    page.ask(photo)
+    page.find("#guesses a").click()
+    expect(page.find("#how-steps li")).to_have_text(advice_for_item(RIGHT_ITEM).disposal_steps)
+
+
+@pytest.mark.parametrize(
+    ("tag", "heading"), [("쓰레기_아님", "버릴 물건이 보이지 않아요"), ("판단_어려움", "무엇인지 잘 모르겠어요")]
+)
+def test_no_waste_is_not_headed_as_unsure(page: ScanPage, photo: Path, model: Model, tag: str, heading: str) -> None:
+    unknown = {"major_category": "미분류", "middle_category": None, "minor_category": None}
+    amend_result(page, classification=unknown, situation_tags=[tag], rule=None, warnings=["가스가 샐 수 있어요."])
+    page.ask(photo)
+    expect(page.find("#warning-list li")).to_be_visible()
+    expect(page.find("#thing")).to_have_text(heading)
+
+
+def test_the_search_lists_everything_and_reports_failures(page: ScanPage) -> None:
+    page.tab.route("**/items?*", Refusal(503, {}))
+    page.find("#browse").click()
+    page.find("#search-retry").click()
+    expect(page.find("#search-summary")).to_contain_text("전체 품목")
+    page.find("#query").fill("zzzzzz")
+    expect(page.find("#search-summary")).to_contain_text("찾는 품목이 없어요")
+    page.find("#query").fill("우산")
+    expect(page.find("#matches a").first).to_contain_text("우산")
+    assert_usable_by_everyone(page)
+    page.open("#item=nothing")
+    page.expect_failure("찾을 수 없는 품목이에요")
+
+
+def test_the_switch_translates_the_answer_and_is_remembered(page: ScanPage, photo: Path, model: Model) -> None:
+    page.ask(photo)
+    page.expect_answer()
+    english = advice_for_item(page.status()["result"]["item"], "en")
+    page.find("#language").click()
+    expect(page.find("#how-steps li")).to_have_text(english.disposal_steps)
+    page.open()
+    expect(page.find("html")).to_have_attribute("lang", "en")
+    assert not HANGUL.search(page.find("main").inner_text())
+
+
+def test_a_browser_in_another_language_gets_english(browser: Browser, scans: Scans) -> None:
+    with opened(browser, scans, "fr-FR") as page:
+        expect(page.find("html")).to_have_attribute("lang", "en")
+
+
+def test_the_erase_button_asks_first_and_then_erases(page: ScanPage, photo: Path, model: Model) -> None:
+    page.find("#me-title").click()
+    page.ask(photo)
+    expect(page.find("#me-characters img")).to_have_count(1)
+    status_url = f"/task/{page.status()['task_id']}/status"
+    page.tab.once("dialog", lambda dialog: dialog.dismiss())
+    page.find("#erase").click()
+    assert page.status()["status"] == "completed"
+
+    page.tab.route("**/me", Refusal(503, {}))
+    page.tab.on("dialog", lambda dialog: dialog.accept())
+    page.find("#erase").click()
+    expect(page.find("#me-summary")).to_contain_text("다시 지워 주세요")
+    page.find("#erase").click()
+    expect(page.find("#me-summary")).to_have_text("기록을 모두 지웠어요.")
+    expect(page.find("#start")).to_be_visible()
+    assert page.tab.request.get(page.address + status_url).status == 404
+    assert page.tab.evaluate("sessionStorage.getItem('eco2.scan')") is None, "the thumbnail is still stored"
