@@ -1,4 +1,4 @@
-"""Erases a user as DELETE /me does, for people who have no token any more. It runs where scan-api does."""
+"""Erases a user like DELETE /me, but without a token. Run it in a scan-api container."""
 
 import argparse
 import asyncio
@@ -16,14 +16,14 @@ from app.state.erasure import ErasureStore
 from app.users import UserId
 
 _CLOCK_SKEW_SECONDS = 0.25
-"""So far a worker's clock may be ahead of PostgreSQL's."""
+"""How far a worker's clock may be ahead of PostgreSQL's."""
 
 
 async def erase(user: str, scans: ErasureStore, users: Users) -> None:
-    """Raises ``redis.RedisError`` or ``grpc.aio.AioRpcError``, and is then to be repeated.
+    """Erases a user. After ``redis.RedisError`` or ``grpc.aio.AioRpcError``, call it again.
 
-    Redis comes first. None of the user's scans can complete afterwards, so all were completed before the time that
-    PostgreSQL notes, and it takes nothing of them.
+    Redis is erased first, so none of the user's scans can complete afterwards. All of them therefore predate the
+    erasure time in PostgreSQL, whose triggers drop their late rows.
     """
     await scans.erase(user)
     await asyncio.sleep(_CLOCK_SKEW_SECONDS)
@@ -31,9 +31,11 @@ async def erase(user: str, scans: ErasureStore, users: Users) -> None:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """0 when done, 1 when it has to be repeated; argparse ends wrong calls with 2."""
+    """Returns 0 on success and 1 if the command has to be repeated. argparse exits with 2 on a usage error."""
     parser = argparse.ArgumentParser(prog="python -m app.erasure", description=__doc__)
-    parser.add_argument("user", type=_user_id, metavar="USER", help="the user's id: the sub of their tokens")
+    parser.add_argument(
+        "user", type=_user_id, metavar="USER", help="the user's id, which is the sub claim of their tokens"
+    )
     user = parser.parse_args(arguments).user
     try:
         asyncio.run(_connect_and_erase(user, ApiSettings()))
@@ -44,7 +46,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     else:
         sys.stdout.write("done: nothing is stored under this id\n")
         return 0
-    sys.stderr.write(f"the user is not wholly erased; run the command again. {trouble}\n")
+    sys.stderr.write(f"the erasure is incomplete; run the command again. {trouble}\n")
     return 1
 
 
@@ -52,7 +54,9 @@ def _user_id(text: str) -> str:
     try:
         return TypeAdapter[str](UserId).validate_python(text)
     except ValidationError:
-        raise argparse.ArgumentTypeError("an id has 1 to 255 characters, without spaces and control ones") from None
+        raise argparse.ArgumentTypeError(
+            "an id has 1 to 255 characters, without spaces or control characters"
+        ) from None
 
 
 async def _connect_and_erase(user: str, settings: ApiSettings) -> None:

@@ -1,1 +1,1 @@
-"""scan-api: takes photos in, tells what has become of them, and hands accepted scans to the broker."""
+"""scan-api accepts photos, reports the progress of scans, and publishes accepted scans to the broker."""

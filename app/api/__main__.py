@@ -14,17 +14,17 @@ from app.runtime.startup import configure
 from app.settings import ApiSettings
 
 _KEEP_ALIVE_SECONDS = 75
-"""Longer than the gateway does, so that no request is on its way while the connection closes."""
+"""The gateway closes idle connections first, so no request is in flight when this server closes one."""
 _GRACE_SECONDS = 60
 
 _PARTING_SECONDS = 4.0
-"""How long a server that is to end still takes requests. Nodes hear of its end a moment later than it does, and send it
-new connections until then; clients on kept ones are told to leave meanwhile. One that asks more seldom may find its
-connection closed at the moment in which it sends, as with any server that ends."""
+"""How long the server keeps accepting requests after SIGTERM. Nodes learn of the shutdown slightly later and keep
+sending new connections until then. Responses during this time close their keep-alive connections. A client that stays
+idle throughout may still find its connection closed just as it sends."""
 
 
 class Server(uvicorn.Server):
-    """Ends the event streams when it is told to stop, for it would wait for each of them. Its loop beats ``health``."""
+    """Closes the event streams on shutdown, because uvicorn would wait for them. It also reports loop health."""
 
     def __init__(self, config: uvicorn.Config, health: LoopHealth) -> None:
         super().__init__(config)
@@ -39,8 +39,10 @@ class Server(uvicorn.Server):
         super().handle_exit(sig, frame)
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """uvicorn refuses new connections and closes idle ones at once, even where the next request is on its way. So
-        it goes on for a while, and every answer says that it is the connection's last."""
+        """Keeps serving for a moment, with ``Connection: close`` on every response.
+
+        uvicorn alone would refuse new connections and close idle ones at once, even with a request in flight.
+        """
         self.server_state.default_headers = [*self.server_state.default_headers, (b"connection", b"close")]
         end = time.monotonic() + _PARTING_SECONDS
         while not self.force_exit and time.monotonic() < end:
@@ -49,7 +51,7 @@ class Server(uvicorn.Server):
 
 
 def main() -> None:
-    """Serves until SIGTERM, then finishes the requests under way."""
+    """Serves until SIGTERM, then finishes the running requests."""
     settings = ApiSettings()
     configure("scan-api", settings)
     config = uvicorn.Config(
@@ -62,13 +64,14 @@ def main() -> None:
         access_log=False,
         log_config=None,
         server_header=False,
-        # Nobody asks for the client's address.
+        # The application does not use the client's address.
         proxy_headers=False,
         timeout_keep_alive=_KEEP_ALIVE_SECONDS,
         timeout_graceful_shutdown=_GRACE_SECONDS,
     )
     health = LoopHealth()
-    # For kubelet: behind thousands of requests its own would be late, and the busiest process would be killed.
+    # Probes have their own port. Behind thousands of requests they would time out, and kubelet would kill the busiest
+    # process.
     serve(health, settings.health_port)
     Server(config, health).run()
 

@@ -34,13 +34,13 @@ logger = logging.getLogger(__name__)
 _REDIS_CONNECTIONS = 64
 _WEBHOOK_THREADS = 2
 _BROKER_CONNECTIONS = _WEBHOOK_THREADS + 1
-"""Webhooks whose queue does not answer leave one for the scans."""
+"""One connection remains for scans even if the webhook queue blocks all webhook threads."""
 _RESTART_SECONDS = 1.0
 _FAIL_SCAN_SECONDS = 10.0
 
 
 def create_app(settings: ApiSettings) -> FastAPI:
-    """The API. Its connections are made when it starts, and it starts without Redis and without the broker too."""
+    """Creates the API. It connects on startup, and also starts while Redis or the broker is unavailable."""
     app = StreamingApp(
         title="Eco²",
         version="1",
@@ -48,7 +48,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
         exception_handlers=HANDLERS,
         docs_url=None,
         redoc_url=None,
-        # A redirect would repeat the Host header, whatever is in it.
+        # A redirect would echo the untrusted Host header.
         redirect_slashes=False,
     )
     app.state.polls = progress.places_of_polls()
@@ -110,14 +110,14 @@ def _lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             await services.users.close()
             await waiting.aclose()
             await redis.aclose()
-            # Here, because the server ends the process by the signal that it was sent.
+            # Spans are flushed here, because uvicorn re-raises the signal and exit handlers do not run.
             await asyncio.to_thread(close_tracing)
 
     return lifespan
 
 
 def _in_loop(scans: ScanStore) -> FailScan:
-    """For the thread of the dead letters: the store is used from the event loop alone."""
+    """Wraps ``fail_scan`` for the dead-letter thread, because the store may only be used from the event loop."""
     loop = asyncio.get_running_loop()
 
     def fail_scan(*scan: Any) -> Ending:
@@ -128,10 +128,10 @@ def _in_loop(scans: ScanStore) -> FailScan:
 
 
 async def _for_ever(run: Callable[[], Awaitable[None]]) -> None:
-    """Keeps a loop of the process going: a fault in it must not end it silently."""
+    """Runs a background loop, and logs and restarts it after an exception."""
     while True:
         try:
             await run()
         except Exception:
-            logger.exception("%s had a fault and goes on", run)
+            logger.exception("%s failed and will be restarted", run)
         await asyncio.sleep(_RESTART_SECONDS)

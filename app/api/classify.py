@@ -1,4 +1,4 @@
-"""Asking for a scan: from the request to the outbox. ``app/api/relay.py`` takes it from there."""
+"""Accepts scan requests into the outbox. ``app/api/relay.py`` publishes them from there."""
 
 import logging
 import uuid
@@ -28,17 +28,18 @@ logger = logging.getLogger(__name__)
 router = APIRouter()
 
 _OPEN_SCAN_SECONDS = 5
-"""When a user with too many open scans may ask again. Nobody knows when one ends: it usually takes some seconds."""
+"""Retry-After for a user with too many open scans. It is an estimate: a scan usually takes a few seconds."""
 
 UserId = Annotated[
-    UserIdOfHeader, Header(alias="X-User-ID", description="The id of the user. The gateway sets it, in UTF-8.")
+    UserIdOfHeader,
+    Header(alias="X-User-ID", description="The user's id, in UTF-8. A gateway that checks tokens sets it."),
 ]
 IdempotencyKey = Annotated[
     str | None,
     Header(
         alias="Idempotency-Key",
         pattern=r"^[\x21-\x7e]{1,255}$",
-        description="For an hour, all requests of one user with the same key and the same content get the same scan.",
+        description="Requests of one user with the same key and content return the same scan for one hour.",
     ),
 ]
 
@@ -46,9 +47,9 @@ IdempotencyKey = Annotated[
 class Accepted(BaseModel):
     """A scan that was accepted."""
 
-    task_id: uuid.UUID = Field(description="The id of the scan.")
-    status_url: str = Field(description="The path of its status.")
-    events_url: str = Field(description="The path of its event stream.")
+    task_id: uuid.UUID = Field(description="The scan's id.")
+    status_url: str = Field(description="The path of the scan's status.")
+    events_url: str = Field(description="The path of the scan's event stream.")
 
 
 @router.post(
@@ -73,7 +74,7 @@ async def classify(
     key: IdempotencyKey = None,
     accepted: AcceptLanguage = None,
 ) -> Accepted:
-    """Accepts a photo, or the address of a picture, and answers at once. The scan runs afterwards."""
+    """Accepts a photo or an image URL, and queues a scan."""
     with span(f"POST {POST_ROUTE}", SpanKind.SERVER, parent=request.headers.get(traceparent.KEY)) as traced:
         try:
             task_id, outcome = await _scan_of(request, services, user, key, negotiate(accepted))
@@ -90,12 +91,13 @@ async def classify(
 async def _scan_of(
     request: Request, services: Services, user: str, key: str | None, language: Language
 ) -> tuple[str, str]:
-    """The scan's id, and whether the request was accepted or is a repetition of one that was."""
+    """Returns the scan's id and the outcome, which is "accepted" or "repeated"."""
     if services.memory.is_full:
-        raise overloaded("The store of scans is nearly full. Try again in a moment.", "redis-full")
+        raise overloaded("Redis is nearly full. Try again in a moment.", "redis-full")
     new_id = str(uuid.uuid4())
     with _refusals_as_problems(services.scans.limits):
-        # Spares the decoding of a photo. Only ``accept`` decides, since other requests come between.
+        # This early check avoids decoding the photo. Only ``accept`` is authoritative, because requests run
+        # concurrently.
         await services.scans.check_limits(user, key)
         scan = await services.uploads.read(request, user, language)
         if scan.callback_url is not None:
@@ -114,14 +116,14 @@ def _refusals_as_problems(limits: UserLimits) -> Iterator[None]:
     try:
         yield
     except NotOnDisk as error:
-        raise redis_unavailable("did not bring the scan to its disk in time", "not-on-disk") from error
+        raise redis_unavailable("did not write the scan to disk in time", "not-on-disk") from error
     except OutboxFull as error:
-        raise overloaded("Too many scans wait to be worked on. Try again in a moment.", "outbox-full") from error
+        raise overloaded("Too many scans are waiting. Try again in a moment.", "outbox-full") from error
     except KeyReused as error:
         raise Problem(
             HTTPStatus.UNPROCESSABLE_ENTITY,
             "idempotency-key-reused",
-            "This Idempotency-Key was used with another content. Take a new key for a new scan.",
+            "This Idempotency-Key was already used with different content. Use a new key for a new scan.",
         ) from error
     except TooManyOpenScans as error:
         raise Problem(

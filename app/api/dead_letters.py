@@ -1,6 +1,6 @@
-"""Fails scans whose message has died: no scan stays under way for ever, whatever becomes of its message.
+"""Fails scans whose message was dead-lettered, so that no scan stays in progress forever.
 
-The broker puts a copy of each of the scans' dead letters into a queue of its own. Their originals wait for people.
+The broker copies each dead letter of a scan into a separate queue. The originals are kept for operators.
 """
 
 import logging
@@ -25,22 +25,22 @@ _PREFETCH = 100
 _LOOK_AGAIN_SECONDS = 1.0
 _RECONNECT_SECONDS = 4.0
 HEARTBEAT_SECONDS = 15
-"""After two of them without a sign the broker gives the letters of a lost process to another one. Longer than this one
-may wait for Redis, for it sends none meanwhile."""
+"""After two missed heartbeats, the broker redelivers this process's messages. The interval exceeds the longest wait for
+Redis, during which no heartbeats are sent."""
 
 FailScan = Callable[[str, Step, Reason], Ending]
-"""Fails the scan whose message for the step has died, if nothing else carries it on. Raises ``redis.RedisError``."""
+"""Fails a scan unless another message is still advancing it. Raises ``redis.RedisError``."""
 
 
 class DeadLetters:
-    """Consumes the copies in a thread of its own. ``connection`` is its alone."""
+    """Consumes the copies in its own thread. ``connection`` must not be shared."""
 
     def __init__(self, connection: Connection, fail_scan: FailScan) -> None:
         self._connection = connection
         self._fail_scan = fail_scan
         self._stopping = threading.Event()
         self._waiting: list[Any] = []
-        """Messages to be looked at again at the time ``_look_at``. Unacknowledged meanwhile."""
+        """Unacknowledged messages to check again at ``_look_at``."""
         self._look_at = 0.0
         self._is_store_away = False
 
@@ -48,7 +48,7 @@ class DeadLetters:
         threading.Thread(target=self._run, name="dead-letters", daemon=True).start()
 
     def stop(self) -> None:
-        """Ends the thread within a second. What it holds goes back to the broker."""
+        """Stops the thread within a second. Unacknowledged messages return to the broker."""
         self._stopping.set()
 
     def _run(self) -> None:
@@ -57,8 +57,8 @@ class DeadLetters:
                 with opened(self._connection) as connection:
                     self._consume(connection)
             except Exception as error:
-                # For example a right or a queue that is not there yet.
-                logger.warning("dead letters wait: %r", error)
+                # For example, a permission or a queue does not exist yet.
+                logger.warning("cannot consume dead letters, will retry: %r", error)
                 self._stopping.wait(_RECONNECT_SECONDS)
 
     def _consume(self, connection: Connection) -> None:
@@ -74,14 +74,14 @@ class DeadLetters:
             self.look_again()
 
     def look_again(self) -> None:
-        """Takes the messages again that wait, once a second."""
+        """Retries the waiting messages, once a second."""
         if self._waiting and time.monotonic() >= self._look_at:
             waiting, self._waiting, self._is_store_away = self._waiting, [], False
             for message in waiting:
                 self.take(message)
 
     def take(self, message: Any) -> None:
-        """Fails the scan of an ``amqp.Message``, and acknowledges it unless it is to be looked at again."""
+        """Fails the scan of an ``amqp.Message``, and acknowledges the message unless it has to be retried."""
         letter = DeadLetter.read(topology.DEAD_SCANS, message)
         ending = self._settle(letter)
         if ending is Ending.BUSY:
@@ -93,10 +93,10 @@ class DeadLetters:
         message.channel.basic_ack(letter.delivery_tag)
 
     def _settle(self, letter: DeadLetter) -> Ending | None:
-        """None for a letter that names no scan, or is for no step of one.
+        """Fails the letter's scan. Returns None if the letter names no scan or no step.
 
-        A store that does not answer is asked for one letter a second: the broker must not wait for its heartbeats until
-        that has been waited for a hundred times.
+        While Redis is unavailable, only one letter a second is tried. A timeout for each of a hundred letters would
+        delay the heartbeats to the broker.
         """
         step = STEP_OF_QUEUE.get(letter.work_queue or "")
         if step is None or letter.task_id is None:
@@ -108,9 +108,11 @@ class DeadLetters:
         try:
             ending = self._fail_scan(letter.task_id, step, reason)
         except (RedisError, TimeoutError) as error:
-            logger.debug("a dead letter waits: %r", error)
+            logger.debug("Redis is unavailable, will retry a dead letter: %r", error)
             self._is_store_away = True
             return Ending.BUSY
         if ending is Ending.FAILED:
-            logger.error("scan %s has failed: its message for %s died: %s", letter.task_id, step, letter.reason)
+            logger.error(
+                "scan %s has failed: its message for %s was dead-lettered: %s", letter.task_id, step, letter.reason
+            )
         return ending

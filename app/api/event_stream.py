@@ -1,8 +1,8 @@
-"""A scan's changes as server-sent events, with what thousands of open streams can afford.
+"""Sends a scan's changes as server-sent events, cheaply enough for thousands of open streams.
 
-FastAPI's own streams take three tasks and two channels each, and a model instance for each event: in
-``make bench ONLY=streams`` they took 72 kB a stream, and events were late by seconds. Here a stream has two tasks, and
-lives on alone when its request, with the twenty layers that it went through, is over and forgotten.
+FastAPI's own streams need three tasks and two channels each, and a model instance per event. In ``make bench
+ONLY=streams`` they used 72 kB per stream and delayed events by seconds. Here a stream needs two tasks, and outlives its
+request so that the middleware stack can be freed.
 """
 
 import asyncio
@@ -26,22 +26,21 @@ class ProgressEvent(BaseModel):
 
 
 DOCUMENTED_EVENT: dict[str, Any] = {"content": {"text/event-stream": {"schema": ProgressEvent.model_json_schema()}}}
-"""The schema is each event's. OpenAPI 3.2 has a word of its own for that, but most programs that make clients read no
-more than 3.1."""
+"""The schema describes one event. OpenAPI 3.2 has a keyword for that, but most client generators only read 3.1."""
 _HEADERS = {"cache-control": "no-cache", "x-accel-buffering": "no"}
 _LEFT_OPEN = "eco2.event_stream"
-"""The place in a request's scope of the stream that it has opened."""
+"""The scope key under which a request leaves its open stream."""
 
 
 class StreamingApp(FastAPI):
     """FastAPI whose requests end before the event streams that they have opened."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        # Of a copy, for all that is put into the scope on the way would live as long as the server's.
+        # The request gets a copy of the scope, because whatever is added to the original lives as long as the stream.
         request = dict(scope)
         is_head = scope.get("method") == "HEAD"
         if is_head:
-            # Monitors and proxies ask so for every page. The server leaves the answer's body out.
+            # Monitors and proxies send HEAD for any page. The server omits the body.
             request["method"] = "GET"
         await super().__call__(request, receive, send)
         stream: EventStream | None = request.pop(_LEFT_OPEN, None)
@@ -53,9 +52,9 @@ class StreamingApp(FastAPI):
 
 
 class EventStream(StreamingResponse):
-    """The present state if the client has not seen it, then each change until the last.
+    """Sends the current state unless the client has seen it, then each change up to the final one.
 
-    As a response it sends its head; then a ``StreamingApp`` lets it run. It gives the watch back.
+    As a response, it sends only the headers. ``StreamingApp`` then calls ``run``, which releases the watch at the end.
     """
 
     media_type = "text/event-stream"
@@ -72,7 +71,7 @@ class EventStream(StreamingResponse):
         scope[_LEFT_OPEN] = self
 
     def end(self) -> None:
-        """Tells no more than the present state."""
+        """Limits the stream to the current state."""
         self._watch.close()
 
     async def run(self, receive: Receive, send: Send) -> None:
@@ -91,7 +90,7 @@ class EventStream(StreamingResponse):
             self._hub.forget(self._watch)
 
     def _frame(self, change: Change) -> bytes:
-        """Empty for what the client knows."""
+        """Returns the bytes to send, which are empty if the client already has this version."""
         if change is SILENCE:
             return KEEPALIVE_COMMENT
         if change.version <= self._seen_version:

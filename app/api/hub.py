@@ -1,4 +1,4 @@
-"""Changes of scans, passed on from Redis to the event streams of this process over one subscription."""
+"""Distributes changes of scans from one Redis subscription to the event streams of this process."""
 
 import asyncio
 import logging
@@ -16,13 +16,13 @@ logger = logging.getLogger(__name__)
 
 _AGAIN_SECONDS = 1
 _PING_SECONDS = 2
-"""So often the subscriber sends a command. With Sentinels that moves its connection to a new primary."""
+"""The interval between pings. With Sentinels, a ping also moves the connection to a new primary."""
 _UNANSWERED_PINGS = 5
-"""After so many a connection is given up: a node that has died does not close it."""
+"""The connection is dropped after this many unanswered pings, because a dead node does not close it."""
 
 
 class TooManyStreams(Exception):
-    """This process has as many event streams as it may have."""
+    """This process has reached its limit of event streams."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,27 +35,27 @@ class Change:
 
 
 SILENCE = Change(0, False, "")
-"""Nothing has changed for a while. Proxies close what is silent for a minute."""
+"""Triggers a keep-alive comment. Proxies close connections that are idle for a minute."""
 
 _SILENCE_SECONDS = 15
 _SILENCES_AT_A_TIME = 100
-"""Between so many the event loop does other things."""
+"""The number of keep-alives after which the event loop may run other tasks."""
 
 
 class Watch:
-    """One stream's changes, in their order, until the hub closes it. One reader may wait at a time."""
+    """Queues the changes for one stream until the hub closes it. Only one reader may wait at a time."""
 
     __slots__ = ("_changes", "_is_closed", "_waiter", "task_id")
 
     def __init__(self, task_id: str) -> None:
         self.task_id = task_id
-        # A queue of asyncio would take 3 kB more a stream.
+        # An asyncio.Queue would use 3 kB more per stream.
         self._changes: list[Change] = []
         self._is_closed = False
         self._waiter: asyncio.Future[None] | None = None
 
     async def next(self) -> Change | None:
-        """The next change; None when the hub has closed the watch."""
+        """Returns the next change, or None if the watch is closed."""
         while not self._changes and not self._is_closed:
             self._waiter = asyncio.get_running_loop().create_future()
             try:
@@ -78,7 +78,7 @@ class Watch:
 
 
 class Hub:
-    """Knows which stream watches which scan. To be used from one event loop."""
+    """Tracks which streams watch which scans. Use it from one event loop only."""
 
     def __init__(self, redis: Redis, *, streams_max: int) -> None:
         self._redis = redis
@@ -88,7 +88,7 @@ class Hub:
         self.streams = 0
 
     def watch(self, task_id: str) -> Watch:
-        """Changes from now on. Raises ``TooManyStreams``; to be given back with ``forget``."""
+        """Starts watching a scan. Release the watch with ``forget``. Raises ``TooManyStreams``."""
         if self.streams >= self._streams_max:
             raise TooManyStreams
         self.streams += 1
@@ -106,12 +106,12 @@ class Hub:
             del self._watches[watch.task_id]
 
     def close(self) -> None:
-        """Ends all streams: their clients come back, to another process."""
+        """Ends all streams. Their clients reconnect to another process."""
         self._is_closed = True
         self._close_all()
 
     async def run(self) -> None:
-        """Listens for ever. Ends streams that may have missed a change: they come back and see the present state."""
+        """Listens forever. Streams that may have missed a change are closed, so their clients reload the state."""
         while True:
             try:
                 async with self._redis.pubsub() as pubsub:
@@ -127,7 +127,7 @@ class Hub:
             await asyncio.sleep(_AGAIN_SECONDS)
 
     async def _listen(self, pubsub: PubSub) -> bool:
-        """Until the next ping; whether Redis has said anything."""
+        """Listens until the next ping is due, and returns whether Redis sent anything."""
         has_heard = False
         with suppress(TimeoutError):
             async with asyncio.timeout(_PING_SECONDS):
@@ -136,12 +136,12 @@ class Hub:
                     if message["type"] == "message":
                         self._pass_on(message["data"])
                     elif message["type"] == "subscribe":
-                        # Of those that came before nobody knows what they have missed.
+                        # Streams that were opened before this subscription may have missed changes.
                         self._close_all()
         return has_heard
 
     async def break_silence(self) -> None:
-        """Has every stream say something every now and then, for ever."""
+        """Sends a keep-alive to every stream at regular intervals, forever."""
         while True:
             await asyncio.sleep(_SILENCE_SECONDS)
             watches = [watch for watched in self._watches.values() for watch in watched]
@@ -157,7 +157,7 @@ class Hub:
 
     def _pass_on(self, data: bytes) -> None:
         task, _, rest = data.partition(b" ")
-        # Most are watched elsewhere, or by nobody.
+        # Most scans are watched in another process, or not at all.
         if watches := self._watches.get(task.decode()):
             version, status, document = rest.decode().split(" ", 2)
             change = Change(int(version), Status(status) in FINAL, document)

@@ -1,4 +1,4 @@
-"""The user's own routes: what they have scanned and earned, the secret of their webhooks, and their erasure."""
+"""Routes for the user's history, webhook secret and erasure."""
 
 import logging
 from datetime import UTC, datetime
@@ -26,46 +26,46 @@ router = APIRouter()
 class CategoryScans(BaseModel):
     """The scans of one category."""
 
-    major_category: str = Field(description="The category of the things.")
-    middle_category: str | None = Field(description="Only recyclable waste has one.")
+    major_category: str = Field(description="The major category's identifier.")
+    middle_category: str | None = Field(description="The middle category's identifier. Only recyclable waste has one.")
     category: str | None = Field(description="The display name of the category, or null for unidentified things.")
-    count: int = Field(description="How many scans were completed.")
+    count: int = Field(description="The number of completed scans.")
 
 
 class OwnedCharacter(BaseModel):
     """A character that the user has earned."""
 
     code: str = Field(description="The character's id, which is the same in all languages.")
-    name: str = Field(description="What it is called.")
-    type: str = Field(description="What kind of character it is.")
-    dialog: str = Field(description="What it says.")
-    granted_at: datetime = Field(description="When it was earned.")
+    name: str = Field(description="The character's name.")
+    type: str = Field(description="The character's type.")
+    dialog: str = Field(description="The character's line.")
+    granted_at: datetime = Field(description="When the character was earned.")
 
 
 class User(BaseModel):
     """What a user has scanned and earned."""
 
-    scans: list[CategoryScans] = Field(description="The completed scans by category, the most frequent one first.")
-    characters: list[OwnedCharacter] = Field(description="The characters that were earned, the last one first.")
+    scans: list[CategoryScans] = Field(description="The completed scans by category, most frequent first.")
+    characters: list[OwnedCharacter] = Field(description="The earned characters, newest first.")
     last_visit: datetime | None = Field(description="When the last scan was completed.")
 
 
 class WebhookSecret(BaseModel):
-    """What the user's webhooks are signed with."""
+    """The key that signs the user's webhooks."""
 
-    secret: str = Field(description="The secret, as libraries for Standard Webhooks take it.")
+    secret: str = Field(description="The secret, in the format that Standard Webhooks libraries expect.")
 
 
 @router.get(
     "/me", responses=documented(HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.SERVICE_UNAVAILABLE)
 )
 async def me(response: Response, user: UserId, services: ServicesOfApp, language: LanguageOfRequest) -> User:
-    """What the user has scanned and earned."""
+    """Returns the user's scan counts and characters."""
     try:
         found = await services.users.get(user)
     except grpc.aio.AioRpcError as error:
         raise _character_unavailable(error) from error
-    # Every user's page has the same address.
+    # The URL is the same for all users, so the response must not be cached.
     response.headers["Cache-Control"] = "no-store"
     return User(
         scans=[
@@ -94,20 +94,20 @@ async def me(response: Response, user: UserId, services: ServicesOfApp, language
     responses=documented(HTTPStatus.BAD_REQUEST, HTTPStatus.SERVICE_UNAVAILABLE),
 )
 async def erase_me(user: UserId, services: ServicesOfApp) -> None:
-    """Erases the user: their scans, photos, characters and events. It cannot be undone.
+    """Permanently erases the user's scans, photos, characters and events.
 
-    After an error a part may be left: send the request again.
+    After an error, some data may remain. Repeat the request.
     """
     try:
         await erase(user, services.erasure, services.users)
     except grpc.aio.AioRpcError as error:
         raise _character_unavailable(error) from error
-    logger.info("has erased a user")
+    logger.info("erased a user")
 
 
 @router.get("/me/webhook-secret", responses=documented(HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND))
 async def webhook_secret(response: Response, user: UserId, services: ServicesOfApp) -> WebhookSecret:
-    """The secret by which the user's webhooks are verified."""
+    """Returns the secret for verifying the user's webhooks."""
     secret = services.webhooks.secret_of(user)
     if secret is None:
         raise Problem(HTTPStatus.NOT_FOUND, "no-webhooks", NO_WEBHOOKS)
@@ -120,6 +120,6 @@ def _character_unavailable(error: grpc.aio.AioRpcError) -> Problem:
     return Problem(
         HTTPStatus.SERVICE_UNAVAILABLE,
         "character-unavailable",
-        "The service that knows what users have earned does not answer. Try again in a moment.",
+        "The Character service is unavailable. Try again in a moment.",
         retry_after_seconds=RETRY_SECONDS,
     )

@@ -1,4 +1,4 @@
-"""What the cluster asks of the API: probes, and what it counts."""
+"""The API's probes and metrics."""
 
 import time
 from contextlib import suppress
@@ -16,30 +16,30 @@ from app.api.services import ServicesOfApp
 
 router = APIRouter()
 
-REQUESTS = Counter("http_requests_total", "Requests, by route and status of the answer.", ["route", "status"])
+REQUESTS = Counter("http_requests_total", "Requests, by route and response status.", ["route", "status"])
 SECONDS = Histogram(
     "http_request_seconds",
-    "Time from a request's head to its answer's head.",
+    "Time from the request headers to the response headers.",
     ["route"],
     buckets=(0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60),
 )
-ACCEPTED = Counter("scans_accepted_total", "Scans that were answered 202, repeated requests not counted.")
-OUTBOX_ENTRIES = Gauge("scan_outbox_entries", "Scans that were accepted and wait for the broker.")
-OUTBOX_OLDEST_SECONDS = Gauge("scan_outbox_oldest_seconds", "For how long the oldest of them has been waiting.")
-DEAD_LETTERS = Counter("scan_dead_letters_total", "Dead letters of scans, by what became of their scan.", ["scan"])
+ACCEPTED = Counter("scans_accepted_total", "Accepted scans, excluding repeated requests.")
+OUTBOX_ENTRIES = Gauge("scan_outbox_entries", "Accepted scans that are waiting for the broker.")
+OUTBOX_OLDEST_SECONDS = Gauge("scan_outbox_oldest_seconds", "Age of the oldest scan in the outbox.")
+DEAD_LETTERS = Counter("scan_dead_letters_total", "Dead letters of scans, by the outcome for the scan.", ["scan"])
 STREAMS = Gauge("scan_event_streams", "Event streams that are open.")
 
 UNKNOWN_ROUTE = "other"
 
 POST_ROUTE = "/classify/async"
 for _status in (202, 500, 503):
-    # A series that begins with its first event hides that one: nothing has increased.
+    # Each series starts at 0, because Prometheus would not count its first event as an increase.
     REQUESTS.labels(POST_ROUTE, _status)
 SECONDS.labels(POST_ROUTE)
 
 
 class CountedRequests:
-    """Middleware: counts requests and times them until their answer begins."""
+    """Middleware that counts requests and measures the time until the response starts."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
@@ -57,7 +57,7 @@ class CountedRequests:
                 SECONDS.labels(route).observe(time.monotonic() - start)
             await send(message)
 
-        # Where the client has gone, there is nobody to tell.
+        # A client that has disconnected needs no error response.
         with suppress(ClientDisconnect):
             await self._app(scope, receive, send_counted)
 
@@ -68,15 +68,15 @@ class Fine(BaseModel):
 
 @router.get("/livez")
 async def livez() -> Fine:
-    """The process is alive."""
+    """Reports that the process is alive."""
     return Fine()
 
 
 @router.get("/readyz", responses=documented(HTTPStatus.SERVICE_UNAVAILABLE))
 async def readyz(services: ServicesOfApp) -> Fine:
-    """The process can serve requests: Redis answers. Without the broker, scans are still accepted, and wait.
+    """Reports whether Redis is available. Scans are accepted even while the broker is unavailable.
 
-    With Sentinels it stays ready for 30 s after Redis' last answer, which outlasts a failover.
+    With Sentinels, the process stays ready for 30 s after Redis last responded, which outlasts a failover.
     """
     await services.scans.ping()
     return Fine()
@@ -84,7 +84,7 @@ async def readyz(services: ServicesOfApp) -> Fine:
 
 @router.get("/metrics", response_class=Response, responses={200: {"content": {"text/plain": {}}}})
 async def metrics(services: ServicesOfApp) -> Response:
-    """The metrics of the process, in the text format of Prometheus."""
+    """Returns the process's metrics in the Prometheus text format."""
     STREAMS.set(services.hub.streams)
     try:
         OUTBOX_ENTRIES.set(await services.scans.outbox_length())

@@ -1,4 +1,4 @@
-"""The API's description: the OpenAPI document for programs, and a page made from it for people."""
+"""Serves the OpenAPI document, and an HTML page generated from it."""
 
 import json
 from collections.abc import Mapping
@@ -23,13 +23,13 @@ router = APIRouter()
 
 
 def openapi(app: FastAPI) -> dict[str, Any]:
-    """The OpenAPI document. Every error in it is a problem document."""
+    """Returns the OpenAPI document, in which every error is a problem document."""
     if app.openapi_schema is None:
         document = get_openapi(title=app.title, version=app.version, routes=app.routes)
         schemas = document["components"]["schemas"]
         problem = ProblemDocument.model_json_schema(ref_template="#/components/schemas/{model}")
         schemas |= {**problem.pop("$defs"), "ProblemDocument": problem}
-        # FastAPI documents an error of its own form wherever there is a parameter. None of these occurs here.
+        # FastAPI adds its own 422 format to every route with a parameter, but this API never sends that format.
         for operation in (one for operations in document["paths"].values() for one in operations.values()):
             if "application/json" in operation["responses"].get("422", {}).get("content", {}):
                 del operation["responses"]["422"]
@@ -40,7 +40,7 @@ def openapi(app: FastAPI) -> dict[str, Any]:
 
 @router.get("/docs", include_in_schema=False)
 async def docs(request: Request) -> HTMLResponse:
-    """The page. FastAPI's own ones load their scripts from elsewhere."""
+    """Returns the HTML page. FastAPI's own pages are not used, because they load scripts from a CDN."""
     document = request.app.openapi()
     title = escape(document["info"]["title"])
     calls = "".join(

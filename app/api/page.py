@@ -1,4 +1,4 @@
-"""The web page. Its files lie in app/web and are served below /web."""
+"""Serves the web page from app/web, and the feature list that the page reads."""
 
 from pathlib import Path
 from typing import Any
@@ -15,21 +15,21 @@ from app.settings import ApiSettings
 FILES = Path(__file__).parent.parent / "web"
 
 HEADERS = {
-    # Photos that were chosen are shown from memory: blob and data.
+    # The page shows chosen photos from blob: and data: URLs.
     "Content-Security-Policy": "default-src 'self'; img-src 'self' blob: data:; object-src 'none'; base-uri 'none'; "
     "form-action 'self'; frame-ancestors 'none'",
     "X-Content-Type-Options": "nosniff",
     "Referrer-Policy": "no-referrer",
-    # A page and scripts of two versions do not fit together: the browser asks each time, and mostly hears 304.
+    # Browsers must revalidate every file, so that they never mix files of two releases.
     "Cache-Control": "no-cache",
 }
-"""What the page and each of its files is sent with."""
+"""The response headers of the page and its files."""
 
 router = APIRouter()
 
 
 class PageFiles(StaticFiles):
-    """The files of the page, with its headers."""
+    """Serves the page's files with ``HEADERS``."""
 
     def __init__(self) -> None:
         super().__init__(directory=FILES)
@@ -61,5 +61,4 @@ async def features(request: Request) -> Features:
 
 @router.get("/", include_in_schema=False)
 async def page() -> FileResponse:
-    """The page."""
     return FileResponse(FILES / "index.html", headers=HEADERS)

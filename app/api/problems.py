@@ -1,4 +1,4 @@
-"""Errors as RFC 9457 problem documents. Nothing else than these leaves the API with a status of 400 or more."""
+"""Converts every error response (status 400 or higher) into an RFC 9457 problem document."""
 
 import logging
 from collections.abc import Mapping
@@ -21,14 +21,14 @@ logger = logging.getLogger(__name__)
 
 MEDIA_TYPE = "application/problem+json"
 RETRY_SECONDS = 2
-"""When a client may try again: Redis and the broker take seconds to come back, and a queue seconds to drain."""
+"""The default Retry-After. Redis and the broker take seconds to recover, and a queue takes seconds to drain."""
 
 _TROUBLES: Mapping[type, str] = {
-    NotReplicated: "has no replica that confirms the scan",
+    NotReplicated: "has no replica that confirmed the scan",
     MasterNotFoundError: "has no primary at the moment",
 }
 _QUOTED_CHARACTERS = 200
-"""What is said back of a request."""
+"""The longest part of a request that an error quotes."""
 
 
 class ProblemDocument(BaseModel):
@@ -37,8 +37,8 @@ class ProblemDocument(BaseModel):
     type: str = Field(description="The error code, after `urn:eco2:problem:`.", examples=["urn:eco2:problem:too-large"])
     title: str = Field(description="The name of the HTTP status.")
     status: int = Field(description="The HTTP status.")
-    detail: str = Field(description="A sentence that says what is wrong.")
-    cause: str | None = Field(None, description="Which of the causes of this error code it was.")
+    detail: str = Field(description="A description of the error, in English.")
+    cause: str | None = Field(None, description="The specific cause, if the error code has several.")
     errors: list[FieldError] | None = Field(None, description="The parts of the request that are invalid.")
 
 
@@ -58,7 +58,7 @@ def problem_response(problem: Problem, headers: Mapping[str, str] | None = None)
 
 
 def overloaded(detail: str, cause: str | None = None) -> Problem:
-    """Too many scans wait or Redis is full: nothing is lost, new ones must wait."""
+    """Returns a 429 problem. Accepted scans are unaffected, but new ones have to wait."""
     return Problem(HTTPStatus.TOO_MANY_REQUESTS, "overloaded", detail, cause, retry_after_seconds=RETRY_SECONDS)
 
 
@@ -66,14 +66,14 @@ def redis_unavailable(trouble: str, cause: str | None = None) -> Problem:
     return Problem(
         HTTPStatus.SERVICE_UNAVAILABLE,
         "redis-unavailable",
-        f"The store of scans (redis) {trouble}. Try again in a moment.",
+        f"Redis {trouble}. Try again in a moment.",
         cause,
         retry_after_seconds=RETRY_SECONDS,
     )
 
 
 def documented(*statuses: HTTPStatus) -> dict[int | str, dict[str, Any]]:
-    """The ``responses`` of a route that may end in these problems."""
+    """Returns the OpenAPI ``responses`` for a route that may fail with these statuses."""
     schema = {"$ref": "#/components/schemas/ProblemDocument"}
     return {
         int(status): {"description": status.phrase, "content": {MEDIA_TYPE: {"schema": schema}}} for status in statuses
@@ -94,27 +94,27 @@ async def _on_http_error(request: Request, error: HTTPException) -> JSONResponse
 
 
 def _allowed(request: Request) -> str:
-    """The documented methods of the path. The router names only those of the first route that has it."""
+    """Returns all documented methods of the path. The router would name only those of the first matching route."""
     return ", ".join(request.app.openapi()["paths"].get(request.scope["path"], ())).upper()
 
 
 async def _on_redis_error(_: Request, error: RedisError) -> JSONResponse:
     if isinstance(error, OutOfMemoryError):
-        return problem_response(overloaded("The store of scans is full. Try again in a moment.", "redis-full"))
+        return problem_response(overloaded("Redis is full. Try again in a moment.", "redis-full"))
     logger.warning("Redis: %r", error)
-    trouble = _TROUBLES.get(type(error), "does not answer")
+    trouble = _TROUBLES.get(type(error), "is unavailable")
     return problem_response(redis_unavailable(trouble, type(error).__name__))
 
 
 async def _on_fault(request: Request, error: Exception) -> JSONResponse:
-    logger.error("a fault while answering %s %s", request.method, request.scope["path"], exc_info=error)
+    logger.error("unhandled error in %s %s", request.method, request.scope["path"], exc_info=error)
     problem = Problem(HTTPStatus.INTERNAL_SERVER_ERROR, "internal-error", "Something went wrong on our side.")
-    # uvicorn closes the connection after a fault. Unless it is told, the gateway sends the next request over it.
+    # uvicorn closes the connection after an exception. Without this header, the gateway would reuse it.
     return problem_response(problem, {"Connection": "close"})
 
 
 def _sentence(detail: str, request: Request) -> str:
-    """Starlette's own errors have nothing but the status' phrase for a detail."""
+    """Returns a full sentence for Starlette's own errors, whose detail is only the status phrase."""
     if detail in (HTTPStatus.NOT_FOUND.phrase, HTTPStatus.METHOD_NOT_ALLOWED.phrase):
         return f"There is nothing at {request.scope['path'][:_QUOTED_CHARACTERS]} for {request.method}. See /docs."
     return detail
@@ -125,7 +125,7 @@ async def _on_invalid(_: Request, error: RequestValidationError) -> JSONResponse
         FieldError(location=".".join(str(part) for part in item["loc"]), message=str(item["msg"]))
         for item in error.errors()
     ]
-    # A header is part of how the request is put together, a field part of what it says.
+    # An invalid header makes the request malformed (400). An invalid field makes it unprocessable (422).
     is_about_headers = all(item.location.startswith("header.") for item in errors)
     status = HTTPStatus.BAD_REQUEST if is_about_headers else HTTPStatus.UNPROCESSABLE_ENTITY
     wrong = "; ".join(f"{item.location}: {item.message}" for item in errors)
@@ -140,4 +140,4 @@ HANDLERS: dict[int | type[Exception], Any] = {
     RedisError: _on_redis_error,
     Exception: _on_fault,
 }
-"""Turn every error of the app into a problem document, those of the framework included."""
+"""These handlers turn all errors, including the framework's, into problem documents."""

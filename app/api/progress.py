@@ -1,4 +1,4 @@
-"""What has become of a scan: its status, and its events as they happen."""
+"""Routes for a scan's status and its event stream."""
 
 from http import HTTPStatus
 from typing import Annotated, Any
@@ -19,8 +19,8 @@ from app.state.record import Record, Status, Step
 router = APIRouter()
 
 _POLLS_MAX = 8
-"""Requests for a status that are worked on at a time. While scans are late, their clients ask hundreds of times a
-second: all at once they would take Redis' connections and the event loop from those who bring new scans."""
+"""The limit of concurrent status requests. When scans are delayed, clients poll hundreds of times a second, which would
+take Redis connections and the event loop away from new scans."""
 
 TaskId = Annotated[str, Path(description="The `task_id` of an accepted scan.", json_schema_extra={"format": "uuid"})]
 LastEventId = Annotated[
@@ -33,31 +33,33 @@ class TaskStatus(BaseModel):
 
     model_config = ConfigDict(from_attributes=True)
 
-    task_id: UUID = Field(description="The id of the scan.")
+    task_id: UUID = Field(description="The scan's id.")
     status: Status = Field(description="`completed` and `failed` are final.")
     step: Step = Field(description="The step that the scan has reached.")
-    progress: int = Field(description="How much is done, in per cent. It never decreases.")
+    progress: int = Field(description="The progress in percent. It never decreases.")
     partial_result: dict[str, Any] | None = Field(
-        description="What the model has recognised, before the answer is there."
+        description="What the model has recognised. It is available before the result."
     )
     result: dict[str, Any] | None = Field(description="The answer of a completed scan.")
-    error: dict[str, Any] | None = Field(description="Why the scan has failed: a `code` and a `message`.")
-    waiting: dict[str, Any] | None = Field(description="Why the scan waits for the model: a `code` and a `message`.")
+    error: dict[str, Any] | None = Field(description="Why the scan failed: a `code` and a `message`.")
+    waiting: dict[str, Any] | None = Field(
+        description="Why the scan is waiting for the model: a `code` and a `message`."
+    )
 
 
 def places_of_polls() -> Places:
-    """For ``app.state.polls``."""
+    """Returns ``app.state.polls``."""
     return Places(_POLLS_MAX, _too_many_polls)
 
 
 def _too_many_polls() -> Problem:
-    detail = "Too many clients ask for a status at this moment. Try again in a moment."
+    detail = "Too many status requests are waiting. Try again in a moment."
     return Problem(HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", detail, "polls-waiting", RETRY_SECONDS)
 
 
 @router.get("/task/{task_id}/status", responses=documented(HTTPStatus.NOT_FOUND, HTTPStatus.SERVICE_UNAVAILABLE))
 async def status(request: Request, task_id: TaskId, services: ServicesOfApp) -> TaskStatus:
-    """The state of a scan. It is kept for an hour after its last change."""
+    """Returns a scan's status, which is kept for an hour after its last change."""
     async with request.app.state.polls.taken():
         return TaskStatus.model_validate(await _known(services, task_id))
 
@@ -74,30 +76,30 @@ async def status(request: Request, task_id: TaskId, services: ServicesOfApp) -> 
 async def events(
     request: Request, task_id: TaskId, services: ServicesOfApp, last_event_id: LastEventId = None
 ) -> Response:
-    """The changes of a scan as server-sent events named `progress`. The data of each event is the scan's status.
+    """Streams a scan's status as server-sent events named `progress`.
 
-    The stream ends when the scan is completed or has failed. A client that connects again, as browsers do, gets one
-    more event when the reward is decided.
+    The stream ends when the scan completes or fails. A client that reconnects, as browsers do, gets one more event when
+    the reward is decided.
     """
     try:
         return await _stream(services, task_id, _version(last_event_id))
     except (TooManyStreams, RedisError) as error:
         if request.headers.get("accept") == EventStream.media_type:
-            # A browser comes back by itself after the end of a stream, and never after an error.
+            # EventSource reconnects after a stream ends, but never after an error status.
             return Response(media_type=EventStream.media_type)
         if isinstance(error, RedisError):
             raise
         raise Problem(
             HTTPStatus.SERVICE_UNAVAILABLE,
             "too-many-streams",
-            "Too many event streams are open. Ask for the status instead, or try again in a moment.",
+            "Too many event streams are open. Poll the status instead, or try again in a moment.",
             retry_after_seconds=RETRY_SECONDS,
         ) from error
 
 
 async def _stream(services: Services, task_id: str, seen_version: int) -> Response:
     """Raises ``TooManyStreams``."""
-    # First the watch, then the state: a change in between comes twice and is told once.
+    # Watch before reading, so that no change is missed. A change in between arrives twice but is sent once.
     watch = services.hub.watch(task_id)
     try:
         record = await _known(services, task_id)
@@ -120,12 +122,12 @@ async def _known(services: Services, task_id: str) -> Record:
         raise Problem(
             HTTPStatus.NOT_FOUND,
             "unknown-task",
-            "There is no such scan, or no longer: scans are remembered for an hour.",
+            "The scan does not exist or has expired. Scans are kept for an hour.",
         )
     return record
 
 
 def _version(last_event_id: str | None) -> int:
-    """0 for what is none of our ids."""
+    """Returns the version in a Last-Event-ID header, or 0 if it is missing or invalid."""
     text = (last_event_id or "").strip()
     return int(text) if text.isascii() and text.isdigit() and len(text) < 10 else 0

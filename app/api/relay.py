@@ -1,7 +1,8 @@
-"""From the outbox to the broker. Clients never wait for the broker: they are answered when their scan is in the outbox.
+"""Publishes scans from the outbox to the broker, so that clients never wait for the broker.
 
-Each process is a consumer of one group on the outbox' stream. An entry is acknowledged and deleted after the broker's
-confirm; what a dead process had taken is claimed by another one. So a scan is published at least once, oldest first.
+Every API process is a consumer in one group on the outbox stream. An entry is deleted and acknowledged after the broker
+confirms it, and other processes claim the entries of a dead one. Each scan is therefore published at least once, oldest
+first.
 """
 
 import logging
@@ -28,11 +29,11 @@ logger = logging.getLogger(__name__)
 _GROUP = "relay"
 _BATCH = 32
 _BLOCK_MS = 1000
-"""Below the time after which a command has failed. A relay that is to stop notices it then."""
+"""This is below the Redis command timeout. It is also how long a relay may take to notice a stop request."""
 _CLAIM_SECONDS = 5
 _LAST_BATCH_SECONDS = 5
 _DEAD_MS = 20_000
-"""An entry that nobody has touched for so long belongs to a dead process: a live one tries again every few seconds."""
+"""An entry that has been idle for this long belongs to a dead process. A live one retries every few seconds."""
 
 _FORGOTTEN_MS = 3_600_000
 _FIRST_WAIT_SECONDS = 0.1
@@ -42,14 +43,14 @@ Entry = tuple[bytes, dict[bytes, bytes]]
 
 
 class Relay:
-    """A thread of an API process: on the event loop, each entry would be handed to a thread and back.
+    """Runs in its own thread, because on the event loop every entry would need a round trip to a thread.
 
-    ``redis`` must not repeat commands by itself, or entries whose answer was lost would wait like a dead process'.
+    ``redis`` must not retry commands. Otherwise, entries whose response was lost would wait until they are claimed.
     """
 
     stream = OUTBOX
     kind = "scans"
-    """What waits in the stream."""
+    """The name of the stream's entries in log messages."""
 
     def __init__(self, redis: Redis, celery: ConfirmingCelery, *, threads: int) -> None:
         self._redis = redis
@@ -65,13 +66,13 @@ class Relay:
         self._thread.start()
 
     def stop(self) -> None:
-        """Waits for the batch in hand. Left half done, its entries would wait until another process takes them over."""
+        """Waits for the current batch, whose entries would otherwise wait until another process claims them."""
         self._stopping.set()
         self._thread.join(_LAST_BATCH_SECONDS)
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     def _run(self) -> None:
-        """While Redis or the broker is away it tries again every few seconds."""
+        """Relays entries, and retries every few seconds while Redis or the broker is unavailable."""
         wait = _FIRST_WAIT_SECONDS
         while not self._stopping.is_set():
             try:
@@ -80,31 +81,31 @@ class Relay:
                     if self._stopping.is_set():
                         return
                     wait = _FIRST_WAIT_SECONDS
-                logger.warning("%s wait in the outbox: the broker takes no message", self.kind)
+                logger.warning("%s wait in the outbox: the broker is not accepting messages", self.kind)
             except RedisError as error:
                 logger.warning("%s wait in the outbox: Redis: %r", self.kind, error)
             except Exception:
-                logger.exception("the relay of %s had a fault and goes on", self.kind)
+                logger.exception("the relay of %s failed and will retry", self.kind)
             self._has_own = True
             self._stopping.wait(random.uniform(wait / 2, wait))
             wait = min(2 * wait, _LONGEST_WAIT_SECONDS)
 
     def publish(self, task_id: str) -> None:
-        """Hands a scan to the broker and returns when it has confirmed. Raises one of ``app.confirms.FAILURES``."""
+        """Publishes a scan and waits for the confirm. Raises one of ``app.messaging.confirms.FAILURES``."""
         self._celery.publish(TaskMessage.of_scan(task_id))
 
     def _join(self) -> None:
-        """Makes the group if there is none: at the first start, or after Redis has lost its data."""
+        """Creates the consumer group if it is missing, as on the first start or after Redis has lost its data."""
         try:
             self._redis.xgroup_create(self.stream, _GROUP, id="0", mkstream=True)
         except OutOfMemoryError:
-            logger.warning("Redis is full: that it has the relays' group is taken for granted")
+            logger.warning("Redis is full; assuming that the relay's consumer group exists")
         except ResponseError as error:
             if "BUSYGROUP" not in str(error):
                 raise
 
     def _relay(self) -> bool:
-        """Publishes some entries. False if one of them could not be published; they stay this process' own."""
+        """Publishes a batch. Returns False if an entry failed, which then stays assigned to this process."""
         self._take_over_from_the_dead()
         entries = self._read("0") if self._has_own else []
         if not entries:
@@ -113,13 +114,13 @@ class Relay:
         return self._hand_all_over(entries)
 
     def _hand_all_over(self, entries: list[Entry]) -> bool:
-        """Not all are tried: what one failure says of the broker, each of the others would find out in up to 14 s."""
+        """Skips the remaining entries after the first failure, because each would take up to 14 s to fail too."""
         is_refused = threading.Event()
         # Threads publish at the same time, so that their messages share a batch.
         each = self._threads.map if len(entries) > 1 else map
         are_out = list(each(lambda entry: self._hand_over(entry[1], is_refused), entries))
         if done := [number for (number, _), is_out in zip(entries, are_out, strict=True) if is_out]:
-            # In this order: an entry that was acknowledged, but not deleted, would stay in the stream for ever.
+            # Delete first: an entry that is acknowledged but not deleted would stay in the stream forever.
             pipeline = self._redis.pipeline(transaction=False)
             pipeline.xdel(self.stream, *done)
             pipeline.xack(self.stream, _GROUP, *done)
@@ -127,7 +128,7 @@ class Relay:
         return all(are_out)
 
     def _read(self, start: str, block_ms: int | None = None) -> list[Entry]:
-        """This process' own entries again (``0``), or new ones (``>``)."""
+        """Reads this process's pending entries (``0``), or new ones (``>``)."""
         answer: Any = self._redis.xreadgroup(_GROUP, self._name, {self.stream: start}, count=_BATCH, block=block_ms)
         return [entry for _, entries in answer for entry in entries]
 
@@ -146,7 +147,7 @@ class Relay:
         return True
 
     def publish_entry(self, fields: dict[str, str]) -> None:
-        """Raises one of ``app.confirms.FAILURES``."""
+        """Publishes one entry. Raises one of ``app.messaging.confirms.FAILURES``."""
         task_id = fields[OUTBOX_FIELD]
         with _span(task_id, fields) as traced:
             self.publish(task_id)
@@ -158,7 +159,7 @@ class Relay:
         self._next_claim = time.monotonic() + _CLAIM_SECONDS
         _, entries, _ = self._redis.xautoclaim(self.stream, _GROUP, self._name, _DEAD_MS, count=_BATCH)
         if entries:
-            logger.info("takes %d %s over from a relay that is gone", len(entries), self.kind)
+            logger.info("claimed %d %s from a dead relay", len(entries), self.kind)
             self._has_own = True
         for consumer in self._redis.xinfo_consumers(self.stream, _GROUP):
             if not consumer["pending"] and consumer["idle"] > _FORGOTTEN_MS:

@@ -1,4 +1,4 @@
-"""What a process of the API holds while it runs, and how routes get at it."""
+"""The long-lived objects of an API process, and the dependency that gives them to routes."""
 
 import asyncio
 import logging
@@ -21,9 +21,9 @@ _MEMORY_EVERY_SECONDS = 1.0
 
 
 class MemoryWatch:
-    """Knows whether more than ``share`` of Redis' memory bound is taken.
+    """Tracks whether Redis uses more than ``share`` of its memory limit.
 
-    New scans are refused then, before those under way could fail for want of memory.
+    New scans are then refused, so that running scans do not fail for lack of memory.
     """
 
     def __init__(self, scans: ScanStore, *, share: float) -> None:
@@ -32,18 +32,18 @@ class MemoryWatch:
         self.is_full = False
 
     async def run(self) -> None:
-        """Looks every second, for ever."""
+        """Checks once a second, forever."""
         while True:
             try:
                 self.is_full = await self._scans.memory_share() > self._share
             except RedisError as error:
-                logger.debug("cannot see how full Redis is: %r", error)
+                logger.debug("cannot read Redis memory usage: %r", error)
             await asyncio.sleep(_MEMORY_EVERY_SECONDS)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Services:
-    """What routes work with."""
+    """The objects that routes use."""
 
     scans: ScanStore
     uploads: Uploads
@@ -55,10 +55,10 @@ class Services:
 
 
 async def get_services(request: Request) -> Services:
-    """Asynchronous, because FastAPI calls other dependencies in a thread."""
+    """Returns the services. It is async because FastAPI would run a plain function in a thread."""
     services: Services = request.state.services
     return services
 
 
 ServicesOfApp = Annotated[Services, Depends(get_services)]
-"""The type of a route's parameter."""
+"""Annotate a route's parameter with this type to get the services."""

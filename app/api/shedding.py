@@ -1,4 +1,4 @@
-"""Load shedding: who cannot be served within seconds is told so while they still listen."""
+"""Load shedding: a request that cannot be served within seconds is refused before its client times out."""
 
 import asyncio
 import time
@@ -8,14 +8,14 @@ from contextlib import asynccontextmanager
 from app.api.problems import Problem
 
 WAIT_SECONDS = 4.0
-"""The longest that a request waits for its turn. It leaves a POST five of the gateway's seconds for the work."""
+"""The longest wait for a turn. It leaves a POST five seconds of the gateway's timeout for the work."""
 _WAITING_MAX = 1000
-"""About as many as a process can serve meanwhile, so that more would wait in vain. An upload holds some 130 kB, since a
-part of its body comes in unasked."""
+"""The longest queue. A process can serve about this many requests within ``WAIT_SECONDS``. Each waiting upload holds
+about 130 kB, because the server reads part of its body ahead."""
 
 
 class Places:
-    """Lets so many requests in at a time, in the order of their arrival."""
+    """Admits ``count`` requests at a time, in order of arrival."""
 
     def __init__(self, count: int, refusal: Callable[[], Problem]) -> None:
         self._free = asyncio.Semaphore(count)
@@ -24,7 +24,7 @@ class Places:
 
     @asynccontextmanager
     async def taken(self) -> AsyncIterator[float]:
-        """Gives the seconds that it has waited. Raises the refusal after ``WAIT_SECONDS``."""
+        """Yields the time waited, in seconds. Raises the refusal after ``WAIT_SECONDS``."""
         begun = time.monotonic()
         await (self._wait() if self._free.locked() else self._free.acquire())
         try:

@@ -1,7 +1,6 @@
-"""Reading a request for a scan: a form with a photo (RFC 7578), or a JSON document with a picture's address.
+"""Reads a scan request: a form with a photo (RFC 7578), or a JSON document with an image URL.
 
-What a part of a form is for, its name says. Whether it also has a file name, a type or an encoding differs between
-programs.
+Parts of a form are identified by name alone, because clients differ in the file names, types and encodings they send.
 """
 
 import hashlib
@@ -40,22 +39,22 @@ _LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)
 _TEXT_BYTES = 8 * 1024
 _PARTS_MAX = 6
 _KOREAN = frozenset({"cp949", "euc-kr", "ks_c_5601-1987", "ms949", "windows-949"})
-"""Names under which Windows and Java know the encoding that Korean texts had before UTF-8."""
+"""The names that Windows and Java use for the legacy Korean encoding."""
 
 _USER_INPUT_CHARACTERS = 500
-_USER_INPUT = "A question about the thing on the photo."
+_USER_INPUT = "A question about the item in the photo."
 _URL_CHARACTERS = 2048
-_CALLBACK = "The public https address that gets a webhook when the scan has ended."
+_CALLBACK = "A public HTTPS URL that receives a webhook when the scan ends."
 
 _MIB = 1024 * 1024
 _PHOTO_BYTES = 10 * _MIB
 _JSON_BYTES = 16 * 1024
-_JSON_TOO_LARGE = "The JSON document is too large: 16 KB is the most that is taken."
+_JSON_TOO_LARGE = "The JSON document is too large. The limit is 16 KB."
 
 _PHOTOS_MAX = 64
-"""Photos that are read or decoded at the same time. Each takes up to 1 MiB of memory, or 10 MiB of /tmp."""
+"""The limit of photos being read or decoded. Each uses up to 1 MiB of memory, or 10 MiB of /tmp."""
 _BEHIND_SECONDS = WAIT_SECONDS / 2
-"""While photos wait for longer than this, new ones are refused at once: more arrive than can be prepared."""
+"""While photos wait longer than this, new ones are refused at once, because decoding cannot keep up."""
 
 
 class ScanByAddress(BaseModel):
@@ -66,7 +65,7 @@ class ScanByAddress(BaseModel):
     image_url: str = Field(
         min_length=1,
         max_length=_URL_CHARACTERS,
-        description="The public https address of a picture.",
+        description="The public HTTPS URL of an image.",
         examples=["https://example.com/bottle.jpg"],
     )
     user_input: str | None = Field(None, max_length=_USER_INPUT_CHARACTERS, description=_USER_INPUT)
@@ -92,19 +91,19 @@ DOCUMENTED_BODY: dict[str, Any] = {
         "application/json": {"schema": ScanByAddress.model_json_schema()},
     },
 }
-"""FastAPI itself describes one form of a body for each route. The first of these is read by ``read_form``."""
+"""FastAPI can describe only one body format per route, so both are described here."""
 
 
 class Uploads:
-    """Reads requests, and a bounded number of photos at a time."""
+    """Reads scan requests, with a limit on concurrent photos."""
 
     def __init__(self) -> None:
         self._decoders = Decoders()
         self._places = Places(_PHOTOS_MAX, _too_many)
         self._in_hand = 0
-        """Photos that a decoder has, or that wait for one."""
+        """The number of photos that are being decoded or waiting for a decoder."""
         self._last_wait_seconds = 0.0
-        """Of the photo whose turn came last."""
+        """How long the most recently started photo had waited."""
 
     def close(self) -> None:
         self._decoders.close()
@@ -121,7 +120,7 @@ class Uploads:
             case "multipart/form-data":
                 if self._in_hand > DECODERS and self._last_wait_seconds > _BEHIND_SECONDS:
                     raise _too_many()
-                # Who waits for a place has read nothing of its body yet.
+                # A request that waits here has not read its body yet.
                 async with self._places.taken() as waited_seconds:
                     return await self._read_form(request, user, language, waited_seconds)
         raise Problem(
@@ -131,7 +130,7 @@ class Uploads:
         )
 
     async def _read_form(self, request: Request, user: str, language: Language, waited_seconds: float) -> NewScan:
-        # Once it is larger than 1 MiB, the photo lies on disk and not in memory.
+        # A photo larger than 1 MiB is spooled to disk.
         with SpooledTemporaryFile(max_size=_MIB) as photo:
             body = _bounded(request, BODY_BYTES, PHOTO_TOO_LARGE)
             texts = await read_form(request.headers["content-type"], body, cast(BinaryIO, photo))
@@ -177,7 +176,7 @@ def _form_language(text: str | None) -> Language | None:
 
 
 def _too_many() -> Problem:
-    return overloaded("Too many photos are being uploaded at this moment.", "photos-waiting")
+    return overloaded("Too many photos are being uploaded. Try again in a moment.", "photos-waiting")
 
 
 def _digest_and_prepare(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, bytes]:
@@ -188,7 +187,7 @@ def _digest_and_prepare(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, bytes]
 
 
 async def read_form(content_type: str, body: AsyncIterator[bytes], photo: BinaryIO) -> dict[str, str]:
-    """Writes the form's photo into a file, and returns its texts by their names. Raises ``Problem``."""
+    """Writes the form's photo to a file, and returns the text fields by name. Raises ``Problem``."""
     header = Header()
     header["Content-Type"] = content_type
     boundary = _parameter(header, "boundary").rstrip().encode("latin-1", "replace")
@@ -208,13 +207,17 @@ async def read_form(content_type: str, body: AsyncIterator[bytes], photo: Binary
 
 
 def _parameter(header: Header, name: str, of: str = "Content-Type") -> str:
-    """Empty where there is none, and where it has the form that names an encoding: Python remembers each such name."""
+    """Returns a header parameter, or "" if it is missing or RFC 2231-encoded.
+
+    Decoding such a parameter would look up a client-chosen encoding name, and Python caches every name that it looks
+    up.
+    """
     value = header.get_param(name, header=of)
     return value if isinstance(value, str) else ""
 
 
 def _parser(boundary: bytes, parts: "_Parts") -> MultipartParser:
-    """It knows no lines before the first boundary. So they are made a part without a head, which nobody looks at."""
+    """Returns a parser that skips a preamble. The library rejects one, so it is fed as an ignored first part."""
     parser = MultipartParser(boundary)
     parser.write(b"--%b\r\n\r\n\r\n" % boundary)
     parser.callbacks = {
@@ -230,20 +233,20 @@ def _parser(boundary: bytes, parts: "_Parts") -> MultipartParser:
 
 
 class _Parts:
-    """What the parser finds, one part after the other."""
+    """Collects the parts that the parser reports."""
 
     def __init__(self) -> None:
         self._head = Header()
         self._header_name = b""
         self._header_value = b""
         self._name: str | None = None
-        """Of the part whose data come. Before the first boundary there is none."""
+        """The name of the current part, or None before the first boundary."""
         self._ended = 0
-        """Parts that have, the lines before the first boundary among them."""
+        """The number of finished parts, including the preamble."""
         self._names: set[str] = set()
         self._photo: list[bytes] = []
         self._texts: dict[str, tuple[bytearray, str]] = {}
-        """Each with the encoding that its part names."""
+        """Each text field's bytes and declared encoding."""
 
     def on_begin(self) -> None:
         self._head = Header()
@@ -265,7 +268,7 @@ class _Parts:
         if not name:
             raise _broken("A part of the form has no name in its header Content-Disposition")
         if name not in _FIELDS:
-            raise invalid_form(f"The form has a field that nobody knows: {name[:200]}.")
+            raise invalid_form(f"Unknown form field {name[:200]!r}. Allowed fields: {', '.join(_FIELDS)}.")
         if name == PHOTO and PHOTO in self._names:
             raise _broken(f"The form has more than one field `{PHOTO}`")
         self._name = name
@@ -287,12 +290,12 @@ class _Parts:
         self._ended += 1
 
     def photo_pieces(self) -> Iterator[bytes]:
-        """What has come of the photo since the last call."""
+        """Yields the photo data received since the last call."""
         while self._photo:
             yield self._photo.pop(0)
 
     def check_end(self) -> None:
-        """Whether all has come that must."""
+        """Raises ``Problem`` if the form is incomplete."""
         if not self._ended:
             raise _broken("The boundary that the header Content-Type names is not in the body")
         if self._name is not None:
@@ -301,12 +304,12 @@ class _Parts:
             raise invalid_form(f"The form needs a photo in its field `{PHOTO}`.")
 
     def texts(self, charset: str) -> dict[str, str]:
-        """The texts; ``charset`` is what the form says of itself."""
+        """Returns the decoded text fields. ``charset`` is the encoding that the form declares."""
         return {name: _decoded(text, own, charset) for name, (text, own) in self._texts.items()}
 
 
 def _decoded(text: bytearray, *charsets: str) -> str:
-    """Some programs name an encoding that the text does not have. So it is UTF-8 whenever it can be."""
+    """Decodes as UTF-8 whenever possible, because some clients declare the wrong encoding."""
     try:
         return text.decode()
     except UnicodeDecodeError:
@@ -323,7 +326,7 @@ def _broken(detail: str) -> Problem:
 
 
 async def _bounded(request: Request, limit_bytes: int, above: str) -> AsyncIterator[bytes]:
-    """The body as it comes. Raises ``Problem`` once it is larger."""
+    """Yields the body in chunks. Raises ``Problem`` as soon as it exceeds the limit."""
     size = 0
     async for piece in request.stream():
         size += len(piece)
@@ -362,7 +365,7 @@ async def _read_json(request: Request, user: str, language: Language) -> NewScan
 
 
 def check_image_url(url: str) -> None:
-    """Raises ``Problem`` unless ``url`` is a https address of a host that may be public."""
+    """Raises ``Problem`` unless ``url`` is an HTTPS URL whose host may be public."""
     try:
         check_url(url)
     except AddressRefused as refused:

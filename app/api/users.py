@@ -1,4 +1,4 @@
-"""Asks the Character service about users, from an event loop. Threads have ``app.character.client``."""
+"""An asyncio client of the Character service. Threads use ``app.character.client``."""
 
 import asyncio
 import time
@@ -11,13 +11,13 @@ from app.character import character_pb2, character_pb2_grpc
 from app.character.client import FAILING_SECONDS, OPTIONS, _needs_new_channel
 
 _ANSWER_SECONDS = 2.0
-"""It takes some 10 ms."""
+"""A call normally takes about 10 ms."""
 _ERASURE_SECONDS = 10.0
-"""Character finishes an erasure that takes longer all the same, and a repetition then finds nothing left."""
+"""Character completes an erasure even after this timeout, so a retry finds nothing left to delete."""
 
 
 class Users:
-    """Calls the pods in turn. It connects when it is first used, and again whenever it has to."""
+    """Calls the pods round-robin. It connects on first use and reconnects when needed."""
 
     def __init__(self, host: str, port: int) -> None:
         self._target = f"dns:///{host}:{port}"
@@ -30,13 +30,13 @@ class Users:
         self._stub = character_pb2_grpc.CharacterServiceStub(self._channel)
 
     async def get(self, user_id: str) -> character_pb2.GetUserResponse:
-        """What is known of a user. Raises ``grpc.aio.AioRpcError``, within a bounded time."""
+        """Returns a user's history. Raises ``grpc.aio.AioRpcError`` on failure or timeout."""
         request = character_pb2.GetUserRequest(user_id=user_id)
         found: character_pb2.GetUserResponse = await self._answer(self._stub.GetUser(request, timeout=_ANSWER_SECONDS))
         return found
 
     async def erase(self, user_id: str) -> None:
-        """Has all that is known of a user deleted. Raises ``grpc.aio.AioRpcError``, within a bounded time."""
+        """Erases a user in PostgreSQL. Raises ``grpc.aio.AioRpcError`` on failure or timeout."""
         request = character_pb2.EraseUserRequest(user_id=user_id)
         await self._answer(self._stub.EraseUser(request, timeout=_ERASURE_SECONDS))
 
@@ -49,7 +49,7 @@ class Users:
             is_failing = _needs_new_channel(error.code(), has_answered=self._has_answered)
             if is_failing and is_old and channel is self._channel:
                 self._connect()
-                # Calls over the former connection are left alone until their time is over.
+                # Calls on the old channel may run until their timeout.
                 self._closing = asyncio.create_task(channel.close(_ERASURE_SECONDS))
             raise
         self._has_answered |= channel is self._channel

@@ -1,4 +1,4 @@
-"""The API's side of webhooks: which addresses are taken, users' secrets, and the way of a scan's end to the broker."""
+"""Validates callback URLs, derives users' secrets, and relays webhooks to the broker."""
 
 from http import HTTPStatus
 
@@ -11,11 +11,11 @@ from app.state.record import WEBHOOKS
 from app.topology import WEBHOOK_TASK
 from app.webhooks.secrets import secret_of
 
-NO_WEBHOOKS = "This service sends no webhooks. Follow the scan by its status or its events."
+NO_WEBHOOKS = "This service sends no webhooks. Poll the scan's status or use its event stream."
 
 
 class Webhooks:
-    """What requests need to know."""
+    """The webhook configuration that routes use."""
 
     def __init__(self, settings: WebhookSettings) -> None:
         self._secret = settings.webhook_secret.get_secret_value()
@@ -26,11 +26,11 @@ class Webhooks:
         return bool(self._secret)
 
     def secret_of(self, user: str) -> str | None:
-        """None where no webhooks are sent."""
+        """Returns the user's secret, or None if webhooks are disabled."""
         return secret_of(user, self._secret) if self.are_sent else None
 
     def check(self, callback_url: str) -> None:
-        """Raises ``Problem`` for an address that can get no webhook."""
+        """Raises ``Problem`` if no webhook can be sent to this URL."""
         if not self.are_sent:
             raise Problem(HTTPStatus.UNPROCESSABLE_ENTITY, "no-webhooks", NO_WEBHOOKS)
         try:
@@ -41,7 +41,7 @@ class Webhooks:
 
 
 class WebhookRelay(Relay):
-    """Hands on what the scripts that end scans have put into a stream of their own."""
+    """Publishes the webhooks that the Lua scripts add to their stream when a scan ends."""
 
     stream = WEBHOOKS
     kind = "webhooks"

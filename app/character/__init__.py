@@ -1,1 +1,1 @@
-"""The Character service: which character a scan has earned, decided once and for ever."""
+"""The Character service decides, once per scan, which character the scan has earned."""

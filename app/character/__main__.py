@@ -28,16 +28,16 @@ from app.tracing import close as close_tracing
 logger = logging.getLogger(__name__)
 
 _SPARE_THREADS = 8
-"""For health checks and malformed questions, while the others wait for the database."""
+"""Extra threads serve health checks and invalid requests while the others wait for the database."""
 _OWN_CONNECTIONS = 3
-"""Of the database: for loading the catalogue, for looking whether it takes decisions, and for deleting old events."""
+"""Extra database connections for loading the catalogue, checking health and deleting old events."""
 _WAITING_MAX = 64
-"""Calls in all; those above are answered RESOURCE_EXHAUSTED at once."""
+"""The limit of concurrent calls. Further calls get RESOURCE_EXHAUSTED at once."""
 
 _OPTIONS = (
     ("grpc.so_reuseport", 0),
     ("grpc.max_receive_message_length", 16 * 1024),
-    # So that clients look for new pods; calls under way finish on the old connection.
+    # Closing old connections makes clients discover new pods. Running calls finish on the old connection.
     ("grpc.max_connection_age_ms", 120_000),
     ("grpc.max_connection_age_grace_ms", 10_000),
     ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
@@ -46,7 +46,7 @@ _OPTIONS = (
 
 
 def main() -> None:
-    """Serves until SIGTERM; then new calls are still taken for a while, and those under way are finished."""
+    """Serves until SIGTERM. It then accepts calls for the drain period, and finishes the running ones."""
     settings = CharacterSettings()
     startup.configure("character", settings)
     stopping = threading.Event()
@@ -73,12 +73,12 @@ def main() -> None:
 
     readiness.going_down()
     listener.stop()
-    # Until the name of this pod is out of every client's resolver.
+    # Wait until no client's DNS cache has this pod any more.
     threading.Event().wait(settings.drain_seconds)
     server.stop(settings.shutdown_seconds).wait()
     close_tracing()
     logger.info("has stopped")
-    # A thread that waits for a frozen database would hold the process up until it is killed.
+    # A normal exit would block on any thread that is waiting for an unresponsive database.
     os._exit(0)
 
 

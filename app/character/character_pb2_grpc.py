@@ -60,37 +60,35 @@ class CharacterServiceServicer(object):
     """Missing associated documentation comment in .proto file."""
 
     def GrantReward(self, request, context):
-        """Decides whether a scan has earned its user a character, and keeps the decision for ever: the same task id gets the
-        same answer, whoever asks, however often, and whatever has become of the catalogue meanwhile.
+        """Decides whether a scan earns its user a character, and stores the decision. The same task id always gets the same
+        response, even after the catalogue changes. The caller has to publish the result.
 
-        The caller has to make the answer known: the service itself tells nobody.
+        INVALID_ARGUMENT: an id or category is malformed, or the task was decided for another user. Do not retry.
 
-        INVALID_ARGUMENT: an id or a category is malformed, or the task has been decided for another user. Do not ask again.
-        UNAVAILABLE: the catalogue is not loaded yet, or the database does not take decisions now. Ask again later.
-        DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED: the same. It may have been decided all the same.
+        UNAVAILABLE, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED: retry later. The decision may have been stored anyway.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def RecordScan(self, request, context):
-        """Keeps the event of a completed scan, once, and decides nothing: for who gets the scan's reward by that event.
-        Fails as GrantReward does.
+        """Stores a completed scan's event once, without deciding. The event's consumer then calls GrantReward. The errors are
+        those of GrantReward.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetUser(self, request, context):
-        """What a user has scanned and earned. Empty for a user that nobody knows.
+        """Returns a user's scans and characters. The response is empty for an unknown user.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def EraseUser(self, request, context):
-        """Deletes all that is kept of a user. From then on nothing is kept of their scans that were completed before: such a
-        scan is granted nothing, and neither its decision nor its events are stored. May be asked again.
+        """Deletes all data of a user. Scans that completed before the erasure are then granted nothing, and neither their
+        decisions nor their events are stored. The call is idempotent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

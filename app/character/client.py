@@ -1,4 +1,4 @@
-"""Asks the Character service. One client serves all threads of a process."""
+"""A thread-safe client of the Character service."""
 
 import json
 import threading
@@ -18,19 +18,19 @@ from app.tracing.spans import span
 from app.tracing.traceparent import KEY
 
 SERVICE = character_pb2.DESCRIPTOR.services_by_name["CharacterService"].full_name
-"""Under this name the health service says whether decisions can be made and kept."""
+"""Under this name, the health service reports whether decisions can be made and stored."""
 
 GRANT_REWARD, RECORD_SCAN, GET_USER, ERASE_USER = (
     f"{SERVICE}/{method}" for method in ("GrantReward", "RecordScan", "GetUser", "EraseUser")
 )
-"""What both sides' spans are called."""
+"""The span names, on both the client and the server."""
 
 _SERVICE_CONFIG = {
     "loadBalancingConfig": [{"round_robin": {}}],
     "methodConfig": [
         {
             "name": [{"service": SERVICE}],
-            # A pod that goes away: another takes the call. What is away for longer is the asker's to wait for.
+            # If one pod is shutting down, another takes the call. The caller handles longer outages.
             "retryPolicy": {
                 "maxAttempts": 3,
                 "initialBackoff": "0.1s",
@@ -46,12 +46,12 @@ OPTIONS = (
     ("grpc.service_config", json.dumps(_SERVICE_CONFIG)),
     ("grpc.service_config_disable_resolution", 1),
     ("grpc.enable_http_proxy", 0),
-    # A pod whose node is gone says nothing: without pings its calls would fail one after the other.
+    # A pod on a dead node does not close its connections. Without pings, every call to it would time out.
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 3_000),
     ("grpc.keepalive_permit_without_calls", 1),
     ("grpc.http2.max_pings_without_data", 0),
-    # New pods have new addresses: by default gRPC asks for them every half a minute at most.
+    # New pods have new addresses. By default, gRPC resolves them at most every 30 s.
     ("grpc.dns_min_time_between_resolutions_ms", 1_000),
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.min_reconnect_backoff_ms", 1_000),
@@ -61,8 +61,8 @@ OPTIONS = (
 UNREACHED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
 FAILING_SECONDS = 5.0
-"""A connection that fails at this age is replaced. After 100 s without any pod gRPC was seen to keep to addresses of
-pods that were gone for longer than 12 s: it looks for new ones ever more rarely. A new connection asks at once."""
+"""A failing channel is replaced once it is this old. During a long outage gRPC resolves names ever less often, and
+keeps the addresses of dead pods. A new channel resolves at once."""
 
 
 def _needs_new_channel(code: grpc.StatusCode, *, has_answered: bool) -> bool:
@@ -75,15 +75,15 @@ def _needs_new_channel(code: grpc.StatusCode, *, has_answered: bool) -> bool:
 
 
 class CharacterUnavailable(Exception):
-    """There is no answer now. The same question may be asked again: it is decided once."""
+    """The call failed. It is safe to retry, because each scan is decided only once."""
 
 
 class CharacterRefused(Exception):
-    """The question is wrong and will always be."""
+    """The request is invalid, and a retry cannot succeed."""
 
 
 class _Connection:
-    """A channel, with what is called over it, and when it began on the monotonic clock."""
+    """A channel with its stubs and its creation time on the monotonic clock."""
 
     def __init__(self, target: str) -> None:
         self.begun = time.monotonic()
@@ -94,9 +94,9 @@ class _Connection:
 
 
 class CharacterClient:
-    """Calls a headless Service's pods in turn. It connects when it is first used, and again whenever it has to.
+    """Calls the pods of a headless Service round-robin. It connects on first use and reconnects when needed.
 
-    ``timeout_seconds`` bounds each call, from the name's resolution to the answer.
+    ``timeout_seconds`` limits each call, including name resolution.
     """
 
     def __init__(self, host: str, port: int, *, timeout_seconds: float) -> None:
@@ -107,11 +107,11 @@ class CharacterClient:
         self._former: _Connection | None = None
 
     def grant_reward(self, request: RewardRequest) -> Reward:
-        """The decision on this scan, always the same one. Raises CharacterUnavailable or CharacterRefused."""
+        """Returns the scan's decision, which never changes. Raises CharacterUnavailable or CharacterRefused."""
         return read_reward(self._ask(GRANT_REWARD, lambda connection: connection.character.GrantReward, request))
 
     def record_scan(self, request: RewardRequest) -> None:
-        """Has the event of a completed scan kept, once. Raises CharacterUnavailable or CharacterRefused."""
+        """Stores a completed scan's event, once. Raises CharacterUnavailable or CharacterRefused."""
         self._ask(RECORD_SCAN, lambda connection: connection.character.RecordScan, request)
 
     def _ask(self, name: str, method: Callable[[_Connection], Any], request: RewardRequest) -> Any:
@@ -126,7 +126,7 @@ class CharacterClient:
         return answer
 
     def is_serving(self) -> bool:
-        """Whether a pod that is asked now could decide and keep its decision. False when none answers."""
+        """Returns whether a pod could make and store a decision now. Returns False if none responds."""
         question = health_pb2.HealthCheckRequest(service=SERVICE)
         try:
             answer = self._call(lambda connection: connection.health.Check, question)
@@ -152,7 +152,7 @@ class CharacterClient:
         return answer
 
     def _replace(self, failing: _Connection) -> None:
-        """The next call has a new connection. Calls over the former one are left alone until their time is over."""
+        """Opens a new channel for later calls. Calls on the old one may run until their timeout."""
         with self._renewal:
             age_seconds = time.monotonic() - failing.begun
             if self._connection is not failing or age_seconds < max(FAILING_SECONDS, self._timeout_seconds):
@@ -163,7 +163,7 @@ class CharacterClient:
 
 
 def _translated(error: Any) -> CharacterUnavailable | CharacterRefused:
-    """What the asker needs to know of an error. Only what a repetition cannot change is a refusal."""
+    """Converts a gRPC error. Only an error that no retry can fix is a refusal."""
     kind = CharacterRefused if error.code() is grpc.StatusCode.INVALID_ARGUMENT else CharacterUnavailable
     return kind(f"{error.code().name}: {error.details()}")
 
@@ -173,7 +173,7 @@ def read_character(given: character_pb2.Character) -> Character:
 
 
 def read_reward(answer: character_pb2.GrantRewardResponse) -> Reward:
-    """The decision that an answer carries. Raises CharacterUnavailable for a status that this client does not know."""
+    """Returns the decision in a response. Raises CharacterUnavailable for an unknown status."""
     try:
         status = RewardStatus[character_pb2.RewardStatus.Name(answer.status)]
     except (KeyError, ValueError):
@@ -182,6 +182,6 @@ def read_reward(answer: character_pb2.GrantRewardResponse) -> Reward:
         status=status,
         character=None if status is RewardStatus.NONE else read_character(answer.character),
         catalogue_version=answer.catalogue_version,
-        # The last release does not say it.
+        # Earlier releases do not send this field.
         decided_at=answer.decided_at.ToDatetime(UTC) if answer.HasField("decided_at") else datetime.now(UTC),
     )

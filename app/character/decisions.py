@@ -1,4 +1,4 @@
-"""Decides which character a scan has earned, and keeps each decision in PostgreSQL before anybody hears of it."""
+"""Decides which character a scan has earned, and commits the decision to PostgreSQL before returning it."""
 
 import logging
 from dataclasses import dataclass, fields, replace
@@ -40,18 +40,18 @@ _MAKE = text(f"""
     RETURNING {_COLUMNS}
 """)
 _MADE = _MAKE.columns(*(column(one.name) for one in reward_decisions.columns)).cte("made")
-"""Has no row if somebody was quicker: with this task, or with another that has earned the same character. It waits
-for a transaction that may be."""
+"""This has no row if a concurrent call decided the same task, or granted the same character, first. The insert waits
+for any transaction that might conflict."""
 
 _HAS_HAPPENED = exists().where(or_(event_type == ScanCompleted.type, _MADE.c.status == RewardStatus.GRANTED.value))
 
 _TRIES = 2
-"""The second one sees another task's grant."""
+"""The second attempt sees the other task's grant."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Decision:
-    """The answer to a request; ``is_repeated`` when the task had been decided before."""
+    """A reward, and whether the task had already been decided."""
 
     reward: Reward
     is_repeated: bool
@@ -62,7 +62,7 @@ class AnotherUsersTask(Exception):
 
 
 def earned(request: RewardRequest, catalogue: Snapshot) -> Character | None:
-    """The character that such a scan is worth: of recyclable waste with rules, to which nothing is left to be done."""
+    """Returns the scan's character, if the item is recyclable, has a rule and needs no more preparation."""
     seen = request.classification
     if seen.major_category != RECYCLABLE or not seen.middle_category:
         return None
@@ -73,36 +73,36 @@ def earned(request: RewardRequest, catalogue: Snapshot) -> Character | None:
 
 
 class Decisions:
-    """The decisions that have been made, and their events.
+    """Stores decisions and their events.
 
-    Raises ``sqlalchemy.exc.SQLAlchemyError`` when the database is away.
+    Methods raise ``sqlalchemy.exc.SQLAlchemyError`` if the database is unavailable.
     """
 
     def __init__(self, database: Engine, bus: EventBus = EventBus.RABBITMQ) -> None:
         self._database = database
         self._deciding = Recording(database, bus, select(_MADE), _HAS_HAPPENED)
-        # For an event that depends on no decision: there is nothing to ask, and it has always happened.
+        # This event depends on no decision, so its query and its condition are always true.
         self._recording = Recording(database, bus, select(true()), true())
 
     def decide(self, request: RewardRequest, catalogue: Snapshot) -> Decision:
-        """The kept decision on this task; the first time, it is made by this catalogue and committed.
+        """Returns the task's stored decision, or makes and commits one with this catalogue.
 
         Raises AnotherUsersTask.
         """
         try:
             return self._decided(request, catalogue)
         except InternalError:
-            # A database that takes no changes still tells what was decided.
+            # A read-only database can still return an earlier decision.
             if kept := self._kept(request):
                 return kept
             raise
 
     def record_scan(self, request: RewardRequest) -> None:
-        """Keeps the event of a completed scan, once. Its reward is decided when the event comes back."""
+        """Stores a completed scan's event, once. The reward is decided when the event is consumed."""
         self._recording.commit([self._completed(request, datetime.now(UTC))], {})
 
     def erase(self, user_id: str) -> None:
-        """Deletes the user's decisions and events, and all that was made of them."""
+        """Deletes the user's decisions, events and all rows derived from them."""
         erase_user(self._database, user_id)
 
     def check(self) -> bool:
@@ -152,7 +152,7 @@ class Decisions:
         return replace(made, reward=replace(made.reward, status=RewardStatus.NONE, character=None))
 
     def _completed(self, request: RewardRequest, now: datetime) -> ScanCompleted:
-        # A message that does not say its time is of a release without erasures, and so older than any of them.
+        # A message without a time comes from a release without erasures, so it predates all of them.
         completed_at = request.completed_at or last_erasure(self._database, request.user_id) or now
         return ScanCompleted(
             user_id=request.user_id,
@@ -182,9 +182,9 @@ def _read(found: RowMapping, request: RewardRequest, *, is_repeated: bool) -> De
 
 
 def _possible_events(completed: ScanCompleted, character: Character | None, now: datetime) -> list[Event]:
-    """What a new decision tells of, if the user does not own the character yet.
+    """Returns the events of a new decision, assuming that the user does not own the character yet.
 
-    The scan comes first: of a user who was once erased, PostgreSQL takes a grant only after its scan.
+    The scan comes first, because for a once-erased user PostgreSQL accepts a grant only after its scan.
     """
     if character is None:
         return [completed]

@@ -1,4 +1,4 @@
-"""Erases users in PostgreSQL. Its triggers keep them from coming back (migrations/versions/m0003_erasures.py)."""
+"""Erases users in PostgreSQL. Triggers drop their late rows (db/migrations/versions/m0003_erasures.py)."""
 
 from datetime import datetime
 
@@ -10,10 +10,10 @@ _USER_IDS = (
     events.c.subject,
     *(table.c.user_id for table in (reward_decisions, my_scans, character_ownerships, user_characters)),
 )
-"""The outbox has no row outside of the transaction that writes it."""
+"""The outbox is not listed, because its rows are deleted in the transaction that writes them."""
 
 _STATEMENT_SECONDS = 30
-"""A user may have more rows than the usual limit lets a statement delete."""
+"""Deleting a user with many rows may take longer than the default statement timeout."""
 
 _REPAIR_FUTURE_ERASURE = text("""
     UPDATE erasures SET erased_at = clock_timestamp()
@@ -24,10 +24,10 @@ the future comes from a wrong clock, and would drop all of the user's scans unti
 
 
 def erase_user(database: Engine, user_id: str) -> None:
-    """Deletes all rows of the user and notes when, in one transaction. Raises SQLAlchemy's errors."""
+    """Deletes the user's rows and records the time, in one transaction. Raises SQLAlchemy's errors."""
     with database.begin() as connection:
         connection.execute(text(f"SET LOCAL statement_timeout = '{_STATEMENT_SECONDS}s'"))
-        # It waits for those who are writing rows of the user, and makes later ones wait.
+        # This waits for transactions that are writing the user's rows, and blocks later ones.
         connection.execute(select(func.record_erasure(user_id)))
         connection.execute(_REPAIR_FUTURE_ERASURE, {"user_id": user_id})
         for column in _USER_IDS:
@@ -35,7 +35,7 @@ def erase_user(database: Engine, user_id: str) -> None:
 
 
 def last_erasure(database: Engine, user_id: str) -> datetime | None:
-    """When the user was erased last, if ever."""
+    """Returns the time of the user's last erasure, or None."""
     with database.connect() as connection:
         erased_at: datetime | None = connection.scalar(select(func.last_erasure(user_id)))
         return erased_at

@@ -1,7 +1,7 @@
-"""What the Character service says of itself: to Kubernetes over HTTP, to its clients by gRPC's health protocol.
+"""Reports the Character service's health to Kubernetes over HTTP, and to clients over gRPC.
 
-Kubernetes hears of the catalogue alone. If it heard of the database too, an outage would take all pods out of the
-Service, and their clients would hear nothing instead of a quick UNAVAILABLE.
+Readiness depends only on the catalogue. If it included the database, an outage would remove all pods from the Service,
+and clients would time out instead of getting UNAVAILABLE at once.
 """
 
 import threading
@@ -15,20 +15,20 @@ from app.character.client import SERVICE
 from app.db.database import DatabaseWatch
 from app.messaging.fanout import FanoutListener
 
-DATABASE_UP = Gauge("character_database_up", "1 while the database takes decisions.")
+DATABASE_UP = Gauge("character_database_up", "1 while the database accepts writes.")
 
 _STILL_SECONDS = 60
-"""Connecting and loading may hold the listener for some 15 s."""
+"""The liveness threshold. Connecting and loading may block the listener for about 15 s."""
 
 _CHECK_SECONDS = 1.0
 
 
 class Readiness:
-    """Checks once a second what the health protocol says.
+    """Updates the gRPC health status once a second.
 
-    Over all (``""``) the service serves while its catalogue is loaded; under its own name while it could also keep a
-    decision. A catalogue that was loaded once is served by for ever: one that may be a change behind is better than
-    none.
+    The overall status (``""``) is SERVING once the catalogue is loaded. The status under the service's own name also
+    requires a writable database. A loaded catalogue stays in use even if updates stop, because a stale one is better
+    than none.
     """
 
     def __init__(
@@ -55,15 +55,15 @@ class Readiness:
         if self._is_going_down:
             return "going down"
         if not self._catalogue.is_loaded:
-            return "the catalogue is not loaded: it takes the broker and the database"
-        return "the listener to the catalogue's changes stands still"
+            return "the catalogue is not loaded: it needs the broker and the database"
+        return "the listener for catalogue changes is stuck"
 
     def start(self) -> None:
         self._database.start()
         threading.Thread(target=self._run, name="readiness", daemon=True).start()
 
     def going_down(self) -> None:
-        """From now on it says that it does not serve, whatever is well."""
+        """Reports NOT_SERVING from now on."""
         self._is_going_down = True
         self._said.enter_graceful_shutdown()
 
@@ -74,7 +74,7 @@ class Readiness:
             pause.wait(_CHECK_SECONDS)
 
     def look(self) -> None:
-        """Checks once, and says what has come out."""
+        """Checks once and publishes the result."""
         is_up = self._database.is_up
         DATABASE_UP.set(is_up)
         for name, is_serving in ((OVERALL_HEALTH, True), (SERVICE, is_up)):

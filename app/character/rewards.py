@@ -1,4 +1,4 @@
-"""What a scan is rewarded for and with, as the scan's tasks, the Character service and the events have it."""
+"""The types for rewards that the scan's tasks, the Character service and the events share."""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -29,7 +29,7 @@ def _uuid(text: str) -> str:
 
 TaskId = Annotated[str, Field(max_length=36, json_schema_extra={"format": "uuid"}), AfterValidator(_uuid)]
 _Category = Annotated[str, Field(max_length=100)]
-# PostgreSQL keeps no NUL in texts.
+# PostgreSQL cannot store NUL in text columns.
 _Code = Annotated[str, Field(max_length=100, pattern=r"^[^\x00]+$")]
 _Text = Annotated[str, Field(max_length=1000, pattern=r"^[^\x00]+$")]
 
@@ -45,10 +45,9 @@ class Classification(BaseModel):
 
 
 class RewardRequest(BaseModel):
-    """Whose scan is to be rewarded, and by what that is decided.
+    """The request to reward a scan, which is also the argument of the reward task's message.
 
-    It is the argument of scan.reward's message as well, and says all that is to be known: that may be delivered hours
-    after the scan's state has expired, and again from among the dead letters days later.
+    It is self-contained, because the message may be delivered or replayed long after the scan's state has expired.
     """
 
     model_config = ConfigDict(strict=True, frozen=True)
@@ -58,21 +57,21 @@ class RewardRequest(BaseModel):
     classification: Classification
     has_rules: bool
     insufficient: bool
-    """Something is still to be done before the thing can be thrown away."""
+    """Whether the item needs more preparation before disposal."""
     completed_at: Annotated[AwareDatetime, Strict(False)] | None = None
-    """When the answer was there. Messages of the last release do not say it."""
+    """When the scan completed. Messages of the first release lack this field."""
 
     @property
     def may_earn(self) -> bool:
-        """False where nothing is to be decided: no rule holds, or the thing is not ready to be thrown away."""
+        """Whether the scan can earn anything: a rule applies, and the item is ready for disposal."""
         return self.has_rules and not self.insufficient
 
 
 @dataclass(frozen=True, kw_only=True)
 class Character:
-    """A character as it was when it was decided on. All but ``code`` are shown to the user.
+    """A character as it was at the time of the decision.
 
-    The bounds hold for what is read from events.
+    The length limits are enforced when it is read from an event.
     """
 
     code: _Code
@@ -92,5 +91,5 @@ class Reward:
 
 
 def faults_of(error: ValidationError) -> str:
-    """What is wrong, but not what stands there: a log must not carry users' data."""
+    """Describes validation errors without their values, because logs must not contain users' data."""
     return "; ".join(f"{'.'.join(map(str, fault['loc']))} {fault['type']}".strip() for fault in error.errors()[:3])

@@ -1,4 +1,4 @@
-"""The gRPC side of the Character service: checks questions, and says in gRPC's words what has become of them."""
+"""The gRPC server of the Character service. It validates requests and maps errors to status codes."""
 
 import logging
 from collections.abc import Callable, Iterator
@@ -26,12 +26,10 @@ from app.users import UserId
 
 logger = logging.getLogger(__name__)
 
-CALLS = Counter(
-    "character_calls_total", "Calls, by their method and the gRPC status of their answer.", ["method", "code"]
-)
+CALLS = Counter("character_calls_total", "Calls, by method and gRPC status.", ["method", "code"])
 DECISIONS = Counter(
     "character_decisions_total",
-    "Answers, by their status and whether the task had been decided before.",
+    "Decisions, by status and by whether the task had already been decided.",
     ["status", "repeated"],
 )
 SECONDS = Histogram(
@@ -44,7 +42,7 @@ _USER_ID: TypeAdapter[str] = TypeAdapter(UserId)
 
 
 class Refused(Exception):
-    """A question that is not answered, with the status that says why."""
+    """A request is refused with a gRPC status."""
 
     def __init__(self, code: grpc.StatusCode, details: str) -> None:
         super().__init__(details)
@@ -53,7 +51,7 @@ class Refused(Exception):
 
 
 class CharacterService(character_pb2_grpc.CharacterServiceServicer):
-    """Answers from several threads."""
+    """Handles calls concurrently, in several threads."""
 
     def __init__(self, catalogue: Catalogue, decisions: Decisions, user: Callable[[str], User]) -> None:
         self._catalogue = catalogue
@@ -97,13 +95,13 @@ class CharacterService(character_pb2_grpc.CharacterServiceServicer):
 
 @contextmanager
 def _answering(method: str, context: grpc.ServicerContext) -> Iterator[Span]:
-    """Traces and counts a call, and says in gRPC's words what has kept its block from answering."""
+    """Traces and counts a call, and converts errors in the block to gRPC statuses."""
     current_task_id.set(None)
     name = method.rpartition("/")[2]
     with span(method, SpanKind.SERVER, parent=dict(context.invocation_metadata() or ()).get(KEY)) as traced:
         try:
             if not context.is_active():
-                # It waited for a thread for longer than its asker wanted to.
+                # The call's deadline passed while it waited for a thread.
                 raise Refused(grpc.StatusCode.DEADLINE_EXCEEDED, "too late")
             yield traced
         except (Refused, NotLoaded, AnotherUsersTask, SQLAlchemyError) as error:
@@ -123,11 +121,11 @@ def _refusal(error: Exception) -> Refused:
         case AnotherUsersTask():
             return Refused(grpc.StatusCode.INVALID_ARGUMENT, "the task has been decided for another user")
         case DataError() | IntegrityError():
-            # What no repetition would change. The caller may try again all the same.
+            # A retry will not fix this, although the caller may still retry.
             logger.error("a decision cannot be kept", exc_info=error)
             return Refused(grpc.StatusCode.INTERNAL, "the decision cannot be kept")
         case _:
-            # The driver's own words; SQLAlchemy's carry the statement and its values.
+            # Log the driver's message, because SQLAlchemy's contains the statement and its values.
             cause = getattr(error, "orig", None) or type(error).__name__
             logger.warning("a call has to wait, the database does not take it: %s", cause)
             return Refused(grpc.StatusCode.UNAVAILABLE, "the database does not take decisions")
@@ -141,7 +139,7 @@ def _scan(request: character_pb2.GrantRewardRequest, traced: Span) -> RewardRequ
 
 
 def read_request(request: character_pb2.GrantRewardRequest) -> RewardRequest:
-    """What is asked. Raises Refused for what is malformed; its details carry no user's data."""
+    """Validates a request. Raises Refused, whose details contain no user data."""
     document = MessageToDict(request, preserving_proto_field_name=True, always_print_fields_with_no_presence=True)
     try:
         return RewardRequest.model_validate({"classification": {"major_category": ""}} | document)
@@ -151,7 +149,7 @@ def read_request(request: character_pb2.GrantRewardRequest) -> RewardRequest:
 
 
 def read_user_id(request: character_pb2.GetUserRequest | character_pb2.EraseUserRequest) -> str:
-    """Who is asked about. Raises Refused."""
+    """Returns the validated user id. Raises Refused."""
     try:
         return _USER_ID.validate_python(request.user_id)
     except ValidationError:

@@ -1,1 +1,1 @@
-"""The client of any model that speaks OpenAI's chat completions."""
+"""A client for any model with an OpenAI-compatible chat completions API."""

@@ -1,4 +1,4 @@
-"""The model: any endpoint that speaks OpenAI's chat completions with structured output."""
+"""Calls an OpenAI-compatible chat completions endpoint with structured output."""
 
 import json
 import logging
@@ -23,22 +23,21 @@ from app.tracing import names
 from app.tracing.spans import span
 
 _CONNECT_SECONDS = 15
-"""A busy process needs some of it to see that it is connected: with 5 s, a slow machine gave up 20 calls or more when
-the scans of a minute without a broker began at once."""
+"""The timeout is generous, because a busy process may need several seconds to notice that it is connected."""
 _ANSWER_BYTES = 1024 * 1024
-"""An answer has some 2 KB. What is bigger is not read to its end."""
+"""The largest response that is read. A normal one has about 2 KB."""
 
 _LONG_ANSWER_TOKENS = 4096
-"""Enough for the longest answer. Models that can write no more than this are in use."""
+"""This is enough for the longest answer, and is also the output limit of some models."""
 
 _ROUTE = "/chat/completions"
 
 _WAITING_SECONDS = 300
-"""A scan that waits asks again sooner than this."""
+"""A waiting scan retries within this time."""
 
 MISCONFIGURED = Gauge(
     "scan_model_misconfigured",
-    "1 while the model's endpoint refuses all calls until somebody repairs the configuration, by cause.",
+    "1 while the model's endpoint refuses all calls because of a configuration error, by cause.",
     ["cause"],
 )
 for _cause in Cause:
@@ -61,7 +60,7 @@ class _Choice(BaseModel):
 
 
 class _Completion(BaseModel):
-    """The fields of an answer that are used. Endpoints send others, and values that OpenAI's do not have."""
+    """The response fields that are used. Other fields and non-standard values are tolerated."""
 
     choices: Annotated[list[_Choice], Field(min_length=1)]
 
@@ -92,7 +91,7 @@ class ModelClient:
                 "json_schema": {"name": name, "strict": True, "schema": _schema(answer)},
             },
         }
-        # The endpoint is told nothing of the trace: it may be anybody's.
+        # No trace context is sent, because the endpoint may belong to a third party.
         with span("ask the model", SpanKind.CLIENT, {names.STEP: name}) as traced:
             end = time.monotonic() + self._timeout_seconds
             choice = self._ask(request, end)
@@ -105,7 +104,7 @@ class ModelClient:
             return answered
 
     def _ask(self, request: dict[str, Any], end: float) -> _Choice:
-        """The first choice of the model's answer, which must be there at ``end`` (monotonic seconds)."""
+        """Returns the response's first choice. ``end`` is the deadline on the monotonic clock."""
         document = json.dumps(request, ensure_ascii=False).encode()
         try:
             response, body = self._endpoint.post(document, end, _ANSWER_BYTES + 1)
@@ -114,7 +113,7 @@ class ModelClient:
         except OSError as error:
             raise ModelUnavailable(f"the call failed: {error!r}") from error
         except (HTTPException, ValueError) as error:
-            # Their texts quote headers and the address.
+            # The messages of these errors may contain headers and the URL.
             raise ModelUnavailable(f"the call failed: {type(error).__name__}") from None
         if len(body) > _ANSWER_BYTES:
             raise ModelUnavailable(f"its answer is longer than {_ANSWER_BYTES} bytes")
@@ -131,12 +130,12 @@ class ModelClient:
 
 
 class _Alarm:
-    """Logs and counts a misconfiguration once, not with each scan that meets it."""
+    """Logs and counts a misconfiguration once, not for every scan."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._refusals: dict[str, tuple[Cause, float]] = {}
-        """The cause and the monotonic time of the last one, by the model's name."""
+        """The cause and monotonic time of the last refusal, by model name."""
 
     def refused(self, model: str, failure: ModelMisconfigured) -> None:
         with self._lock:
@@ -147,7 +146,7 @@ class _Alarm:
             logger.error("the model %s cannot be used, and its scans wait: %s", model, failure)
 
     def answered(self, model: str, *, has_fetched: bool) -> None:
-        """Ends the alarm, unless scans with an address still wait and this call had none."""
+        """Clears the alarm. An alarm about image URLs stays while such scans wait, unless this call had a URL."""
         with self._lock:
             if model not in self._refusals:
                 return
@@ -173,7 +172,7 @@ def _headers(url: SplitResult, api_key: str) -> dict[str, str]:
     headers = {"Content-Type": "application/json", "Accept": "application/json", "User-Agent": "Eco2-Scans"}
     if api_key:
         headers["Authorization"] = f"Bearer {api_key}"
-        # Azure's routes are known by their form, because a company's gateway has them under any host.
+        # Azure is detected by the path and query, because a company's gateway may serve it under any hostname.
         if "/openai/deployments/" in url.path or "api-version=" in url.query:
             headers["api-key"] = api_key
     elif url.username is not None:
@@ -182,7 +181,7 @@ def _headers(url: SplitResult, api_key: str) -> dict[str, str]:
 
 
 def _secrets(url: SplitResult, api_key: str) -> str:
-    """The key, and the parts of the address in which a gateway may expect one."""
+    """Returns the key and the parts of the URL that may contain one."""
     parts = (url.username or "", url.password or "", url.path.removesuffix(_ROUTE))
     return " ".join([api_key, *map(unquote, parts), *(value for _, value in parse_qsl(url.query))])
 
@@ -200,12 +199,12 @@ def _schema(answer: type[BaseModel]) -> dict[str, Any]:
 
 
 def _read_answer(choice: _Choice, answer: type[AnswerForm]) -> AnswerForm:
-    """Checks what the model has said. What does not fit is nonsense, and a model may do better the next time."""
+    """Validates the model's answer. An invalid one is retryable, because the model may do better next time."""
     if choice.message.refusal or choice.finish_reason == "content_filter":
         raise ModelRejected("it refuses to answer")
     if choice.finish_reason == "length":
         raise ModelRejected(f"its answer has more than {_LONG_ANSWER_TOKENS} tokens")
-    # A model that corrects itself means what it has written last.
+    # If a model corrects itself, its last object counts.
     for document in reversed(objects_in(text_of(choice.message.content))):
         with suppress(ValidationError):
             return answer.model_validate_json(document)

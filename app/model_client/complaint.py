@@ -1,6 +1,6 @@
-"""What the model's endpoint says in an error, told apart from what it only repeats of the call.
+"""Parses an endpoint's error, and separates its own words from those that it quotes from the request.
 
-Errors quote keys, photos, and users' texts and addresses. None of these may decide what an error means, or be logged.
+Errors may quote keys, photos, and users' texts and URLs. These must not affect the error's meaning or be logged.
 """
 
 import json
@@ -30,14 +30,14 @@ _PLAIN_WORD = re.compile(rf"""[('"`]?{_NAME}(?:[-_.']{_NAME}){{0,3}}[)'"`]?[.,:;
 
 @dataclass(frozen=True)
 class Sent:
-    """What an error may repeat of a call."""
+    """The parts of a request that an error may quote."""
 
     messages: Sequence[Mapping[str, Any]]
     secrets: str
 
     @cached_property
     def picture_urls(self) -> list[str]:
-        """The addresses that the endpoint has to fetch."""
+        """The URLs that the endpoint has to fetch."""
         urls = (part["image_url"]["url"] for part in self._users_parts() if "image_url" in part)
         return [url for url in urls if not url.startswith("data:")]
 
@@ -54,25 +54,25 @@ class Sent:
 
 @dataclass(frozen=True)
 class Complaint:
-    """An error in one form, whichever the endpoint has used."""
+    """An error, normalized from any provider's format."""
 
     status: int
     message: str
     codes: tuple[str, ...]
-    """Its names for programs, in small letters."""
+    """The machine-readable codes, in lowercase."""
     parameter: str
     """The field of the request that it names, if any."""
     sent: Sent
 
     def says(self, *phrases: str) -> bool:
-        """Whether one of the phrases is a code, or is in the message and cannot be the user's."""
+        """Returns whether a phrase is one of the codes, or is in the message and was not written by the user."""
         return any(
             phrase in self.codes or (f" {phrase} " in self._words and phrase not in self.sent.users_words)
             for phrase in phrases
         )
 
     def mentions(self, *stems: str) -> bool:
-        """Whether one of the stems is anywhere in the codes or in the message, whoever wrote it."""
+        """Returns whether a stem occurs anywhere in the codes or the message, even in quoted text."""
         return any(stem in text for stem in stems for text in (self._words, *self.codes))
 
     @property
@@ -86,12 +86,12 @@ class Complaint:
 
     @cached_property
     def _words(self) -> str:
-        # A word takes the place of an address, so that its neighbours do not join to a phrase.
+        # A placeholder replaces each URL, so that the words around it do not form a phrase.
         return _words(_URL.sub("_", self.message))
 
 
 def read_complaint(status: int, body: bytes, sent: Sent) -> Complaint | None:
-    """The error in an answer, or None. An error inside a success gets the status that it names, or else 400."""
+    """Returns the error in a response, or None. An error in a 2xx body gets the status that it names, or 400."""
     document = _document(body.decode("utf-8-sig", errors="replace"))
     error = _error_in(document)
     if 200 <= status < 300:
@@ -108,7 +108,7 @@ def read_complaint(status: int, body: bytes, sent: Sent) -> Complaint | None:
 
 
 def _document(text: str) -> dict[str, Any]:
-    """The object in a body, which Google puts into a list. A body that is no JSON is taken as a message."""
+    """Returns the body's JSON object, which Google wraps in a list. Any other body becomes the message."""
     try:
         match json.loads(text):
             case dict(document) | [dict(document), *_]:
@@ -146,7 +146,7 @@ def _message(value: object) -> str:
 
 
 def _words(text: str) -> str:
-    """The words in small letters, each with a space before and after it."""
+    """Returns the lowercase words, each with a space before and after it."""
     return f" {' '.join(_WORD.findall(text.lower()))} "
 
 

@@ -1,4 +1,4 @@
-"""Finds the JSON in what a model has written: in a fence, after its thoughts, between sentences, or in parts."""
+"""Finds JSON in a model's output, which may also have code fences, reasoning, prose or several parts."""
 
 import json
 import re
@@ -9,13 +9,13 @@ _MARK = re.compile(
     r'(?P<object>\{\s*+")|(?P<thoughts><(?:think|thinking|thought|reasoning)>|\[THINK\])|' + _THOUGHTS_END.pattern
 )
 _MARKS_MAX = 32
-"""Each mark may cost a pass over the text, so this bound keeps the time linear. A text with more is no answer."""
+"""Each mark may cost a pass over the text, so this limit keeps the time linear. Text with more marks is rejected."""
 
 _DECODER = json.JSONDecoder()
 
 
 def text_of(content: object) -> str:
-    """The text of a message's content, without the parts of other types, such as thoughts."""
+    """Returns the text of a message's content, without other parts such as reasoning."""
     if isinstance(content, list):
         return "".join(map(_text_of_part, content))
     return _text_of_part(content)
@@ -29,7 +29,7 @@ def _text_of_part(part: object) -> str:
 
 
 def objects_in(text: str) -> list[str]:
-    """The JSON objects of a text, in their order. Those in the model's thoughts are drafts, and are left out."""
+    """Returns the JSON objects in a text, in order, except for drafts in the model's reasoning."""
     found: list[str] = []
     position = 0
     for _ in range(_MARKS_MAX):
@@ -45,6 +45,6 @@ def objects_in(text: str) -> list[str]:
             end = _THOUGHTS_END.search(text, position)
             position = end.end() if end else len(text)
         else:
-            # Some chat templates open the thoughts in the prompt, so that the answer has only their end.
+            # Some chat templates open the reasoning block in the prompt, so the output has only its closing tag.
             found.clear()
     return []

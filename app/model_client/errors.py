@@ -1,8 +1,8 @@
-"""What an error of the model's endpoint means: try again, wait, repair our configuration, or take another photo.
+"""Classifies an endpoint's error: retry, wait, fix the configuration, or reject the photo.
 
-Providers share OpenAI's status codes, but not every use of them. A wrong key is a 401 at OpenAI and a 400 at Google; a
-403 is a missing permission at OpenAI, and may be a refused picture at OpenRouter. There the error's text decides.
-A 400 that names neither the photo nor our configuration is blamed on neither: the call is tried again.
+Providers use status codes differently. A wrong key is a 401 at OpenAI and a 400 at Google. A 403 is a missing
+permission at OpenAI, but may be a refused image at OpenRouter. In such cases the error's text decides. A 400 that
+mentions neither the photo nor the configuration is retried.
 """
 
 import math
@@ -13,15 +13,15 @@ from enum import StrEnum
 from app.model_client.complaint import Complaint
 
 _BUSY_SECONDS = 15
-"""How long a scan waits after a 429 that does not say so."""
+"""How long a scan waits after a 429 without Retry-After."""
 
 _REPAIR_SECONDS = 60
-"""How long a scan waits before it tries again whether our configuration has been repaired."""
+"""How long a scan waits between attempts while the configuration is wrong."""
 
 _ABOUT_THE_PHOTO = frozenset({413, 415})
 _BAD_REQUEST = frozenset({400, 412, 422})
 _TRANSIENT = frozenset({408, 409, 425, 429})
-"""Client errors that may be gone at the next try."""
+"""Client errors that a retry may resolve."""
 
 _OUR_PARAMETERS = ("model", "response_format")
 """Fields of a request that are the same for each photo."""
@@ -71,11 +71,11 @@ _PHRASES = {
         *("image inputs are not", "modality is not enabled", "instruction is not enabled"),
     ),
 }
-"""Codes, and words of messages in small letters and without punctuation. The first cause that matches counts."""
+"""Error codes and lowercase phrases without punctuation. The first matching cause applies."""
 
 _FETCHES_NOTHING = ("urls are not currently supported", "must be a base64 encoded image")
 _SEES_NOTHING = ("image input is not supported", "this model is missing data required for image input")
-"""So begins the 500 of llama.cpp and of Ollama for a model without vision."""
+"""llama.cpp and Ollama begin their 500 error like this for a model without vision."""
 
 _PHOTO_CODES = ("invalid_image", "image_parse_error", "invalid_base64", "content_filter", "content_policy")
 _PHOTO_STEMS = ("image", "picture", "media type", "file uri", "filter", "safety", "moderation", "inappropriate")
@@ -83,9 +83,9 @@ _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
 
 
 class ModelUnavailable(Exception):
-    """The model gave no usable answer: an error, a time-out or nonsense. The same call may succeed later.
+    """The call failed, timed out or returned an invalid answer. It may succeed later.
 
-    ``retry_after_seconds`` is above 0 if the model's endpoint is to be left alone for so long.
+    ``retry_after_seconds`` is positive if the endpoint should not be called for that long.
     """
 
     def __init__(self, detail: str, retry_after_seconds: float = 0) -> None:
@@ -94,7 +94,7 @@ class ModelUnavailable(Exception):
 
 
 class ModelMisconfigured(ModelUnavailable):
-    """The endpoint refuses every call until somebody repairs our configuration."""
+    """The endpoint refuses every call until the configuration is fixed."""
 
     def __init__(self, cause: Cause, reason: str) -> None:
         super().__init__(f"{_REMEDIES[cause]} ({reason})", _REPAIR_SECONDS)
@@ -106,7 +106,7 @@ class ModelRejected(Exception):
 
 
 def read_error(complaint: Complaint, retry_after: str | None) -> ModelUnavailable | ModelRejected:
-    """The exception for an error of the endpoint."""
+    """Returns the exception for an endpoint's error."""
     told_seconds = _retry_after_seconds(retry_after or "")
     if _may_pass(complaint, told_seconds):
         return ModelUnavailable(complaint.reason, told_seconds)
@@ -121,7 +121,7 @@ def read_error(complaint: Complaint, retry_after: str | None) -> ModelUnavailabl
 
 
 def _may_pass(complaint: Complaint, told_seconds: float) -> bool:
-    """Whether it only looks lasting: a slow download, nonsense of the model, or credit that running calls hold."""
+    """Detects errors that only look permanent: a slow download, invalid JSON, or credit held by running calls."""
     return (
         complaint.message.lower().startswith("timeout while downloading")
         or "json_validate_failed" in complaint.codes
@@ -130,7 +130,10 @@ def _may_pass(complaint: Complaint, told_seconds: float) -> bool:
 
 
 def _is_surely_about_the_photo(complaint: Complaint) -> bool:
-    """Whether the rest of the message does not matter. That of a failed download may be by the user's own server."""
+    """Returns whether the error is about the photo, whatever else it says.
+
+    The message of a failed download may quote the user's own server, so it must not be searched for other causes.
+    """
     if complaint.status == 403:
         return complaint.mentions("flagged", "guardrail", "violates usage")
     if complaint.status in _BAD_REQUEST:
@@ -140,7 +143,7 @@ def _is_surely_about_the_photo(complaint: Complaint) -> bool:
 
 
 def _misconfiguration(complaint: Complaint) -> Cause | None:
-    """What somebody has to repair; None where the error names nothing of the kind."""
+    """Returns the configuration error that the complaint indicates, or None."""
     status = complaint.status
     if status >= 500:
         return Cause.REQUEST if complaint.message.lower().startswith(_SEES_NOTHING) else None
@@ -163,7 +166,7 @@ def _named_cause(complaint: Complaint) -> Cause | None:
 
 
 def _retry_after_seconds(header: str) -> float:
-    """Seconds of a Retry-After header, which has them as a number or as the date of their end; 0 for anything else."""
+    """Returns the seconds in a Retry-After header, which may be a number or a date. Returns 0 if it is invalid."""
     try:
         date = parsedate_tz(header)
         seconds = mktime_tz(date) - time.time() if date else float(header)

@@ -1,7 +1,7 @@
-"""POSTs from many threads to one server, each of which ends by the wall clock.
+"""Sends POST requests from many threads to one server, each with a deadline for the whole call.
 
-A socket's own time-out bounds each read, so that a server which sends a byte a minute keeps its client for ever. Here
-what is left of the call's time bounds the next one. aiohttp could do the same, but takes more CPU (docs/explanation/performance.md).
+A socket timeout limits only single reads, so a server that trickles bytes could hold a client forever. Here every read
+is limited to the call's remaining time. aiohttp could do the same, but uses more CPU.
 """
 
 import base64
@@ -21,7 +21,7 @@ from urllib.parse import SplitResult, unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
 _IDLE_SECONDS = 5
-"""Above it a server is likely to close a connection in the moment in which it is used again."""
+"""A connection that has been idle for longer is dropped, because the server may close it just as it is reused."""
 
 _SILENCE_SECONDS = 15
 """A connection fails when the server's kernel has acknowledged nothing for this long, as after its node's death. The
@@ -30,7 +30,7 @@ _PROBE_SECONDS = 5
 
 
 class Poster:
-    """Keeps connections for the next call. ``url`` is absolute; a proxy is taken from the environment."""
+    """Reuses connections between calls. ``url`` is absolute, and the proxy comes from the environment."""
 
     def __init__(self, url: str, headers: Mapping[str, str], connect_seconds: float) -> None:
         self._url, self._headers, self._connect_seconds = urlsplit(url), dict(headers), connect_seconds
@@ -48,7 +48,7 @@ class Poster:
         self._idle: deque[tuple[HTTPConnection, float]] = deque()
 
     def post(self, document: bytes, end: float, answer_bytes: int) -> tuple[HTTPResponse, bytes]:
-        """The answer, and as much of its body as ``answer_bytes``, by the monotonic time ``end``.
+        """Returns the response and up to ``answer_bytes`` of its body. ``end`` is a monotonic deadline.
 
         Raises ``TimeoutError``, another ``OSError`` or ``http.client.HTTPException``.
         """
@@ -74,7 +74,7 @@ class Poster:
             self._idle.pop()[0].close()
 
     def _last_used(self) -> HTTPConnection | None:
-        """If the server has not closed it, and will not soon. The others have been idle for longer."""
+        """Returns the most recently used connection that is still open and not about to time out, or None."""
         while self._idle:
             connection, since = self._idle.pop()
             if time.monotonic() - since < _IDLE_SECONDS and not cast(_BoundedSocket, connection.sock).has_ended:
@@ -101,7 +101,7 @@ class Poster:
 
 
 class _BoundedSocket:
-    """What ``http.client`` uses of a socket, with one end for all reads and writes of a call."""
+    """Wraps a socket for ``http.client``, with one deadline for all reads and writes of a call."""
 
     def __init__(self, plain: socket.socket) -> None:
         self._plain = plain
@@ -109,7 +109,7 @@ class _BoundedSocket:
 
     @property
     def has_ended(self) -> bool:
-        """Whether the other side has closed it. While nothing is asked, it has nothing else to say."""
+        """Whether the server has closed the connection. An idle connection becomes readable for no other reason."""
         heard = select.poll()
         heard.register(self._plain, select.POLLIN)
         return bool(heard.poll(0))
@@ -152,24 +152,24 @@ def _fail_on_silence(connected: socket.socket) -> None:
 
 
 def _is_nearby(name: str) -> bool:
-    """A service beside this one, or the machine that runs the containers: no proxy knows these names."""
+    """Returns whether the name is a service in the cluster or the container host, which no proxy can resolve."""
     is_one_label = "." not in name and ":" not in name
     return is_one_label or name.endswith((".svc", ".cluster.local", ".docker.internal", ".containers.internal"))
 
 
 def _login(proxy: SplitResult) -> dict[str, str]:
-    """The header by which a proxy knows its user."""
+    """Returns the proxy's authorization header, if its URL has credentials."""
     return {} if proxy.username is None else {"Proxy-Authorization": basic_credentials(proxy)}
 
 
 def basic_credentials(url: SplitResult) -> str:
-    """The user and the password of an address, as the value of a header."""
+    """Returns a URL's user and password as a Basic authorization value."""
     names = f"{unquote(url.username or '')}:{unquote(url.password or '')}"
     return f"Basic {base64.b64encode(names.encode()).decode()}"
 
 
 def _left(end: float) -> float:
-    """Raises ``TimeoutError`` where nothing is."""
+    """Returns the seconds until ``end``. Raises ``TimeoutError`` if it has passed."""
     seconds = end - time.monotonic()
     if seconds <= 0:
         raise TimeoutError

@@ -130,7 +130,7 @@ SITUATION_TAGS = (
     UNSURE_TAG,
     "용도_불분명",
 )
-"""What a photo shows beside the thing itself. Some trigger a warning (warnings.toml)."""
+"""Tags for the item's condition and surroundings. Some trigger a warning (warnings.toml)."""
 
 RULE_NAMES = (
     *(f"{RECYCLABLE}_{middle}" for middle in RECYCLABLE_MIDDLE_CATEGORIES),
@@ -140,7 +140,7 @@ RULE_NAMES = (
 
 
 def rule_name(major_category: str, middle_category: str | None) -> str:
-    """The name that the category's rule has, if there is one."""
+    """Returns the name that a rule for this category would have. The rule may not exist."""
     return f"{RECYCLABLE}_{middle_category}" if major_category == RECYCLABLE else major_category
 
 

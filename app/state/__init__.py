@@ -1,4 +1,4 @@
-"""A scan's state in Redis: its record, its photo, its steps' leases and outputs, and the outbox towards the broker.
+"""A scan's state in Redis: its record, its photo, its steps' leases and outputs, and the outbox.
 
-Every change is one Lua script, so that a record, its version and what is told about it can never disagree.
+Each change is one Lua script, so the record, its version and the published notification always agree.
 """

@@ -1,7 +1,7 @@
-"""Connections to Redis, and the scripts that run there.
+"""Creates Redis clients and loads the Lua scripts.
 
-The connections' pools make a caller wait for a free one: redis-py's plain pool refuses at 100. With Sentinels the
-connections follow the primary (sentinels.py), and scripts wait for its replicas (replicas.py).
+The pools block until a connection is free, whereas redis-py's default pool fails at 100 connections. With Sentinels,
+connections follow the primary (sentinels.py), and scripts wait for the replicas (replicas.py).
 """
 
 from importlib.resources import files
@@ -24,31 +24,31 @@ from app.state.sentinels import AsyncPrimaryConnection, AsyncSentinels, PrimaryC
 _CONNECT_SECONDS = 2
 
 _CLIENT_SECONDS = 5
-"""To wait for a free connection on an event loop: somebody listens for the answer."""
+"""How long the event loop waits for a free connection. It is short because a client is waiting."""
 
 _THREAD_SECONDS = 30
-"""To wait for a free connection in a thread. A busy worker has hundreds of steps in hand, which wait for each other:
-that says nothing of Redis, and to put a step off would be still more work."""
+"""How long a thread waits for a free connection. In a busy worker, hundreds of steps wait for each other even when
+Redis is healthy, and deferring them would only add work."""
 
 _ANSWER_SECONDS = 3
-"""A command that takes longer has failed: an API has to say that Redis is away while its client still listens."""
+"""The command timeout. The API has to report that Redis is unavailable before its own client times out."""
 
 LOST = (redis.ConnectionError, redis.ReadOnlyError, MasterDownError)
-"""After these a connection is closed, and the command tried once more over a new one. A pooled connection may have died
-in its sleep, or its server is the primary no longer: after a failover that one keeps its connections and takes no
-changes. After no answer in time nothing is tried again: two such waits are longer than clients listen."""
+"""After these errors, the command is retried once on a new connection. A pooled connection may have died while idle, or
+may lead to a former primary, which keeps its connections but refuses writes. Timeouts are not retried, because two of
+them would outlast the client's timeout."""
 
 
 def script(*names: str) -> str:
-    """The text of one of the Lua scripts, which is made of these files. Each runs as a whole or not at all."""
+    """Returns a Lua script made of common.lua and the named files. Redis runs a script atomically."""
     folder = files("app.state") / "lua"
     return "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
 
 
 class _Pool(redis.BlockingConnectionPool):
-    """Hands connections out as they are: a command opens its connection, and notices by itself if that has died.
+    """Returns connections unchecked. A command opens its connection, and notices if it has died.
 
-    redis-py's own pool spends CPU before every command: it polls the socket and keeps statistics.
+    redis-py's own pool polls the socket and updates statistics before every command, which costs CPU.
     """
 
     def get_connection(self, *_: Any, **__: Any) -> Any:
@@ -62,7 +62,7 @@ class _Pool(redis.BlockingConnectionPool):
 
 
 class _PrimaryPool(_Pool):
-    """Has each connection look whether its server is still the primary."""
+    """Makes each connection check that its server is still the primary."""
 
     def get_connection(self, *_: Any, **__: Any) -> Any:
         connection = super().get_connection()
@@ -75,7 +75,7 @@ class _PrimaryPool(_Pool):
 
 
 def connect(settings: RedisSettings, connections: int, *, repeats: bool = True) -> redis.Redis:
-    """A client for many threads. One that ``repeats`` sends a command once more if its connection was lost."""
+    """Returns a thread-safe client. With ``repeats``, it retries a command once after a lost connection."""
     options = _options(connections, _THREAD_SECONDS, Retry(NoBackoff(), 1 if repeats else 0, supported_errors=LOST))
     if not settings.sentinel_addresses:
         return redis.Redis.from_pool(_Pool.from_url(_url(settings), **options))
@@ -84,7 +84,7 @@ def connect(settings: RedisSettings, connections: int, *, repeats: bool = True) 
 
 
 def connect_async(settings: RedisSettings, connections: int, *, listens: bool = False) -> redis.asyncio.Redis:
-    """A client for an event loop. One that ``listens`` for messages reports each lost connection."""
+    """Returns an asyncio client. With ``listens``, it reports every lost connection instead of retrying."""
     options = _options(connections, _CLIENT_SECONDS, AsyncRetry(NoBackoff(), 0 if listens else 1, LOST))
     if not settings.sentinel_addresses:
         return redis.asyncio.Redis.from_pool(redis.asyncio.BlockingConnectionPool.from_url(_url(settings), **options))
@@ -107,7 +107,7 @@ def _of_primary(settings: RedisSettings, connection: type, sentinels: Sentinels 
         "connection_class": connection,
         "sentinels": sentinels,
         "password": settings.redis_password.get_secret_value(),
-        # Nobody but the Sentinels moves a connection.
+        # Only the Sentinels may redirect a connection.
         "maint_notifications_config": MaintNotificationsConfig(enabled=False),
     }
 

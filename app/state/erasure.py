@@ -1,7 +1,7 @@
-"""Erases what Redis has of users: their scans with photos and steps, idempotency keys, and webhooks that wait there.
+"""Erases users' scans, photos, steps, idempotency keys and waiting webhooks from Redis.
 
-Redis has no index of a user's scans, so an erasure walks through all keys, a piece at a time. That costs a scan
-nothing, and also finds the scans that a pod of an earlier release has accepted.
+There is no index of a user's scans, so an erasure scans all keys in batches. This adds no work to a scan, and also
+finds scans that an earlier release accepted.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ _WEBHOOKS_AT_A_TIME = 200
 
 
 class ErasureStore:
-    """For one event loop. Calls raise ``redis.RedisError`` when Redis is away, and may then be repeated."""
+    """Use it from one event loop. Calls raise ``redis.RedisError`` if Redis is unavailable, and can be retried."""
 
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
         self._redis = redis
@@ -43,7 +43,7 @@ class ErasureStore:
         self._waiting: dict[object, str] = {}
 
     async def erase(self, user: str) -> None:
-        """One walk runs at a time, for all who have waited for it: many requests do not multiply Redis' work."""
+        """Erases a user. Concurrent calls share one pass over the keys, so they do not multiply the load on Redis."""
         call = object()
         self._waiting[call] = user
         try:
@@ -56,14 +56,14 @@ class ErasureStore:
             self._waiting.pop(call, None)
 
     async def _erase_all(self, users: Collection[str]) -> None:
-        """Begins anew if another server answers at the end: a walk's cursor means nothing to that one.
+        """Erases the users, and starts again after a failover, because a SCAN cursor is valid on one server only.
 
-        The last question is a script, so it also waits until the replicas have all that was deleted.
+        The final check is a script, so it also waits until the replicas have all deletions.
         """
         before, after = None, await self._run_id()
         while before != after:
             await self._erase_keys(users)
-            # Afterwards, because a scan that ends adds its webhook.
+            # Webhooks are erased last, because a scan adds one when it ends.
             await self._erase_webhooks(users)
             before, after = after, await self._run_id()
 

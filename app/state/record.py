@@ -1,4 +1,4 @@
-"""A scan's record: what clients see of it, and the names under which it lies in Redis."""
+"""A scan's record as clients see it, and the Redis keys of a scan."""
 
 import hashlib
 import json
@@ -12,30 +12,30 @@ from app._languages import DEFAULT_LANGUAGE, Language, Text
 from app.topology import ANSWER, RULE, VISION
 
 CHANGES_CHANNEL = "task-changes"
-"""Where the scripts tell of each change: ``<task id> <version> <status> <status document as JSON>``."""
+"""The scripts publish each change here as ``<task id> <version> <status> <status document as JSON>``."""
 
 OUTBOX = "outbox"
-"""The stream of scans that were accepted and wait to be handed to the broker."""
+"""The stream of accepted scans that have not been published to the broker yet."""
 
 OUTBOX_FIELD = "task_id"
 
 TRACE_PARENT_FIELD = "traceparent"
-"""Of an entry of the outbox, and of a record: the scan's trace, which its publishing goes on with."""
+"""The field of a record or an outbox entry that holds the trace to continue."""
 
 TRACE_LINK_FIELD = "trace_link"
-"""Of an entry of a scan that was opened again: the former trace, which the new one is linked to."""
+"""The outbox field of a reopened scan that holds the earlier trace, to which the new one links."""
 
 WEBHOOKS = "webhooks"
-"""The stream of webhooks that wait to be handed to the broker. The script that ends a scan puts them there."""
+"""The stream of webhooks that have not been published yet. The script that ends a scan adds to it."""
 
 CALLBACK_FIELD = "callback_url"
-"""Of a record: where its webhook goes."""
+"""The record field with the webhook's URL."""
 
 LANGUAGE_FIELD = "language"
 """The record field with the language of all texts for the user. Earlier releases ignore it, and write Korean."""
 
 QUARANTINE = "quarantine"
-"""Held for a moment by the step that starts after it was in hand when workers were lost: no other such step starts."""
+"""A short lock, taken by a step that may have crashed workers, so that only one such step starts at a time."""
 
 
 def task_key(task_id: str) -> str:
@@ -51,26 +51,27 @@ def step_key(task_id: str, step: str) -> str:
 
 
 def erased_key(task_id: str) -> str:
-    """The mark of a scan that was erased with its user, whose messages may still be under way."""
+    """Returns the key that marks an erased scan, whose messages may still be in flight."""
     return f"erased:{task_id}"
 
 
 def idempotency_key(user: str, key: str) -> str:
-    # Nobody can name a user and a key whose names together are those of another user's key.
+    # The user is quoted, so that no combination of user and key collides with another user's.
     return f"idempotency:{quote(user, safe='')}:{key}"
 
 
 def limit_keys(user: str) -> tuple[str, str]:
-    """The set of the user's scans that may be open, and the list of the times of the last ones, the newest first.
+    """Returns the keys of the user's possibly open scans (a set) and recent scan times (a list, newest first).
 
-    They stay when a user is erased, who could else begin a new day at will. So they do not show the user's id.
+    These keys survive an erasure, which would otherwise reset the daily limit. They therefore contain only a hash of
+    the id.
     """
     digest = hashlib.sha256(user.encode()).hexdigest()
     return f"open-scans:{digest}", f"day-scans:{digest}"
 
 
 def worker_key(owner: str) -> str:
-    """The sign of life of a worker process, without which the leases that it holds are void."""
+    """Returns a worker's heartbeat key. The worker's leases are void once it expires."""
     return f"worker:{owner}"
 
 
@@ -85,7 +86,7 @@ FINAL = frozenset({Status.COMPLETED, Status.FAILED})
 
 
 class Step(StrEnum):
-    """Where a scan is, in the order in which it gets there. The values are the API's."""
+    """The stages of a scan, in order. The values appear in the API."""
 
     PENDING = "pending"
     VISION = "scan"
@@ -98,11 +99,11 @@ STEP_OF_QUEUE = {VISION.queue: Step.VISION, RULE.queue: Step.RULE, ANSWER.queue:
 """The step that each queue's messages ask for."""
 
 WORKED_STEPS = tuple(STEP_OF_QUEUE.values())
-"""Those that workers run, and whose outputs are stored."""
+"""The steps that workers run and whose outputs are stored."""
 
 
 class Ending(StrEnum):
-    """What became of a step's output or failure, or of a dead message. The values are the scripts' answers."""
+    """The result of storing a step's output or failure, or of handling a dead letter. The scripts return these."""
 
     STORED = "stored"
     FAILED = "failed"
@@ -115,26 +116,26 @@ class Ending(StrEnum):
     LATE = "late"
     """The wait would end after the scan's deadline."""
     BUSY = "busy"
-    """Another copy of the dead message runs the step: its end is to be seen first."""
+    """Another copy of the dead letter is running the step, so its outcome has to be awaited."""
     PASSED = "passed"
-    """Another copy of the dead message has carried the scan on."""
+    """Another copy of the dead letter has advanced the scan."""
 
 
 class Reason(StrEnum):
-    """Why a scan fails: the ``code`` of its status' ``error``."""
+    """Why a scan failed. The values appear as ``error.code``."""
 
     MODEL_UNAVAILABLE = "model_unavailable"
     MODEL_REJECTED = "model_rejected"
     INPUT_EXPIRED = "input_expired"
     WAITED_TOO_LONG = "waited_too_long"
-    """No worker came to its message within the queue's TTL."""
+    """No worker took the message within the queue's TTL."""
     UNDELIVERABLE = "undeliverable"
     """Its message could not be read, was delivered too often, or found no queue."""
     WORKERS_LOST = "workers_lost"
-    """One worker after another ended while it ran a step of this scan."""
+    """Several workers died while running a step of this scan."""
     INTERNAL = "internal_error"
     ERASED = "erased"
-    """Its user was erased. Only event streams that are open then show it."""
+    """The user was erased. Only event streams that are open at that time report this."""
 
 
 _MESSAGES = {
@@ -180,12 +181,12 @@ def waiting_notice(language: Language) -> dict[str, str]:
 
 
 REWARD_PENDING = {"status": "pending"}
-"""Nobody waits with an answer for its reward."""
+"""The answer is delivered before its reward is decided."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Record:
-    """A scan as it stands in Redis. ``version`` counts its changes; progress is in per cent and never falls."""
+    """A scan as stored in Redis. ``version`` counts its changes. ``progress`` is in percent and never decreases."""
 
     task_id: str
     version: int
@@ -208,7 +209,7 @@ class Record:
 
 
 def read_record(fields: Mapping[bytes, bytes]) -> Record:
-    """The record of a Redis hash that was written by the scripts."""
+    """Parses the Redis hash of a scan."""
     return Record(
         task_id=fields[b"id"].decode(),
         version=int(fields[b"version"]),
@@ -223,7 +224,7 @@ def read_record(fields: Mapping[bytes, bytes]) -> Record:
 
 
 def _result(fields: Mapping[bytes, bytes]) -> Any:
-    """The result, with the reward that is kept beside it: it may change when all else is settled."""
+    """Returns the result with its reward, which is stored separately because it is decided later."""
     result = json.loads(fields.get(b"result", b"null"))
     if result is None or b"reward" not in fields:
         return result

@@ -1,4 +1,4 @@
-"""What people who look after dead letters do with their scans: ask why they failed, and open them again."""
+"""Lets the dead-letter tools find out why scans failed, and reopen them."""
 
 import json
 from collections.abc import Sequence
@@ -11,17 +11,17 @@ from app.state.record import OUTBOX, WORKED_STEPS, Status, photo_key, step_key, 
 
 
 class Reopening(StrEnum):
-    """What became of a scan that was to be opened again. The values are the script's answers."""
+    """The result of reopening a scan. The script returns these values."""
 
     REOPENED = "reopened"
     NOT_FAILED = "not failed"
-    """It is under way, or was completed."""
+    """The scan is in progress or completed."""
     EXPIRED = "expired"
-    """Its record or its picture is gone."""
+    """The scan's record or photo has expired."""
 
 
 class ReopeningStore:
-    """Failed scans in Redis. All calls raise ``redis.RedisError`` when Redis is away or full."""
+    """Failed scans in Redis. All calls raise ``redis.RedisError`` if Redis is unavailable or full."""
 
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
         self._redis = redis
@@ -29,9 +29,9 @@ class ReopeningStore:
         self._reopen = redis.register_script(script("reopen"))
 
     def reopen(self, task_id: str) -> Reopening:
-        """Makes a failed scan ``queued`` again and puts it into the outbox, in one step: no scan can be left between.
+        """Atomically sets a failed scan to ``queued`` and adds it to the outbox.
 
-        It is the only way back from ``failed``. Its attempts are counted up and its lost workers forgotten.
+        This is the only way out of ``failed``. It increments the attempt and resets the count of lost workers.
         """
         steps = [step_key(task_id, step) for step in WORKED_STEPS]
         answer = self._reopen(
@@ -40,7 +40,7 @@ class ReopeningStore:
         return Reopening(answer.decode())
 
     def outlook(self, task_id: str) -> Reopening:
-        """What ``reopen`` would do now."""
+        """Returns what ``reopen`` would return, without changing anything."""
         pipeline = self._redis.pipeline(transaction=False)
         pipeline.hmget(task_key(task_id), ["status", "image_url"])
         pipeline.exists(photo_key(task_id))
@@ -50,7 +50,7 @@ class ReopeningStore:
         return Reopening.REOPENED if status and (image_url or photos) else Reopening.EXPIRED
 
     def error_codes(self, task_ids: Sequence[str]) -> list[str | None]:
-        """Why each of these scans has failed, as its clients see it; None when it has not, or is gone."""
+        """Returns each scan's error code, or None if the scan has not failed or has expired."""
         pipeline = self._redis.pipeline(transaction=False)
         for task_id in task_ids:
             pipeline.hget(task_key(task_id), "error")

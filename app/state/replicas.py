@@ -1,10 +1,10 @@
-"""Clients of a Redis with replicas. They hand out a script's answer only when a failover would keep what it rests on.
+"""Clients for a replicated Redis, which return a script's result only once it would survive a failover.
 
-Redis replicates after it has answered. Without this wait a failover could take back a scan that was accepted, a lease,
-or a step's output whose message was acknowledged, and nobody would do that work again.
+Redis replicates asynchronously. Without this wait, a failover could lose an accepted scan, a lease, or the output of a
+step whose message was already acknowledged, and that work would never be redone.
 
-Both replicas have to confirm, or one and the Sentinels: a primary that wakes up during its own failover still has the
-replica that was not promoted, for a moment.
+Either both replicas have to confirm, or one replica and the Sentinels. One replica is not enough, because a primary
+that resumes during its own failover briefly keeps the replica that was not promoted.
 """
 
 import asyncio
@@ -20,19 +20,18 @@ from app.state.sentinels import AsyncPrimaryConnection, PrimaryConnection
 T = TypeVar("T")
 
 _CONFIRMED = ("EVALSHA", "XREADGROUP")
-"""Scripts, and what the relays read: no message may go out for a scan that a failover takes back."""
+"""The commands that wait: scripts, and the relays' reads, so that no scan is published that a failover could lose."""
 
 _REPLICAS = 2
 _FIRST_REPLICA_MS = 1000
 _ALL_REPLICAS_MS = 100
 _SHORT_OF_REPLICAS_SECONDS = 5
-"""After a replica has been missed, nobody waits for it for so long."""
+"""After a replica fails to confirm, commands stop waiting for it for this long."""
 
 _PAUSED_SECONDS = 7
-"""How long a request waits in all, which is less than the gateway does. A primary that hands over holds all writes back
-for some seconds."""
+"""The total wait of a request, which is below the gateway's timeout. A planned failover pauses writes for seconds."""
 _REFUSED_SECONDS = 2
-"""How long it waits after a refusal. The Sentinels and the replicas need a moment to turn to a new primary."""
+"""How long a request retries after a refusal, while the Sentinels and replicas switch to a new primary."""
 _REPEAT_SECONDS = 0.2
 
 
@@ -47,9 +46,10 @@ class _Waits:
         self._short_until = 0.0
 
     def commands(self) -> list[tuple[str | int, ...]]:
-        """WAIT covers the stream of changes only up to its own connection's last one, and a script may just have read.
+        """Returns the commands to send after a script.
 
-        So a message that nobody listens to goes first. It is replicated, and even a Redis that is full takes it.
+        WAIT covers only changes up to its connection's last write, but a script may have only read. A PUBLISH therefore
+        comes first: it is replicated, and Redis accepts it even when it is full.
         """
         commands: list[tuple[str | int, ...]] = [("PUBLISH", "replication", ""), ("WAIT", 1, _FIRST_REPLICA_MS)]
         if time.monotonic() >= self._short_until:
@@ -74,7 +74,7 @@ def _lacks_replicas(error: redis.ResponseError) -> bool:
 
 
 class ReplicatedRedis(redis.Redis):
-    """For many threads. Its connections are ``PrimaryConnection``s."""
+    """A thread-safe client whose connections are ``PrimaryConnection`` objects."""
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
@@ -86,7 +86,7 @@ class ReplicatedRedis(redis.Redis):
         except redis.ResponseError as error:
             if not _lacks_replicas(error):
                 raise
-            # Its replicas may have gone over to another primary.
+            # The server's replicas may have switched to another primary.
             connection.disconnect()
             raise NotReplicated(str(error)) from error
         if command_name in _CONFIRMED and answer != []:
@@ -99,7 +99,7 @@ class ReplicatedRedis(redis.Redis):
         try:
             answers = [connection.read_response() for _ in commands]
         except redis.ResponseError as error:
-            raise redis.ConnectionError(f"The server is the primary no longer: {error}") from error
+            raise redis.ConnectionError(f"The server is no longer the primary: {error}") from error
         if not self._waits.have_all(answers) and not connection.sentinels.confirm((connection.host, connection.port)):
             raise NotReplicated(_UNCONFIRMED)
 
@@ -109,7 +109,7 @@ class ReplicatedRedis(redis.Redis):
 
 
 class AsyncReplicatedRedis(redis.asyncio.Redis):
-    """The same for an event loop."""
+    """The asyncio version of ``ReplicatedRedis``."""
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
@@ -133,7 +133,7 @@ class AsyncReplicatedRedis(redis.asyncio.Redis):
         try:
             answers = [await connection.read_response() for _ in commands]
         except redis.ResponseError as error:
-            raise redis.ConnectionError(f"The server is the primary no longer: {error}") from error
+            raise redis.ConnectionError(f"The server is no longer the primary: {error}") from error
         server = (connection.host, connection.port)
         if not self._waits.have_all(answers) and not await connection.sentinels.confirm(server):
             raise NotReplicated(_UNCONFIRMED)
@@ -144,7 +144,7 @@ class AsyncReplicatedRedis(redis.asyncio.Redis):
 
 
 async def outlasting_handover(call: Callable[[], Awaitable[T]]) -> T:
-    """Repeats ``call`` for as long as a planned change of the primary takes, and then raises its last error."""
+    """Retries ``call`` for the duration of a planned failover, and then raises its last error."""
     failure: redis.RedisError = redis.TimeoutError("Redis has not answered in time.")
     loop = asyncio.get_running_loop()
     end = loop.time() + _PAUSED_SECONDS

@@ -1,4 +1,4 @@
-"""The API's side of the state: taking scans in, and reading what has become of them."""
+"""Accepts scans into Redis and reads their records, for the API."""
 
 import json
 import math
@@ -35,27 +35,27 @@ from app.state.replicas import AsyncReplicatedRedis, outlasting_handover
 _WAITAOF_MS = 2000
 
 _FAILOVER_SECONDS = 30
-"""The Sentinels have replaced a primary well before so much time has passed."""
+"""A failover finishes well within this time."""
 
 
 class OutboxFull(Exception):
-    """As many scans wait for the broker as may."""
+    """The outbox has reached its limit."""
 
 
 class KeyReused(Exception):
-    """The idempotency key was used before, for a request with another content."""
+    """The idempotency key was already used for a request with different content."""
 
 
 class NotOnDisk(Exception):
-    """Redis took the scan in, but could not bring it to its disk in time."""
+    """Redis accepted the scan, but did not write it to disk in time."""
 
 
 class TooManyOpenScans(Exception):
-    """As many scans of the user wait or run as may."""
+    """The user has reached the limit of open scans."""
 
 
 class TooManyScansPerDay(Exception):
-    """The user has had as many scans in the last 24 hours as they may. The next one is taken after ``wait_seconds``."""
+    """The user has reached the limit of scans in 24 hours. The next one is allowed after ``wait_seconds``."""
 
     def __init__(self, wait_seconds: int) -> None:
         super().__init__(wait_seconds)
@@ -63,7 +63,7 @@ class TooManyScansPerDay(Exception):
 
 
 class UserLimits(NamedTuple):
-    """Of each user, in the order in which the scripts take them. 0 is no limit."""
+    """The limits per user, in the order in which the scripts take them. 0 means no limit."""
 
     open_scans: int = 0
     scans_per_day: int = 0
@@ -74,7 +74,7 @@ _NO_LIMITS = UserLimits()
 
 @dataclass(frozen=True, kw_only=True)
 class NewScan:
-    """A scan to be taken in. Exactly one of ``photo`` and ``image_url`` is set."""
+    """A scan to accept. Exactly one of ``photo`` and ``image_url`` is set."""
 
     user: str
     digest: str
@@ -86,7 +86,7 @@ class NewScan:
 
 
 class ScanStore:
-    """Scans in Redis, for an event loop. All calls raise ``redis.RedisError`` when Redis is away or full."""
+    """Scans in Redis, for an event loop. All calls raise ``redis.RedisError`` if Redis is unavailable or full."""
 
     def __init__(
         self,
@@ -116,11 +116,11 @@ class ScanStore:
     async def accept(
         self, task_id: str, scan: NewScan, key: str | None = None, *, traceparent: str | None = None
     ) -> str:
-        """Takes a scan in, with its entry in the outbox, which goes on with the trace of ``traceparent``.
+        """Stores a scan and adds it to the outbox, continuing the trace of ``traceparent``.
 
-        Its id, or that of the scan which the user's idempotency key has already made. Raises ``OutboxFull``,
-        ``KeyReused``, ``TooManyOpenScans``, ``TooManyScansPerDay``, or ``NotOnDisk`` if that was asked for and failed.
-        Where Redis has replicas, one of them has the scan when this returns.
+        Returns the scan's id, or that of the earlier scan with the same idempotency key. With replicas, at least one
+        has the scan when this returns. Raises ``OutboxFull``, ``KeyReused``, ``TooManyOpenScans``,
+        ``TooManyScansPerDay`` or ``NotOnDisk``.
         """
         fields = {
             "id": task_id,
@@ -148,15 +148,17 @@ class ScanStore:
     async def _accept_once(self, keys: list[str], args: list[Any]) -> bytes:
         if self._waits_for_disk:
             answer = await self._accept_on_disk(keys, args)
-            # A pipeline waits for no replica. The script does, and finds the scan that it has just made.
+            # A pipeline does not wait for replicas. Running the script again does, and it finds the scan that was just
+            # stored.
             if not self._has_replicas:
                 return answer
         return cast(bytes, await self._accept(keys=keys, args=args))
 
     async def _accept_on_disk(self, keys: list[str], args: list[Any]) -> bytes:
-        """WAITAOF waits for what its own connection wrote. If that is lost, a pipeline is repeated as a whole.
+        """Runs the script and WAITAOF in one pipeline, because WAITAOF covers only its own connection's writes.
 
-        The script goes as text, because a Redis that has just started again does not know it.
+        After a lost connection, the whole pipeline is retried. The script is sent as text, because a restarted Redis
+        has no cached scripts.
         """
         pipeline = self._redis.pipeline(transaction=False)
         pipeline.eval(cast(str, self._accept.script), len(keys), *keys, *args)
@@ -168,7 +170,7 @@ class ScanStore:
         return cast(bytes, answer)
 
     async def fail_scan(self, task_id: str, step: Step, reason: Reason) -> Ending:
-        """Fails a scan whose message for ``step`` has died, unless another message carries the scan on."""
+        """Fails a scan whose message for ``step`` was dead-lettered, unless another message is advancing it."""
         later = list(Step)[list(Step).index(step) + 1 :]
         language = stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         answer = await self._fail_scan(
@@ -178,7 +180,7 @@ class ScanStore:
         return Ending(answer.decode())
 
     async def read(self, task_id: str) -> Record | None:
-        """A scan's record; None for an id that nobody was given, or whose record has expired."""
+        """Returns a scan's record, or None if the id is unknown or the record has expired."""
         fields = cast(Mapping[bytes, bytes], await self._redis.hgetall(task_key(task_id)))
         return read_record(fields) if fields else None
 
@@ -186,7 +188,7 @@ class ScanStore:
         return await self._redis.xlen(OUTBOX)
 
     async def outbox_age_seconds(self) -> float:
-        """Age of the outbox's oldest entry, 0 when it is empty. A stream's ids begin with Redis' own time."""
+        """Returns the age of the oldest entry, or 0 if there is none. Stream ids start with Redis' own time."""
         oldest = cast(list[tuple[bytes, object]], await self._redis.xrange(OUTBOX, count=1))
         if not oldest:
             return 0.0
@@ -195,16 +197,16 @@ class ScanStore:
         return max(0.0, seconds + microseconds / 1e6 - int(entry.split(b"-")[0]) / 1e3)
 
     async def memory_share(self) -> float:
-        """The share of Redis' memory bound that is taken; 0 where there is no bound."""
+        """Returns the used share of Redis' memory limit, or 0 if there is no limit."""
         memory = await self._redis.info("memory")
         self._answered_at = time.monotonic()
         bound = int(memory["maxmemory"])
         return int(memory["used_memory"]) / bound if bound else 0.0
 
     async def ping(self) -> None:
-        """Raises if Redis is away, but not for the time of a failover after ``memory_share`` was last answered.
+        """Raises if Redis is unavailable, except during a failover's duration after the last ``memory_share``.
 
-        All pods would leave their Service then, and be back only some probes after the new primary is there.
+        Otherwise, all pods would leave their Service during a failover, and return only several probes after it ends.
         """
         if not self._has_replicas or time.monotonic() - self._answered_at > _FAILOVER_SECONDS:
             await self._redis.ping()
@@ -215,7 +217,7 @@ def _keys_of_user(user: str, key: str | None) -> list[str]:
 
 
 def _unless_refused(answer: bytes) -> str:
-    """A script's answer. Raises the exception of a refusal."""
+    """Returns a script's result, or raises the exception for a refusal."""
     match answer.decode().split():
         case ["outbox", "full"]:
             raise OutboxFull

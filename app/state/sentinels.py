@@ -1,7 +1,7 @@
-"""What the Sentinels say of Redis' primary, and connections that follow it.
+"""Finds the Redis primary through the Sentinels, and provides connections that follow it.
 
-redis-py believes the first Sentinel that answers, and asks only when a connection is made. That one may be behind, and
-an open connection to a node that has died is silent. So all Sentinels are asked here, again and again.
+redis-py trusts the first Sentinel that responds, and asks only when it connects. That Sentinel may be out of date, and
+an open connection to a dead node reports no error. This module therefore polls all Sentinels.
 """
 
 import asyncio
@@ -27,16 +27,16 @@ Address = tuple[str, int]
 
 _ANSWER_SECONDS = 0.5
 _AVOIDED_SECONDS = 5
-"""A Sentinel that has not answered is left out for so long. Then one caller tries it again."""
+"""A Sentinel that did not respond is skipped for this long. One caller then tries it again."""
 
 _OPEN_SECONDS = 1.0
-"""How old the Sentinels' answers may be when an open connection is used."""
+"""The maximum age of the Sentinels' reports when an open connection is used."""
 _CLOSED_SECONDS = 0.1
-"""The same when a connection is made: the last one may have been closed by a failover."""
+"""The maximum age when connecting. It is shorter, because a failover may have closed the last connection."""
 
 
 class Report(NamedTuple):
-    """What one Sentinel says. Each failover counts ``epoch`` up."""
+    """One Sentinel's view. Each failover increments ``epoch``."""
 
     primary: Address
     epoch: int
@@ -45,7 +45,7 @@ class Report(NamedTuple):
 
     @classmethod
     def of(cls, state: Mapping[str, Any]) -> "Report":
-        """From an entry of SENTINEL MASTERS."""
+        """Parses an entry of SENTINEL MASTERS."""
         return cls(
             primary=(state["ip"], state["port"]),
             epoch=state["config-epoch"],
@@ -55,9 +55,9 @@ class Report(NamedTuple):
 
 
 def primary_of(reports: Sequence[Report]) -> Address | None:
-    """The primary of the latest epoch, unless all who know it take it for down.
+    """Returns the primary of the latest epoch, or None if all Sentinels of that epoch consider it down.
 
-    The Sentinel that leads a failover does not count: until that ends, it names the former primary with the new epoch.
+    The Sentinel that leads a failover is ignored, because it reports the old primary with the new epoch until the end.
     """
     settled = [report for report in reports if not report.is_being_replaced]
     latest = max((report.epoch for report in settled), default=0)
@@ -65,7 +65,7 @@ def primary_of(reports: Sequence[Report]) -> Address | None:
 
 
 class Survey:
-    """Which of ``count`` Sentinels to ask, and what follows from their answers. They are known by their positions."""
+    """Chooses which Sentinels to ask, and evaluates their reports. Sentinels are identified by index."""
 
     def __init__(self, count: int) -> None:
         self._count = count
@@ -84,7 +84,7 @@ class Survey:
         return chosen if len(chosen) >= self._majority else list(range(self._count))
 
     def note(self, answers: Mapping[int, Report | None]) -> list[Report]:
-        """The reports among the answers. While no Sentinel answers, the primary stays what it was."""
+        """Records the responses and returns the reports. If no Sentinel responds, the primary stays unchanged."""
         for one, answer in answers.items():
             if answer:
                 self._avoided_until.pop(one, None)
@@ -102,7 +102,7 @@ class Survey:
         return primary
 
     def confirms(self, reports: Sequence[Report], server: Address) -> bool:
-        """Whether a majority has answered, ``server`` is the primary, and nobody is about to replace it."""
+        """Returns whether a majority responded, ``server`` is the primary, and no failover of it is in progress."""
         is_being_replaced = any(report.is_being_replaced and report.primary == server for report in reports)
         return len(reports) >= self._majority and primary_of(reports) == server and not is_being_replaced
 
@@ -117,7 +117,7 @@ def _options(settings: RedisSettings) -> dict[str, Any]:
 
 
 class Sentinels:
-    """For many threads."""
+    """A thread-safe client of all Sentinels."""
 
     def __init__(self, settings: RedisSettings) -> None:
         self._options = _options(settings) | {"retry": Retry(NoBackoff(), 1, (redis.ConnectionError,))}
@@ -128,7 +128,8 @@ class Sentinels:
         self._asking = threading.Lock()
 
     def primary(self, *, is_open: bool) -> Address:
-        """Raises ``MasterNotFoundError``. A caller whose connection ``is_open`` waits for no other caller."""
+        """Returns the primary, or raises ``MasterNotFoundError``. With ``is_open``, it never waits for another
+        caller."""
         if self._survey.is_due(is_open=is_open) and not (is_open and self._asking.locked()):
             with self._asking:
                 if self._survey.is_due(is_open=is_open):
@@ -158,7 +159,7 @@ class Sentinels:
 
 
 class _AsyncConnection(redis.asyncio.Connection):
-    """uvloop raises ``RuntimeError`` for a write to a connection that was just reset. redis-py lets it pass."""
+    """Converts the ``RuntimeError`` that uvloop raises for a write to a reset connection. redis-py does not."""
 
     async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
         try:
@@ -168,7 +169,7 @@ class _AsyncConnection(redis.asyncio.Connection):
 
 
 class AsyncSentinels:
-    """The same for an event loop."""
+    """The asyncio version of ``Sentinels``."""
 
     def __init__(self, settings: RedisSettings) -> None:
         self._options = _options(settings) | {"retry": AsyncRetry(NoBackoff(), 1, (redis.ConnectionError,))}
@@ -212,7 +213,7 @@ class AsyncSentinels:
 
 
 class PrimaryConnection(redis.Connection):
-    """Each time that it leaves its pool, it is moved to the primary if that is another server."""
+    """A connection that moves to the current primary whenever it is taken from its pool."""
 
     def __init__(self, *, sentinels: Sentinels, **options: Any) -> None:
         super().__init__(**options)  # type: ignore[no-untyped-call]
@@ -227,7 +228,7 @@ class PrimaryConnection(redis.Connection):
 
 
 class AsyncPrimaryConnection(_AsyncConnection):
-    """The same for an event loop. A subscriber's connection is moved when it sends a command."""
+    """The asyncio version of ``PrimaryConnection``. A subscriber's connection moves when it sends a command."""
 
     def __init__(self, *, sentinels: AsyncSentinels, **options: Any) -> None:
         super().__init__(**options)

@@ -1,4 +1,4 @@
-"""The worker's side of the state: leases on steps, their stored outputs, and the changes that they make to a record."""
+"""Stores the leases and outputs of steps, and their changes to a scan's record, for the workers."""
 
 import json
 import threading
@@ -29,35 +29,35 @@ from app.state.record import (
 from app.state.replicas import NotReplicated
 
 LEASE_SECONDS = 120
-"""Above the longest step (a model call of 60 s): for a thread that hangs while its process shows signs of life."""
+"""A lease outlasts the longest step (a 60 s model call). It expires only if a thread hangs in a live process."""
 
 SIGN_OF_LIFE_SECONDS = 6
-"""A process that shows none for so long has lost its leases. Six times the interval at which it shows them."""
+"""A process loses its leases after this long without a heartbeat. This is six heartbeat intervals."""
 
 SUSPICIOUS_LOSSES = 2
-"""A step that so many workers were lost with may be what kills them, or just one of the many that they had in hand.
-Such steps start one by one, ``QUARANTINE_SECONDS`` apart, so that a killer hardly ever takes others along."""
+"""A step that was running when this many workers died may be the cause, or just a bystander. Such steps start one at a
+time, ``QUARANTINE_SECONDS`` apart, so that a crashing step rarely takes others with it."""
 
 QUARANTINE_SECONDS = 0.5
 
 _OUTPUT_PATIENCE_SECONDS = 15
 _PAUSE_SECONDS = 0.5
-"""For so long, and so far apart, a step's output is offered to a Redis that does not answer: it may have cost a model
-call, which would be made again. Redis itself stands still for seconds when its disk does."""
+"""Storing an output is retried for this long and at this interval, because losing it would repeat a model call. Redis
+can stall for seconds when its disk does."""
 
 Change = Mapping[str, str | int]
 """Fields of a record and their new values; ``partial_result``, ``result``, ``reward`` and ``error`` are JSON texts."""
 
 
 class Beginning(StrEnum):
-    """What a copy of a step's message finds. The values are the script's answers."""
+    """The result of trying to take a step's lease. The script returns these values."""
 
     BEGUN = "begun"
     """The lease is the caller's."""
     BUSY = "busy"
-    """Another copy runs."""
+    """Another copy of the message is running the step."""
     SUSPECT = "suspect"
-    """Workers were lost with this step, and another such step has just started."""
+    """Workers died while running this step, and another suspect step has just started."""
     DONE = "done"
     """The output is stored."""
     FAILED = "failed"
@@ -68,9 +68,9 @@ class Beginning(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class Given:
-    """What a step works with: what ``user`` gave, and the outputs of the steps before, as far as there are any.
+    """A step's input: the user's request, and the outputs of the earlier steps that have not expired.
 
-    The photo (JPEG) is there for the first step alone. If there is no address either, it has expired.
+    Only the first step gets the photo (a JPEG). If it gets neither a photo nor a URL, the photo has expired.
     """
 
     user: str
@@ -85,8 +85,8 @@ class Given:
 class Lease:
     """The right to run a step of a scan.
 
-    ``fence`` grows with each lease: who has an older one can store nothing. ``losses`` counts the worker processes that
-    ended while they ran the step.
+    ``fence`` increases with each lease, and the holder of an older one cannot store anything. ``losses`` counts the
+    worker processes that died while running the step.
     """
 
     task_id: str
@@ -97,7 +97,7 @@ class Lease:
 
 
 class StepStore:
-    """Steps in Redis, for threads. All calls raise ``redis.RedisError`` when Redis is away or full."""
+    """Steps in Redis, for threads. All calls raise ``redis.RedisError`` if Redis is unavailable or full."""
 
     def __init__(self, redis: Redis, *, owner: str, ttl_seconds: int) -> None:
         self._redis = redis
@@ -112,9 +112,9 @@ class StepStore:
 
     @contextmanager
     def lease(self, task_id: str, step: Step, progress: int) -> Iterator[Lease | Beginning]:
-        """Takes the step's lease for a ``with`` block and shows the step in the record, or says why not.
+        """Yields the step's lease and shows the step in the record, or yields the reason why it cannot start.
 
-        All that the step works with comes along: a step takes two calls of Redis, this one and ``finish``.
+        The lease includes the step's input, so a step needs only two Redis calls: this one and ``finish``.
         """
         with self._lock:
             runs_here = (task_id, step) in self._running
@@ -165,9 +165,9 @@ class StepStore:
     def finish(
         self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_photo: bool = False
     ) -> Ending:
-        """Stores the step's output and makes the changes that come with it, if the lease is still the caller's.
+        """Stores the step's output and applies its changes, if the caller still holds the lease.
 
-        A Redis that is away for a moment is asked again: the script gives a repeated call the same answer.
+        The call is retried during a short outage. The script is idempotent.
         """
         give_up = time.monotonic() + _OUTPUT_PATIENCE_SECONDS
         while True:
@@ -181,13 +181,13 @@ class StepStore:
                 time.sleep(_PAUSE_SECONDS)
 
     def release(self, lease: Lease) -> None:
-        """Gives the lease back without an output, for the next try."""
+        """Releases the lease without an output, so that a retry can start at once."""
         self._end(self._wait, lease, "", self._ttl_seconds, 0)
 
     def wait(self, lease: Lease, seconds: float, notice: Mapping[str, str]) -> Ending:
-        """Gives the lease back for a try after ``seconds`` and shows ``notice`` until then.
+        """Releases the lease for a retry after ``seconds``, and shows ``notice`` until then.
 
-        It is too late if the scan's deadline comes first: ``ttl_seconds`` after it was accepted or opened again.
+        Returns ``LATE`` if the scan's deadline comes first, which is ``ttl_seconds`` after it was accepted or reopened.
         """
         return self._end(self._wait, lease, _json(notice), self._ttl_seconds, int(seconds * 1000))
 
@@ -200,7 +200,7 @@ class StepStore:
         return Ending(run(keys=keys, args=[lease.fence, *args]).decode())
 
     def output(self, task_id: str, step: Step) -> dict[str, Any] | None:
-        """A step's stored output; None when there is none, or none any more."""
+        """Returns a step's stored output, or None if there is none or it has expired."""
         output = cast(bytes | None, self._redis.hget(step_key(task_id, step), "output"))
         return json.loads(output) if output is not None else None
 
@@ -214,7 +214,7 @@ class StepStore:
 
 
 class RewardStore:
-    """Rewards in the records of scans, for threads. Calls raise ``redis.RedisError`` when Redis is away or full."""
+    """Rewards in scan records, for threads. Calls raise ``redis.RedisError`` if Redis is unavailable or full."""
 
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
         self._redis = redis
@@ -226,7 +226,7 @@ class RewardStore:
         return stored_language(self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
 
     def show(self, task_id: str, reward: Mapping[str, Any]) -> bool:
-        """Shows the reward in the scan's record; whether it is news. A record that has expired stays so."""
+        """Stores the reward in the scan's record, unless that has expired. Returns whether the record changed."""
         return bool(self._set_reward(keys=[task_key(task_id)], args=[_json(reward), self._ttl_seconds]) == b"stored")
 
 

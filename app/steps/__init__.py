@@ -1,1 +1,1 @@
-"""The steps of a scan, and of its reward. app/worker/tasks.py makes Celery tasks of them."""
+"""The steps of a scan and its reward. app/worker/tasks.py runs them as Celery tasks."""

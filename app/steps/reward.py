@@ -1,7 +1,7 @@
-"""Beside the answer: has the scan earned its user a character?
+"""Decides whether a completed scan earns a character. A failure here does not affect the scan's answer.
 
-The scan has completed before, whatever happens here. All of it may happen twice: Character gives the same answer to
-the same scan, the event's receivers know its rows already, and the record is told what it knows.
+Every part is idempotent: Character repeats its decision, the savers ignore known rows, and an unchanged reward does not
+change the record.
 """
 
 import logging
@@ -29,9 +29,9 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, kw_only=True)
 class RewardStep:
-    """Asks Character, tells those who keep what was granted, and shows it to the client, in this order.
+    """Asks Character, publishes the grant, and then shows the reward to the client.
 
-    ``publish`` returns when the broker has confirmed the event. What it raises is meant for Celery, not for the reward.
+    ``publish`` returns after the broker's confirm. Its exceptions are left for Celery to handle.
     """
 
     characters: CharacterClient
@@ -43,7 +43,7 @@ class RewardStep:
         return self._work(self._grant, argument, retries_left)
 
     def record(self, argument: Any, retries_left: int) -> Decision:
-        """Only has the completed scan kept as an event: whoever gets that rewards it."""
+        """Only stores the scan's event. The consumer of that event decides the reward."""
         return self._work(self._record, argument, retries_left)
 
     def _work(self, ask: Callable[[RewardRequest], bool], argument: Any, retries_left: int) -> Decision:
@@ -52,7 +52,8 @@ class RewardStep:
         except ValidationError as error:
             return Reject(f"it asks for no reward: {faults_of(error)}")
         try:
-            # An outage of Character must not leave open what can earn nothing.
+            # A scan that cannot earn anything is settled first, so that it does not stay pending while Character is
+            # unavailable.
             is_news = not request.may_earn and self.rewards.show(request.task_id, {"status": RewardStatus.NONE})
             return Succeeded(ask(request) or is_news)
         except CharacterRefused as error:
@@ -63,7 +64,7 @@ class RewardStep:
             return _later(f"Redis: {error!r}", retries_left)
 
     def _grant(self, request: RewardRequest) -> bool:
-        """Whether what is shown is news."""
+        """Grants the reward, and returns whether the scan's record changed."""
         reward = _answered(self.characters.grant_reward, request)
         if reward.status is RewardStatus.GRANTED and reward.character is not None:
             granted = RewardGranted(
@@ -83,7 +84,7 @@ class RewardStep:
 
 
 def reward_step(settings: RewardSettings, publish: Callable[[RewardGranted], None]) -> RewardStep:
-    """The step of a process with these settings. It connects when it is first used."""
+    """Creates the step from the settings. It connects on first use."""
     characters = CharacterClient(
         settings.character_host, settings.character_port, timeout_seconds=settings.character_timeout_seconds
     )
@@ -92,13 +93,13 @@ def reward_step(settings: RewardSettings, publish: Callable[[RewardGranted], Non
 
 
 def _answered(ask: Callable[[RewardRequest], T], request: RewardRequest) -> T:
-    """Character's answer. A fault of ours may pass, like an outage."""
+    """Returns Character's response. An unexpected exception is retried like an outage."""
     try:
         return ask(request)
     except (CharacterRefused, CharacterUnavailable):
         raise
     except Exception as error:
-        logger.exception("the reward has a fault")
+        logger.exception("unhandled error while asking Character")
         raise CharacterUnavailable(repr(error)) from error
 
 
@@ -107,7 +108,7 @@ def _later(reason: str, retries_left: int) -> Decision:
 
 
 def _shown(reward: Reward, language: Language) -> dict[str, Any]:
-    """What clients see of a decision in ``result.reward``."""
+    """Returns the value of ``result.reward``."""
     if reward.character is None:
         return {"status": RewardStatus.NONE}
     return {"status": reward.status, "character": for_clients(reward.character, language)}

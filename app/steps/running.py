@@ -1,6 +1,6 @@
-"""What a step is, how it is run under its lease, and what then happens to the message that asked for it.
+"""Runs a step under its lease, and decides what happens to its message.
 
-Nothing here knows Celery: app/worker/tasks.py carries the decisions out on the broker.
+This module is independent of Celery. app/worker/tasks.py carries out the decisions on the broker.
 """
 
 import logging
@@ -18,16 +18,16 @@ from app.topology import SCAN_LADDER, SCAN_WAITS, WORK_DELIVERY_LIMIT, Task
 logger = logging.getLogger(__name__)
 
 _LONGEST_WAIT_SECONDS = SCAN_WAITS[-1].delay.total_seconds()
-"""Who is told to wait for longer asks again after this time."""
+"""A step that is told to wait longer is retried after this time."""
 
 _OUTAGE_SECONDS = SCAN_LADDER[-1].delay.total_seconds()
-"""For a message that can do nothing for a while, rather than for the time of one step."""
+"""The delay for a message that is blocked by an outage, and not just by another copy."""
 
 
 class StepFailed(Exception):
-    """A step cannot go on. ``retryable`` tells whether another try may help.
+    """A step failed. ``retryable`` says whether another attempt may help.
 
-    ``retry_after_seconds`` is above 0 if the step was told to wait for so long, which does not count as a try.
+    ``retry_after_seconds`` is positive if the step was told to wait. Such a wait does not count as an attempt.
     """
 
     def __init__(self, reason: Reason, detail: str, *, retryable: bool, retry_after_seconds: float = 0) -> None:
@@ -39,7 +39,7 @@ class StepFailed(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Outcome:
-    """What a step leaves: its stored output, which is JSON, and the changes that clients see, in their order."""
+    """A step's JSON output, and the changes to the record that clients see, in order."""
 
     output: Mapping[str, Any]
     changes: Sequence[Change]
@@ -52,8 +52,8 @@ class ScanStep(ABC):
     progress: int
     """The scan's progress when the step starts."""
     ends_scan = False
-    """The answer is there, and the photo is needed no more. The next task may come when the scan's state is gone: it is
-    given the step's output in place of the scan's id."""
+    """Whether the step completes the scan and deletes the photo. The next task then gets the step's output instead of
+    the scan's id, because it may run after the scan's state has expired."""
 
     @property
     def step(self) -> Step:
@@ -61,7 +61,7 @@ class ScanStep(ABC):
 
     @abstractmethod
     def run(self, task_id: str, given: Given) -> Outcome:
-        """Raises ``StepFailed``."""
+        """Does the step's work. Raises ``StepFailed``."""
 
 
 @dataclass(frozen=True)
@@ -69,12 +69,12 @@ class Succeeded:
     """The step is done: publish the next task with ``argument``, then acknowledge."""
 
     is_news: bool
-    """False for a copy of a message whose step was done before."""
+    """False if another copy of the message had already done the step."""
     argument: Any = None
 
     @property
     def end(self) -> str:
-        """What metrics and spans call the decision."""
+        """The decision's name in metrics and spans."""
         return "succeeded" if self.is_news else "repeated"
 
 
@@ -88,7 +88,7 @@ class Duplicate:
 
 @dataclass(frozen=True)
 class Defer:
-    """Come again after so many seconds, as often as it takes: this does not count as a try."""
+    """Redeliver the message after a delay. This does not count as an attempt."""
 
     reason: str
     seconds: float = 0
@@ -96,20 +96,20 @@ class Defer:
 
 
 class Wait(Defer):
-    """The same for a step that the model has told to wait."""
+    """Defer a step that the model has told to wait."""
 
     end = "told_to_wait"
 
 
 class WaitForSlot(Defer):
-    """The same for a webhook whose user or receiver has its share of the worker's slots."""
+    """Defer a webhook whose user or receiver already uses its share of the worker's slots."""
 
     end = "waited_for_slot"
 
 
 @dataclass(frozen=True)
 class Retry:
-    """Come again after the next delay of the ladder."""
+    """Redeliver the message after the next delay of the retry ladder."""
 
     reason: str
     end: ClassVar[str] = "retried"
@@ -121,7 +121,7 @@ class Reject:
 
     reason: str
     is_news: bool = False
-    """The scan has failed now, by this message."""
+    """True if this message made the scan fail."""
     end: ClassVar[str] = "failed"
 
 
@@ -164,7 +164,8 @@ def _without_lease(beginning: Beginning, step: ScanStep, task_id: str, store: St
 
 def _with_lease(step: ScanStep, lease: Lease, store: StepStore, retries_left: int) -> Decision:
     if lease.losses >= WORK_DELIVERY_LIMIT:
-        # The broker's own count starts anew with each copy that waits for a dead worker's lease to end.
+        # The broker's delivery count cannot detect this: it restarts whenever a message is deferred for a dead worker's
+        # lease.
         killer = StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it", retryable=False)
         return _after_failure(killer, lease, store, retries_left)
     try:
@@ -174,7 +175,7 @@ def _with_lease(step: ScanStep, lease: Lease, store: StepStore, retries_left: in
     except RedisError:
         raise
     except Exception as error:
-        logger.exception("step %s has a fault", step.step)
+        logger.exception("unhandled error in step %s", step.step)
         return _after_failure(StepFailed(Reason.INTERNAL, repr(error), retryable=True), lease, store, retries_left)
     return _after_success(step, outcome, lease, store)
 

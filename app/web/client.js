@@ -1,4 +1,4 @@
-/** The API as the page uses it: sending a photo, asking what has become of a scan, and what it knows of the user. */
+/** The page's client of the API. */
 
 import { language } from "/web/texts.js";
 
@@ -9,8 +9,8 @@ const IN_PROGRESS_TRIES = 5;
 const IN_PROGRESS_MS = 1_000;
 
 /**
- * A failure that texts.failures has words for. `status` is the answer's, 0 if there was none; `afterSeconds` is how long
- * the server wants to be left alone, or 0.
+ * A failed request. `kind` is a key of `texts.failures`. `status` is the HTTP status, or 0 without a response.
+ * `afterSeconds` comes from Retry-After, or is 0.
  */
 export class Failure extends Error {
   constructor(kind, status = 0, afterSeconds = 0) {
@@ -21,15 +21,15 @@ export class Failure extends Error {
   }
 }
 
-/** A random name. crypto.randomUUID exists on https pages only, and a cluster's address is often plain http. */
+/** Returns a random id. crypto.randomUUID needs HTTPS, but a cluster's address is often plain HTTP. */
 export function randomId() {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 /**
- * Sends a photo and returns the scan's id. `key` must be the same when the same submission is sent again, so that a
- * lost answer does not make a second scan. `user` is who asks. Throws `Failure`.
+ * Sends a photo and returns the scan's id. Reuse `key` for a retry, so that a lost response does not create a second
+ * scan. Throws `Failure`.
  */
 export async function send({ blob, question, user, key }) {
   const body = new FormData();
@@ -47,17 +47,17 @@ export async function send({ blob, question, user, key }) {
   }
 }
 
-/** The status of a scan. Throws `Failure`, of the kind "expired" where the server knows no such scan. */
+/** Returns a scan's status. Throws `Failure`, of the kind "expired" if the scan is unknown. */
 export async function readStatus(taskId) {
   try {
     return await ask(`${pathOf(taskId)}/status`, STATUS_TIMEOUT_MS, { cache: "no-store" });
   } catch (failure) {
-    // An id that the server refuses as malformed has come from an old or broken address: to a person it is the same.
+    // A malformed id comes from an old or broken link, which means the same to the user.
     throw [400, 404, 422].includes(failure.status) ? new Failure("expired") : failure;
   }
 }
 
-/** What a user has scanned and earned. Throws `Failure`. */
+/** Returns a user's scans and characters. Throws `Failure`. */
 export function readMe(user) {
   return ask("/me", READ_TIMEOUT_MS, { headers: headersOf(user) });
 }
@@ -87,7 +87,7 @@ export function readFeatures() {
   return ask("/features", READ_TIMEOUT_MS);
 }
 
-/** The path below which a scan is found. */
+/** Returns the base path of a scan. */
 export function pathOf(taskId) {
   return `/task/${encodeURIComponent(taskId)}`;
 }
@@ -97,7 +97,7 @@ export function pause(ms) {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** A gateway that checks tokens takes the user from `token`, others from `id`. */
+/** A gateway that checks tokens takes the user from `token`. Other gateways use `id`. */
 function headersOf({ id, token }) {
   return { "X-User-ID": id, ...(token && { Authorization: `Bearer ${token}` }) };
 }
@@ -107,7 +107,7 @@ async function ask(path, timeoutMs, options = {}) {
   const headers = { "Accept-Language": language, ...options.headers };
   const response = await fetch(path, { ...options, headers, signal: AbortSignal.timeout(timeoutMs) }).catch(() => null);
   if (response?.status === 204) return null;
-  // A connection may break in the middle of an answer, and a hotel's network answers everything with a page of its own.
+  // The body may not be JSON: a connection can break mid-response, and a captive portal returns its own page.
   const body = await response?.json().catch(() => null);
   if (response?.ok && body) return body;
   if (!response || response.ok) throw new Failure("unreachable");
@@ -128,6 +128,6 @@ async function ask(path, timeoutMs, options = {}) {
     "urn:eco2:problem:too-many-scans-per-day": "tooManyToday",
   };
   const kind = types[body?.type] ?? causes[body?.cause] ?? kinds[status] ?? (status >= 500 ? "serverDown" : "badRequest");
-  // Its other form, a date, is none that our servers use.
+  // Retry-After may also be a date, but our servers never send one.
   throw new Failure(kind, status, Number(response.headers.get("Retry-After")) || 0);
 }

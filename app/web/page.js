@@ -22,20 +22,20 @@ import { watch } from "/web/watch.js";
 /** The fragment while a photo is being sent and its scan has no id yet. */
 const SENDING = "#sending";
 
-/** A server that wants to be left alone for longer than this is asked again all the same. */
+/** The page retries after this time even if Retry-After is longer. */
 const LONGEST_WAIT_MS = 30_000;
 
-/** Codes of failures whose sentence asks for another photo. */
+/** The error codes after which resending the same photo cannot help. */
 const REJECTED = ["model_rejected", "workers_lost"];
 
 /** The photo that was chosen: `{ blob, thumbnail }`. */
 let chosen = null;
 /**
- * What was sent last: `{ blob, thumbnail, question, key, taskId, notBefore }`. Kept for another try. `taskId` is null
- * until it is accepted; before `notBefore` (ms since 1970) the server does not want to see it again.
+ * The last submission, kept for a retry: `{ blob, thumbnail, question, key, taskId, notBefore }`. `taskId` is null
+ * until it is accepted. `notBefore` (ms since 1970) is the earliest time for a retry.
  */
 let submission = null;
-/** The last status of the scan in sight. */
+/** The latest status of the scan on screen. */
 let latest = null;
 let stopWatching = () => {};
 /** Counts the changes of view. A response that arrives after the user has moved on is ignored. */
@@ -50,7 +50,7 @@ function show(view, heading) {
   $(heading).focus({ preventScroll: true });
 }
 
-/** Keeps the photo that is to be sent, or none. */
+/** Sets or clears the photo to send. */
 function keep(photo) {
   chosen = photo;
   $("drop").hidden = Boolean(photo);
@@ -80,14 +80,14 @@ function forgetPhoto() {
   $("photo-error").textContent = "";
 }
 
-/** Stops what runs for the scan in sight. */
+/** Stops watching and animating the current scan. */
 function endScan() {
   visit += 1;
   stopWatching();
   resetProgress();
 }
 
-/** Opens the view of a scan: `{ startedAt, thumbnail, seconds? }`, the first two null when they are not known. */
+/** Opens the scan view for `{ startedAt, thumbnail, seconds? }`. The first two are null if unknown. */
 function openScan(scan) {
   endScan();
   clearScan(scan.thumbnail);
@@ -164,7 +164,7 @@ function fail(kind, { error = null, afterSeconds = 0, photo = submission } = {})
   show("failure", "failure-title");
 }
 
-/** A reload after the end shows how long the scan took, not how long ago it began. */
+/** Stores the scan's duration, so that a reload shows that and not the time since its start. */
 function keepSeconds(taskId) {
   const scan = recall(taskId);
   if (scan.startedAt !== null) remember(taskId, { seconds: secondsSince(scan.startedAt), ...scan });
@@ -178,8 +178,8 @@ function restart() {
 
 /** Sends the same photo again. */
 function retry() {
-  // What was accepted has come to its end: another try is a new scan. What was not keeps its key, so that an answer
-  // that was lost on its way does not make two scans of one photo.
+  // Retrying an accepted scan creates a new one. A submission that was not accepted keeps its key, so that a lost
+  // response does not create two scans.
   if (submission.taskId !== null) submission = { ...submission, key: randomId(), taskId: null };
   history.replaceState(null, "", SENDING);
   submit();
@@ -256,7 +256,7 @@ function listen() {
   $("erase").addEventListener("click", eraseEverything);
   $("me").addEventListener("toggle", askForMe);
   $("me-retry").addEventListener("click", () => {
-    // The button may go, and the focus with it.
+    // The button may be hidden next, and would lose the focus.
     $("me-title").focus();
     askForMe();
   });
@@ -274,7 +274,7 @@ function listen() {
     event.preventDefault();
     mark(true);
   });
-  // On the way from one element of the page to another there is a related target.
+  // relatedTarget is null only when the drag leaves the page.
   addEventListener("dragleave", (event) => mark(event.relatedTarget !== null));
   addEventListener("drop", (event) => {
     event.preventDefault();
@@ -285,7 +285,7 @@ function listen() {
 
 listen();
 $("unloaded").remove();
-// Whoever was quicker than this script has chosen already.
+// The user may have chosen a file before this script loaded.
 choose($("photo").files[0] ?? $("camera").files[0]);
 if (location.hash) route();
 readFeatures().then(

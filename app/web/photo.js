@@ -1,16 +1,15 @@
-/** Photos in the browser: what may be sent, a smaller copy to send, and a small one to look at. */
+/** Validates a photo in the browser, and makes a smaller copy to send and a thumbnail. */
 
 const MAX_BYTES = 10 * 1024 * 1024;
 const SENT_SIDE = 1600;
 const THUMBNAIL_SIDE = 720;
 
 /**
- * Makes a chosen file ready: `{ blob, thumbnail, problem }`.
+ * Prepares a chosen file and returns `{ blob, thumbnail, problem }`.
  *
- * `blob` is what to send: a copy that is upright, at most 1600 px wide or high and without the camera's notes (place,
- * time), which therefore never leave the browser. `thumbnail` is a data URL, so that it outlives a reload in
- * sessionStorage. A file that the browser cannot decode is sent as it is and has no thumbnail: the server judges it.
- * `problem` names the text (in texts.photo) that says why the file cannot be sent at all.
+ * `blob` is an upright copy of at most 1600 px without metadata, so the place and time never leave the browser.
+ * `thumbnail` is a data URL, which sessionStorage can keep across a reload. A file that the browser cannot decode is
+ * sent unchanged and has no thumbnail. `problem` is the key in `texts.photo` that says why the file cannot be sent.
  */
 export async function prepare(file) {
   if (file.type && !file.type.startsWith("image/")) return { problem: "kind" };

@@ -4,7 +4,7 @@ import { $ } from "/web/elements.js";
 import { texts } from "/web/texts.js";
 
 const STAGES = ["scan", "analyze", "answer", "complete"];
-/** Where a step's share of the bar begins and ends, and how long it usually takes. Others have none. */
+/** Each step's range on the bar, and its usual duration. */
 const SHARES = {
   uploading: { from: 0, to: 2, seconds: 2 },
   pending: { from: 0, to: 6, seconds: 4 },
@@ -15,26 +15,23 @@ const SHARES = {
 };
 const SLOW_SECONDS = 30;
 const TICK_MS = 200;
-/** Some steps take a hundredth of a second. A stage stays in sight this long, so that people see the way it went. */
+/** Each stage is shown for at least this long, because some steps take only 10 ms. */
 const STAGE_MS = 400;
 
 let step = "pending";
 let stepSince = 0;
 let progress = 0;
-/** How far the bar has come, in per cent: it never goes back. */
+/** The bar's position in percent. It never decreases. */
 let painted = 0;
 let offline = false;
-/** What the server says of a scan that has to wait. */
+/** The server's message for a waiting scan. */
 let waiting = "";
 let wantedStage = -1;
 let shownStage = -1;
 let stageTimer = null;
 let clock = null;
 
-/**
- * Starts anew. `startedAt` (ms since 1970) is null when it is not known; `seconds` is what the scan has taken, if it is
- * known to be over.
- */
+/** Restarts the display. `startedAt` (ms since 1970) is null if unknown. `seconds` is a finished scan's duration. */
 export function startProgress({ startedAt, seconds = null }) {
   resetProgress();
   wantedStage = shownStage = -1;
@@ -87,7 +84,7 @@ export function showProgress(status) {
   paintBar();
 }
 
-/** Says that the connection is lost, or that it is back. */
+/** Records whether the connection is available. */
 export function showConnection(isThere) {
   offline = !isThere;
 }
@@ -112,7 +109,7 @@ function nextStage() {
 
 function announce(shownStep) {
   $("scan-title").textContent = texts.steps[shownStep];
-  // The end is announced with the answer (views.js), which this would silence.
+  // views.js announces the end together with the answer, and this would interrupt it.
   if (shownStep !== "complete") $("live").textContent = texts.steps[shownStep];
 }
 
@@ -128,7 +125,7 @@ function paintStages() {
   }
 }
 
-/** Between two statuses the bar goes on slowly towards the end of its step, as far as the time passed makes likely. */
+/** Between two statuses, the bar creeps towards the end of the step, based on the step's usual duration. */
 function paintBar() {
   const { from, to, seconds } = SHARES[step] ?? { from: 0, to: 0, seconds: 1 };
   const passed = (performance.now() - stepSince) / 1000;

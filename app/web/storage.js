@@ -1,4 +1,4 @@
-/** What the browser keeps: who asks, and the scan in sight, so that a reload goes on with it. */
+/** Stores the user's id and the current scan in the browser, so that a reload can resume the scan. */
 
 import { randomId } from "/web/client.js";
 
@@ -6,15 +6,15 @@ const TOKEN = "eco2.token";
 const USER = "eco2.user";
 const SCAN = "eco2.scan";
 
-/** Storage may be forbidden: then each page load is a user of its own. */
+/** If storage is blocked, each page load is a new user. */
 const newcomer = `web-${randomId()}`;
 
-/** Who asks: `{ id, token }`. */
+/** Returns the user as `{ id, token }`. */
 export function user() {
   return { id: userId(), token: accessToken() };
 }
 
-/** A name for this browser, the same at every visit where storage is allowed. */
+/** Returns this browser's id, which persists between visits if storage is allowed. */
 function userId() {
   try {
     const known = localStorage.getItem(USER);
@@ -39,7 +39,7 @@ export function remember(taskId, scan) {
   try {
     sessionStorage.setItem(SCAN, JSON.stringify({ taskId, ...scan }));
   } catch {
-    // Without storage, or without room in it, a reload only loses the picture and the clock.
+    // If storage is blocked or full, a reload loses only the thumbnail and the clock.
   }
 }
 
@@ -52,13 +52,13 @@ export function forget() {
   }
 }
 
-/** What was kept of a scan; `startedAt` and `thumbnail` are null when nothing was. */
+/** Returns a stored scan. `startedAt` and `thumbnail` are null if none was stored. */
 export function recall(taskId) {
   try {
     const scan = JSON.parse(sessionStorage.getItem(SCAN));
     if (scan?.taskId === taskId) return scan;
   } catch {
-    // As if nothing had been kept.
+    // Treat unreadable storage as empty.
   }
   return { startedAt: null, thumbnail: null };
 }

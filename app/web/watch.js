@@ -1,33 +1,36 @@
-/** Watching a scan until it ends: by its event stream, and by asking for its status where that does not work. */
+/** Watches a scan through its event stream, and polls its status when the stream fails. */
 
 import { Failure, pathOf, readStatus } from "/web/client.js";
 
 /**
- * How long a scan is watched before the page stops and asks what to do. Usual are 11 s; four tries of a model call
- * that takes its whole minute, and the pauses between them, still fit in.
+ * How long the page watches before it asks the user what to do. This covers four attempts of a model call that times
+ * out, and the pauses between them.
  */
 const WATCH_LIMIT_MS = 5 * 60_000;
 
 const POLL_MS = 1_000;
-/** A stream may die without an error (a proxy that buffers, a laptop that slept): after this silence the status is asked. */
+/**
+ * The status is polled after this much silence, because a buffering proxy or a sleeping laptop can stall a stream
+ * without an error.
+ */
 const SILENCE_MS = 3_000;
 
 /**
- * Watches a scan until its reward is decided. A lost connection comes back by itself, however long it is away.
+ * Watches a scan until its reward is decided, and reconnects after any outage. Returns a function that stops it.
  *
- * Calls `onStatus(status)` for what is newer than before, `onConnection(isThere)` when the connection is lost or back,
- * and `onFailure(kind)` at most once if there is no answer to come: "expired", or "timedOut" when the server still says
- * after `WATCH_LIMIT_MS` that the scan has not ended. Returns a function that ends it.
+ * It calls `onStatus(status)` for each newer status, and `onConnection(isThere)` when the connection is lost or
+ * restored. It calls `onFailure(kind)` at most once: with "expired", or with "timedOut" if the scan is still running
+ * after `WATCH_LIMIT_MS`.
  */
 export function watch(taskId, { onStatus, onConnection, onFailure }) {
   const deadline = Date.now() + WATCH_LIMIT_MS;
-  // The browser opens it again by itself, until the server tells it to stay away.
+  // The browser reconnects automatically until the server responds with 204.
   const stream = new EventSource(`${pathOf(taskId)}/events`);
   const watching = new AbortController();
   const { signal } = watching;
   let timer = null;
   let progress = -1;
-  /** The number of the newest question for the status: the answers to older ones count for nothing. */
+  /** The number of the latest status request. Responses to earlier ones are ignored. */
   let newest = 0;
 
   function stop() {
@@ -44,7 +47,7 @@ export function watch(taskId, { onStatus, onConnection, onFailure }) {
   function take(status) {
     onConnection(true);
     const ended = status.status === "completed" || status.status === "failed";
-    // The answer to a question may come after a newer event. A scan that waits and one that has just begun both have 0 %.
+    // A polled status may arrive after a newer event. A queued scan and one that has just started both have 0 %.
     const reached = status.status === "queued" ? -1 : status.progress;
     if (reached < progress && !ended) return;
     progress = reached;

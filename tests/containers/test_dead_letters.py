@@ -215,7 +215,7 @@ def test_a_scan_waits_for_a_topology_that_is_not_there_yet(
     """The broker confirms what neither a binding nor an alternate exchange takes: it would be lost."""
 
     def refusals() -> int:
-        return application.logs(API).count("scans wait in the outbox: the broker takes no message")
+        return application.logs(API).count("scans wait in the outbox: the broker is not accepting messages")
 
     before = refusals()
     with ExitStack() as topology_before:

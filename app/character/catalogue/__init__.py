@@ -1,1 +1,1 @@
-"""The catalogue of characters: in PostgreSQL, in each process' memory, and in the messages between the two."""
+"""The catalogue of characters. PostgreSQL stores it, each process caches it, and messages announce changes."""

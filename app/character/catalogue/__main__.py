@@ -1,6 +1,6 @@
-"""Changes the catalogue of characters, and tells every Character pod: ``python -m app.character.catalogue --help``.
+"""Changes the catalogue and notifies the Character pods: ``python -m app.character.catalogue --help``.
 
-A change is committed first and published then. If it cannot be published, the pods find it within a minute anyway.
+A change is committed before it is published. If publishing fails, the pods still load it within a minute.
 """
 
 import argparse
@@ -29,7 +29,7 @@ from app.settings import CharacterSettings
 _PUBLISH_SECONDS = 30
 _RETRY_SECONDS = 1.0
 _VALUES = ("name", "match_label", "type_label", "dialog")
-"""Columns that can be given; arguments have their names."""
+"""The columns that can be set. The parsed arguments have the same names."""
 
 
 class NotPublished(Exception):
@@ -37,7 +37,7 @@ class NotPublished(Exception):
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """0 when done, 1 when refused or not wholly done; argparse ends wrong calls with 2."""
+    """Returns 0 on success and 1 on a refusal or partial failure. argparse exits with 2 on a usage error."""
     args = _parser().parse_args(arguments)
     settings = CharacterSettings()
     logging.basicConfig(level=logging.ERROR)
@@ -47,19 +47,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except (store.Refused, NotPublished) as error:
         return _fail(str(error))
     except SQLAlchemyError as error:
-        return _fail(f"the database does not take it: {getattr(error, 'orig', None) or error}")
+        return _fail(f"the database request failed: {getattr(error, 'orig', None) or error}")
     return 0
 
 
 def run(args: argparse.Namespace, database: Engine, publish: Callable[[dict[str, Any]], None]) -> list[Row] | str:
-    """Does what the arguments say; what there is to show. Raises Refused, NotPublished or SQLAlchemy's errors."""
+    """Runs the action and returns its output. Raises Refused, NotPublished or SQLAlchemy's errors."""
     values = {name: value for name, value in vars(args).items() if name in _VALUES}
     match args.action:
         case "list":
             return [row for row in store.load(database) if args.all or not row.deleted]
         case "reload":
             publish(RELOAD)
-            return "every Character pod reads the catalogue anew"
+            return "asked every Character pod to reload the catalogue"
         case "add":
             row = store.write(database, args.code, values, is_new=True)
         case "change":
@@ -73,7 +73,7 @@ def run(args: argparse.Namespace, database: Engine, publish: Callable[[dict[str,
     except NotPublished as error:
         raise NotPublished(
             f"{row.code} is committed as version {row.version}, but the pods were not told: {error}. "
-            "They find it within a minute; or call reload."
+            "They will load it within a minute, or you can run reload."
         ) from error
     return [row]
 
@@ -99,31 +99,31 @@ def _parser() -> argparse.ArgumentParser:
     common.add_argument("--json", action="store_true", help="print JSON instead of a table")
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
 
-    shown = actions.add_parser("list", parents=[common], help="show the catalogue as the database has it")
-    shown.add_argument("--all", action="store_true", help="removed characters as well")
-    added = actions.add_parser("add", parents=[common], help="add a character, or one that was removed")
+    shown = actions.add_parser("list", parents=[common], help="list the characters in the database")
+    shown.add_argument("--all", action="store_true", help="include removed characters")
+    added = actions.add_parser("add", parents=[common], help="add a character, or restore a removed one")
     _take_character(added, is_new=True)
     changed = actions.add_parser(
-        # What is not given is not changed.
+        # Options that are not given stay unchanged.
         "change",
         parents=[common],
         argument_default=argparse.SUPPRESS,
-        help="give a character other values",
+        help="change a character",
     )
     _take_character(changed, is_new=False)
-    removed = actions.add_parser("remove", parents=[common], help="no scan earns it any more; who has it keeps it")
+    removed = actions.add_parser("remove", parents=[common], help="stop granting a character; its owners keep it")
     removed.add_argument("code", type=_code)
-    actions.add_parser("reload", parents=[common], help="let every Character pod read the catalogue anew")
+    actions.add_parser("reload", parents=[common], help="make every Character pod reload the catalogue")
     return parser
 
 
 def _take_character(parser: argparse.ArgumentParser, *, is_new: bool) -> None:
     parser.add_argument("code", type=_code, help="lower-case letters, digits and hyphens, for example char-paper")
     label, dialog = partial(_text, 50), partial(_text, 300)
-    parser.add_argument("--name", type=label, required=is_new, help="what users see")
-    kind = "what users see of its kind"
+    parser.add_argument("--name", type=label, required=is_new, help="the name that users see")
+    kind = "the type that users see"
     parser.add_argument("--type", dest="type_label", metavar="TYPE", type=label, required=is_new, help=kind)
-    parser.add_argument("--dialog", type=dialog, required=is_new, help="what it says to users")
+    parser.add_argument("--dialog", type=dialog, required=is_new, help="the line that the character says")
     matching = parser.add_mutually_exclusive_group()
     matching.add_argument(
         "--matches",
@@ -133,7 +133,7 @@ def _take_character(parser: argparse.ArgumentParser, *, is_new: bool) -> None:
         help=f"the middle category that earns it: {', '.join(RECYCLABLE_MIDDLE_CATEGORIES)}",
     )
     if not is_new:
-        nothing = "no scan earns it"
+        nothing = "do not grant it for any category"
         matching.add_argument("--matches-nothing", dest="match_label", action="store_const", const=None, help=nothing)
 
 
@@ -167,7 +167,7 @@ def _table(rows: list[Row]) -> str:
 
 
 def _width(text: str) -> int:
-    """Columns on a terminal: Hangul takes two."""
+    """Returns the width on a terminal, where Hangul takes two columns."""
     return sum(2 if "\u1100" <= letter <= "\uffdc" else 1 for letter in text)
 
 

@@ -1,4 +1,4 @@
-"""The catalogue in memory: read by many threads without a lock, written by the listener's alone."""
+"""The in-memory catalogue. Many threads read it without a lock, and only the listener writes it."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -8,18 +8,18 @@ from pydantic import BaseModel, ConfigDict
 
 
 class Row(BaseModel):
-    """A character as the catalogue has it. A row that is deleted stays, to be newer than late messages about it."""
+    """A catalogue entry. Deleted rows are kept, so that a late message cannot restore them."""
 
     model_config = ConfigDict(frozen=True, extra="ignore", from_attributes=True)
 
     code: str
     name: str
     match_label: str | None
-    """The middle category that earns it; None for the one that is given at sign-up."""
+    """The middle category that earns the character, or None if no scan earns it."""
     type_label: str
     dialog: str
     version: int
-    """Of this row: each change raises it."""
+    """The row's version, which increases with each change."""
     deleted: bool = False
 
 
@@ -35,7 +35,7 @@ class Snapshot:
 
     @cached_property
     def version(self) -> int:
-        """The newest of the rows' versions; 0 of an empty catalogue."""
+        """The highest row version, or 0 if the catalogue is empty."""
         return max((row.version for row in self.rows.values()), default=0)
 
     @cached_property
@@ -44,7 +44,7 @@ class Snapshot:
 
     @cached_property
     def _by_label(self) -> Mapping[str, Row]:
-        # While a label moves from one row to another, the message about the new one may be the first to come.
+        # When a label moves to another row, the two messages may arrive in either order. The newer row wins.
         ordered = sorted(self.active, key=lambda row: row.version)
         return {row.match_label: row for row in ordered if row.match_label is not None}
 
@@ -54,7 +54,7 @@ class Snapshot:
 
 
 class Catalogue:
-    """Holds the present snapshot. A reader takes it once and decides by it alone."""
+    """Holds the current snapshot. A reader takes it once and uses it for the whole decision."""
 
     def __init__(self) -> None:
         self._snapshot: Snapshot | None = None
@@ -71,11 +71,11 @@ class Catalogue:
         return self._snapshot
 
     def replace(self, rows: Iterable[Row]) -> None:
-        """Takes these rows for all that there are."""
+        """Replaces all rows."""
         self._snapshot = Snapshot({row.code: row for row in rows})
 
     def apply(self, row: Row) -> bool:
-        """Takes a changed row over; False when what is known is the same or newer. Raises NotLoaded."""
+        """Applies a changed row. Returns False if the known version is the same or newer. Raises NotLoaded."""
         rows = self.snapshot.rows
         known = rows.get(row.code)
         if known is not None and known.version >= row.version:

@@ -1,4 +1,4 @@
-"""The catalogue in the database. All functions raise ``sqlalchemy.exc.SQLAlchemyError`` when it is away."""
+"""The catalogue in PostgreSQL. All functions raise ``sqlalchemy.exc.SQLAlchemyError`` if it is unavailable."""
 
 from collections.abc import Mapping
 
@@ -9,11 +9,11 @@ from app.character.catalogue.snapshot import Row
 from app.db.tables import catalogue_version, characters
 
 _LOCK = 0x65636F33
-"""The key of the advisory lock under which changes come one at a time, so that their versions are in commit order."""
+"""The advisory lock that serializes changes, so that their versions are in commit order."""
 
 
 class Refused(Exception):
-    """The catalogue cannot be changed so; the message says why, for the person who wanted it."""
+    """The change is not allowed. The message tells the operator why."""
 
 
 def load(database: Engine) -> list[Row]:
@@ -24,9 +24,9 @@ def load(database: Engine) -> list[Row]:
 
 
 def write(database: Engine, code: str, values: Mapping[str, str | bool | None], *, is_new: bool = False) -> Row:
-    """Adds a character, perhaps one that had been removed, or gives one other values. Raises Refused.
+    """Adds, restores or changes a character. Raises Refused.
 
-    One that is ``deleted`` is earned by no scan any more; who has it keeps it.
+    A ``deleted`` character is no longer granted, but its owners keep it.
     """
     with database.begin() as connection:
         connection.execute(text("SELECT pg_advisory_xact_lock(:key)"), {"key": _LOCK})
@@ -34,7 +34,7 @@ def write(database: Engine, code: str, values: Mapping[str, str | bool | None], 
         if is_new and known is not None:
             raise Refused(f"there is a character {code} already; use change")
         if not is_new and known is None:
-            raise Refused(f"there is no character {code}; list shows those that there are")
+            raise Refused(f"there is no character {code}; run list to see all characters")
         label = values.get("match_label")
         taken = select(characters.c.code).where(
             characters.c.match_label == label, characters.c.code != code, ~characters.c.deleted

@@ -1,6 +1,6 @@
-"""Keeps a process' catalogue in step with the database, by messages of a fanout exchange.
+"""Keeps a process's catalogue in sync with the database through a fanout exchange.
 
-A message carries the whole row: who hears it needs no more.
+A message carries the whole row, so its receivers need no query.
 """
 
 import logging
@@ -20,10 +20,10 @@ logger = logging.getLogger(__name__)
 
 CATALOGUE_VERSION = Gauge("character_catalogue_version", "The newest version among the catalogue's rows in memory.")
 CATALOGUE_CHARACTERS = Gauge("character_catalogue_characters", "Characters in memory that can be earned.")
-CATALOGUE_SYNCED = Gauge("character_catalogue_synced", "1 while changes of the catalogue reach this process.")
+CATALOGUE_SYNCED = Gauge("character_catalogue_synced", "1 while this process receives catalogue changes.")
 
 RELOAD = {"type": "reload"}
-"""Asks everybody to read the catalogue from the database anew."""
+"""This message makes every process reload the catalogue from the database."""
 
 
 class _Change(Row):
@@ -31,12 +31,12 @@ class _Change(Row):
 
 
 def change_message(row: Row) -> dict[str, Any]:
-    """This row has been added, changed or, if it says ``deleted``, removed."""
+    """Returns the message for an added, changed or deleted row."""
     return {"type": "change", **row.model_dump()}
 
 
 def catalogue_listener(catalogue: Catalogue, database: Engine, broker: Connection) -> FanoutListener:
-    """Loads the catalogue and applies its changes; it is not started yet."""
+    """Returns an unstarted listener that loads the catalogue and applies its changes."""
 
     def load() -> None:
         catalogue.replace(store.load(database))
@@ -53,11 +53,11 @@ def catalogue_listener(catalogue: Catalogue, database: Engine, broker: Connectio
 
 
 def apply_message(catalogue: Catalogue, body: bytes) -> bool:
-    """Takes a change over; False for all other messages, after which the catalogue has to be loaded anew."""
+    """Applies a change. Returns False for any other message, after which the catalogue has to be reloaded."""
     try:
         row = _Change.model_validate_json(body)
     except ValidationError:
-        logger.info("loads the catalogue anew: a message asks for it, or cannot be read")
+        logger.info("reloading the catalogue after a reload request or an unreadable message")
         return False
     if catalogue.apply(row):
         logger.info("%s is %s, version %s", row.code, "removed" if row.deleted else "changed", row.version)

@@ -1,22 +1,25 @@
--- Takes a scan in: record, photo, outbox entry and idempotency key together, or nothing.
--- KEYS: those of the limits, idempotency key or '-', record, photo, outbox. ARGV: those of the limits, id, ttl, outbox
--- bound, photo or '', digest, then the record's fields and values.
--- Returns a refusal, or the id of the scan that the request has: an earlier one with its key may have made it.
+-- Accepts a scan: stores its record, photo, outbox entry and idempotency key, all or nothing.
+--
+-- KEYS: the limits' keys, idempotency key or '-', record, photo, outbox.
+--
+-- ARGV: the limits, id, ttl, outbox limit, photo or '', digest, then the record's fields and values.
+--
+-- Returns a refusal or the scan's id, which may be that of an earlier request with the same key.
 local idempotency, task, photo, outbox = KEYS[3], KEYS[4], KEYS[5], KEYS[6]
 local id, ttl, bound, bytes, digest = ARGV[3], ARGV[4], tonumber(ARGV[5]), ARGV[6], ARGV[7]
 
--- A write that changes nothing. WAITAOF waits only for the last write of its own connection, and for all before that.
+-- A no-op write, because WAITAOF waits only for changes up to its own connection's last write.
 local function rewrite(key)
   redis.call('PEXPIREAT', key, redis.call('PEXPIRETIME', key))
 end
 
--- The same call a second time: its first answer was lost on the way.
+-- This is a retry of a call whose response was lost.
 if redis.call('EXISTS', task) == 1 then
   rewrite(task)
   return id
 end
 local first, its_digest = (redis.call('GET', idempotency) or ''):match('^(%S+) (%S+)')
--- An API of the release before writes "claim" there while it reads a request.
+-- An earlier release writes "claim" here while it reads a request.
 if first and first ~= 'claim' then
   rewrite(idempotency)
   return its_digest == digest and first or 'key reused'

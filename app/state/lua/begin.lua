@@ -1,8 +1,11 @@
--- Takes a step's lease, and hands out what the step works with. KEYS: record, step, quarantine, photo or '-', then the
--- steps before.
--- ARGV: owner, lease in ms, ttl, step's name, progress at its start, losses that make suspicious, quarantine in ms.
--- Returns {'gone'}, {'failed'}, {'done'}, {'busy'}, {'suspect'} or
--- {'begun', fencing number, losses, {user, address, text, language}, photo, output of each step before}.
+-- Takes a step's lease and returns the step's input.
+--
+-- KEYS: record, step, quarantine, photo or '-', then the earlier steps.
+--
+-- ARGV: owner, lease in ms, ttl, step name, progress at its start, losses that make it suspect, quarantine in ms.
+--
+-- Returns {'gone'}, {'failed'}, {'done'}, {'busy'}, {'suspect'} or {'begun', fencing number, losses, {user, image URL,
+-- question, language}, photo, output of each earlier step}.
 local task, step, quarantine = KEYS[1], KEYS[2], KEYS[3]
 local owner, lease_ms, ttl, name, progress = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4], tonumber(ARGV[5])
 local suspicious, quarantine_ms = tonumber(ARGV[6]), ARGV[7]
@@ -19,7 +22,7 @@ losses, fence = tonumber(losses or 0), (fence or 0) + 1
 if output then
   return {'done'}
 end
--- The owner's own lease is a remnant: it could not give it back, and asks only for steps that it does not run.
+-- The caller's own lease is a leftover that it failed to release: it never asks for a step that it is running.
 if before and before ~= owner then
   if runner(step) then
     return {'busy'}

@@ -1,6 +1,6 @@
--- Blocks a token, and throws away those that have expired; or unblocks it.
--- KEYS: version, blocked tokens. ARGV: token, then to block it: until when, and the present time.
--- Returns the version of the change.
+-- Blocks a token and removes expired ones, or unblocks a token. Returns the version of the change.
+--
+-- KEYS: version, blocked tokens. ARGV: token, and to block it also its expiry and the current time.
 local version = redis.call('INCR', KEYS[1])
 if ARGV[2] then
   redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', ARGV[3])

@@ -1,3 +1,4 @@
--- Tells whether a limit would refuse a request now. One whose idempotency key has made a scan is never refused.
--- KEYS: those of the limits, idempotency key or '-'. ARGV: those of the limits. Returns the refusal, or ''.
+-- Returns the refusal that a limit would give now, or ''. A retry with a known idempotency key is never refused.
+--
+-- KEYS: the limits' keys, idempotency key or '-'. ARGV: the limits.
 return redis.call('EXISTS', KEYS[3]) == 0 and limit_reached() or ''

@@ -1,8 +1,8 @@
--- Stands before every script.
+-- This file is prepended to every script.
 
 local CHANNEL = 'task-changes'
 
--- Above it the oldest webhooks that wait for the broker are given up: they must not take the memory that scans need.
+-- Beyond this length the oldest waiting webhooks are dropped, so that they cannot use up the memory for scans.
 local WEBHOOKS_MAX = 10000
 
 local function now_ms()
@@ -10,9 +10,10 @@ local function now_ms()
   return time[1] * 1000 + math.floor(time[2] / 1000)
 end
 
--- Writes fields (a table of names and values) to the record, counts its version up and tells the event hubs.
--- Each change but a wait ends the scan's wait.
--- Results, rewards and errors are JSON texts already; a reward is shown as the last field of its result. They are joined, not encoded: cjson turns an empty array into {}.
+-- Writes fields (a table of names and values) to the record, increments its version and notifies the event hubs. Any
+-- change other than a wait clears the field 'waiting'. Results, rewards and errors are already JSON. They are
+-- concatenated instead of re-encoded, because cjson turns an empty array into {}. The reward becomes the result's last
+-- field.
 local function change(task, fields, ttl)
   local written = {'updated_at', now_ms()}
   for name, value in pairs(fields) do
@@ -37,13 +38,13 @@ local function change(task, fields, ttl)
     .. ',"error":' .. (r[8] or 'null') .. ',"waiting":' .. (r[10] or 'null') .. '}'
   redis.call('PUBLISH', CHANNEL, r[1] .. ' ' .. r[2] .. ' ' .. r[3] .. ' ' .. document)
   if r[11] and (fields.status == 'completed' or fields.status == 'failed') then
-    -- A scan that is opened again ends a second time, which is news to the receiver.
+    -- A reopened scan ends again, so the attempt is part of the webhook's id.
     redis.call('XADD', 'webhooks', 'MAXLEN', '~', WEBHOOKS_MAX, '*', 'id', r[1] .. '-' .. r[13], 'task_id', r[1],
       'user_id', r[12], 'url', r[11], 'document', document)
   end
 end
 
--- The process that runs the step, if its lease has not ended and it still shows signs of life.
+-- Returns the process that is running the step, if its lease and its heartbeat are both still valid.
 local function runner(step)
   local held = redis.call('HMGET', step, 'owner', 'until')
   if held[1] and tonumber(held[2]) > now_ms() and redis.call('EXISTS', 'worker:' .. held[1]) == 1 then
@@ -52,7 +53,7 @@ local function runner(step)
   return nil
 end
 
--- Ends the lease with this fencing number, so that a retry need not wait for its end. False if another copy has the step.
+-- Releases the lease with this fencing number, so that a retry need not wait. Returns false if another copy holds it.
 local function end_lease(step, fence)
   if redis.call('HGET', step, 'fence') ~= fence then
     return false
@@ -61,8 +62,8 @@ local function end_lease(step, fence)
   return true
 end
 
--- Puts a scan into the outbox. `trace` is a traceparent and `relation` what its publishing is to it: 'traceparent' to go
--- on with that trace, 'trace_link' to begin one that is linked to it. False or nil where there is no trace.
+-- Adds a scan to the outbox. `trace` is a traceparent, or false or nil if there is none. `relation` is 'traceparent' to
+-- continue that trace, or 'trace_link' to start a new one that links to it.
 local function into_outbox(outbox, id, relation, trace)
   if trace then
     redis.call('XADD', outbox, '*', 'task_id', id, relation, trace)

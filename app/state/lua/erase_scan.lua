@@ -3,7 +3,7 @@
 local task, mark = KEYS[1], KEYS[2]
 local failure, ttl = ARGV[1], ARGV[2]
 
--- First, because a Redis that is full lets a script go on that has begun to write.
+-- Delete first: a full Redis refuses a script's writes only until one write has succeeded.
 redis.call('DEL', unpack(KEYS, 3))
 local status = redis.call('HGET', task, 'status')
 if status and status ~= 'completed' and status ~= 'failed' then

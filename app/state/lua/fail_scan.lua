@@ -1,8 +1,10 @@
--- Fails a scan that is under way: for the holder of a step's lease, or for a dead letter unless another message carries
--- the scan on.
--- KEYS: record, step. ARGV: fencing number or '', error (JSON), ttl, then the names of the steps that come after it.
--- Returns 'failed', 'final' (it was completed or failed before), 'lost' (another copy has the step), 'passed' (a later
--- step has begun), 'busy' (another copy runs the step) or 'gone'.
+-- Fails a running scan, either for the holder of a step's lease, or for a dead letter if no other message is advancing
+-- the scan.
+--
+-- KEYS: record, step. ARGV: fencing number or '', error (JSON), ttl, then the names of the later steps.
+--
+-- Returns 'failed', 'final' (it had already ended), 'lost' (another copy holds the lease), 'passed' (a later step has
+-- begun), 'busy' (another copy is running the step) or 'gone'.
 local task, step = KEYS[1], KEYS[2]
 local fence, failure, ttl = ARGV[1], ARGV[2], ARGV[3]
 

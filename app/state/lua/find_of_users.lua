@@ -1,6 +1,8 @@
--- Looks at the next piece of all keys for those of some users. It changes nothing.
--- ARGV: cursor, what the names of records begin with, then for each user the id and what their idempotency keys begin with.
--- Returns {next cursor, ids of their scans, their idempotency keys}.
+-- Searches the next batch of keys for those of the given users. It changes nothing.
+--
+-- ARGV: cursor, key prefix of records, then each user's id and idempotency key prefix.
+--
+-- Returns {next cursor, their scans' ids, their idempotency keys}.
 local records = ARGV[2]
 local users, prefixes = {}, {}
 for i = 3, #ARGV, 2 do

@@ -1,4 +1,4 @@
--- Stores a step's output, if the lease is still the caller's, and makes the changes that it brings about.
+-- Stores a step's output, if the caller still holds the lease, and applies its changes to the record.
 -- KEYS: record, step, photo. ARGV: fencing number, output, ttl, changes (JSON: a list of objects), '1' to drop the photo.
 -- Returns 'stored', 'lost' (another copy has the step), 'failed' or 'gone'.
 local task, step, photo = KEYS[1], KEYS[2], KEYS[3]
@@ -11,7 +11,7 @@ end
 if not end_lease(step, fence) then
   return 'lost'
 end
--- The same call a second time: its first answer was lost on the way.
+-- This is a retry of a call whose response was lost.
 if redis.call('HEXISTS', step, 'output') == 1 then
   return 'stored'
 end

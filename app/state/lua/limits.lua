@@ -1,11 +1,11 @@
--- Stands before the scripts that look at a user's limits. Their KEYS begin with the user's open scans and scans of the
--- day, and their ARGV with the two limits. A limit of 0 is none, and costs no call.
+-- This file is prepended to the scripts that check a user's limits. Their KEYS start with the user's open scans and
+-- daily scans, and their ARGV with the two limits. A limit of 0 is disabled and costs no call.
 
 local DAY_MS = 86400000
 local open_scans, day_scans = KEYS[1], KEYS[2]
 local open_max, day_max = tonumber(ARGV[1]), tonumber(ARGV[2])
 
--- Whether a scan is open is read from its record. So whoever ends a scan has nothing to count down, and no count sticks.
+-- A scan's record says whether it is open, so there is no counter to decrement and none that can get stuck.
 local function ended_scans()
   local ended = {}
   for _, id in ipairs(redis.call('SMEMBERS', open_scans)) do
@@ -17,8 +17,8 @@ local function ended_scans()
   return ended
 end
 
--- Returns the refusal, 'day limit <ms until there is room>' or 'open limit'; or nil and the scans that count_scan is to
--- forget. It writes nothing: after a script's first write, a full Redis lets it write anything.
+-- Returns a refusal ('day limit <ms until the next scan>' or 'open limit'), or nil and the ended scans for count_scan
+-- to remove. It must not write, because after a script's first write a full Redis allows all others.
 local function limit_reached()
   if day_max > 0 then
     local wait_ms = (redis.call('LINDEX', day_scans, day_max - 1) or 0) + DAY_MS - now_ms()

@@ -1,7 +1,8 @@
--- Opens a failed scan again: it goes back into the outbox as if it had just been taken in. What its steps have stored
--- is kept, so that its chain soon comes to where it failed.
+-- Reopens a failed scan by adding it to the outbox again. Stored outputs are kept, so finished steps are skipped.
+--
 -- KEYS: record, photo, outbox, then the steps. ARGV: id, ttl.
--- Returns 'reopened', 'not failed' (it is under way, or was completed) or 'expired' (record or picture are gone).
+--
+-- Returns 'reopened', 'not failed' (in progress or completed) or 'expired' (the record or photo is gone).
 local task, photo, outbox = KEYS[1], KEYS[2], KEYS[3]
 local id, ttl = ARGV[1], ARGV[2]
 
@@ -16,7 +17,7 @@ if not record[2] and redis.call('EXISTS', photo) == 0 then
   return 'expired'
 end
 for i = 4, #KEYS do
-  -- The fencing number stays: a copy that still runs must not be taken for a new one.
+  -- The fencing number stays, so that a copy that is still running is not mistaken for a new one.
   redis.call('HDEL', KEYS[i], 'owner', 'until', 'losses')
   redis.call('EXPIRE', KEYS[i], ttl)
 end

@@ -1,2 +1,2 @@
--- Returns what tells this run of this server from all others.
+-- Returns the server's run id, which changes with every restart or failover.
 return redis.call('INFO', 'server'):match('run_id:(%x+)')

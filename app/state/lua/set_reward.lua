@@ -1,5 +1,5 @@
--- Keeps what became of a scan's reward. KEYS: record. ARGV: reward (JSON), ttl.
--- Returns 'stored', 'known' (it stands there already) or 'gone'.
+-- Stores a scan's reward. KEYS: record. ARGV: reward (JSON), ttl.
+-- Returns 'stored', 'known' (it is unchanged) or 'gone'.
 local task, reward, ttl = KEYS[1], ARGV[1], ARGV[2]
 
 local record = redis.call('HMGET', task, 'status', 'reward')

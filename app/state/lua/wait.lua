@@ -1,4 +1,4 @@
--- Gives a step's lease back for another try. With a notice that is after a while, and the record shows that it waits.
+-- Releases a step's lease for a retry. With a notice, the retry is delayed and the record shows the notice.
 -- KEYS: record, step. ARGV: fencing number, notice (JSON) or '', ttl, wait in ms.
 -- Returns 'stored', 'lost' (another copy has the step), 'gone' or 'late' (the wait would end after the scan's deadline).
 local task, step = KEYS[1], KEYS[2]

@@ -136,7 +136,7 @@ IMAGE = part("Content-Disposition: form-data; name=image", b"photo")
         pytest.param(PLAIN, IMAGE + IMAGE, "more than one field `image`", id="two photos"),
         pytest.param(PLAIN, b"--b--\r\n", "needs a photo in its field `image`", id="empty"),
         pytest.param(
-            PLAIN, part("Content-Disposition: form-data; name=file", b"x"), "nobody knows: file", id="unknown"
+            PLAIN, part("Content-Disposition: form-data; name=file", b"x"), "Unknown form field 'file'", id="unknown"
         ),
     ],
 )
