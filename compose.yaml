@@ -46,8 +46,8 @@ services:
       RABBITMQ_USERNAME: scan-api
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD_SCAN_API}
       CHARACTER_HOST: character
-      # This is "builtin" only if the workers use the built-in model.
-      MODEL_KIND: ${MODEL_BASE_URL:+external-}${MODEL:-builtin}
+      # With MODEL_BASE_URL, `make run` sets MODEL to stand-in, so the page offers its question field.
+      MODEL_KIND: ${MODEL:-builtin}
       USER_OPEN_SCANS: ${USER_OPEN_SCANS:-0}
       USER_SCANS_PER_DAY: ${USER_SCANS_PER_DAY:-0}
     depends_on: [rabbitmq, redis]
