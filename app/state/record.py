@@ -144,7 +144,7 @@ _MESSAGES = {
         "No answer is available right now. Try again in a moment.",
     ),
     Reason.MODEL_REJECTED: Text(
-        "이 사진은 분석할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be analysed. Try another photo."
+        "이 사진은 분석할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be analyzed. Try another photo."
     ),
     Reason.INPUT_EXPIRED: Text(
         "사진의 보관 시간이 지났어요. 사진을 다시 올려 주세요.", "The photo has expired. Upload it again."

@@ -7,13 +7,17 @@ import { language, texts } from "/web/texts.js";
 /** The elements that show the server's texts, which may be in another language than the page. */
 const FROM_SERVER = ["answer-text", "warning-list", "how-steps", "caution-list", "case-list", "advice-notice"];
 
+/** Without a rule, less likely guesses are hidden: for a photo of a cat, they would be arbitrary. */
+const PLAUSIBLE = 0.01;
+
 /** The advice on screen. A rule that arrives for earlier advice is ignored. */
 let shown = null;
 
 /** Shows a scan's result or an item's advice. The results of earlier releases lack some of the fields. */
 export function showAdvice(advice) {
   shown = advice;
-  const { rule, cases = [], warnings = [], guesses = [], insufficiencies = [] } = advice;
+  const { rule, cases = [], warnings = [], insufficiencies = [] } = advice;
+  const guesses = (advice.guesses ?? []).filter(({ probability }) => rule || probability >= PLAUSIBLE);
   for (const id of FROM_SERVER) $(id).lang = advice.language;
   $("untranslated").hidden = advice.language === language;
   $("answer-text").textContent = advice.answer ?? "";
@@ -40,7 +44,7 @@ export async function translated(result) {
   const read = (item) => readItem(item).catch(() => null);
   const [advice, ...guesses] = await Promise.all([
     result.item && read(result.item),
-    ...(result.guesses ?? []).map(async (guess) => (await read(guess.item)) ?? guess),
+    ...(result.guesses ?? []).map(async (guess) => ({ ...guess, ...(await read(guess.item)) })),
   ]);
   const losesNothing = advice && advice.warnings.length >= result.warnings.length && !result.insufficiencies.length;
   return losesNothing ? { ...result, ...advice, guesses, answer: "", language: wanted } : { ...original, guesses };

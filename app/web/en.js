@@ -144,7 +144,7 @@ export const failures = {
   },
   failed: {
     title: "No answer was found",
-    text: () => "Something went wrong while the photo was analysed. Try again.",
+    text: () => "Something went wrong while the photo was analyzed. Try again.",
     retry: "Try again",
   },
   unknownItem: {
@@ -157,7 +157,7 @@ export const failures = {
   },
   rejected: {
     title: "No answer was found",
-    text: () => "This photo cannot be analysed. Try another photo.",
+    text: () => "This photo cannot be analyzed. Try another photo.",
   },
 };
 
@@ -225,7 +225,7 @@ const tags = {
   펌프_있음: "has a pump",
   빨대_있음: "has a straw",
   투명함: "clear",
-  색깔_있음: "coloured",
+  색깔_있음: "colored",
   코팅됨: "coated",
   은박_있음: "foil lining",
   복합재질: "composite material",
@@ -240,7 +240,7 @@ const tags = {
   녹슮: "rusty",
   낡고_해짐: "worn out",
   젖음: "soaked",
-  배달용기: "takeaway container",
+  배달용기: "takeout container",
   컵라면용기: "instant noodle cup",
   일회용컵: "disposable cup",
   피자상자: "pizza box",
@@ -249,7 +249,7 @@ const tags = {
   완충포장재: "cushioning",
   식품포장랩: "food wrap",
   흰색_스티로폼: "white foam",
-  색깔_스티로폼: "coloured foam",
+  색깔_스티로폼: "colored foam",
   과일망: "fruit net",
   건축용_단열재: "building insulation",
   가전_완충재: "appliance packaging",
@@ -293,7 +293,7 @@ function counted(count, noun) {
 }
 
 function date(time) {
-  return new Date(time).toLocaleDateString("en-GB", { dateStyle: "long" });
+  return new Date(time).toLocaleDateString("en-US", { dateStyle: "long" });
 }
 
 function duration(seconds) {

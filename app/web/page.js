@@ -136,7 +136,7 @@ function onStatus(status) {
   // A scan counts once its reward is decided.
   if (result && result.reward.status !== "pending") askForMe();
   // Only the reward was still to come.
-  if ($("scan").dataset.state === "done") return showReward(result.reward);
+  if ($("scan").dataset.state === "done") return showReward(result);
   showProgress(status);
   if (status.partial_result) showThing(status.partial_result);
   if (status.status !== "completed") return;
@@ -150,7 +150,7 @@ async function showResult(result) {
   const shown = await translated(result);
   if (visit !== opened) return;
   showAnswer(shown);
-  showReward(latest.result.reward);
+  showReward(latest.result);
 }
 
 function askForMe() {

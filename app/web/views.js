@@ -65,9 +65,9 @@ function showEnd(state, advice) {
   for (const id of ["waiting", "cancel"]) $(id).hidden = true;
 }
 
-/** Shows the state of the reward, unless there is none. */
-export function showReward({ status, character }) {
-  $("reward-box").hidden = status === "none";
+/** Shows a result's reward, unless there is none. A scan without a rule cannot earn one. */
+export function showReward({ rule, reward: { status, character } }) {
+  $("reward-box").hidden = status === "none" || !rule;
   $("reward").textContent = texts.rewards[status](character?.name);
   $("reward-dialog").textContent = character?.dialog ?? "";
   $("reward-picture").replaceChildren(...(character ? [characterPicture(character.code)] : []));
