@@ -110,7 +110,7 @@ function nextStage() {
 function announce(shownStep) {
   $("scan-title").textContent = texts.steps[shownStep];
   // views.js announces the end together with the answer, and this would interrupt it.
-  if (shownStep !== "complete") $("live").textContent = texts.steps[shownStep];
+  if (step !== "complete") $("live").textContent = texts.steps[shownStep];
 }
 
 function paintStages() {
