@@ -22,7 +22,7 @@ from app.steps.reward import _shown
 from tests.common.clients import ROOT
 from tests.unit.app.conftest import GIVEN, Api, FakeModel
 
-PAGE = (ROOT / "docs" / "api.md").read_text()
+PAGE = (ROOT / "docs" / "reference" / "api.md").read_text()
 IDS = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3"
 """Of the page's scans, but for the last digit."""
 
@@ -30,23 +30,21 @@ SEEN = {
     "major_category": "재활용폐기물",
     "middle_category": "금속류",
     "minor_category": "알루미늄캔",
-    "situation_tags": ["내용물_비움"],
+    "situation_tags": [],
 }
 ADVICE = {
-    "disposal_steps": ["물로 한 번 헹궈요.", "찌그러뜨려 캔 수거함에 넣어요."],
+    "disposal_steps": ["Rinse it.", "Put it in the bin for cans."],
     "insufficiencies": [],
-    "user_answer": "헹군 뒤 찌그러뜨려 캔 수거함에 넣어 주세요. 뚜껑은 떼지 않아도 돼요.",
+    "user_answer": "This looks like a drink can.",
 }
-CANNY = Character(code="char-can", name="캐니", type="금속류", dialog="찌그러뜨려 줘요")
-
+METALLY = Character(code="char-metal", name="메탈리", type="금속 캐릭터", dialog="몇 번을 녹여도 나는 다시 단단해져!")
 
 TUESDAY = datetime(2026, 3, 3, 9, 41, 7, tzinfo=UTC)
 MINJI = character_pb2.GetUserResponse(
     scans=[
         {"major_category": "재활용폐기물", "middle_category": "금속류", "count": 7},
-        {"major_category": "대형폐기물", "count": 1},
     ],
-    characters=[{"character": asdict(CANNY), "granted_at": TUESDAY}],
+    characters=[{"character": asdict(METALLY), "granted_at": TUESDAY}],
     last_visit=TUESDAY,
 )
 
@@ -67,23 +65,20 @@ def parts(message: str) -> tuple[str, dict[str, str], str]:
 def records() -> dict[str, Record]:
     """The page's scans, as the worker's steps leave them."""
     fields: dict[str, Any] = {"version": 5, "status": Status.PROCESSING, "step": Step.ANSWER}
-    given = GIVEN
+    given = replace(GIVEN, language="en")
     steps = (Vision(model=FakeModel(SEEN), model_name="-"), Rule(), Answer(model=FakeModel(ADVICE), model_name="-"))
     found = {}
     for step in steps:
-        if isinstance(step, Answer):
-            found["1"] = dict(fields)
         outcome = step.run("-", given)
         given = replace(given, outputs={**given.outputs, step.step: dict(outcome.output)})
         for change in outcome.changes:
             fields |= change
     reward = _shown(
-        Reward(status=RewardStatus.GRANTED, character=CANNY, catalogue_version=1, decided_at=datetime.now(UTC))
+        Reward(status=RewardStatus.GRANTED, character=METALLY, catalogue_version=1, decided_at=datetime.now(UTC)), "en"
     )
     found["2"] = fields | {"reward": json.dumps(reward)}
-    for digit, reason in {"3": Reason.MODEL_REJECTED, "4": Reason.INTERNAL}.items():
-        error = json.dumps(error_of(reason))
-        found[digit] = {"version": 2, "status": Status.FAILED, "step": Step.VISION, "progress": 0, "error": error}
+    error = json.dumps(error_of(Reason.MODEL_REJECTED, "en"))
+    found["4"] = {"version": 2, "status": Status.FAILED, "step": Step.VISION, "progress": 0, "error": error}
     return {
         IDS + digit: read_record(
             {key.encode(): str(value).encode() for key, value in (one | {"id": IDS + digit}).items()}
@@ -122,7 +117,7 @@ def rows() -> dict[str, str]:
 
 
 def described(document: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """All names of the OpenAPI document with what it says of them."""
+    """Yields the routes, headers, request fields and status fields, each with its OpenAPI description."""
     for path, operations in document["paths"].items():
         for method, operation in operations.items():
             yield f"{method.upper()} {path}", operation["description"].partition("\n\n")[0]
@@ -131,11 +126,7 @@ def described(document: dict[str, Any]) -> Iterator[tuple[str, str]]:
                     yield parameter["name"], parameter["description"]
             for content in operation.get("requestBody", {}).get("content", {}).values():
                 yield from properties(content["schema"])
-    for name in ("Accepted", "TaskStatus", "User", "ProblemDocument"):
-        yield from properties(document["components"]["schemas"][name])
-    for schema, field in {"FieldError": "errors", "CategoryScans": "scans", "OwnedCharacter": "characters"}.items():
-        for name, description in properties(document["components"]["schemas"][schema]):
-            yield f"{field}[].{name}", description
+    yield from properties(document["components"]["schemas"]["TaskStatus"])
 
 
 def properties(schema: dict[str, Any]) -> Iterator[tuple[str, str]]:

@@ -199,7 +199,7 @@ def test_the_description_for_people_names_every_call_and_loads_nothing(api: Api)
     page = api.client.get("/docs")
     assert page.headers["content-type"].startswith("text/html")
     assert "POST /classify/async" in page.text
-    assert "header X-User-ID: The id of the user." in page.text
+    assert "header X-User-ID: The user&#x27;s id" in page.text
     assert "<script" not in page.text, "it would be empty without the internet"
 
 
