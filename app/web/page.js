@@ -265,7 +265,8 @@ function listen() {
     event.preventDefault();
     restart();
   });
-  addEventListener("popstate", route);
+  // Not popstate: the browser would reset the focus after that event.
+  addEventListener("hashchange", route);
   listenToSearch();
   const take = (files) => !$("start").hidden && choose(files?.[0]);
   addEventListener("paste", (event) => take(event.clipboardData?.files));

@@ -289,6 +289,12 @@ def test_users_see_themselves_by_their_token_alone(gateway: httpx.Client, issuer
     assert gateway.get("/%6de", headers=other).status_code == 400, "another spelling names no user"
 
 
+def test_items_need_no_token_and_follow_the_language(gateway: httpx.Client) -> None:
+    found = gateway.get("/items", params={"q": "음료캔"}, headers={"Accept-Language": "en-US,en;q=0.9"})
+    assert found.json()["items"][0]["name"] == "drink can"
+    assert "Accept-Language" in found.headers["Vary"]
+
+
 def test_slow_huge_and_endless_requests_hold_nobody_up(gateway: httpx.Client, issuer: Issuer) -> None:
     is_over = time.monotonic() + 5
 
