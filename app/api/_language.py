@@ -4,7 +4,7 @@ import re
 from typing import Annotated
 
 from fastapi import Depends, Header, Query, Response
-from pydantic import BeforeValidator
+from pydantic import BeforeValidator, WithJsonSchema
 
 from app._languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 
@@ -23,9 +23,12 @@ def _without_region(value: object) -> object:
     return found[1] if (found := _TAG.fullmatch(text)) else text or None
 
 
-LanguageField = Annotated[Language | None, BeforeValidator(_without_region)]
+_FIELD_SCHEMA = {"type": ["string", "null"], "pattern": r"^\s*(([Kk][Oo]|[Ee][Nn])([-_][A-Za-z0-9]{1,8})*)?\s*$"}
+LanguageField = Annotated[Language | None, BeforeValidator(_without_region), WithJsonSchema(_FIELD_SCHEMA)]
 AcceptLanguage = Annotated[
+    # A list, because the header may have several lines. To clients it is a string.
     list[str] | None,
+    WithJsonSchema({"type": "string"}),
     Header(alias="Accept-Language", description="The preferred languages. The default is Korean."),
 ]
 

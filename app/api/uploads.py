@@ -81,7 +81,7 @@ class ScanOfPhoto(BaseModel):
     image: bytes = Field(description=f"{PHOTO_FORMATS}, up to 10 MB.")
     user_input: str = Field("", max_length=_USER_INPUT_CHARACTERS, description=_USER_INPUT)
     callback_url: str = Field("", max_length=_URL_CHARACTERS, description=_CALLBACK)
-    language: Language = Field(DEFAULT_LANGUAGE, description=FIELD_DESCRIPTION)
+    language: LanguageField = Field(None, description=FIELD_DESCRIPTION)
 
 
 DOCUMENTED_BODY: dict[str, Any] = {
