@@ -46,6 +46,8 @@ services:
       RABBITMQ_USERNAME: scan-api
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD_SCAN_API}
       CHARACTER_HOST: character
+      # With MODEL_BASE_URL, `make run` sets MODEL to stand-in, so the page offers its question field.
+      MODEL_KIND: ${MODEL:-builtin}
       USER_OPEN_SCANS: ${USER_OPEN_SCANS:-0}
       USER_SCANS_PER_DAY: ${USER_SCANS_PER_DAY:-0}
     depends_on: [rabbitmq, redis]

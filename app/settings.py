@@ -144,6 +144,9 @@ class ApiSettings(Settings, WebhookSettings):
     character_host: str = "character"
     character_port: Port = 50051
 
+    model_kind: str = "external"
+    """The value "builtin" tells clients that the workers' model cannot answer questions."""
+
     outbox_max_entries: PositiveInt = 5000
     """The maximum number of scans waiting for the broker. Further ones get a 429. The default is 2 minutes at 40/s."""
 

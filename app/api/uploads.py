@@ -1,7 +1,6 @@
-"""Reading a request for a scan: a form with a photo (RFC 7578), or a JSON document with a picture's address.
+"""Reads a scan request: a form with a photo (RFC 7578), or a JSON document with an image URL.
 
-What a part of a form is for, its name says. Whether it also has a file name, a type or an encoding differs between
-programs.
+Parts of a form are identified by name alone, because clients differ in the file names, types and encodings they send.
 """
 
 import hashlib
@@ -15,12 +14,14 @@ from typing import Any, BinaryIO, cast
 
 from fastapi import Request
 from fastapi.exceptions import RequestValidationError
-from pydantic import BaseModel, ConfigDict, Field, ValidationError
+from pydantic import BaseModel, ConfigDict, Field, TypeAdapter, ValidationError
 from python_multipart.exceptions import FormParserError
 from python_multipart.multipart import MultipartParser
 from starlette.datastructures import UploadFile
 
+from app._languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 from app.addresses import AddressRefused, check_url
+from app.api._language import FIELD_DESCRIPTION, LanguageField
 from app.api.problems import Problem, overloaded
 from app.api.shedding import WAIT_SECONDS, Places
 from app.gateway.public import BODY_BYTES
@@ -31,26 +32,29 @@ from app.state.scans import NewScan
 PHOTO = "image"
 TEXT = "user_input"
 CALLBACK = "callback_url"
+LANGUAGE = "language"
+_FIELDS = (PHOTO, TEXT, CALLBACK, LANGUAGE)
+_LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)
 
 _TEXT_BYTES = 8 * 1024
-_PARTS_MAX = 5
+_PARTS_MAX = 6
 _KOREAN = frozenset({"cp949", "euc-kr", "ks_c_5601-1987", "ms949", "windows-949"})
-"""Names under which Windows and Java know the encoding that Korean texts had before UTF-8."""
+"""The names that Windows and Java use for the legacy Korean encoding."""
 
 _USER_INPUT_CHARACTERS = 500
-_USER_INPUT = "A question about the thing on the photo."
+_USER_INPUT = "A question about the item in the photo."
 _URL_CHARACTERS = 2048
-_CALLBACK = "The public https address that gets a webhook when the scan has ended."
+_CALLBACK = "A public HTTPS URL that receives a webhook when the scan ends."
 
 _MIB = 1024 * 1024
 _PHOTO_BYTES = 10 * _MIB
 _JSON_BYTES = 16 * 1024
-_JSON_TOO_LARGE = "The JSON document is too large: 16 KB is the most that is taken."
+_JSON_TOO_LARGE = "The JSON document is too large. The limit is 16 KB."
 
 _PHOTOS_MAX = 64
-"""Photos that are read or decoded at the same time. Each takes up to 1 MiB of memory, or 10 MiB of /tmp."""
+"""The limit of photos being read or decoded. Each uses up to 1 MiB of memory, or 10 MiB of /tmp."""
 _BEHIND_SECONDS = WAIT_SECONDS / 2
-"""While photos wait for longer than this, new ones are refused at once: more arrive than can be prepared."""
+"""While photos wait longer than this, new ones are refused at once, because decoding cannot keep up."""
 
 
 class ScanByAddress(BaseModel):
@@ -61,11 +65,12 @@ class ScanByAddress(BaseModel):
     image_url: str = Field(
         min_length=1,
         max_length=_URL_CHARACTERS,
-        description="The public https address of a picture.",
+        description="The public HTTPS URL of an image.",
         examples=["https://example.com/bottle.jpg"],
     )
     user_input: str | None = Field(None, max_length=_USER_INPUT_CHARACTERS, description=_USER_INPUT)
     callback_url: str | None = Field(None, max_length=_URL_CHARACTERS, description=_CALLBACK)
+    language: LanguageField = Field(None, description=FIELD_DESCRIPTION)
 
 
 class ScanOfPhoto(BaseModel):
@@ -76,6 +81,7 @@ class ScanOfPhoto(BaseModel):
     image: bytes = Field(description=f"{PHOTO_FORMATS}, up to 10 MB.")
     user_input: str = Field("", max_length=_USER_INPUT_CHARACTERS, description=_USER_INPUT)
     callback_url: str = Field("", max_length=_URL_CHARACTERS, description=_CALLBACK)
+    language: LanguageField = Field(None, description=FIELD_DESCRIPTION)
 
 
 DOCUMENTED_BODY: dict[str, Any] = {
@@ -85,48 +91,53 @@ DOCUMENTED_BODY: dict[str, Any] = {
         "application/json": {"schema": ScanByAddress.model_json_schema()},
     },
 }
-"""FastAPI itself describes one form of a body for each route. The first of these is read by ``read_form``."""
+"""FastAPI can describe only one body format per route, so both are described here."""
 
 
 class Uploads:
-    """Reads requests, and a bounded number of photos at a time."""
+    """Reads scan requests, with a limit on concurrent photos."""
 
     def __init__(self) -> None:
         self._decoders = Decoders()
         self._places = Places(_PHOTOS_MAX, _too_many)
         self._in_hand = 0
-        """Photos that a decoder has, or that wait for one."""
+        """The number of photos that are being decoded or waiting for a decoder."""
         self._last_wait_seconds = 0.0
-        """Of the photo whose turn came last."""
+        """How long the most recently started photo had waited."""
 
     def close(self) -> None:
         self._decoders.close()
 
-    async def read(self, request: Request, user: str) -> NewScan:
-        """The scan that a request asks for, its photo prepared. Raises ``Problem`` or ``RequestValidationError``."""
+    async def read(self, request: Request, user: str, language: Language = DEFAULT_LANGUAGE) -> NewScan:
+        """Returns the requested scan with its photo prepared. Raises ``Problem`` or ``RequestValidationError``.
+
+        ``language`` applies if the body names none. It is not part of the digest, because a retry with the same
+        idempotency key may reach a pod of a release that knows no languages.
+        """
         match request.headers.get("content-type", "").partition(";")[0].strip().lower():
             case "application/json":
-                return await _read_json(request, user)
+                return await _read_json(request, user, language)
             case "multipart/form-data":
                 if self._in_hand > DECODERS and self._last_wait_seconds > _BEHIND_SECONDS:
                     raise _too_many()
-                # Who waits for a place has read nothing of its body yet.
+                # A request that waits here has not read its body yet.
                 async with self._places.taken() as waited_seconds:
-                    return await self._read_form(request, user, waited_seconds)
+                    return await self._read_form(request, user, language, waited_seconds)
         raise Problem(
             HTTPStatus.UNSUPPORTED_MEDIA_TYPE,
             "unsupported-media-type",
             "Send a form (multipart/form-data) with a photo, or a JSON document (application/json).",
         )
 
-    async def _read_form(self, request: Request, user: str, waited_seconds: float) -> NewScan:
-        # Once it is larger than 1 MiB, the photo lies on disk and not in memory.
+    async def _read_form(self, request: Request, user: str, language: Language, waited_seconds: float) -> NewScan:
+        # A photo larger than 1 MiB is spooled to disk.
         with SpooledTemporaryFile(max_size=_MIB) as photo:
             body = _bounded(request, BODY_BYTES, PHOTO_TOO_LARGE)
             texts = await read_form(request.headers["content-type"], body, cast(BinaryIO, photo))
             for name, longest in ((TEXT, _USER_INPUT_CHARACTERS), (CALLBACK, _URL_CHARACTERS)):
                 if len(texts.get(name, "")) > longest:
                     raise invalid_form(f"The field `{name}` is longer than {longest} characters.")
+            language = _form_language(texts.get(LANGUAGE)) or language
             if photo.tell() > _PHOTO_BYTES:
                 raise _too_large(PHOTO_TOO_LARGE)
             digest, jpeg = await self._decoded(photo, time.monotonic() - waited_seconds)
@@ -135,7 +146,12 @@ class Uploads:
         if callback_url:
             digest.update(b"\0" + callback_url.encode())
         return NewScan(
-            user=user, digest=digest.hexdigest(), user_input=user_input, photo=jpeg, callback_url=callback_url
+            user=user,
+            digest=digest.hexdigest(),
+            user_input=user_input,
+            photo=jpeg,
+            callback_url=callback_url,
+            language=language,
         )
 
     async def _decoded(self, photo: SpooledTemporaryFile[bytes], waits_since: float) -> tuple[Any, bytes]:
@@ -152,8 +168,15 @@ class Uploads:
             self._in_hand -= 1
 
 
+def _form_language(text: str | None) -> Language | None:
+    try:
+        return _LANGUAGE_FIELD.validate_python(text)
+    except ValidationError:
+        raise invalid_form(f"Unsupported language {str(text)[:50]!r}. Use {' or '.join(LANGUAGES)}.") from None
+
+
 def _too_many() -> Problem:
-    return overloaded("Too many photos are being uploaded at this moment.", "photos-waiting")
+    return overloaded("Too many photos are being uploaded. Try again in a moment.", "photos-waiting")
 
 
 def _digest_and_prepare(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, bytes]:
@@ -164,7 +187,7 @@ def _digest_and_prepare(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, bytes]
 
 
 async def read_form(content_type: str, body: AsyncIterator[bytes], photo: BinaryIO) -> dict[str, str]:
-    """Writes the form's photo into a file, and returns its texts by their names. Raises ``Problem``."""
+    """Writes the form's photo to a file, and returns the text fields by name. Raises ``Problem``."""
     header = Header()
     header["Content-Type"] = content_type
     boundary = _parameter(header, "boundary").rstrip().encode("latin-1", "replace")
@@ -184,13 +207,17 @@ async def read_form(content_type: str, body: AsyncIterator[bytes], photo: Binary
 
 
 def _parameter(header: Header, name: str, of: str = "Content-Type") -> str:
-    """Empty where there is none, and where it has the form that names an encoding: Python remembers each such name."""
+    """Returns a header parameter, or "" if it is missing or RFC 2231-encoded.
+
+    Decoding such a parameter would look up a client-chosen encoding name, and Python caches every name that it looks
+    up.
+    """
     value = header.get_param(name, header=of)
     return value if isinstance(value, str) else ""
 
 
 def _parser(boundary: bytes, parts: "_Parts") -> MultipartParser:
-    """It knows no lines before the first boundary. So they are made a part without a head, which nobody looks at."""
+    """Returns a parser that skips a preamble. The library rejects one, so it is fed as an ignored first part."""
     parser = MultipartParser(boundary)
     parser.write(b"--%b\r\n\r\n\r\n" % boundary)
     parser.callbacks = {
@@ -206,20 +233,20 @@ def _parser(boundary: bytes, parts: "_Parts") -> MultipartParser:
 
 
 class _Parts:
-    """What the parser finds, one part after the other."""
+    """Collects the parts that the parser reports."""
 
     def __init__(self) -> None:
         self._head = Header()
         self._header_name = b""
         self._header_value = b""
         self._name: str | None = None
-        """Of the part whose data come. Before the first boundary there is none."""
+        """The name of the current part, or None before the first boundary."""
         self._ended = 0
-        """Parts that have, the lines before the first boundary among them."""
+        """The number of finished parts, including the preamble."""
         self._names: set[str] = set()
         self._photo: list[bytes] = []
         self._texts: dict[str, tuple[bytearray, str]] = {}
-        """Each with the encoding that its part names."""
+        """Each text field's bytes and declared encoding."""
 
     def on_begin(self) -> None:
         self._head = Header()
@@ -240,8 +267,8 @@ class _Parts:
         name = _parameter(self._head, "name", of="Content-Disposition")
         if not name:
             raise _broken("A part of the form has no name in its header Content-Disposition")
-        if name not in (PHOTO, TEXT, CALLBACK):
-            raise invalid_form(f"The form has a field that nobody knows: {name[:200]}.")
+        if name not in _FIELDS:
+            raise invalid_form(f"Unknown form field {name[:200]!r}. Allowed fields: {', '.join(_FIELDS)}.")
         if name == PHOTO and PHOTO in self._names:
             raise _broken(f"The form has more than one field `{PHOTO}`")
         self._name = name
@@ -263,12 +290,12 @@ class _Parts:
         self._ended += 1
 
     def photo_pieces(self) -> Iterator[bytes]:
-        """What has come of the photo since the last call."""
+        """Yields the photo data received since the last call."""
         while self._photo:
             yield self._photo.pop(0)
 
     def check_end(self) -> None:
-        """Whether all has come that must."""
+        """Raises ``Problem`` if the form is incomplete."""
         if not self._ended:
             raise _broken("The boundary that the header Content-Type names is not in the body")
         if self._name is not None:
@@ -277,12 +304,12 @@ class _Parts:
             raise invalid_form(f"The form needs a photo in its field `{PHOTO}`.")
 
     def texts(self, charset: str) -> dict[str, str]:
-        """The texts; ``charset`` is what the form says of itself."""
+        """Returns the decoded text fields. ``charset`` is the encoding that the form declares."""
         return {name: _decoded(text, own, charset) for name, (text, own) in self._texts.items()}
 
 
 def _decoded(text: bytearray, *charsets: str) -> str:
-    """Some programs name an encoding that the text does not have. So it is UTF-8 whenever it can be."""
+    """Decodes as UTF-8 whenever possible, because some clients declare the wrong encoding."""
     try:
         return text.decode()
     except UnicodeDecodeError:
@@ -299,7 +326,7 @@ def _broken(detail: str) -> Problem:
 
 
 async def _bounded(request: Request, limit_bytes: int, above: str) -> AsyncIterator[bytes]:
-    """The body as it comes. Raises ``Problem`` once it is larger."""
+    """Yields the body in chunks. Raises ``Problem`` as soon as it exceeds the limit."""
     size = 0
     async for piece in request.stream():
         size += len(piece)
@@ -312,7 +339,7 @@ def _too_large(sentence: str) -> Problem:
     return Problem(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "too-large", sentence)
 
 
-async def _read_json(request: Request, user: str) -> NewScan:
+async def _read_json(request: Request, user: str, language: Language) -> NewScan:
     try:
         document = json.loads(b"".join([piece async for piece in _bounded(request, _JSON_BYTES, _JSON_TOO_LARGE)]))
     except ValueError as error:
@@ -327,11 +354,18 @@ async def _read_json(request: Request, user: str) -> NewScan:
     user_input, callback_url = _stripped(scan.user_input), _stripped(scan.callback_url)
     content = [scan.image_url, user_input, *([callback_url] if callback_url else [])]
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()
-    return NewScan(user=user, digest=digest, image_url=scan.image_url, user_input=user_input, callback_url=callback_url)
+    return NewScan(
+        user=user,
+        digest=digest,
+        image_url=scan.image_url,
+        user_input=user_input,
+        callback_url=callback_url,
+        language=scan.language or language,
+    )
 
 
 def check_image_url(url: str) -> None:
-    """Raises ``Problem`` unless ``url`` is a https address of a host that may be public."""
+    """Raises ``Problem`` unless ``url`` is an HTTPS URL whose host may be public."""
     try:
         check_url(url)
     except AddressRefused as refused:
