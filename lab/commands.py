@@ -68,7 +68,7 @@ def run(
         out, err = child.communicate(None if stdin is None else stdin.encode(), timeout=timeout_seconds)
     except subprocess.TimeoutExpired:
         if not keeps_terminal:
-            _end(child)
+            end_group(child)
         raise CommandError(f"{shlex.join(words)}: no end after {timeout_seconds:.0f} s") from None
     finally:
         if keeps_terminal:
@@ -98,7 +98,7 @@ def end_all() -> None:
     with _lock:
         children = list(_running)
     for child in children:
-        _end(child)
+        end_group(child)
 
 
 def last_lines(text: str, count: int = _TAIL_LINES) -> str:
@@ -113,7 +113,8 @@ def _failure(words: Sequence[str], code: int, output: bytes) -> str:
     return f"{shown} {how}:\n{last_lines(output.decode(errors='replace'))}"
 
 
-def _end(child: subprocess.Popen[bytes]) -> None:
+def end_group(child: subprocess.Popen[bytes]) -> None:
+    """Ends the process group that ``child`` leads, with SIGTERM and after a grace period with SIGKILL."""
     for number in (signal.SIGTERM, signal.SIGKILL):
         try:
             os.killpg(child.pid, number)

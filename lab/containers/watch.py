@@ -1,7 +1,5 @@
 """Watches a project's containers while they start, so that a failure ends the wait and shows the container's log."""
 
-import os
-import signal
 import subprocess
 import tempfile
 import time
@@ -10,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import IO, NamedTuple
 
-from lab.commands import CommandError, last_lines
+from lab.commands import CommandError, end_group, last_lines
 from lab.containers import project
 from lab.containers.compose import ENGINE_SECONDS, Compose
 from lab.errors import LabError
@@ -125,10 +123,8 @@ def _running(compose: Compose, words: Sequence[str], output: IO[str] | None) -> 
     try:
         yield child
     finally:
-        for number in (signal.SIGTERM, signal.SIGKILL):
-            if child.poll() is None:
-                os.killpg(child.pid, number)
-                _ends_soon(child)
+        if child.poll() is None:
+            end_group(child)
 
 
 def _ends_soon(child: subprocess.Popen[bytes]) -> bool:
