@@ -13,6 +13,7 @@ from pydantic import PositiveInt
 
 from app.builtin_model import weights
 from app.builtin_model.admission import Admission
+from app.builtin_model.cores import allowed_cores
 from app.builtin_model.recognition import Recogniser
 from app.builtin_model.server import create_app
 from app.runtime.health import LoopHealth, serve
@@ -21,6 +22,8 @@ from app.settings import Port, ProcessSettings
 
 _BACKLOG = 2048
 """Each scan-worker may open 500 connections at once."""
+_MAX_CORES_PER_PHOTO = 4
+"""A photo's matrices are small, so further threads would mostly wait for each other."""
 _SHUTDOWN_SECONDS = 50
 """Longer than any call takes."""
 
@@ -44,8 +47,9 @@ def main() -> None:
     configure_logging(settings.log_level)
     # Before the weights are loaded: calls wait meanwhile, and do not use up their scans' tries.
     listener = socket.create_server(("", settings.port), backlog=_BACKLOG)
+    cores = max(min(allowed_cores() // settings.model_threads, _MAX_CORES_PER_PHOTO), 1)
     try:
-        recogniser = Recogniser(weights.ensure(settings.weights_folder))
+        recogniser = Recogniser(weights.ensure(settings.weights_folder), cores)
     except weights.WeightsMissing as error:
         sys.exit(f"error: {error}")
     gc.collect()  # Ends the postponement in app/__init__.py.

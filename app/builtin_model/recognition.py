@@ -50,9 +50,9 @@ class Recognition:
 
 
 class Recogniser:
-    def __init__(self, weights: Path) -> None:
+    def __init__(self, weights: Path, cores: int = 1) -> None:
         prompt_vectors()  # Outdated ones stop the start, and not each scan.
-        self._encode = ImageEncoder(weights)
+        self._encode = ImageEncoder(weights, cores=cores)
 
     def __call__(self, photo: bytes) -> Recognition:
         """Raises the API's ``Problem`` for a file that the API would refuse."""

@@ -1,11 +1,12 @@
 """SigLIP 2's two encoders, which turn a picture or a text into a vector of length 1.
 
-Its makers publish weights and no ONNX file. So the graphs are written here, and refer to the weights in their file.
+Google publishes weights but no ONNX file, so this module builds the graphs and refers to the weights in their file.
 """
 
 import json
 import math
 from collections.abc import Callable, Sequence
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -15,10 +16,14 @@ from numpy.typing import NDArray
 from onnx import NodeProto, TensorProto, helper, numpy_helper
 from PIL import Image
 
+from app.builtin_model.cores import idle_cores
+
 Vectors = NDArray[np.float32]
+_Linear = Callable[[str, str], str]
 
 _SIDE = 224
 _PATCH = 16
+_PATCHES = (_SIDE // _PATCH) ** 2
 _WIDTH = 768
 _HEADS = 12
 _LAYERS = 12
@@ -26,44 +31,57 @@ _EPSILON = 1e-6
 _TOKENS = 64
 _END_TOKEN = 1
 _FLOAT_BYTES = 4
+_MICROSOFT = "com.microsoft"
+"""The domain of onnxruntime's own operators."""
 
-_QUANTISED_LAYERS = range(4, _LAYERS)
-"""Integers here save a quarter of the CPU time. In the first layers, or in any ``fc2``, they spoil the vectors."""
-_INTEGER_MAX = 63
-"""With all 8 bits, sums overflow on x86 processors without VNNI."""
+_WEIGHT_MAX = 63
+"""Weights get 7 bits, because sums of 8-bit products overflow on x86 processors without VNNI."""
+_STATE_MAX = 127
+_STATE_ZERO = 128
+_BLOCK = 32
+_ROTATION = (reduce(np.kron, [np.array([[1, 1], [1, -1]])] * int(math.log2(_BLOCK))) / _BLOCK**0.5).astype(np.float32)
+"""An orthogonal Hadamard matrix, which spreads each value over a block of channels."""
 
 
 class ImageEncoder:
-    """May be called by several threads, each of which then uses one core."""
+    """Encodes pictures. It is thread-safe.
 
-    def __init__(self, weights: Path, *, quantised: bool = True) -> None:
+    A call uses one core, or ``cores`` if that many are idle. The two cases have separate sessions, because onnxruntime
+    fixes the number of threads per session, and its threads spin while they wait for one that has no core.
+    """
+
+    def __init__(self, weights: Path, *, quantised: bool = True, cores: int = 1) -> None:
         graph = _Graph(weights, "vision_model")
         patches = graph.linear("input", "embeddings.patch_embedding.")
-        states = graph.norm(graph.encoder(patches, _QUANTISED_LAYERS if quantised else ()), "post_layernorm.")
+        states = graph.norm(graph.encoder(patches, quantised=quantised), "post_layernorm.")
         # One learned query attends to all patches. Its three projections are stored as one matrix.
         inputs = (graph.weight("head.probe"), states, states)
         projected = (graph.linear(one, "head.attention.in_proj_", third) for third, one in enumerate(inputs))
         pooled = graph.linear(graph.attention(*projected), "head.attention.out_proj.")
         hidden = graph.norm(pooled, "head.layernorm.")
-        output = graph.node("Add", pooled, graph.mlp(hidden, "head.mlp.", graph.linear))
-        self._session = graph.session(TensorProto.FLOAT, [(_SIDE // _PATCH) ** 2, 3 * _PATCH**2], output)
+        output = graph.node("Add", pooled, graph.mlp(hidden, "head.mlp.", graph.linear, graph.linear))
+        model = graph.model(TensorProto.FLOAT, [_PATCHES, 3 * _PATCH**2], output)
+        del graph  # It holds a copy of the weights.
+        self._cores = cores
+        self._sessions = {threads: _session(model, weights, threads) for threads in {1, cores}}
 
     def __call__(self, picture: Image.Image) -> Vectors:
         square = picture.convert("RGB").resize((_SIDE, _SIDE), Image.Resampling.BILINEAR)
         pixels = np.asarray(square, dtype=np.float32) / 127.5 - 1
         patches = pixels.reshape(_SIDE // _PATCH, _PATCH, _SIDE // _PATCH, _PATCH, 3).transpose(0, 2, 4, 1, 3)
-        [output] = self._session.run(None, {"input": patches.reshape(-1, 3 * _PATCH**2)})
+        session = self._sessions[self._cores if idle_cores() >= self._cores else 1]
+        [output] = session.run(None, {"input": patches.reshape(-1, 3 * _PATCH**2)})
         return normalised(output[0])
 
 
 class TextEncoder:
-    """Needs the whole checkpoint."""
+    """Encodes tokenised text. It needs the whole checkpoint."""
 
     def __init__(self, checkpoint: Path) -> None:
         graph = _Graph(checkpoint, "text_model")
         tokens = graph.node("Gather", graph.weight("embeddings.token_embedding.weight"), "input")
         output = graph.linear(graph.norm(graph.encoder(tokens), "final_layer_norm."), "head.")
-        self._session = graph.session(TensorProto.INT64, [_TOKENS], output)
+        self._session = _session(graph.model(TensorProto.INT64, [_TOKENS], output), checkpoint, 1)
 
     def __call__(self, tokens: Sequence[int]) -> Vectors:
         ended = [*tokens[: _TOKENS - 1], _END_TOKEN]
@@ -76,17 +94,18 @@ def normalised(vector: Vectors) -> Vectors:
 
 
 class _Graph:
-    """An ONNX graph in the making. Its methods take and return the names of values."""
+    """Builds an ONNX graph. Its methods take and return the names of values."""
 
     def __init__(self, file: Path, encoder: str) -> None:
         self._file, self._encoder = file.resolve(), encoder
         with file.open("rb") as content:
             self._header = json.loads(content.read(int.from_bytes(content.read(8), "little")))
         del self._header["__metadata__"]
-        # Counted from the end, since the file may lack the text encoder.
+        # Offsets are counted from the end, because the file may lack the text encoder.
         self._origin = file.stat().st_size - max(tensor["data_offsets"][1] for tensor in self._header.values())
         self._nodes: list[NodeProto] = []
         self._weights: list[TensorProto] = []
+        self._rotations: dict[str, str] = {}
 
     def node(self, operator: str, *inputs: str, **attributes: Any) -> str:
         output = f"value{len(self._nodes)}"
@@ -97,7 +116,7 @@ class _Graph:
         return self.node("Constant", value=numpy_helper.from_array(np.array(value)))
 
     def weight(self, name: str, third: int | None = None) -> str:
-        """A tensor of the file as a vector or a matrix, or one third of its rows."""
+        """Returns a tensor of the file as a vector or a matrix, or one third of its rows."""
         stored = self._header[f"{self._encoder}.{name}"]
         rows, *others = stored["shape"]
         shape = [rows if third is None else rows // 3, *([math.prod(others)] if others else [])]
@@ -116,51 +135,80 @@ class _Graph:
         return self.node("Gemm", states, matrix, bias, transB=1)
 
     def quantised_linear(self, states: str, prefix: str) -> str:
+        """Multiplies in 8-bit integers, which takes half the time. All patches share one scale."""
+        inputs = (self._rotated(states), *self._integer_weights(prefix), "", self.weight(f"{prefix}bias"))
+        return self.node("DynamicQuantizeMatMul", *inputs, domain=_MICROSOFT)
+
+    def quantised_linear_by_patch(self, states: str, prefix: str) -> str:
+        """Like ``quantised_linear``, with a scale for each patch. In ``fc2``, a few patches dwarf all others."""
+        rotated, channels = self._rotated(states), self.constant([1])
+        highest, lowest = self.node("ReduceMax", rotated, channels), self.node("ReduceMin", rotated, channels)
+        largest = self.node("Max", highest, self.node("Neg", lowest), self.constant(np.float32(_EPSILON)))
+        scales = self.node("Div", largest, self.constant(np.float32(_STATE_MAX)))
+        zeros = self.constant(np.full(_PATCHES, _STATE_ZERO, np.uint8))
+        integers = self.node("QuantizeLinear", rotated, self.node("Squeeze", scales), zeros, axis=0)
+        matrix, column_scales = self._integer_weights(prefix)
+        inputs = (integers, matrix, self.constant(np.float32(1)), column_scales, self.constant(np.uint8(_STATE_ZERO)))
+        product = self.node("MatMulIntegerToFloat", *inputs, domain=_MICROSOFT)
+        return self.node("Add", self.node("Mul", product, scales), self.weight(f"{prefix}bias"))
+
+    def _rotated(self, states: str) -> str:
+        """Evens out the few very large channels, which would leave no precision for the others.
+
+        The weights are rotated in the same way, so the product does not change.
+        """
+        if states not in self._rotations:
+            blocks = self.node("Reshape", states, self.constant([-1, _BLOCK]))
+            rotated = self.node("MatMul", blocks, self.constant(_ROTATION))
+            self._rotations[states] = self.node("Reshape", rotated, self.constant([_PATCHES, -1]))
+        return self._rotations[states]
+
+    def _integer_weights(self, prefix: str) -> tuple[str, str]:
+        """Returns the rotated matrix as integers, and the scale of each column."""
         stored = self._header[f"{self._encoder}.{prefix}weight"]
         offset = self._origin + stored["data_offsets"][0]
-        matrix = np.memmap(self._file, np.float32, "r", offset, tuple(stored["shape"])).T
-        scales = np.abs(matrix).max(axis=0) / _INTEGER_MAX
-        integers = self.constant(np.rint(matrix / scales).astype(np.int8))
-        inputs = (states, integers, self.constant(scales), "", self.weight(f"{prefix}bias"))
-        return self.node("DynamicQuantizeMatMul", *inputs, domain="com.microsoft")
+        floats = np.fromfile(self._file, np.float32, math.prod(stored["shape"]), offset=offset)
+        matrix = (floats.reshape(-1, _BLOCK) @ _ROTATION).reshape(stored["shape"]).T
+        scales = np.abs(matrix).max(axis=0) / _WEIGHT_MAX
+        return self.constant(np.rint(matrix / scales).astype(np.int8)), self.constant(scales)
 
     def norm(self, states: str, prefix: str) -> str:
         scale, bias = self.weight(f"{prefix}weight"), self.weight(f"{prefix}bias")
         return self.node("LayerNormalization", states, scale, bias, epsilon=_EPSILON)
 
-    def mlp(self, states: str, prefix: str, first: Callable[[str, str], str]) -> str:
-        return self.linear(self.node("Gelu", first(states, f"{prefix}fc1."), approximate="tanh"), f"{prefix}fc2.")
+    def mlp(self, states: str, prefix: str, first: _Linear, second: _Linear) -> str:
+        return second(self.node("Gelu", first(states, f"{prefix}fc1."), approximate="tanh"), f"{prefix}fc2.")
 
     def attention(self, query: str, key: str, value: str) -> str:
-        size = _WIDTH // _HEADS
-
-        def by_head(states: str, *axes: int) -> str:
-            return self.node("Transpose", self.node("Reshape", states, self.constant([-1, _HEADS, size])), perm=axes)
-
-        scores = self.node("MatMul", by_head(query, 1, 0, 2), by_head(key, 1, 2, 0))
-        shares = self.node("Softmax", self.node("Mul", scores, self.constant(np.float32(size**-0.5))))
-        mixed = self.node("Transpose", self.node("MatMul", shares, by_head(value, 1, 0, 2)), perm=(1, 0, 2))
+        batches = (self.node("Reshape", one, self.constant([1, -1, _WIDTH])) for one in (query, key, value))
+        mixed = self.node("MultiHeadAttention", *batches, num_heads=_HEADS, domain=_MICROSOFT)
         return self.node("Reshape", mixed, self.constant([-1, _WIDTH]))
 
-    def encoder(self, embedded: str, quantised_layers: Sequence[int] = ()) -> str:
+    def encoder(self, embedded: str, *, quantised: bool = False) -> str:
+        linear = self.quantised_linear if quantised else self.linear
+        last_linear = self.quantised_linear_by_patch if quantised else self.linear
         states = self.node("Add", embedded, self.weight("embeddings.position_embedding.weight"))
         for number in range(_LAYERS):
             layer = f"encoder.layers.{number}."
-            linear = self.quantised_linear if number in quantised_layers else self.linear
             normed = self.norm(states, f"{layer}layer_norm1.")
             attended = self.attention(*(linear(normed, f"{layer}self_attn.{one}_proj.") for one in "qkv"))
             states = self.node("Add", states, linear(attended, f"{layer}self_attn.out_proj."))
             normed = self.norm(states, f"{layer}layer_norm2.")
-            states = self.node("Add", states, self.mlp(normed, f"{layer}mlp.", linear))
+            states = self.node("Add", states, self.mlp(normed, f"{layer}mlp.", linear, last_linear))
         return states
 
-    def session(self, input_type: int, input_shape: Sequence[int], output: str) -> Any:
+    def model(self, input_type: int, input_shape: Sequence[int], output: str) -> bytes:
         inputs = [helper.make_tensor_value_info("input", input_type, input_shape)]
         outputs = [helper.make_tensor_value_info(output, TensorProto.FLOAT, None)]
         graph = helper.make_graph(self._nodes, self._encoder, inputs, outputs, self._weights)
         model = helper.make_model_gen_version(graph, opset_imports=[helper.make_opsetid("", 20)])
-        options = onnxruntime.SessionOptions()
-        options.intra_op_num_threads = 1
-        folder = str(self._file.parent)
-        options.add_session_config_entry("session.model_external_initializers_file_folder_path", folder)
-        return onnxruntime.InferenceSession(model.SerializeToString(), options, providers=["CPUExecutionProvider"])
+        return bytes(model.SerializeToString())
+
+
+def _session(model: bytes, weights: Path, threads: int) -> Any:
+    options = onnxruntime.SessionOptions()
+    options.intra_op_num_threads = threads
+    options.add_session_config_entry("session.intra_op.allow_spinning", "0")
+    folder = str(weights.resolve().parent)
+    options.add_session_config_entry("session.model_external_initializers_file_folder_path", folder)
+    return onnxruntime.InferenceSession(model, options, providers=["CPUExecutionProvider"])

@@ -8,7 +8,7 @@ import pytest
 from PIL import Image, ImageDraw
 
 from app import rules
-from app.builtin_model import weights
+from app.builtin_model import siglip, weights
 from app.builtin_model.items import PROMPTS
 from app.builtin_model.recognition import Recogniser, prompt_vectors
 from app.builtin_model.siglip import ImageEncoder
@@ -32,6 +32,14 @@ def test_its_vectors_are_those_of_transformers(file, quantised, least):
         cosines = {name: ours[name] @ vector / np.linalg.norm(ours[name]) for name, vector in reference.items()}
     assert len(cosines) == 5
     assert min(cosines.values()) > least, cosines
+
+
+def test_idle_cores_give_the_same_vector(file, monkeypatch):
+    encode, vectors = ImageEncoder(file, cores=2), []
+    for idle in (1, 2):
+        monkeypatch.setattr(siglip, "idle_cores", lambda idle=idle: idle)
+        vectors.append(encode(Image.open(DATA / "real" / "cup.jpg")))
+    assert vectors[0] @ vectors[1] > 0.995
 
 
 def test_it_recognises_the_drawn_things(file):
