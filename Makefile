@@ -19,13 +19,18 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Hundreds of modules of Pulumi's SDKs are imported by each of many processes: compiled once, not every time.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench compare lint lint-python lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run scan stop logs accuracy up down preview render test test-cluster test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model compare lint lint-python lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 10
 
 run: python ## The application in containers, without Kubernetes; ends with its address: make run [API_PORT=8000] [MODEL=stand-in]
 	@$(PYTHON) -m lab run
+
+scan: python ## Scan photos with the running application: make scan PHOTO="a.jpg b.jpg" [OPTIONS="--json --language=ko"]
+	@$(PYTHON) -m lab scan $(OPTIONS) $(if $(value PHOTO),-- '$(subst ','\'',$(value PHOTO))',--help)
+OPTIONS :=
+unexport PHOTO
 
 stop: python ## End these containers; what they have stored stays, but for: make stop DATA=delete
 	@$(PYTHON) -m lab stop --data '$(DATA)'
@@ -134,6 +139,9 @@ chaos: preflight $(VENV)/installed ## Faults under load in the prod stack, as a 
 bench: preflight $(VENV)/installed $(VENV)-bench/installed ## The speed figures beside rivals', in the lab: make bench [ONLY=chain,burst]
 	@$(RUN)/python -m tests.bench $(ONLY)
 
+bench-model: $(VENV)/installed $(VENV)-model-peers/installed ## Benchmark the built-in model beside torch and OpenVINO: make bench-model [OPTIONS=--threads=2]
+	@$(RUN)/python -m tests.bench.model $(OPTIONS)
+
 compare: $(VENV)/installed ## The CPU time of a scan beside another commit's, in containers: make compare [WITH=HEAD]
 	@$(RUN)/python -m tests.bench.compare $(WITH)
 WITH := HEAD
@@ -170,6 +178,7 @@ lock: $(VENV)/installed ## Pin the dependencies of pyproject.toml anew, hashes i
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/aws/requirements.in -o tests/aws/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/bench/requirements.in -o tests/bench/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --no-emit-package openvino-telemetry tests/bench/model/requirements.in -o tests/bench/model/requirements.lock
 	@for series in 5.4 5.5 5.6; do printf '%s\n' "celery==$$series.*" "kombu==$$series.*" "amqp<5.4" | \
 	$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/celery-$$series.lock || exit; done
 	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
@@ -234,6 +243,13 @@ $(VENV)-bench/installed: tests/bench/requirements.lock | $(VENV)/installed
 	@echo "installing rivals into $(VENV)-bench ..."
 	@$(PYTHON) -m venv --clear --without-pip $(VENV)-bench
 	@$(UV) install --python $(VENV)-bench $(AS_LOCKED) tests/bench/requirements.lock
+	@touch $@
+
+# About 6 GB, because torch for Linux comes with CUDA.
+$(VENV)-model-peers/installed: tests/bench/model/requirements.lock | $(VENV)/installed
+	@echo "installing torch and OpenVINO into $(VENV)-model-peers ..."
+	@$(PYTHON) -m venv --clear --without-pip $(VENV)-model-peers
+	@$(UV) install --python $(VENV)-model-peers $(AS_LOCKED) tests/bench/model/requirements.lock
 	@touch $@
 
 preflight:

@@ -14,7 +14,7 @@ from lab.errors import LabError
 from lab.layout import Checkout
 
 GROUPS = {
-    "Run the application in containers": ("run", "stop", "logs", "compose", "accuracy"),
+    "Run the application in containers": ("run", "scan", "stop", "logs", "compose", "accuracy"),
     "Deploy to your own cluster": ("init", "setup", "doctor", "dead-letters", "preview", "render", "sbom"),
     "Run Kubernetes on this machine (the lab)": ("up", "down", "status", "env", "node", "chaos", "images", "tools"),
 }

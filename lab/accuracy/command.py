@@ -1,4 +1,4 @@
-"""Sends the photos, and prints each one that is not right, then a table by category."""
+"""Scans the labelled photos, and prints each one that is not right, then a table by category."""
 
 import os
 import sys
@@ -6,56 +6,73 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from functools import cache
 from pathlib import Path
 
-from lab.accuracy.client import Client, ScanFailed
 from lab.accuracy.labels import NO_WASTE, category, read_labels
 from lab.console import say
-from lab.containers import variables
 from lab.layout import Checkout
+from lab.scan.client import Client, DailyLimitReached, ScanFailed, connect
 
 _VERDICTS = ("right", "wrong", "unsure", "failed")
+_NO_WASTE_TAG = "쓰레기_아님"
+"""The situation tag that tells "no waste" from "cannot tell". Neither answer has a rule."""
 _SCANS_AT_A_TIME = 8
 _PROGRESS_SECONDS = 10
 
 
 def measure(checkout: Checkout, folder: Path, url: str | None) -> int:
-    """The exit code is 1 where a scan has failed. Raises ``LabError``, after the table of what it has by then."""
+    """Returns the exit code, which is 1 if a scan failed. It prints the table so far before it raises ``LabError``."""
     known = {NO_WASTE, *(category(rule.stem) for rule in (checkout.root / "app" / "rules").glob("categories/*"))}
     labels = read_labels(folder, known)
-    client = Client((url or _own_url(checkout)).rstrip("/"), os.environ.get("TOKEN", "").strip())
+    client = connect(checkout, url, user="accuracy", language="en", report_wait=cache(_report_wait))
     counts: dict[str, Counter[str]] = defaultdict(Counter)
-    pool = ThreadPoolExecutor(_SCANS_AT_A_TIME)
     try:
-        judged = pool.map(partial(_judge, client), labels, labels.values())
-        for photo, (verdict, answer) in zip(_with_progress(list(labels)), judged, strict=True):
+        for photo, verdict, answer in _judge_all(client, labels):
             label = "|".join(sorted(labels[photo]))
             counts[label][verdict] += 1
             if verdict != "right":
                 say(f"{verdict:7}{os.path.relpath(photo, folder)} ({label}): {answer}")
     finally:
         client.closed.set()
-        pool.shutdown(cancel_futures=True)
         if counts:
             say("\n".join(_table(counts)))
     return int(any(one["failed"] for one in counts.values()))
 
 
-def _own_url(checkout: Checkout) -> str:
-    ports = variables.ports(variables.read(checkout.folder / variables.NAME), checkout.root / "compose.yaml")
-    return f"http://localhost:{ports['API_PORT']}"
+def _report_wait(reason: str) -> None:
+    sys.stderr.write(f"waiting: {reason}\n")
+
+
+def _judge_all(client: Client, labels: Mapping[Path, Sequence[str]]) -> Iterator[tuple[Path, str, str]]:
+    """Yields each photo with its verdict and answer. At the daily limit, it finishes the accepted scans first."""
+    pool, limit = ThreadPoolExecutor(_SCANS_AT_A_TIME), None
+    try:
+        scans = {photo: pool.submit(_judge, client, photo, accepted) for photo, accepted in labels.items()}
+        for photo in _with_progress(list(scans)):
+            try:
+                if not scans[photo].cancelled():
+                    yield photo, *scans[photo].result()
+            except DailyLimitReached as error:
+                limit = error
+                pool.shutdown(wait=False, cancel_futures=True)
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+    if limit:
+        raise limit
 
 
 def _judge(client: Client, photo: Path, accepted: Sequence[str]) -> tuple[str, str]:
-    """The verdict, and what was answered."""
+    """Returns the verdict and the answer."""
     try:
-        answer = category(client.scan(photo) or NO_WASTE)
+        *_, status = client.follow(photo)
     except ScanFailed as failure:
-        return "failed", str(failure)
-    if answer in accepted:
-        return "right", answer
-    return "unsure" if answer == NO_WASTE else "wrong", answer
+        return "failed", f"{failure} ({failure.code})"
+    result = status["result"]
+    if not result["rule"] and _NO_WASTE_TAG not in result["situation_tags"]:
+        return "unsure", "cannot tell"
+    answer = category(result["rule"] or NO_WASTE)
+    return "right" if answer in accepted else "wrong", answer
 
 
 def _with_progress(photos: Sequence[Path]) -> Iterator[Path]:

@@ -15,6 +15,8 @@ NO_WASTE = "미분류"
 _TABLE = "labels.csv"
 _COLUMNS = ("file", "accepted")
 _SUFFIXES = {".avif", ".bmp", ".gif", ".heic", ".heif", ".jfif", ".jpeg", ".jpg", ".png", ".tif", ".tiff", ".webp"}
+_IGNORED = {"@eaDir", "@Recycle", "@__thumb", "#recycle", "#snapshot", "$RECYCLE.BIN", "__MACOSX"}
+"""Folders in which NAS systems, Windows and macOS keep thumbnails, metadata or deleted files."""
 
 
 def category(rule: str) -> str:
@@ -41,12 +43,28 @@ def read_labels(folder: Path, known: Collection[str]) -> dict[Path, tuple[str, .
 
 
 def _in_subfolders(folder: Path) -> Iterator[tuple[str, Path, str]]:
-    for photo in sorted(folder.rglob("*")):
+    for photo in _photos_below(folder, ()):
         parts = photo.relative_to(folder).parts
-        if photo.suffix.lower() in _SUFFIXES and not any(part.startswith(".") for part in parts):
-            if len(parts) == 1:
-                raise LabError(f"{photo} has no label: move it into a folder such as 금속류, or write a {_TABLE}")
-            yield str(folder / parts[0]), photo, parts[0]
+        if len(parts) == 1:
+            raise LabError(f"{photo} has no label: move it into a folder such as 금속류, or write a {_TABLE}")
+        yield str(folder / parts[0]), photo, parts[0]
+
+
+def _photos_below(folder: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
+    """Follows symbolic links, except those that lead back to a folder on the way here."""
+    if (real := folder.resolve()) in parents:
+        return
+    try:
+        entries = sorted(one for one in folder.iterdir() if not one.name.startswith(".") and one.name not in _IGNORED)
+    except OSError as error:
+        raise LabError(f"cannot read the folder {folder}: {error.strerror}") from error
+    for entry in entries:
+        if not entry.exists():
+            raise LabError(f"{entry} is a broken link. Repair it or delete it")
+        if entry.is_dir():
+            yield from _photos_below(entry, (*parents, real))
+        elif entry.suffix.lower() in _SUFFIXES:
+            yield entry
 
 
 def _in_table(table: Path) -> Iterator[tuple[str, Path, str]]:

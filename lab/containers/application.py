@@ -1,6 +1,7 @@
 """Starts the application, waits until it would answer a photo, and ends it."""
 
 import os
+import shlex
 import socket
 import time
 from collections.abc import Mapping
@@ -46,9 +47,7 @@ def start(checkout: Checkout) -> None:
         _check_free({name: port for name, port in ports.items() if name != "KAFKA_PORT" or compose.has_kafka})
     launch(compose)
     issuer.check_keys(ports["API_PORT"], compose.given)
-    _tell(
-        ports, checkout.root / "examples" / "photos" / "can.jpg", checks_tokens=bool(compose.given.get("AUTH_ISSUER"))
-    )
+    _print_next_steps(checkout, ports)
 
 
 def stop(checkout: Checkout, *, delete_data: bool) -> None:
@@ -129,10 +128,12 @@ def _wait_until_ready(compose: Compose, watch: Watch) -> None:
     watch.run("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages)
 
 
-def _tell(ports: Mapping[str, int], photo: Path, *, checks_tokens: bool) -> None:
-    api = f"http://localhost:{ports['API_PORT']}"
-    user = '"Authorization: Bearer $TOKEN"' if checks_tokens else "'X-User-ID: me'"
-    post = f"curl -sf -H {user} -F image=@{os.path.relpath(photo)} {api}/classify/async"
-    say(f"queues http://localhost:{ports['MANAGEMENT_PORT']} (administrator; its password stands in {variables.NAME})")
-    say(f"API {api}")
-    say(f"""curl -sN {api}$({post} | sed 's/.*"events_url":"//; s/".*//')""")
+def _print_next_steps(checkout: Checkout, ports: Mapping[str, int]) -> None:
+    """Prints the addresses, and as the last line a command that scans a sample photo."""
+    say(f"queues http://localhost:{ports['MANAGEMENT_PORT']} (user administrator, password in {variables.NAME})")
+    say(f"API http://localhost:{ports['API_PORT']}")
+    photo = checkout.root / "examples" / "photos" / "pan.jpg"
+    words = [str(photo)] if checkout.called_in else [f"PHOTO={photo.relative_to(checkout.root)}"]
+    # A port from the environment may have been set for this command only.
+    port = f"API_PORT={ports['API_PORT']} " if os.environ.get("API_PORT") else ""
+    say(f"{port}{checkout.command('scan')} {shlex.join(words)}")

@@ -1,7 +1,10 @@
 """What the servers that tests run beside themselves have in common."""
 
+import json
 import threading
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from collections.abc import Callable
+from email.message import Message
+from http.server import BaseHTTPRequestHandler, SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Self
 
@@ -35,4 +38,29 @@ class Downloads(LocalServer):
 
         self.asked = asked
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), lambda *request: Handler(*request, directory=folder))
+        self.url = f"http://127.0.0.1:{self.server.server_port}"
+
+
+class ScriptedApi(LocalServer):
+    """Answers each request with the status and JSON document that ``respond`` returns for its path."""
+
+    def __init__(self, respond: Callable[[str], tuple[int, object]]) -> None:
+        headers: list[Message] = []
+
+        class Handler(BaseHTTPRequestHandler):
+            def log_message(self, *_: object) -> None:
+                pass
+
+            def do_GET(self) -> None:
+                self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                headers.append(self.headers)
+                status, document = respond(self.path)
+                self.send_response(status)
+                self.end_headers()
+                self.wfile.write(json.dumps(document).encode())
+
+            do_POST = do_GET
+
+        self.headers = headers
+        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_port}"

@@ -41,15 +41,15 @@ def shell(docker: Docker) -> Iterator[Shell]:
 
 
 def scan(shell: Shell, output_of_run: str) -> str:
-    """The last line of `make run` is a command that sends a photo and prints the scan's events."""
-    return shell(output_of_run.splitlines()[-1])
+    """The last line of `make run` is a command that scans a photo."""
+    return shell(f"LANGUAGE=en {output_of_run.splitlines()[-1]}")
 
 
 def test_a_user_builds_runs_scans_and_stops(shell: Shell) -> None:
     for target in ("run", "application"):
         assert "join the group `docker`" in shell(f"make {target}", in_group=False, fails=True)
 
-    assert '"status":"completed"' in scan(shell, shell("make run"))
+    assert "Reward: " in scan(shell, shell("make run"))
     limits = shell("docker inspect --format='{{index .HostConfig.LogConfig.Config \"max-size\"}}' $(docker ps -aq)")
     assert set(limits.splitlines()) == {"10m"}
 
@@ -66,7 +66,7 @@ def test_a_container_that_keeps_failing_ends_the_command_with_its_log(shell: She
     assert "keep failing: character-migration" in error
     assert "a broken migration" in error
 
-    assert '"status":"completed"' in scan(shell, shell(f"rm {broken}; make run"))
+    assert "Reward: " in scan(shell, shell(f"rm {broken}; make run"))
 
 
 @pytest.mark.long
@@ -79,7 +79,7 @@ def test_services_of_a_profile_come_and_go_behind_a_proxy(shell: Shell) -> None:
     assert "authz is ready" in said
     assert "cannot fetch the issuer's keys" in said
 
-    assert '"status":"completed"' in scan(shell, shell(start))
+    assert "Reward: " in scan(shell, shell(start))
     assert NO_PROXY_THERE in shell("docker compose exec -T scan-worker printenv HTTP_PROXY")
     assert "authz" not in shell("docker ps --all")
 
@@ -103,7 +103,7 @@ def test_the_volumes_of_the_last_release_keep_their_data(docker: Docker, shell: 
     shell(f"{redis.format('set kept yes')}; {broker} add_vhost kept")
 
     shell("git reset --hard; git clean -d --force")
-    assert '"status":"completed"' in scan(shell, shell(WITHOUT_BUILD))
+    assert "Reward: " in scan(shell, shell(WITHOUT_BUILD))
     assert "char-cup" in shell(f"{CHARACTERS} list")
     assert shell(redis.format("get kept")) == "yes\n"
     assert "kept" in shell(f"{broker} list_vhosts")

@@ -1,5 +1,6 @@
 """The commands for the application in containers, as the pages print them, in a checkout of their own."""
 
+import json
 import re
 import shutil
 from collections.abc import Callable, Iterator
@@ -10,6 +11,7 @@ import pytest
 
 from app import topology
 from app.definitions import ADMINISTRATOR, password_variable
+from app.rules.advice import advice_for_item
 from lab.containers import env_file, project, variables
 from lab.containers.engine import find_engine
 from lab.layout import Checkout
@@ -51,16 +53,26 @@ def ports() -> dict[str, str]:
 @pytest.fixture(scope="module")
 def run(checkout: Path, ports: dict[str, str]) -> Iterator[Run]:
     """Runs a command; what it says."""
-    yield lambda command: typed(command, checkout, ports)
+    yield lambda command: typed(command, checkout, {**ports, "LANGUAGE": "en"})
     typed("make stop DATA=delete", checkout, ports)
 
 
 def test_the_application_runs_and_its_last_line_shows_what_becomes_of_a_photo(run: Run) -> None:
     *_, address, line = run("make run").splitlines()
     assert re.fullmatch(r"API http://localhost:\d+", address)
-    events = run(line)
-    assert '"status":"completed"' in events
-    assert "‘음료캔’ 같아요" in events, "the built-in model answers unless another one is named"
+    answer = " ".join(run(line).split())
+    assert "This looks like a frying pan." in answer, "the built-in model answers unless another one is named"
+    assert f"Steps: 1. {advice_for_item('frying-pan', 'en').disposal_steps[0]}" in answer
+    assert "Reward: you earned Metally!" in answer
+    assert not re.search("[가-힣]", answer)
+
+
+def test_photos_are_scanned_in_korean_and_as_json(run: Run, checkout: Path, ports: dict[str, str]) -> None:
+    assert "이미 가지고 있는 캐릭터 메탈리" in run("make scan PHOTO=examples/photos/pan.jpg OPTIONS=--language=ko")
+    said = typed('make scan PHOTO="README.md examples/photos/cup.jpg" OPTIONS=--json', checkout, ports, fails=True)
+    refused, cup = (json.loads(line) for line in said.splitlines() if line.startswith("{"))
+    assert refused["error"]["code"] == "unsupported-image"
+    assert (cup["result"]["item"], cup["result"]["reward"]["status"]) == ("mug", "none")
 
 
 def test_a_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
@@ -78,9 +90,9 @@ def test_answers_to_labelled_photos_are_counted(run: Run, checkout: Path) -> Non
         for photo in photos:
             shutil.copy(DATA / photo, checkout / "photos" / label)
     *_, cans, no_waste, _, summary = run("make accuracy PHOTOS=photos").splitlines()
-    assert cans.split() == ["3", "1", "1", "1", "0", "금속류"]
+    assert cans.split() == ["3", "1", "2", "0", "0", "금속류"]
     assert no_waste.split() == ["1", "1", "0", "0", "0", "미분류"]
-    assert summary == "75.0% answered, and 66.7% of the answers right"
+    assert summary == "100.0% answered, and 50.0% of the answers right"
 
 
 @pytest.mark.long
@@ -147,7 +159,7 @@ def test_a_backup_is_restored_into_a_new_instance(run: Run) -> None:
     assert not run("python3 -m lab compose ps --quiet").strip(), "authz ends too, though no issuer is set"
     proxy = f"export http_proxy={NO_PROXY_THERE} no_proxy=localhost,127.0.0.1; "
     *_, line = run(proxy + "MODEL=stand-in make run").splitlines()
-    assert '"status":"completed"' in run(line), "services call each other without the proxy"
+    assert "Reward: " in run(line), "services call each other without the proxy"
     assert "char-cup" not in run(f"{characters} list")
     run(
         "python3 -m lab compose exec -T postgres pg_restore --username=postgres --dbname=character"
@@ -176,7 +188,7 @@ def test_the_last_release_runs_with_what_a_newer_one_has_left(run: Run, checkout
     run(manual.filled_in("git checkout RELEASE", {"RELEASE": "last"}))
     *_, line = run("make run").splitlines()
 
-    assert '"status":"completed"' in run(line)
+    assert "Reward: " in run(line)
     assert HALF_A_DAY not in run(policies)
 
 

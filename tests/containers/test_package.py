@@ -25,7 +25,7 @@ def package(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.Monkey
 def test_a_photo_is_answered_by_what_an_empty_folder_runs(package: Tool) -> None:
     *_, address, line = package.typed("eco2 run").stdout.splitlines()
     assert address == f"API http://localhost:{os.environ['API_PORT']}"
-    assert '"status":"completed"' in package.typed(line).stdout
+    assert "Reward: " in package.typed(f"LANGUAGE=en {line}").stdout
     logs = package.typed("eco2 logs scan-api")
     assert '"accepted"' in logs.stdout + logs.stderr
 

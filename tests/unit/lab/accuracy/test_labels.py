@@ -53,3 +53,18 @@ def test_a_mistake_is_named_with_its_place(tmp_path, table, cause):
         (tmp_path / "labels.csv").write_text(table)
     with pytest.raises(LabError, match=cause):
         read_labels(tmp_path, KNOWN)
+
+
+def test_links_are_followed_and_thumbnails_are_skipped(tmp_path):
+    elsewhere, folder = tmp_path / "elsewhere", tmp_path / "photos"
+    (elsewhere / "@eaDir" / "a.jpg").mkdir(parents=True)
+    (elsewhere / "@eaDir" / "a.jpg" / "SYNOPHOTO_THUMB_M.jpg").touch()
+    (elsewhere / "a.jpg").touch()
+    (elsewhere / "loop").symlink_to(elsewhere)
+    folder.mkdir()
+    (folder / "종이").symlink_to(elsewhere)
+    assert read_labels(folder, KNOWN) == {folder / "종이" / "a.jpg": ("종이",)}
+
+    (folder / "금속류").symlink_to(tmp_path / "unmounted")
+    with pytest.raises(LabError, match="금속류 is a broken link"):
+        read_labels(folder, KNOWN)
