@@ -1,7 +1,7 @@
-# The application and its stores on one machine, without Kubernetes. `make run` writes the passwords and a project name of
-# this folder's own to .env, and starts all of this; `docker compose up` does as well from then on.
+# Runs the application and its stores on one machine, without Kubernetes. `make run` writes passwords and a project name
+# for this folder to .env, and starts everything. After that, `docker compose up` also works.
 
-# Where .env has no name yet, the data stay under this one.
+# This name applies if .env does not set one.
 name: eco2
 
 x-service: &service
@@ -13,10 +13,10 @@ x-service: &service
 
 x-app: &app
   <<: *service
-  # Each project builds its own, so that no checkout runs another's code.
+  # Each project builds its own image, so that no checkout runs another's code.
   image: ${APP_IMAGE:-$COMPOSE_PROJECT_NAME-app}
   pull_policy: ${APP_PULL_POLICY:-never}
-  # Longer than what a worker needs to end, or hand back, the scans that it holds.
+  # This is longer than a worker needs to finish or requeue its scans.
   stop_grace_period: 90s
 
 x-broker: &broker
@@ -52,7 +52,8 @@ services:
       USER_SCANS_PER_DAY: ${USER_SCANS_PER_DAY:-0}
     depends_on: [rabbitmq, redis]
 
-  # What clients call. It believes the header X-User-ID unless it is told whose tokens are good (docs/how-to/authentication.md).
+  # Clients call the gateway. It trusts the X-User-ID header unless a token issuer is configured. See
+  # docs/how-to/authentication.md.
   gateway:
     <<: *service
     image: ${ENVOY_IMAGE:-envoyproxy/envoy:distroless-v1.40.2}
@@ -137,7 +138,8 @@ services:
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD_USERS_WORKER}
     depends_on: *migrated
 
-  # The gateway asks it about tokens. `make run` starts it for an AUTH_ISSUER, and so does: docker compose --profile authz up
+  # The gateway asks authz to check tokens. `make run` starts it if AUTH_ISSUER is set. With Docker alone, run: docker
+  # compose --profile authz up
   authz:
     <<: *app
     profiles: [authz]
@@ -148,21 +150,21 @@ services:
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD_AUTHZ}
     depends_on: [rabbitmq, redis]
 
-  # It waits for PostgreSQL by itself.
+  # The migration retries until PostgreSQL is available.
   character-migration:
     <<: *app
     restart: on-failure
     command: [python, -m, app.character.migrate]
     environment: *postgres
 
-  # The broker's vhost, users, exchanges, queues, bindings and policies, and what Envoy does: written anew at each start.
-  # It also copies files of this folder into the volume `files`. The other services do not run as root, so they could not
-  # read them from a clone that was made with a umask such as 027.
+  # On each start, this service writes the broker's definitions (vhost, users, exchanges, queues, bindings and policies)
+  # and Envoy's configuration. It also copies files from this folder to the volume `files`, because the other services
+  # do not run as root and could not read a clone that was made with a umask such as 027.
   definitions:
     <<: *app
     build: app
     restart: "no"
-    # A new volume is root's.
+    # A new volume is owned by root.
     user: "0:0"
     command:
       - sh
@@ -205,7 +207,7 @@ services:
   rabbitmq:
     <<: *service
     image: ${RABBITMQ_IMAGE:-rabbitmq:4.2.9-management}
-    # Its data belong to the node rabbit@rabbitmq.
+    # The hostname is fixed, because the data belongs to the node rabbit@rabbitmq.
     hostname: rabbitmq
     ports: ["127.0.0.1:${MANAGEMENT_PORT:-15672}:15672"]
     environment:
@@ -216,7 +218,7 @@ services:
       - definitions:/definitions:ro
       - rabbitmq:/var/lib/rabbitmq
     depends_on:
-      # The broker reads them at its start alone.
+      # The broker reads the definitions only when it starts.
       definitions: {condition: service_completed_successfully, restart: true}
 
   redis:
@@ -225,7 +227,7 @@ services:
     user: redis
     environment:
       REDIS_PASSWORD: ${REDIS_PASSWORD}
-    # From its standard input: whoever lists the machine's processes sees their arguments.
+    # Redis reads its configuration from stdin, because arguments are visible in the process list.
     entrypoint: [sh, /etc/eco2/redis.sh]
     volumes: ["files:/etc/eco2:ro", "redis:/data"]
     depends_on: *after-definitions
@@ -233,7 +235,7 @@ services:
   postgres:
     <<: *service
     image: ${POSTGRES_IMAGE:-postgres:17.12}
-    # Debezium reads the log. What it has not read is kept until there is so much of it.
+    # Debezium reads the write-ahead log. PostgreSQL keeps up to 1 GB that Debezium has not read.
     command: [postgres, -c, wal_level=logical, -c, max_slot_wal_keep_size=1GB]
     environment:
       POSTGRES_DB: character
@@ -252,13 +254,13 @@ services:
       MODEL_THREADS: ${MODEL_THREADS:-1}
       DRAIN_SECONDS: "0"
     volumes:
-      # `make run` fills a folder that all checkouts share. Without it the model downloads its weights into the volume.
+      # `make run` mounts a cache that all checkouts share. Otherwise the model downloads its weights to the volume.
       - ${WEIGHTS_MOUNT:-weights:/weights}
-      # The stand-in's code, as the package lab.model.
+      # This volume provides the stand-in's code as the package lab.model.
       - files:/srv/lab:ro
     depends_on: *after-definitions
 
-  # Events by Kafka, in place of RabbitMQ: EVENT_BUS=kafka make run (docs/how-to/events.md).
+  # `EVENT_BUS=kafka make run` sends events through Kafka instead of RabbitMQ. See docs/how-to/events.md.
   kafka:
     <<: *service
     image: ${KAFKA_IMAGE:-apache/kafka:4.3.1}
@@ -278,7 +280,7 @@ services:
       KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
       KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS: 3
       KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0
-      # More would not fit into the heap.
+      # A larger value would not fit into the heap.
       KAFKA_LOG_CLEANER_DEDUPE_BUFFER_SIZE: 16777216
       KAFKA_HEAP_OPTS: &heap -Xms64m -Xmx192m
       KAFKA_JVM_PERFORMANCE_OPTS: &java -XX:+UseSerialGC -XX:TieredStopAtLevel=1
@@ -319,7 +321,7 @@ services:
       CHARACTER_HOST: character
     depends_on: [kafka, redis, character]
 
-  # Has Debezium read the events that Character writes.
+  # Registers the Debezium connector that reads the events which Character writes.
   outbox:
     <<: *app
     profiles: [kafka]

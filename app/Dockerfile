@@ -1,10 +1,10 @@
-# The image of all of the app's containers but the built-in model's: docker build app
+# The image of all application containers except the built-in model: docker build app
 ARG BASE=python:3.13-slim
 ARG BUILDER=python:3.13
 
 FROM ${BUILDER} AS packages
 COPY requirements.lock /tmp/
-# What only a debugger reads is 40 of 96 MB of the compiled modules.
+# Strip the debug symbols, which are 40 of the 96 MB of compiled modules.
 RUN python3 -m venv /opt/app \
     && /opt/app/bin/pip install --no-cache-dir --no-compile --only-binary :all: --require-hashes --no-deps -r /tmp/requirements.lock \
     && /opt/app/bin/pip uninstall --yes pip \
@@ -21,9 +21,9 @@ RUN python -m compileall -q -x '/(site-packages|test|idlelib|tkinter|turtledemo|
     "$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 COPY --from=packages /opt/app /opt/app
 COPY . /srv/app
-# Pillow keeps the memory of as many pictures as app/photos/pictures.py prepares at a time, up to 16 MB each. From the kernel
-# it would come anew for each one, which was 3 of the 13 ms of CPU that a POST with a photo took. What large ones took goes
-# back to it: glibc, left to itself, keeps hundreds of megabytes of them for each thread.
+# Pillow caches a block of up to 16 MB for each picture that app/photos/pictures.py prepares concurrently. That saves
+# about a quarter of an upload's CPU time. Larger allocations go back to the kernel, because glibc would otherwise keep
+# hundreds of megabytes per thread.
 ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
     PYTHONUNBUFFERED=1 \
     PILLOW_BLOCKS_MAX=2 \

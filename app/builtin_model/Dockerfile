@@ -9,11 +9,11 @@ RUN python3 -m venv /opt/app \
     && /opt/app/bin/pip uninstall --yes pip \
     && rm -rf /opt/app/lib/python3*/site-packages/onnx/backend/test
 
-# Without the weights, for compose.yaml, which mounts them.
+# This stage has no weights. compose.yaml uses it and mounts them.
 FROM ${BASE} AS service
 COPY --from=packages /opt/app /opt/app
 COPY . /srv/app
-# What large pictures took goes back to the kernel.
+# MALLOC_MMAP_THRESHOLD_ makes glibc return the memory of large pictures to the kernel.
 ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
     PYTHONUNBUFFERED=1 \
     MALLOC_MMAP_THRESHOLD_=2000000 \
@@ -27,7 +27,8 @@ USER 10001:10001
 EXPOSE 8000 9000
 CMD ["python", "-m", "app.builtin_model"]
 
-# `--build-context checkpoint=FOLDER` puts a folder with model.safetensors in this stage's place. Nothing is downloaded then.
+# `--build-context checkpoint=FOLDER` replaces this stage with a folder that contains model.safetensors, so that the
+# build downloads no weights.
 FROM ${BASE} AS checkpoint
 
 FROM packages AS weights

@@ -1,6 +1,6 @@
-"""The built-in model: SigLIP 2 recognises the item on a photo, and its rule gives the answer (docs/how-to/models.md)."""
+"""The built-in model, which identifies the item in a photo with SigLIP 2. See docs/how-to/models.md."""
 
 import os
 
-# onnxruntime reports to its makers unless this is set before it is imported.
+# onnxruntime sends telemetry unless this is set before it is imported.
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"

@@ -25,7 +25,7 @@ _BACKLOG = 2048
 _MAX_CORES_PER_PHOTO = 4
 """A photo's matrices are small, so further threads would mostly wait for each other."""
 _SHUTDOWN_SECONDS = 50
-"""Longer than any call takes."""
+"""This is longer than any call takes."""
 
 logger = logging.getLogger(__name__)
 
@@ -36,28 +36,28 @@ class Settings(ProcessSettings):
     weights_folder: Path = Path("/weights")
 
     model_threads: PositiveInt = 1
-    """Photos that are recognised at the same time, on a core each."""
+    """The number of photos that are recognised at the same time."""
 
     drain_seconds: float = 5
-    """From SIGTERM on new calls are still taken for so long: meanwhile nodes hear that this process goes away."""
+    """How long the server accepts new calls after SIGTERM, while the nodes learn that this pod is terminating."""
 
 
 def main() -> None:
     settings = Settings()
     configure_logging(settings.log_level)
-    # Before the weights are loaded: calls wait meanwhile, and do not use up their scans' tries.
+    # Listen before loading the weights, so that early calls wait instead of using up their scans' retries.
     listener = socket.create_server(("", settings.port), backlog=_BACKLOG)
     cores = max(min(allowed_cores() // settings.model_threads, _MAX_CORES_PER_PHOTO), 1)
     try:
         recogniser = Recogniser(weights.ensure(settings.weights_folder), cores)
     except weights.WeightsMissing as error:
         sys.exit(f"error: {error}")
-    gc.collect()  # Ends the postponement in app/__init__.py.
+    gc.collect()  # Resumes the garbage collection that app/__init__.py postpones.
     asyncio.run(_serve(create_app(Admission(recogniser, settings.model_threads)), listener, settings))
 
 
 async def _serve(app: web.Application, listener: socket.socket, settings: Settings) -> None:
-    """Serves until SIGTERM, then finishes the calls under way."""
+    """Serves until SIGTERM, then finishes the calls in progress."""
     ending, health = asyncio.Event(), LoopHealth()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ending.set)
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_SECONDS)

@@ -1,7 +1,7 @@
-"""Which photos the service works on, which wait here, and which are told to come again.
+"""Decides which photos the service processes, which ones wait, and which ones are rejected as busy.
 
-A call that runs into scan-worker's time-out counts as a failed try. One that is answered 429 does not: its scan waits
-in a delay queue.
+A call that reaches scan-worker's timeout counts as a failed attempt. A call that gets status 429 does not: its scan
+waits in a delay queue.
 """
 
 import asyncio
@@ -15,26 +15,26 @@ from app.builtin_model.download import download
 from app.builtin_model.recognition import Recognition
 
 _WAIT_SECONDS = 30
-"""With a download and the work itself, a call then ends within scan-worker's 60 s."""
+"""The longest wait. Together with the download and the inference, it fits into scan-worker's 60 s timeout."""
 _UPLOADS_PER_THREAD = 48
-"""Enough work until those who were turned away come again."""
+"""This keeps a thread busy until the rejected calls are retried."""
 _DOWNLOADS = 8
-"""Downloaded pictures in memory. They are far larger than photos that the API has shrunk."""
+"""The most downloaded pictures in memory. They are far larger than the photos that the API has shrunk."""
 
 _RETRY_SECONDS = 15
 _RETRY_SECONDS_MAX = 180
 _RETRIES_PER_SECOND = 20
-"""A long backlog is told to wait for longer, or its calls would take the CPU from the photos."""
+"""A long backlog gets a longer Retry-After, so that its retries do not take CPU time from the photos."""
 
 
 class Busy(Exception):
     def __init__(self, retry_after_seconds: int) -> None:
-        super().__init__("The model has more photos than it can take.")
+        super().__init__("The model is busy with other photos. Retry later.")
         self.retry_after_seconds = retry_after_seconds
 
 
 class Admission:
-    """Belongs to one event loop."""
+    """Limits concurrent work. An instance must be used from only one event loop."""
 
     def __init__(self, recognise: Callable[[bytes], Recognition], threads: int) -> None:
         self._recognise = recognise
@@ -45,7 +45,7 @@ class Admission:
         self._last_retry = 0.0
 
     async def recognise(self, picture: bytes | str) -> Recognition:
-        """Of a picture's content or address. Raises ``Busy``, and whatever the download and the work raise."""
+        """Recognises a picture, given as bytes or a URL. Raises ``Busy`` and any download or decoding error."""
         now = time.monotonic()
         end = now + _WAIT_SECONDS
         async with self._place(self._downloads, end) if isinstance(picture, str) else self._place(self._uploads, now):

@@ -1,4 +1,4 @@
-"""The answers, in the two forms of app/steps/chain.py. They claim nothing of the thing's state, which is not judged."""
+"""Builds the two response formats of app/steps/chain.py. The model does not judge an item's condition."""
 
 from typing import Any
 
@@ -23,7 +23,7 @@ _QUESTION_NOT_READ = Text(
 
 
 class Question(BaseModel):
-    """What is used of the document that scan-worker sends with its second call."""
+    """The fields that the model reads from scan-worker's second call."""
 
     classification: Classification
     guesses: list[Guess] = []

@@ -1,4 +1,4 @@
-"""The download of a picture that a scan names by ``image_url``."""
+"""Downloads the picture at a scan's ``image_url``."""
 
 import asyncio
 from http import HTTPStatus
@@ -11,16 +11,16 @@ from app.addresses import AddressRefused, check_url
 from app.resolver import public_connector
 
 _BYTES = 10 * 1024 * 1024
-"""As for a photo that is uploaded."""
+"""The same limit applies to uploads."""
 _SECONDS = 15
-"""Wall time from the first name's resolution to the last byte."""
+"""The timeout for the whole download, from the first DNS lookup to the last byte."""
 _REDIRECTS = 5
 _HEADER_BYTES = 32 * 1024
 _HEADERS = {"User-Agent": "eco2-async", "Accept": "image/*", "Accept-Encoding": "identity"}
 
 
 class DownloadFailed(Exception):
-    """Says why without the address, which may hold a secret. ``may_pass`` tells whether another try may help."""
+    """The message omits the URL, which may contain a secret. ``may_pass`` is true if a retry may succeed."""
 
     def __init__(self, reason: str, *, may_pass: bool = False) -> None:
         super().__init__(reason)
@@ -28,7 +28,7 @@ class DownloadFailed(Exception):
 
 
 async def download(url: str) -> bytes:
-    """The content at a public https address. Raises ``DownloadFailed``."""
+    """Returns the content of a public HTTPS URL. Raises ``DownloadFailed``."""
     try:
         async with (
             asyncio.timeout(_SECONDS),
@@ -42,7 +42,7 @@ async def download(url: str) -> bytes:
     except ValueError as error:
         raise DownloadFailed("The picture's address is not a URL.") from error
     except TimeoutError as error:
-        raise DownloadFailed(f"The picture did not come within {_SECONDS} s.", may_pass=True) from error
+        raise DownloadFailed(f"The picture was not downloaded within {_SECONDS} s.", may_pass=True) from error
     except ClientError as error:
         raise DownloadFailed(f"The picture's server failed: {type(error).__name__}.", may_pass=True) from error
 
@@ -52,7 +52,7 @@ async def _follow(session: ClientSession, url: str) -> bytes:
         async with session.get(URL(str(check_url(url)), encoded=True), allow_redirects=False) as response:
             if response.status // 100 != 3 or "Location" not in response.headers:
                 return await _content(response)
-            # Servers leave spaces in there, and browsers take them.
+            # Some servers send unescaped spaces, and browsers accept them.
             url = urljoin(url, response.headers["Location"].replace(" ", "%20"))
     raise DownloadFailed(f"The picture's address redirects more than {_REDIRECTS} times.")
 
@@ -60,10 +60,10 @@ async def _follow(session: ClientSession, url: str) -> bytes:
 async def _content(response: ClientResponse) -> bytes:
     if response.status != HTTPStatus.OK:
         may_pass = response.status >= 500 or response.status == HTTPStatus.TOO_MANY_REQUESTS
-        raise DownloadFailed(f"The picture's server answers with status {response.status}.", may_pass=may_pass)
+        raise DownloadFailed(f"The picture's server answered with status {response.status}.", may_pass=may_pass)
     content = bytearray()
     async for chunk in response.content.iter_any():
         content += chunk
         if max(len(content), response.content_length or 0) > _BYTES:
-            raise DownloadFailed(f"The picture has more than {_BYTES:,} bytes.")
+            raise DownloadFailed(f"The picture is larger than {_BYTES:,} bytes.")
     return bytes(content)

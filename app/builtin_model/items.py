@@ -1,4 +1,4 @@
-"""The prompts with which photos are compared: the descriptions of the rules' items, and of what is not waste."""
+"""The prompts that photos are compared with: descriptions of the items, and of things that are not waste."""
 
 from app.rules.catalogue import ITEMS, Item
 

@@ -1,4 +1,4 @@
-"""Which item a photo shows: the one whose prompts have the vectors that are nearest to the photo's."""
+"""Identifies the item in a photo by comparing the photo's vector with the vectors of the prompts."""
 
 from collections import defaultdict
 from dataclasses import dataclass
@@ -20,16 +20,16 @@ from app.rules.advice import Guess
 VECTORS_FILE = Path(__file__).with_name("vectors.npz")
 
 _SCALE = 112.67
-"""What turns cosines into logits: e to the power of the checkpoint's ``logit_scale``."""
+"""The factor that converts cosines to logits: e to the power of the checkpoint's ``logit_scale``."""
 _PRIORS = {"high": 1.0, "normal": 0.06, "low": 0.01}
 """The weight of a prompt, by its item's ``prior``. Without it, hundreds of household goods outvote everyday waste."""
 _OTHER_PRIOR = 0.4
 """The weight of a prompt that describes no item."""
 _WEIGHTS = np.array([_PRIORS[ITEM_PROMPTS[one].prior] if one in ITEM_PROMPTS else _OTHER_PRIOR for one in CANDIDATES])
 _SURE = 0.55
-"""The probability from which a category, or an item, is named. A higher one gives fewer answers, and better ones."""
+"""The minimum probability for naming a category or an item. A higher value gives fewer but better answers."""
 _SURE_OF_NO_WASTE = 0.8
-"""Higher, so that a toy animal or a thing in a hand gets guesses and is not dismissed."""
+"""This threshold is higher, so that a toy animal or an item in a hand gets guesses instead of "no waste"."""
 _GUESSES = 6
 _TEXT_MARGIN = 0.02
 """A picture is typed text if its cosine with ``TEXT_PROMPT`` exceeds that with ``THING_PROMPTS`` by this much."""
@@ -42,7 +42,7 @@ class Recognition:
     """``rule`` and ``item`` are None where the model is not sure of them."""
 
     rule: str | None = None
-    """``rules.UNKNOWN`` for what is no waste."""
+    """The rule's name, or ``rules.UNKNOWN`` if the photo shows no waste."""
     item: str | None = None
     """The item's id."""
     guesses: tuple[Guess, ...] = ()
@@ -51,7 +51,7 @@ class Recognition:
 
 class Recogniser:
     def __init__(self, weights: Path, cores: int = 1) -> None:
-        prompt_vectors()  # Outdated ones stop the start, and not each scan.
+        prompt_vectors()  # Fail at startup if they are outdated, instead of on each scan.
         self._encode = ImageEncoder(weights, cores=cores)
 
     def __call__(self, photo: bytes) -> Recognition:
@@ -85,7 +85,7 @@ def _sure(probabilities: dict[str, float]) -> str | None:
 
 @cache
 def prompt_vectors() -> Vectors:
-    """A row for each of ``PROMPTS``. Raises ``ValueError``."""
+    """Returns one row for each of ``PROMPTS``. Raises ``ValueError`` if the stored vectors are outdated."""
     with np.load(VECTORS_FILE) as stored:
         if list(stored["prompts"]) != list(PROMPTS):
             raise ValueError("the prompts in app/rules/items or items.py have changed: run `make vectors`")

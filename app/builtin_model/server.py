@@ -1,4 +1,4 @@
-"""The chat-completions route, as far as scan-worker uses it. The names of models and API keys are ignored."""
+"""Serves the part of the chat-completions API that scan-worker uses. Model names and API keys are ignored."""
 
 import base64
 import json
@@ -19,11 +19,11 @@ from app.builtin_model.weights import REPOSITORY
 from app.problem import Problem
 
 _REQUEST_BYTES = 4 * 1024 * 1024
-"""A photo that the API has shrunk has less than half of it, in base64."""
-_FORMS = "This model answers in the forms waste_classification and disposal_answer alone, as scan-worker asks for them."
+"""A photo that the API has shrunk needs less than half of this limit in base64."""
+_FORMS = "This model supports only scan-worker's response formats waste_classification and disposal_answer."
 
-_OPEN = Gauge("builtin_model_photos_open", "Photos that wait in the service or are worked on.")
-_PHOTOS = Counter("builtin_model_photos", "Calls with a photo, by how they have ended.", ["outcome"])
+_OPEN = Gauge("builtin_model_photos_open", "Photos that are waiting or being processed.")
+_PHOTOS = Counter("builtin_model_photos", "Calls with a photo, by outcome.", ["outcome"])
 for _outcome in ("recognised", "unsure", "no_waste", "refused", "busy"):
     _PHOTOS.labels(_outcome)
 
@@ -49,7 +49,7 @@ def create_app(admission: Admission) -> web.Application:
 
 
 def _read(body: bytes) -> answers.Question | bytes | str:
-    """A question, a picture's content, or its address. Raises ``ValueError``."""
+    """Returns a question, a picture's bytes or a picture's URL. Raises ``ValueError``."""
     match json.loads(body):
         case {
             "response_format": {"json_schema": {"name": "disposal_answer"}},
@@ -61,11 +61,11 @@ def _read(body: bytes) -> answers.Question | bytes | str:
             "messages": [*_, {"content": [{"image_url": {"url": str(url)}}, *_]}],
         }:
             return base64.b64decode(url.partition(",")[2]) if url.startswith("data:") else url
-    raise ValueError("no known form")
+    raise ValueError("unknown response format")
 
 
 async def _classify(admission: Admission, picture: bytes | str) -> tuple[str, web.Response]:
-    """The outcome, and the response that tells it."""
+    """Returns the outcome for the metric, and the response."""
     try:
         seen = await admission.recognise(picture)
     except Busy as busy:
@@ -73,7 +73,7 @@ async def _classify(admission: Admission, picture: bytes | str) -> tuple[str, we
         response.headers["Retry-After"] = str(busy.retry_after_seconds)
         return "busy", response
     except DownloadFailed as failure:
-        logger.info("no download: %s", failure)
+        logger.info("download failed: %s", failure)
         status = HTTPStatus.BAD_GATEWAY if failure.may_pass else HTTPStatus.BAD_REQUEST
         return "refused", _error(status, "invalid_image_url", str(failure))
     except Problem as problem:

@@ -52,7 +52,7 @@ def _computed(prompts: list[str]) -> list[Vectors]:
     encode = TextEncoder(_file(CHECKPOINT))
 
     def vector(prompt: str) -> Vectors:
-        # The model was trained on texts in small letters.
+        # The model was trained on lowercase text.
         texts = (template.format(prompt).lower() for template in TEMPLATES)
         return normalised(np.mean([encode(tokenizer.encode(text)) for text in texts], axis=0))
 

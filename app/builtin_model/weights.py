@@ -1,7 +1,7 @@
-"""Fetches the weights of the built-in model, from Hugging Face or from a copy of its model.safetensors.
+"""Fetches the weights of the built-in model from Hugging Face, or from a copy of its model.safetensors.
 
-Three quarters of that file read texts, which the service does not do. So only two ranges of it are kept: its header,
-and the image encoder at its end.
+Three quarters of that file are the text encoder, which the service does not need. Only two ranges are kept: the header,
+and the image encoder at the end.
 """
 
 import argparse
@@ -27,7 +27,7 @@ CHECKPOINT = "model.safetensors"
 
 _RANGES = (range(49_024), range(1_129_264_008, 1_500_800_904))
 _SHA256 = "6fe38e4e77df5f63da0f0ab0b38bacd10f13122921b8c28c7d2926ad9701c3d9"
-"""Of both ranges, one after the other."""
+"""The checksum of both ranges, concatenated."""
 _CHUNK_BYTES = 1024 * 1024
 _RETRY_SECONDS = (1, 2, 4, 8)
 """The pauses between consecutive requests that fail without any data."""
@@ -38,17 +38,20 @@ Reader = Callable[[range], Iterator[bytes]]
 
 
 class WeightsMissing(Exception):
-    """One line with the cause and the ways out."""
+    """The message names the cause and the alternatives in one line."""
 
     def __init__(self, cause: str) -> None:
         super().__init__(
             f"the built-in model has no weights ({' '.join(cause.split())}). Set MODEL_WEIGHTS to a folder with "
-            f"{CHECKPOINT} of {REPOSITORY}, or choose another model by MODEL_BASE_URL or MODEL=stand-in"
+            f"{CHECKPOINT} of {REPOSITORY}, or choose another model with MODEL_BASE_URL or MODEL=stand-in"
         )
 
 
 def ensure(folder: Path, checkpoint: Path | None = None) -> Path:
-    """The verified file of the weights in ``folder``, which is only read if it has them. Raises ``WeightsMissing``."""
+    """Returns the verified weights file in ``folder``, and fetches it if needed. Raises ``WeightsMissing``.
+
+    The folder may be read-only if it already contains the weights.
+    """
     file = folder / f"siglip2-{REVISION[:12]}.bin"
     try:
         if not _is_intact(file):
@@ -68,7 +71,7 @@ def _is_intact(file: Path) -> bool:
 
 
 def _fetch(file: Path, read: Reader) -> None:
-    """Goes on where an earlier try has ended. Of several processes one fetches, and the others wait for it."""
+    """Resumes an interrupted fetch. If several processes call this, one fetches and the others wait."""
     file.parent.mkdir(parents=True, exist_ok=True)
     incomplete = file.with_suffix(".incomplete")
     with file.with_suffix(".lock").open("w") as lock:
@@ -79,7 +82,7 @@ def _fetch(file: Path, read: Reader) -> None:
             _append_rest(output, read)
         if not _is_intact(incomplete):
             incomplete.unlink()
-            raise WeightsMissing(f"the checksum is not that of revision {REVISION[:12]}")
+            raise WeightsMissing(f"the checksum does not match revision {REVISION[:12]}")
         incomplete.replace(file)
 
 
@@ -101,7 +104,7 @@ def _append_rest(output: BinaryIO, read: Reader) -> None:
 
 
 def _append_some(output: BinaryIO, read: Callable[[], Iterator[bytes]], count: Callable[[int], object]) -> None:
-    """Append at least one byte, with retries. A connection that breaks after it delivered data is not an error."""
+    """Appends at least one byte, with retries. A connection that breaks after it delivered data is not an error."""
     before, pauses = output.tell(), list(_RETRY_SECONDS)
     while output.tell() == before:
         try:
@@ -153,7 +156,7 @@ def _within(part: range, whole_file: Iterator[bytes]) -> Iterator[bytes]:
 
 def _copy(checkpoint: Path, part: range) -> Iterator[bytes]:
     if (size := checkpoint.stat().st_size) != _RANGES[-1].stop:
-        raise WeightsMissing(f"the given {CHECKPOINT} has {size:,} bytes in place of {_RANGES[-1].stop:,}")
+        raise WeightsMissing(f"the given {CHECKPOINT} has {size:,} bytes instead of {_RANGES[-1].stop:,}")
     with checkpoint.open("rb") as content:
         for start in part[::_CHUNK_BYTES]:
             yield os.pread(content.fileno(), min(_CHUNK_BYTES, part.stop - start), start)
@@ -161,8 +164,8 @@ def _copy(checkpoint: Path, part: range) -> Iterator[bytes]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m app.builtin_model.weights", description=__doc__)
-    parser.add_argument("folder", type=Path, help="where to keep them")
-    parser.add_argument("checkpoint", type=Path, nargs="?", help=f"a {CHECKPOINT} (default: download them)")
+    parser.add_argument("folder", type=Path, help="the folder to store the weights in")
+    parser.add_argument("checkpoint", type=Path, nargs="?", help=f"a local {CHECKPOINT} (default: download)")
     arguments = parser.parse_args()
     try:
         ensure(arguments.folder, arguments.checkpoint)

@@ -1,1 +1,1 @@
-"""Makes a small, upright JPEG without metadata of any photo that is uploaded."""
+"""Converts any uploaded photo to a small, upright JPEG without metadata."""

@@ -1,6 +1,6 @@
-"""Decodes an AVIF in a process of its own, whose memory is limited.
+"""Decodes an AVIF in a separate process with a memory limit.
 
-Such a file may claim to have few pixels and hold hundreds of millions, which only its decoder finds out.
+An AVIF can declare few pixels and contain hundreds of millions, which only shows during decoding.
 """
 
 import resource
@@ -15,8 +15,8 @@ _SECONDS = 60
 
 
 def as_png(avif: bytes, longest_side: int) -> bytes:
-    """The picture upright and shrunk. Raises an ``OSError`` if the file is damaged or takes too much memory."""
-    # By its path, since the application's own imports would take seconds.
+    """Returns the picture upright and shrunk. Raises ``OSError`` if the file is damaged or needs too much memory."""
+    # Run this file by its path, because importing the application would take seconds.
     command = [sys.executable, "-I", __file__, str(longest_side)]
     try:
         return subprocess.run(command, input=avif, capture_output=True, check=True, timeout=_SECONDS).stdout
@@ -26,7 +26,7 @@ def as_png(avif: bytes, longest_side: int) -> bytes:
 
 def _main(longest_side: int) -> None:
     resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, MEMORY_BYTES))
-    AvifImagePlugin.DEFAULT_MAX_THREADS = 1  # each has memory of its own
+    AvifImagePlugin.DEFAULT_MAX_THREADS = 1  # Each thread allocates its own memory.
     with Image.open(BytesIO(sys.stdin.buffer.read()), formats=["AVIF"]) as picture:
         picture.thumbnail((longest_side, longest_side), Image.Resampling.BOX)
         ImageOps.exif_transpose(picture, in_place=True)

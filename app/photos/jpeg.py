@@ -1,10 +1,10 @@
-"""The segments of a JPEG, and where its picture ends."""
+"""Parses a JPEG's segments to find the end of its picture."""
 
 import re
 
 JPEG = b"\xff\xd8\xff"
 SEGMENT = re.compile(rb"\xff+([\xc0-\xcf\xda-\xfe])(..)", re.DOTALL)
-"""The head of a segment: its kind and its length."""
+"""Matches a segment's header: its type and its length."""
 SCAN = 0xDA
 
 _FRAMES = frozenset(range(0xC0, 0xD0)) - {0xC4, 0xC8, 0xCC}
@@ -16,9 +16,9 @@ _COEFFICIENTS = 64
 
 
 def up_to_last_scan(jpeg: bytes) -> bytes:
-    """A JPEG up to the first marker behind its last scan, or all of it if no scan completes the picture.
+    """Returns a JPEG up to the first marker after its last scan, or all of it if no scan completes the picture.
 
-    Where the marker at the end is missing, a decoder takes what a phone has appended, such as a video, for segments.
+    If the end marker is missing, a decoder would read data that a phone has appended, such as a video, as segments.
     """
     place, missing, is_progressive, end_of_scan = 2, 0, False, _MARKER
     while segment := SEGMENT.match(jpeg, place):
@@ -37,7 +37,7 @@ def up_to_last_scan(jpeg: bytes) -> bytes:
 
 
 def _coefficients_completed(scan_header: bytes, is_progressive: bool) -> int:
-    """How many coefficients of a block, summed over the colour components, have their last bit in this scan."""
+    """Counts the coefficients of a block, over all colour components, whose last bit is in this scan."""
     components, (first, last, bits) = scan_header[0], scan_header[-3:]
     if not is_progressive:
         return components * _COEFFICIENTS

@@ -1,7 +1,7 @@
-"""Divides a photo's file into the picture and its EXIF, before a decoder sees it.
+"""Splits a photo into its picture and its EXIF data before it is decoded.
 
-Phones and programs write metadata that decoders stumble over: values of another type than the standard says, colour
-profiles of megabytes, torn segments. A viewer shows such a photo, so none of it may stop one.
+Phones and editors write metadata that breaks decoders: values of the wrong type, colour profiles of several megabytes
+and truncated segments. Viewers display such photos, so the API must accept them too.
 """
 
 import re
@@ -13,7 +13,8 @@ from app.photos.jpeg import JPEG, SCAN, SEGMENT
 PNG = b"\x89PNG\r\n\x1a\n"
 
 _JPEG_NOTES = frozenset({*range(0xE1, 0xEE), 0xEF, 0xFE})
-"""Application segments and comments. JFIF's (E0) and Adobe's (EE) stay: they tell how colours are stored."""
+"""Application segments and comments. The JFIF (E0) and Adobe (EE) segments are kept: they define the colour encoding.
+"""
 _JPEG_EXIF = b"Exif\0\0"
 
 _PNG_CHUNK = struct.Struct(">I4s")
@@ -21,17 +22,17 @@ _PNG_CHECKSUM_BYTES = 4
 _PNG_PICTURE = frozenset({b"IHDR", b"PLTE", b"tRNS", b"IDAT", b"IEND"})
 
 _AVIF_EXIF = re.compile(rb"(infe[\2\3].{3}(?:.{4}|.{6}))Exif", re.DOTALL)
-"""The entry that tells what an item of the file is: version, flags, number, protection, type."""
+"""Matches the item info entry of the EXIF item: version, flags, id, protection index and type."""
 
 
 def divide(photo: bytes) -> tuple[bytes, bytes]:
-    """The file without metadata, and the EXIF that was taken out of it; of other formats all is left to the decoder."""
+    """Returns the file without metadata, and its EXIF data. Other formats than JPEG, PNG and AVIF are unchanged."""
     if photo.startswith(JPEG):
         return _gather(_jpeg_pieces(photo))
     if photo.startswith(PNG):
         return _gather(_png_pieces(photo))
     if photo[4:8] == b"ftyp":
-        # The decoder gives the orientation from elsewhere. An item of an unknown type is passed over.
+        # The decoder reads the orientation from another box, and skips items of an unknown type.
         return _AVIF_EXIF.sub(rb"\1skip", photo), b""
     return photo, b""
 
@@ -47,7 +48,7 @@ def _gather(pieces: Iterator[tuple[bool, bytes]]) -> tuple[bytes, bytes]:
 
 
 def _jpeg_pieces(photo: bytes) -> Iterator[tuple[bool, bytes]]:
-    """Pieces of the picture, and of EXIF. From the first scan on, or from what is no segment, all is picture."""
+    """Yields (is_picture, bytes). Everything from the first scan or the first invalid segment on is picture."""
     place = 2
     yield True, photo[:place]
     while segment := SEGMENT.match(photo, place):
@@ -63,7 +64,7 @@ def _jpeg_pieces(photo: bytes) -> Iterator[tuple[bool, bytes]]:
 
 
 def _png_pieces(photo: bytes) -> Iterator[tuple[bool, bytes]]:
-    """Chunks of the picture, and of EXIF."""
+    """Yields (is_picture, bytes) for the picture's chunks and the EXIF chunk."""
     place = len(PNG)
     yield True, photo[:place]
     while place + _PNG_CHUNK.size <= len(photo):

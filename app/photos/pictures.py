@@ -1,4 +1,4 @@
-"""Photos as they come in: checked, turned upright, shrunk, and without anything but the picture."""
+"""Validates uploaded photos, rotates them upright, shrinks them and removes their metadata."""
 
 import asyncio
 import math
@@ -21,38 +21,39 @@ from app.photos.metadata import divide
 from app.problem import Problem
 
 LONGEST_SIDE = 1024
-"""Pixels. The model looks at less."""
+"""The limit in pixels. Models use a lower resolution than this."""
 ENOUGH = 768
-"""A JPEG whose half, quarter or eighth has between so many pixels and ``LONGEST_SIDE`` is decoded at that fraction and
-kept so. To decode more and scale that down takes four times the work: 35 ms of CPU instead of 8 for what the page
-sends, which has 1,600 pixels."""
+"""A JPEG is decoded at 1/2, 1/4 or 1/8 scale if its longest side is then between this and ``LONGEST_SIDE``.
+
+Decoding at a larger scale and resizing takes four times the CPU time for the page's uploads of 1,600 pixels.
+"""
 
 pi_heif.register_heif_opener(thumbnails=False, depth_images=False, aux_images=False)
 PHOTO_FORMATS = "JPEG, PNG, WebP, HEIC, AVIF, GIF, TIFF or BMP"
 _FORMATS = ("JPEG", "PNG", "WEBP", "AVIF", "HEIF", "GIF", "TIFF", "BMP")
-"""Tried in this order. AVIF's decoder knows when a file is HEIF after all, and not the other way round."""
+"""Formats are tried in this order, because the AVIF decoder rejects HEIF files but not the other way round."""
 # Pillow's own reader takes minutes for millions of tiles, which fit into a small file.
 TiffImagePlugin.READ_LIBTIFF = True
 _JPEG_QUALITY = 85
 DECODERS = 2
-"""Decoding is work for a core each."""
+"""The number of decoder threads. Each can occupy a core."""
 _DECODERS_NICENESS = 10
-"""Linux counts it by thread. With more photos than can be prepared, probes are answered late instead of never."""
+"""Linux applies niceness per thread. Under overload, it lets the event loop still answer probes."""
 
 _MEMORY_MAX = 450_000_000
-"""Bytes that decoding a photo may take, whatever few bytes it came in."""
+"""The most bytes that decoding one photo may use, however small its file is."""
 _MEMORY_SHARED = 130_000_000
-"""Photos that take more are decoded one at a time. Twelve megapixels, which most phones make, take less."""
+"""Photos that need more bytes are decoded one at a time. A typical 12-megapixel phone photo needs less."""
 _MEMORY_BY_PIXEL = {"HEIF": 9, "AVIF": 12, "WEBP": 17}
 _MEMORY_BY_PIXEL_ELSE = 10
-"""Bytes, measured: what the decoder has of its own, and Pillow's copies of four bytes for a pixel."""
+"""Measured bytes per pixel: the decoder's own memory, plus Pillow's copies at four bytes per pixel."""
 _MEMORY_BY_JPEG_SAMPLE = 2
-"""A JPEG is decoded at a fraction, but a progressive one has all of its coefficients in memory meanwhile."""
+"""A JPEG is decoded at a reduced scale, but a progressive JPEG keeps all its coefficients in memory."""
 
 _JPEG_END = b"\xff\xd9"
 _NOISE = random.Random(0).randbytes(4096).replace(b"\xff", b"")
 _MORE_PIXELS = _NOISE + b"".join(bytes((0xFF, restart)) + _NOISE for restart in range(0xD0, 0xD8))
-"""A decoder that lacks pixels takes them from this, also one that waits for a restart marker."""
+"""Filler that a decoder reads as pixels if the file is truncated, even if it is waiting for a restart marker."""
 
 T = TypeVar("T")
 
@@ -60,7 +61,7 @@ _large_photo = threading.Lock()
 
 
 class Decoders:
-    """A few threads for the work on photos: neither the event loop nor the memory suffers from many at a time."""
+    """A small thread pool for photos, which keeps the event loop free and bounds memory use."""
 
     def __init__(self) -> None:
         self._threads = ThreadPoolExecutor(
@@ -76,7 +77,7 @@ class Decoders:
 
 
 def _load() -> None:
-    """Pillow loads its parts when they are first used, and a scan would wait for 70 ms of CPU."""
+    """Loads Pillow's plugins, which would otherwise delay the first scan by 70 ms of CPU time."""
     Image.init()
     file, turned = BytesIO(), Image.Exif()
     turned[ExifTags.Base.Orientation] = 3
@@ -86,10 +87,10 @@ def _load() -> None:
 
 
 def prepare(file: BinaryIO) -> bytes:
-    """An upload as an upright JPEG of at most ``LONGEST_SIDE``, without metadata. Raises ``Problem``."""
+    """Returns an upright JPEG of at most ``LONGEST_SIDE`` pixels, without metadata. Raises ``Problem``."""
     photo, exif = divide(file.read())
     if not photo:
-        raise _unusable("empty", "The photo is empty: its file holds nothing.")
+        raise _unusable("empty", "The photo is empty: the file has 0 bytes.")
     try:
         return _encode(_turn_upright(_decode(photo), exif))
     except Problem:
@@ -101,9 +102,9 @@ def prepare(file: BinaryIO) -> bytes:
         if _has_known_format(photo):
             refusal = _unusable("damaged", "The photo is damaged or incomplete.")
         else:
-            detail = f"The file is no photo of a format that is known here. Send {PHOTO_FORMATS}."
+            detail = f"The file is not a photo in a supported format. Send {PHOTO_FORMATS}."
             refusal = Problem(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "unsupported-image", detail)
-    # Only here: with the decoder's error it would hold all that was decoded so far.
+    # Raise outside the except block, because the decoder's traceback would keep the decoded pixels in memory.
     raise refusal
 
 
@@ -113,8 +114,8 @@ def _decode(photo: bytes) -> Image.Image:
     except OSError:
         if not photo.startswith(JPEG):
             raise
-        # Some phones and messengers leave out the mark at the end. If no pixel is missing, the picture is the same
-        # whatever follows; if the file was cut, what follows is taken for its rest.
+        # Some phones and messengers omit the end marker. A complete picture decodes the same whatever data follows it,
+        # whereas a truncated one takes its missing pixels from that data.
         scans = up_to_last_scan(photo)
         picture, other = (_decode_whole(scans + rest + _JPEG_END) for rest in (b"", _MORE_PIXELS))
         if picture.tobytes() != other.tobytes():
@@ -128,10 +129,10 @@ def _decode_whole(photo: bytes) -> Image.Image:
         if memory > _MEMORY_MAX:
             most = _MEMORY_MAX // memory_by_pixel(picture)
             raise _too_many_pixels(
-                f"The photo has {picture.width * picture.height:,} pixels; {most:,} are the most for {picture.format}"
+                f"The photo has {picture.width * picture.height:,} pixels; the {picture.format} limit is {most:,}"
             )
         if picture.format == "AVIF":
-            with _large_photo:  # which it may be without saying so
+            with _large_photo:  # An AVIF can be larger than it declares.
                 return _shrink(Image.open(BytesIO(as_png(photo, LONGEST_SIDE)), formats=["PNG"]))
         with _large_photo if memory > _MEMORY_SHARED else nullcontext():
             return _shrink(picture)
@@ -147,24 +148,24 @@ def _shrink(picture: Image.Image) -> Image.Image:
     picture.draft("RGB", _decoded_size(*picture.size))
     picture.load()
     if picture.mode in ("1", "P"):
-        # Of these, Pillow would pick single pixels instead of their means.
+        # In these modes, Pillow would resize by picking single pixels instead of averaging them.
         picture = picture.convert("RGBA" if picture.has_transparency_data else "RGB")
     elif picture.mode.startswith(("I", "F")):
         white = 0xFFFF if picture.mode.startswith("I;16") else cast(float, picture.getextrema()[1]) or 1
         picture = picture.point(lambda value: value * (255 / white)).convert("L")
-    # Half the work of the default filter, which no model sees the difference to.
+    # This filter takes half the time of the default one, and is good enough for a model.
     picture.thumbnail((LONGEST_SIDE, LONGEST_SIDE), Image.Resampling.BOX)
     if picture.has_transparency_data:
         on_white = Image.new("RGB", picture.size, "white")
         with_alpha = picture.convert("RGBA")
         on_white.paste(with_alpha, mask=with_alpha)
         return on_white
-    # To convert what is RGB already would copy it.
+    # Converting a picture that is already RGB would copy it.
     return picture if picture.mode == "RGB" else picture.convert("RGB")
 
 
 def _decoded_size(width: int, height: int) -> tuple[int, int]:
-    """What a decoder is asked for that knows fractions. It gives that or more."""
+    """Returns the size to request from a decoder that can scale. The decoder returns at least this size."""
     for fraction in (2, 4, 8):
         if ENOUGH <= math.ceil(max(width, height) / fraction) <= LONGEST_SIDE:
             return max(1, width // fraction), max(1, height // fraction)
@@ -172,12 +173,12 @@ def _decoded_size(width: int, height: int) -> tuple[int, int]:
 
 
 def _turn_upright(picture: Image.Image, exif: bytes) -> Image.Image:
-    """By the EXIF that was taken out of the file, or else by what the decoder has found."""
+    """Rotates the picture according to the extracted EXIF data, or else the EXIF data that the decoder found."""
     notes, orientation = Image.Exif(), 1
-    with suppress(Exception):  # Nothing in there may stop a photo.
+    with suppress(Exception):  # Broken metadata must not reject a photo.
         notes.load(exif or picture.info.get("exif", b""))
         orientation = notes.get(ExifTags.Base.Orientation, 1)
-    # Pillow writes what it has read, comments too.
+    # Pillow would otherwise save the metadata that it has read, including comments.
     picture.info.clear()
     picture.getexif()[ExifTags.Base.Orientation] = orientation
     ImageOps.exif_transpose(picture, in_place=True)
@@ -185,7 +186,7 @@ def _turn_upright(picture: Image.Image, exif: bytes) -> Image.Image:
 
 
 def _encode(picture: Image.Image) -> bytes:
-    # Pillow lets go of Python's lock while it encodes into a file, and into nothing else.
+    # Pillow releases the GIL only when it encodes to a real file.
     with open(os.memfd_create("photo"), "w+b", buffering=0) as jpeg:
         picture.save(jpeg, "JPEG", quality=_JPEG_QUALITY)
         jpeg.seek(0)

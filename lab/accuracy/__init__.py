@@ -1,1 +1,1 @@
-"""How often the running application is right about labelled photos, whatever its model. Standard library only."""
+"""Measures the accuracy of the running application on labelled photos. It needs only the standard library."""

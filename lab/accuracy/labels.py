@@ -1,4 +1,4 @@
-"""Which categories count as right for each photo of a folder: by its labels.csv, or by the names of its subfolders."""
+"""Reads the accepted categories of each photo from a folder's labels.csv, or from the names of its subfolders."""
 
 import codecs
 import csv
@@ -20,21 +20,23 @@ _IGNORED = {"@eaDir", "@Recycle", "@__thumb", "#recycle", "#snapshot", "$RECYCLE
 
 
 def category(rule: str) -> str:
-    """A rule's name without its major category. macOS writes the syllables of file names as single letters."""
+    """Returns a rule's name without its major category, in NFC because macOS decomposes Hangul in file names."""
     return unicodedata.normalize("NFC", rule).strip().rpartition("_")[2]
 
 
 def read_labels(folder: Path, known: Collection[str]) -> dict[Path, tuple[str, ...]]:
-    """Raises ``LabError`` with the place and the cause."""
+    """Returns the accepted categories of each photo. Raises ``LabError`` with the location and the cause."""
     if not folder.is_dir():
-        raise LabError(f"{folder} is no folder")
+        raise LabError(f"{folder} is not a folder")
     labels: dict[Path, tuple[str, ...]] = {}
     for place, photo, label in _in_table(folder / _TABLE) if (folder / _TABLE).is_file() else _in_subfolders(folder):
         accepted = tuple(map(category, label.split("|")))
         if unknown := [one for one in accepted if one not in known]:
-            raise LabError(f"{place}: {unknown[0]!r} is no category. These are: {', '.join(sorted(known))}")
+            raise LabError(f"{place}: {unknown[0]!r} is not a category. Valid categories: {', '.join(sorted(known))}")
         if labels.setdefault(photo, accepted) != accepted:
-            raise LabError(f"{place}: {photo.name} has another label above. Write several in one row, with | between")
+            raise LabError(
+                f"{place}: {photo.name} already has another label. List all its labels in one row, separated by |"
+            )
     if not labels:
         raise LabError(
             f"{folder} has no labelled photos: sort them into folders such as 금속류, or list them in {_TABLE}"
@@ -81,14 +83,14 @@ def _in_table(table: Path) -> Iterator[tuple[str, Path, str]]:
 
 
 def _rows(text: str) -> Iterator[tuple[int, str, str]]:
-    """Line, file and label of each row below the header, which also tells the delimiter."""
+    """Yields the line number, file and label of each row. The header determines the delimiter."""
     for delimiter in ",;\t":
         reader = csv.reader(io.StringIO(text, newline=None), delimiter=delimiter, skipinitialspace=True)
         headers = ([cell.strip().lower() for cell in row] for row in reader)
         if header := next((one for one in headers if set(_COLUMNS) <= set(one)), None):
             break
     else:
-        raise csv.Error(f"no line names the columns {' and '.join(_COLUMNS)}, with a comma, semicolon or tab between")
+        raise csv.Error(f"no line names the columns {' and '.join(_COLUMNS)}, separated by a comma, semicolon or tab")
     for row in reader:
         cells = dict(zip(header, row, strict=False))
         name, label = (cells.get(column, "").strip() for column in _COLUMNS)
@@ -97,7 +99,7 @@ def _rows(text: str) -> Iterator[tuple[int, str, str]]:
 
 
 def _text(table: Path) -> str:
-    """Excel writes CP949 on a Korean Windows, and UTF-16 for "Unicode text"."""
+    """Decodes the table. Excel writes CP949 on Korean Windows, and UTF-16 for "Unicode text"."""
     content = table.read_bytes()
     is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     for encoding in ("utf-16",) if is_utf16 else ("utf-8-sig", "cp949"):

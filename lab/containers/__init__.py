@@ -1,1 +1,1 @@
-"""The application in containers, without Kubernetes: ``make run`` and ``make stop``."""
+"""Runs the application in containers, without Kubernetes, for ``make run`` and ``make stop``."""

@@ -1,4 +1,4 @@
-"""Starts the application, waits until it would answer a photo, and ends it."""
+"""Starts the application, waits until it is ready, and stops it."""
 
 import os
 import shlex
@@ -36,7 +36,7 @@ _EXEC_SECONDS = 30
 
 
 def start(checkout: Checkout) -> None:
-    """Raises ``LabError`` with what a person can do about it."""
+    """Starts the application and prints how to use it. Raises ``LabError``."""
     compose_file = checkout.root / "compose.yaml"
     file = checkout.folder / variables.NAME
     ports = variables.ports(variables.read(file), compose_file)
@@ -51,7 +51,7 @@ def start(checkout: Checkout) -> None:
 
 
 def stop(checkout: Checkout, *, delete_data: bool) -> None:
-    """Raises ``LabError``."""
+    """Stops this folder's application. Raises ``LabError``."""
     if _has_run(checkout):
         end(_own_project(checkout), delete_data=delete_data)
     else:
@@ -59,7 +59,7 @@ def stop(checkout: Checkout, *, delete_data: bool) -> None:
 
 
 def show(checkout: Checkout, *words: str) -> int:
-    """Run a command of Compose in this terminal, for all services that have containers. Raises ``LabError``."""
+    """Runs a Compose command in this terminal, for all services that have containers. Raises ``LabError``."""
     if not _has_run(checkout):
         raise LabError(_never_ran(checkout))
     compose = _own_project(checkout)
@@ -82,7 +82,7 @@ def _own_project(checkout: Checkout) -> Compose:
 
 
 def launch(compose: Compose) -> None:
-    """Start all containers and wait until each service is ready. Raises ``LabError``."""
+    """Starts all containers and waits until each service is ready. Raises ``LabError``."""
     with compose.prepared():
         lacks_feature_flags = broker.check_data(compose)
         compose.create()
@@ -94,21 +94,21 @@ def launch(compose: Compose) -> None:
 
 
 def end(compose: Compose, *, delete_data: bool) -> None:
-    """Remove all containers, and on demand what they have stored. Raises ``LabError``."""
-    # Also of profiles that are off by now. What is deleted need not be brought to a good end.
+    """Removes all containers, and optionally their data. Raises ``LabError``."""
+    # Include the profiles that are now disabled. A graceful shutdown is not needed if the data is deleted.
     everything = compose.with_profiles(*variables.PROFILES)
     everything.read("down", "--remove-orphans", *(["--volumes", "--timeout=1"] if delete_data else []))
 
 
 def _check_free(ports: Mapping[str, int]) -> None:
-    """Docker tells of a taken port late, and Podman in a page of text."""
+    """Fails early if a port is in use. Docker would report that late, and Podman in a very long message."""
     for name, port in ports.items():
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 probe.bind(("127.0.0.1", port))
             except OSError as error:
-                raise LabError(f"port {port}: {error.strerror}. Choose another by {name}={port + 1}") from error
+                raise LabError(f"port {port}: {error.strerror}. Choose another port with {name}={port + 1}") from error
 
 
 def _wait_until_ready(compose: Compose, watch: Watch) -> None:

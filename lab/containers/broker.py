@@ -1,4 +1,4 @@
-"""Takes the broker's data from one version of RabbitMQ to the next (docs/how-to/upgrade.md)."""
+"""Upgrades the broker's data from one RabbitMQ release series to the next. See docs/how-to/upgrade.md."""
 
 import re
 import sys
@@ -9,13 +9,13 @@ from lab.containers.compose import Compose
 from lab.errors import LabError
 
 _LOOK = 'echo "version=$RABBITMQ_VERSION"; cat /var/lib/rabbitmq/mnesia/*-feature_flags 2>/dev/null || true'
-"""Prints the image's version, and the feature flags that are enabled in the data. Each series has one of its name."""
+"""Prints the image's version and the feature flags enabled in the data. Each series has a flag named after it."""
 
 
 def check_data(compose: Compose) -> bool:
-    """Whether the broker's data lack feature flags of its image. Changes nothing, and a running broker goes on.
+    """Returns whether the broker's data lacks feature flags of its image. It does not disturb a running broker.
 
-    Raises ``LabError`` where the image must not be started.
+    Raises ``LabError`` if the image must not be started on this data.
     """
     seen = compose.read("run", "--rm", "--no-deps", "-T", "--entrypoint=sh", "rabbitmq", "-c", _LOOK)
     image = "".join(re.findall(r"(?m)^version=(\S*)", seen))
@@ -28,6 +28,6 @@ def check_data(compose: Compose) -> bool:
 
 
 def enable_feature_flags(compose: Compose) -> None:
-    """All stable ones, which the next series requires. The broker must be ready. Raises ``CommandError``."""
+    """Enables all stable flags, which the next series requires. The broker must be ready. Raises ``CommandError``."""
     say("enabling RabbitMQ's feature flags ...")
     compose.read("exec", "-T", "rabbitmq", "rabbitmqctl", "enable_feature_flag", "all")

@@ -1,4 +1,4 @@
-"""The command that runs compose files."""
+"""Runs Compose commands with Docker or a compatible program."""
 
 import os
 import subprocess
@@ -20,7 +20,7 @@ ENGINE_SECONDS = 900
 
 @dataclass(kw_only=True)
 class Compose(ABC):
-    """``docker compose``, or a program that takes the same words."""
+    """``docker compose``, or a program that accepts the same arguments."""
 
     shows_progress: ClassVar[bool] = False
     """Whether the output of its ``up`` is meant for people."""
@@ -30,21 +30,21 @@ class Compose(ABC):
     command: tuple[str, ...]
     checkout: Checkout
     environment: dict[str, str] = field(default_factory=dict)
-    """What it needs beside the caller's own variables."""
+    """Variables that are added to the caller's environment."""
     profiles: tuple[str, ...] = ()
-    """Which services run beside those that always do."""
+    """The enabled profiles, whose services run in addition to the default ones."""
 
     @abstractmethod
     def prepared(self) -> AbstractContextManager[None]:
-        """Build the images and fetch the weights, so that the block can create containers. Raises ``LabError``."""
+        """Builds the images and fetches the weights, so that the block can create containers. Raises ``LabError``."""
 
     @abstractmethod
     def create(self) -> None:
-        """Create missing containers and replace outdated ones, without starting them. Raises ``LabError``."""
+        """Creates missing containers and replaces outdated ones, without starting them. Raises ``LabError``."""
 
     @property
     def variables(self) -> dict[str, str]:
-        """For every command, also those for single containers."""
+        """The environment of all Compose and engine commands."""
         return {**os.environ, **self.environment}
 
     @property
@@ -61,21 +61,21 @@ class Compose(ABC):
         return self.environment.get("MODEL") == BUILTIN
 
     def with_profiles(self, *profiles: str) -> Self:
-        """The same, with these beside its own."""
+        """Returns a copy with these profiles also enabled."""
         return replace(self, profiles=tuple(sorted({*self.profiles, *profiles})))
 
     def ask_engine(self, *words: str, stdin: str | None = None) -> str:
-        """What a command of the engine itself prints. Raises ``CommandError``."""
+        """Runs a command of the engine itself and returns its output. Raises ``CommandError``."""
         return run([self.engine, *words], stdin=stdin, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
 
     def containers(self, project: str, service: str = "") -> list[str]:
-        """Ids, also of those that do not run. Raises ``CommandError``."""
+        """Returns the ids of a project's containers, including stopped ones. Raises ``CommandError``."""
         labels = [f"project={project}", *([f"service={service}"] if service else [])]
         filters = (f"--filter=label=com.docker.compose.{label}" for label in labels)
         return self.ask_engine("ps", "--all", "--quiet", "--no-trunc", *filters).split()
 
     def _fetch_weights(self, image: str) -> None:
-        """``image`` is the built-in model's."""
+        """Fetches the weights in a container of the built-in model's ``image``."""
         self.environment["WEIGHTS_MOUNT"] = weights.fetch(self.engine, image, self.given, self.checkout.folder)
 
     @property
@@ -83,18 +83,18 @@ class Compose(ABC):
         return (*self.command, *(f"--profile={profile}" for profile in self.profiles))
 
     def read(self, *words: str) -> str:
-        """What a command prints. Raises ``CommandError``."""
+        """Runs a Compose command and returns its output. Raises ``CommandError``."""
         command = [*self.command_with_profiles, *words]
         return run(command, cwd=self.checkout.root, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
 
     def show(self, *words: str) -> int:
-        """Run a command in this terminal; returns its exit code."""
+        """Runs a Compose command in this terminal and returns its exit code."""
         command = [*self.command_with_profiles, *words]
         return subprocess.run(command, cwd=self.checkout.root, env=self.variables, check=False).returncode
 
 
 class DockerCompose(Compose):
-    """Docker's own. It pulls and builds what is missing, and shows its progress."""
+    """Docker's Compose plugin, which pulls and builds missing images and shows its progress."""
 
     shows_progress = True
 
@@ -115,7 +115,7 @@ class DockerCompose(Compose):
         self._do("up", "--no-start", "--remove-orphans")
 
     def _remove_unwanted(self) -> None:
-        """To Docker, the containers of a profile that is off are no orphans."""
+        """Removes the containers of disabled profiles, which Docker does not count as orphans."""
         everything = self.with_profiles(*PROFILES)
         wanted, known = (set(compose.read("config", "--services").split()) for compose in (self, everything))
         if unwanted := sorted(known - wanted):

@@ -1,14 +1,14 @@
-# Over compose.yaml where the images are built from Debian's packages: PostgreSQL's official image makes the database by
-# itself, Debian's has no more than the programs. They are started as in the stacks.
+# Overrides compose.yaml for images that are built from Debian's packages. The official PostgreSQL image creates the
+# database itself, whereas Debian's has only the programs, so it uses the same start script as the stacks.
 services:
   postgres:
     user: postgres
-    # Its fast shutdown; the one by SIGTERM waits until the last client has gone.
+    # SIGINT requests a fast shutdown. SIGTERM would wait for the last client to disconnect.
     stop_signal: SIGINT
     entrypoint: [sh, -c, 'umask 077 && printf %s "$$POSTGRES_PASSWORD" >"$$AUTH_FILE" && exec sh /etc/eco2/postgres-start.sh']
     environment:
       PGDATA: /var/lib/postgresql/data/pgdata
-      # By which the client programs in the container find the server.
+      # The client programs in the container find the server's socket here.
       PGHOST: /tmp
       DATABASE: character
       AUTH_FILE: /tmp/password
@@ -21,7 +21,7 @@ services:
       - ./infra/services/postgres/postgres-start.sh:/sources/postgres-start.sh:ro,z
       - ./lab/containers/postgresql.conf:/sources/postgresql.conf:ro,z
       - ./lab/containers/pg_hba.conf:/sources/pg_hba.conf:ro,z
-  # One image is both.
+  # One image runs both the broker and Kafka Connect.
   kafka:
     command: [broker]
   kafka-connect:

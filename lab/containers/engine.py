@@ -1,6 +1,6 @@
-"""Which container engine runs the application on this machine.
+"""Chooses the container engine that runs the application on this machine.
 
-``python -m lab.containers.engine`` checks that there is one, and builds the images if it is Podman.
+``python -m lab.containers.engine`` checks that an engine is available, and builds the images if it is Podman.
 """
 
 import os
@@ -22,7 +22,7 @@ _ANSWER_SECONDS = 20
 
 
 def find_engine(checkout: Checkout) -> Compose:
-    """Docker where it answers; Podman, installed for it, where root may do that. Raises ``LabError``."""
+    """Returns Docker if it is available. Otherwise, root on Debian installs and gets Podman. Raises ``LabError``."""
     file = checkout.folder / NAME
     wanted, chosen = profiles(file), model(file)
     engine = _engine(checkout)
@@ -40,12 +40,12 @@ def _needs_podman() -> bool:
     """Raises ``LabError`` if neither engine can be used."""
     problem = _docker_problem()
     if problem and not (_is_debian() and os.geteuid() == 0):
-        raise LabError(f"no container engine answers: {problem}")
+        raise LabError(f"no container engine is available: {problem}")
     return bool(problem)
 
 
 def _docker_problem() -> str:
-    """What to do about Docker; empty if it can run Compose files."""
+    """Returns instructions to fix Docker, or an empty string if it can run Compose files."""
     try:
         # Unlike `docker info --format`, this fails without an engine in every version of the client.
         run(["docker", "version", "--format", "{{.Server.Version}}"], timeout_seconds=_ANSWER_SECONDS)

@@ -31,7 +31,7 @@ _IN_BRACES = re.compile(rf"(?P<name>{_VARIABLE})(?:(?P<colon>:?)(?P<operator>[-+
 
 
 def read(file: Path) -> dict[str, str]:
-    """The variables of a file that may not be there. Raises ``LabError``."""
+    """Returns the file's variables, or none if the file does not exist. Raises ``LabError``."""
     try:
         return parse(_text(file), os.environ)
     except ValueError as error:
@@ -39,7 +39,7 @@ def read(file: Path) -> dict[str, str]:
 
 
 def parse(text: str, environment: Mapping[str, str]) -> dict[str, str]:
-    """A value may refer to ``environment`` and, below that, to earlier lines. Raises ``ValueError`` with the line."""
+    """Parses the text. References resolve to ``environment`` first, then to earlier lines. Raises ``ValueError``."""
     found: dict[str, str] = {}
     position = 0
     while (position := _skip(text, position)) < len(text):
@@ -58,9 +58,9 @@ def parse(text: str, environment: Mapping[str, str]) -> dict[str, str]:
 
 
 def append(file: Path, values: Mapping[str, str], *, without: Collection[str] = ()) -> None:
-    """Add variables whose values need no quotes, and drop the lines that set the names in ``without``.
+    """Adds variables whose values need no quotes, and removes the lines that set the names in ``without``.
 
-    The file is written whole or not at all, and readable by its owner alone. Raises ``LabError``.
+    The file is replaced atomically, and only its owner can read it. Raises ``LabError``.
     """
     text = _text(file)
     for name in without:

@@ -1,4 +1,4 @@
-"""Asks the gateway whether it has the keys of the issuer."""
+"""Checks that the gateway can fetch the token issuer's keys."""
 
 import base64
 import json
@@ -17,7 +17,7 @@ _PAUSE_SECONDS = 1.5
 
 
 def check_keys(port: int, given: Mapping[str, str]) -> None:
-    """``port`` is the gateway's on this machine. Raises ``LabError``."""
+    """Raises ``LabError`` if the gateway on this local port cannot fetch the keys."""
     if not (given.get("AUTH_ISSUER") and given.get("AUTH_JWKS_URI")):
         return
     for _ in range(_TRIES):
@@ -26,13 +26,13 @@ def check_keys(port: int, given: Mapping[str, str]) -> None:
         time.sleep(_PAUSE_SECONDS)
     raise LabError(
         "the application runs, but its gateway cannot fetch the issuer's keys, so requests with a token get 503. "
-        "AUTH_JWKS_URI has to answer containers without a proxy, and `localhost` there is the container itself. "
-        "AUTH_JWKS takes the keys themselves instead"
+        "Containers must reach AUTH_JWKS_URI without a proxy, and `localhost` means the container itself. "
+        "Alternatively, set AUTH_JWKS to the keys"
     )
 
 
 def _unsigned_token(given: Mapping[str, str]) -> str:
-    """Good in all but its signature, so that the gateway needs the keys to refuse it."""
+    """Returns a token that is valid except for its signature, so that the gateway needs the keys to reject it."""
     audience = given.get("AUTH_AUDIENCE", "")
     claims = {"iss": given["AUTH_ISSUER"], "aud": audience, "client_id": audience, "exp": int(time.time()) + 3600}
     parts = (json.dumps({"alg": "RS256"}), json.dumps(claims), "no signature")
@@ -45,4 +45,4 @@ def _answer(port: int, token: str) -> bytes:
             connection.request("GET", "/me", headers={"Authorization": f"Bearer {token}"})
             return connection.getresponse().read()
     except (OSError, HTTPException) as error:
-        raise LabError(f"the gateway does not answer at port {port}: {error}") from error
+        raise LabError(f"the gateway does not respond on port {port}: {error}") from error

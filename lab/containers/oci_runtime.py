@@ -1,10 +1,10 @@
-"""Between Podman and runc, for machines on which nobody may raise a limit: ``python oci_runtime.py RUNC ARGUMENT...``
+"""Wraps runc for machines that forbid raising resource limits: ``python oci_runtime.py RUNC ARGUMENT...``
 
-Podman writes resource limits and an OOM score into each container's specification, whatever it is told. Without
-CAP_SYS_RESOURCE runc refuses them, and no container starts. Here they are left out, so that a container has the limits
-of the machine. The bridges between containers are given an address to keep, too.
+Podman always writes resource limits and an OOM score into a container's specification. Without CAP_SYS_RESOURCE, runc
+rejects them and no container starts. This wrapper removes them, so containers inherit the machine's limits. It also
+pins the MAC addresses of Podman's bridges.
 
-Standard library only: it runs for each call of runc.
+It uses only the standard library, because it runs on every call of runc.
 """
 
 import json
@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Any
 
 _WAS_SET = 3
-"""How Linux calls an address that somebody has chosen."""
+"""The value of ``addr_assign_type`` for a MAC address that was set explicitly."""
 
 
 def specification(arguments: list[str]) -> Path | None:
-    """The file that a container is created from, or a process in it; None for other commands."""
+    """Returns the specification file of the container or process to create, or None for other commands."""
     for option, value in pairwise(arguments):
         if option in ("--bundle", "-b"):
             return Path(value, "config.json")
@@ -31,7 +31,7 @@ def specification(arguments: list[str]) -> Path | None:
 
 
 def without_limits(document: dict[str, Any]) -> dict[str, Any]:
-    """``document`` is a container's specification, or that of a process alone."""
+    """Removes the limits from the specification of a container or of a single process."""
     process = document.get("process", document)
     for field in ("rlimits", "oomScoreAdj"):
         process.pop(field, None)
@@ -39,12 +39,13 @@ def without_limits(document: dict[str, Any]) -> dict[str, Any]:
 
 
 def keep_addresses(devices: Path = Path("/sys/class/net")) -> None:
-    """A bridge has the lowest address of what is plugged into it, so that each new container may give it another one.
+    """Pins the MAC address of each Podman bridge.
 
-    Those that run would then not reach their DNS server for up to a minute. An address that was set stays.
+    By default a bridge takes the lowest address of its ports, so a new container can change it. Running containers
+    would then be unable to reach their DNS server for up to a minute.
     """
     for bridge in devices.glob("podman*"):
-        # Another command may be taking the network away.
+        # Another command may be removing the network.
         with suppress(OSError):
             if int((bridge / "addr_assign_type").read_text()) != _WAS_SET:
                 address = (bridge / "address").read_text().strip()

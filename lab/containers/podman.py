@@ -1,6 +1,6 @@
-"""Podman with podman-compose, on a Debian that has no container engine: installed, set up and given the images.
+"""Installs and configures Podman and podman-compose on a Debian machine without Docker, and loads the images.
 
-All of its settings stand in files of its own, by CONTAINERS_CONF: a Podman that is there already keeps the ones it has.
+The settings are in separate files that CONTAINERS_CONF names, so an existing Podman keeps its configuration.
 """
 
 import fcntl
@@ -26,20 +26,20 @@ from lab.layout import Checkout, cache_root
 from lab.preflight import GIBIBYTE, free_bytes
 
 SETTINGS = Path("/run/eco2-containers")
-"""The same for all checkouts: containers that are started again by themselves read it as well."""
+"""All checkouts share this folder. Containers that restart automatically also read it."""
 
 PACKAGES = (*packages.FOR_IMAGES, "aardvark-dns", "iproute2", "iptables", "netavark", "podman", "runc")
 
 COLD_DISK = 6 * GIBIBYTE
-"""Images, what they are built from, their unpacked copies, and the model's weights."""
+"""The space for the images, their build inputs, their unpacked copies and the model's weights."""
 WARM_DISK = 1 * GIBIBYTE
-"""What the stores and the logs write in the beginning."""
+"""The space that the stores and logs need at first."""
 _STORAGE = Path("/var/lib/containers")
 
 REQUIREMENTS = Path(__file__).with_name("requirements.lock")
 
 _IN_COMPOSE_FILE = ("app", "envoy", "postgres", "rabbitmq", "redis")
-"""Images that compose.yaml takes from the environment: APP_IMAGE and so on."""
+"""The images that compose.yaml takes from variables such as APP_IMAGE."""
 
 _CONTAINERS_CONF = """\
 [engine]
@@ -62,7 +62,7 @@ class PodmanCompose(Compose):
 
     @property
     def variables(self) -> dict[str, str]:
-        """With those of ``.env``, which podman-compose would read by other rules than Docker's."""
+        """The environment, including ``.env``, which podman-compose would parse differently from Docker."""
         return self.given
 
     @contextmanager
@@ -79,7 +79,7 @@ class PodmanCompose(Compose):
             self._forget_old_images()
 
     def load_images(self) -> None:
-        """Build those that are missing, and name them to the compose files. Raises ``LabError``."""
+        """Builds and loads missing images, and sets their variables for the Compose files. Raises ``LabError``."""
         with building_application(
             self.checkout, with_kafka=self.has_kafka, with_model=self.has_builtin_model
         ) as images:
@@ -88,8 +88,8 @@ class PodmanCompose(Compose):
 
     def create(self) -> None:
         say("starting the containers ...")
-        # A container that is made with its dependencies is not started again by itself while one of them has ended, as
-        # those do that run once.
+        # Use --no-deps, because Podman does not restart a container if one of its dependencies has exited, which
+        # one-off services do.
         self.read("up", "--no-start", "--no-deps", "--remove-orphans")
 
     @property
@@ -98,7 +98,7 @@ class PodmanCompose(Compose):
         return (*_IN_COMPOSE_FILE, *(name for name, is_wanted in optional.items() if is_wanted))
 
     def _forget_old_images(self) -> None:
-        """Each change of the application makes another one. Those that a container still has stay."""
+        """Removes the images of earlier versions of the application, unless a container still uses them."""
         for name in self._images:
             listing = [
                 "podman",
@@ -106,15 +106,16 @@ class PodmanCompose(Compose):
                 f"--filter=reference=localhost/eco2/{name}",
                 "--format={{.Repository}}:{{.Tag}}",
             ]
-            # It fails while somebody else removes one of them. The next start cleans up as well.
+            # Listing fails while another process removes an image. The next start cleans up again.
             with suppress(CommandError):
                 for image in set(run(listing, environment=self.environment).split()) - set(self.environment.values()):
                     succeeds(["podman", "rmi", image], self.environment)
 
     def _was_killed(self) -> bool:
-        """A container runs for Podman whose process is gone: all were killed, with those that watch them.
+        """Returns whether Podman lists a running container whose process is gone.
 
-        Their names would still lead to addresses that nobody has.
+        That happens if the containers were killed together with their monitors. Their hostnames would still resolve to
+        unused addresses.
         """
         containers = self.read("ps", "--quiet").split()
         if not containers:
@@ -124,7 +125,7 @@ class PodmanCompose(Compose):
         return any(process != "0" and not Path("/proc", process).exists() for process in processes)
 
     def _loaded(self, images: ImageBuilder, name: str) -> str:
-        """The image's name, once Podman has it."""
+        """Loads the image into Podman if needed, and returns its name."""
         archive, reference = images.archive(name), images.reference(name)
         if not succeeds(["podman", "image", "exists", reference], self.environment):
             run(["podman", "load", "--quiet", "--input", archive], environment=self.environment)
@@ -132,7 +133,7 @@ class PodmanCompose(Compose):
 
 
 def installed_podman(checkout: Checkout) -> PodmanCompose:
-    """Podman and podman-compose, installed first where they are missing."""
+    """Returns podman-compose, after installing it and Podman if they are missing."""
     packages.install_missing([*PACKAGES, *([] if importlib.util.find_spec("ensurepip") else ["python3-venv"])])
     python = python_with(Cache(cache_root()), "podman-compose", REQUIREMENTS)
     files = [f"--file={file}" for file in (checkout.root / "compose.yaml", Path(__file__).with_name("debian.yaml"))]
@@ -147,15 +148,18 @@ def installed_podman(checkout: Checkout) -> PodmanCompose:
 
 @contextmanager
 def _image_lock(operation: int) -> Iterator[None]:
-    """Podman keeps an image only for containers that exist. So each start shares this lock until its containers do, and
-    whoever removes images has it alone. Raises ``BlockingIOError`` where ``operation`` does not wait."""
+    """Protects images from removal until their containers exist.
+
+    Each start holds a shared lock, and the clean-up takes an exclusive one. Raises ``BlockingIOError`` if ``operation``
+    is non-blocking and the lock is held.
+    """
     with (SETTINGS / "images.lock").open("w") as lock:
         fcntl.flock(lock, operation)
         yield
 
 
 def _check_disk() -> None:
-    """Raises ``LabError`` where a build, or a store, would fail in the middle."""
+    """Raises ``LabError`` if a build or a store would run out of disk space."""
     needed = WARM_DISK if (cache_root() / "images").is_dir() else COLD_DISK
     for folder in (cache_root(), _STORAGE):
         free = free_bytes(folder)
@@ -166,10 +170,10 @@ def _check_disk() -> None:
 
 
 def _write_settings() -> Path:
-    """Replaces whole files: a container that starts at the same time runs and reads them too."""
+    """Writes Podman's settings atomically, because a container may be starting at the same time."""
     SETTINGS.mkdir(exist_ok=True)
     script, runtime, configuration = (SETTINGS / name for name in ("oci_runtime.py", "runc", "containers.conf"))
-    # Not the Python of a virtual environment: that may be deleted while the containers are there.
+    # Use the base interpreter, because a virtual environment may be deleted while the containers exist.
     command = f'{Path(sys.executable).resolve()} -I -S {script} {shutil.which("runc")} "$@"'
     texts = {
         script: Path(oci_runtime.__file__).read_text(),

@@ -1,6 +1,6 @@
-"""The Compose project of a folder, after which its containers and volumes are named. Each folder has its own.
+"""Gives each folder its own Compose project, which names its containers and volumes.
 
-The name stands in ``.env``, where ``docker compose`` finds it too, beside a record of the folder that it was given to.
+The name is stored in ``.env``, where ``docker compose`` also reads it, with a record of the folder that owns it.
 """
 
 import base64
@@ -22,9 +22,9 @@ from lab.layout import Checkout
 
 NAME = "COMPOSE_PROJECT_NAME"
 PRIVATE_NAME = "ECO2_PROJECT"
-"""In its place in a folder of the installed command, whose own compose files must not come to share the project."""
+"""The installed command uses this variable instead, so that the user's own Compose files do not join the project."""
 OWNER = "ECO2_PROJECT_OWNER"
-"""The project's name, and the inode and the path of its folder."""
+"""This variable records the project's name, and the inode and path of the folder that owns it."""
 
 _RECORD = re.compile(r"(?P<project>[^:]+):(?P<inode>\d+):(?P<path>.+)")
 _EMPTY_TAR = "\0" * 1024
@@ -33,7 +33,7 @@ _WORDS_LENGTH = 24
 
 
 def settle(compose: Compose) -> None:
-    """Give ``compose`` and ``.env`` a project of this folder's own, unless the environment names one.
+    """Sets this folder's project in ``compose`` and ``.env``, unless the environment names one.
 
     Raises ``LabError``.
     """
@@ -55,27 +55,27 @@ def settle(compose: Compose) -> None:
 
 
 def _keeps_its_name(folder: Path, there: Mapping[str, str], key: str) -> bool:
-    """A folder that was moved does, a copy does not. Raises ``LabError`` where it may be either."""
+    """Returns true for a moved folder and false for a copy. Raises ``LabError`` if it could be either."""
     project, record = there[key], _RECORD.fullmatch(there.get(OWNER, ""))
     if not record or record["project"] != project:
-        # Its user has chosen the name.
+        # The user chose this name.
         return True
     before = Path(unquote(record["path"], errors="surrogateescape"))
     if before.resolve() == folder or (before.exists() and before.samefile(folder)):
         return True
     if variables.read(before / variables.NAME).get(key) == project:
-        _note(f"this folder is a copy of {before}, so it gets containers and data of its own")
+        _note(f"this folder is a copy of {before}, so it gets its own containers and data")
         return False
     if int(record["inode"]) == folder.stat().st_ino:
         return True
     raise LabError(
         f"the data of the project {project} belonged to {before}. If that folder was moved here, delete the line "
-        f"{OWNER} from {variables.NAME} to keep them. If this is a copy, delete the line {key} to begin without them"
+        f"{OWNER} from {variables.NAME} to keep the data. If this is a copy, delete the line {key} to start empty"
     )
 
 
 def _new_name(folder: Path) -> str:
-    """By chance, not by the path: another checkout may come to lie where this one was."""
+    """Returns a name with a random suffix. A hash of the path would collide with a later checkout at that path."""
     words = "-".join(_words(folder))[:_WORDS_LENGTH].strip("-")
     return "-".join(filter(None, ("eco2", words.removeprefix("eco2").strip("-"), secrets.token_hex(4))))
 
@@ -85,7 +85,7 @@ def _words(folder: Path) -> list[str]:
 
 
 def _default_name(checkout: Checkout) -> str:
-    """The project of a folder that a release has started which wrote no name: all checkouts had the same."""
+    """Returns the project name that earlier releases used without recording it. All checkouts shared that name."""
     folder = checkout.called_in
     if folder is None:
         return str(re.findall(r"(?m)^name: (.+)$", (checkout.root / "compose.yaml").read_text())[0])
@@ -93,7 +93,7 @@ def _default_name(checkout: Checkout) -> str:
 
 
 def _claim_unnamed(compose: Compose) -> str | None:
-    """The default name, if the data under it are this folder's. An empty volume tells others that it is taken."""
+    """Returns the default name if its data belongs to this folder, and marks it as claimed with an empty volume."""
     project = _default_name(compose.checkout)
     volumes, claim = compose.ask_engine("volume", "ls", "--quiet").split(), f"{project}_claimed"
     if f"{project}_postgres" not in volumes:
@@ -102,8 +102,8 @@ def _claim_unnamed(compose: Compose) -> str | None:
         return project
     if claim in volumes or not _has_started_last(compose, project):
         _note(
-            f"another checkout has used the project {project} last, so this one gets containers and data of its own. "
-            f"To use those of {project} here, set {NAME}={project} in {variables.NAME}"
+            f"another checkout has used the project {project} last, so this one gets its own containers and data. "
+            f"To use the data of {project} here, set {NAME}={project} in {variables.NAME}"
         )
         return None
     compose.ask_engine("volume", "create", claim)
@@ -111,7 +111,10 @@ def _claim_unnamed(compose: Compose) -> str | None:
 
 
 def _has_started_last(compose: Compose, project: str) -> bool:
-    """Containers tell their folder. Without them, the broker's definitions tell whose passwords were used."""
+    """Returns whether this folder started the project last.
+
+    The containers' labels name the folder. Without containers, the password hashes in the broker's definitions do.
+    """
     if containers := compose.containers(project):
         label = '--format={{index .Config.Labels "com.docker.compose.project.working_dir"}}'
         folder = Path(compose.ask_engine("inspect", "--type=container", label, containers[0]).strip())
@@ -123,7 +126,7 @@ def _has_started_last(compose: Compose, project: str) -> bool:
 
 
 def _broker_users(compose: Compose, project: str) -> list[dict[str, str]]:
-    """A volume is read through a container. This one never runs, so an empty image will do."""
+    """Reads the broker's users from a volume. That needs a container, which never runs and has an empty image."""
     image = compose.ask_engine("import", "-", stdin=_EMPTY_TAR).split()[-1]
     volume = f"--volume={project}_definitions:/definitions:ro"
     container = compose.ask_engine("create", "--network=none", volume, image, "none").strip()
@@ -139,5 +142,5 @@ def _broker_users(compose: Compose, project: str) -> list[dict[str, str]]:
 
 
 def _note(text: str) -> None:
-    """Not on standard output, which may be a backup."""
+    """Writes to stderr, because stdout may be redirected to a backup file."""
     sys.stderr.write(f"note: {text}\n")

@@ -1,7 +1,7 @@
-"""Waits within the application's network until each of its services is ready: ``python readiness.py SECONDS URL...``
+"""Waits until each of the application's services is ready: ``python readiness.py SECONDS URL...``
 
-Run in one of the application's containers, from which all names lead to their services. It prints a line for each of
-them as soon as it is ready, and ends with 1 and the reasons when the time is up. Standard library only.
+It runs inside one of the containers, where the services' hostnames resolve. It prints a line as each service becomes
+ready. After the timeout, it prints the reasons and exits with 1. It uses only the standard library.
 """
 
 import sys
@@ -13,11 +13,11 @@ from urllib.parse import urlsplit
 _PAUSE_SECONDS = 0.2
 _ANSWER_SECONDS = 5
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-"""Engines hand their proxy to containers, but no proxy knows the names of services."""
+"""Engines pass their proxy settings to containers, but a proxy cannot resolve the services' hostnames."""
 
 
 def refusal(url: str) -> str:
-    """Why a service is not ready; empty if it is."""
+    """Returns why a service is not ready, or an empty string if it is ready."""
     try:
         with _DIRECT.open(url, timeout=_ANSWER_SECONDS):
             return ""
@@ -28,7 +28,7 @@ def refusal(url: str) -> str:
 
 
 def wait(seconds: float, urls: list[str]) -> dict[str, str]:
-    """The reasons of those that are not ready in time, by their URLs."""
+    """Returns the reason for each URL that did not become ready in time."""
     begun = time.monotonic()
     reasons = dict.fromkeys(urls, "")
     while reasons and time.monotonic() < begun + seconds:

@@ -40,7 +40,7 @@ class Watch:
         self._failed_polls: Counter[str] = Counter()
 
     def run(self, *words: str, quiet: bool = False) -> None:
-        """Run a Compose command that waits for containers. ``quiet`` shows its output only if it fails.
+        """Runs a Compose command that waits for containers. ``quiet`` shows its output only if it fails.
 
         Raises ``LabError`` if it fails or times out, or if a container keeps failing.
         """
@@ -56,7 +56,7 @@ class Watch:
                 raise LabError(f"the application did not start\n{last_lines(output.read())}".rstrip())
 
     def failures(self) -> Iterator[str]:
-        """The end of the log of each container that has restarted, or has exited with an error."""
+        """Yields the end of the log of each container that has restarted or exited with an error."""
         self._poll()
         for container, state in self._latest.items():
             if self._failed_polls[container]:
@@ -82,7 +82,7 @@ class Watch:
         return dict(zip(self._containers, states, strict=True))
 
     def _log(self, container: str) -> str:
-        """Both streams, in the order in which they were written."""
+        """Returns the end of stdout and stderr, in the order in which they were written."""
         log = subprocess.run(
             [self._compose.engine, "logs", "--tail=100", container],
             env=self._compose.variables,
@@ -96,7 +96,7 @@ class Watch:
 
 @contextmanager
 def watching(compose: Compose) -> Iterator[Watch]:
-    """Add the logs of failed containers to any ``LabError`` of the block. The containers must already exist."""
+    """Adds the logs of failed containers to any ``LabError`` of the block. The containers must already exist."""
     watch = Watch(compose)
     try:
         yield watch

@@ -1,4 +1,4 @@
-"""Brings the built-in model's weights into this machine's cache, by a container of the model's image."""
+"""Fetches the built-in model's weights into this machine's cache, using a container of the model's image."""
 
 import re
 import ssl
@@ -15,15 +15,15 @@ _PASSED_ON = re.compile(r"HF_(ENDPOINT|TOKEN|HUB_\w+)|(?i:(https?|no)_proxy)")
 
 
 def fetch(engine: str, image: str, variables: Mapping[str, str], folder: Path) -> str:
-    """The mount that gives a container the weights. MODEL_WEIGHTS may be relative to ``folder``.
+    """Fetches the weights and returns their volume mount. MODEL_WEIGHTS may be relative to ``folder``.
 
-    The download goes by this machine's network, proxy and certificate authorities. Where it fails, the container says
-    why and the command ends.
+    The download uses this machine's network, proxy and certificate authorities. If it fails, the container prints the
+    reason and the command exits.
     """
     cache = cache_root() / "weights"
     cache.mkdir(parents=True, exist_ok=True)
     cache.chmod(0o755)
-    # Root alone can write there with every engine, rootless or not.
+    # Only root can write to the cache with both rootful and rootless engines.
     options = ["--rm", "--network=host", "--user=0:0", "--cap-drop=ALL", "--cap-add=DAC_OVERRIDE"]
     options += [f"--volume={cache}:/weights:z"]
     options += [f"--env={name}" for name in variables if _PASSED_ON.fullmatch(name)]
@@ -31,7 +31,7 @@ def fetch(engine: str, image: str, variables: Mapping[str, str], folder: Path) -
     if named := variables.get("MODEL_WEIGHTS"):
         options.append(f"--volume={_checkpoint(folder / Path(named).expanduser())}:/{_CHECKPOINT}:ro,z")
         command.append(f"/{_CHECKPOINT}")
-    # A copy, since Docker Desktop mounts nothing of the system's folders.
+    # Copy the CA file, because Docker Desktop does not mount system folders.
     with tempfile.NamedTemporaryFile(dir=cache, suffix=".pem") as file:
         if authorities := ssl.get_default_verify_paths().cafile:
             copy = Path(file.name)
@@ -43,8 +43,8 @@ def fetch(engine: str, image: str, variables: Mapping[str, str], folder: Path) -
 
 
 def _checkpoint(named: Path) -> Path:
-    """Without links, of which Hugging Face's own cache is made. Raises ``LabError``."""
+    """Returns the checkpoint's path with links resolved, as Hugging Face's cache uses links. Raises ``LabError``."""
     file = named if named.is_file() else named / _CHECKPOINT
     if not file.is_file():
-        raise LabError(f"MODEL_WEIGHTS: there is no {file}. Name the folder that has it, or none to download it")
+        raise LabError(f"MODEL_WEIGHTS: there is no {file}. Set it to the folder of that file, or unset it to download")
     return file.resolve()

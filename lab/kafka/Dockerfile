@@ -1,11 +1,11 @@
-# Kafka's broker, and Kafka Connect with Debezium, from Maven's packages. Both images that it is built on are Debian's.
-# Clusters of users run the official images.
+# Builds the lab's image of Kafka and of Kafka Connect with Debezium, from Maven packages on Debian base images. Other
+# clusters run the official images.
 ARG BASE
 ARG BUILDER
 
 FROM ${BUILDER} AS packages
 COPY pom.xml /tmp/
-# Java does not read the machine's certificates in the form that other programs do.
+# Java needs the machine's CA certificates in its own keystore format.
 RUN --mount=type=secret,id=maven,target=/root/.m2/settings.xml \
     openssl pkcs12 -export -nokeys -jdktrust anyExtendedKeyUsage -in /etc/ssl/certs/ca-certificates.crt -out /tmp/trust -passout pass:changeit \
     && mvn --batch-mode --quiet -Djavax.net.ssl.trustStore=/tmp/trust -Djavax.net.ssl.trustStorePassword=changeit \
@@ -16,7 +16,7 @@ COPY --from=packages /etc/java-21-openjdk /etc/java-21-openjdk
 COPY --from=packages /usr/lib/jvm /usr/lib/jvm
 COPY --from=packages /opt/kafka/libs /opt/kafka/libs
 COPY jars.lock log4j2.yaml /opt/kafka/
-# All of them, no other ones, and as they were when they were locked.
+# Verify that the jars are exactly those in the lock file.
 RUN cd /opt/kafka/libs && sha256sum --check --quiet ../jars.lock \
     && [ "$(ls | wc --lines)" = "$(wc --lines <../jars.lock)" ] \
     && install --directory --owner=10001 --group=10001 /var/lib/kafka/data

@@ -1,4 +1,4 @@
-# On the app's image, which has all that it needs.
+# The stand-in is built on the application's image, which has all its dependencies.
 ARG BASE=eco2-app
 FROM ${BASE}
 COPY . lab/model

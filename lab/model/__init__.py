@@ -1,1 +1,1 @@
-"""A stand-in for an OpenAI-compatible model: same HTTP API, answers made from a picture's colours and shape."""
+"""A stand-in for an OpenAI-compatible model. It has the same HTTP API, and classifies by colour and shape."""

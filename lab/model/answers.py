@@ -1,4 +1,4 @@
-"""What the stand-in says: a category for a picture, steps for a rule. Answers that a person reads name their origin."""
+"""Builds the stand-in's answers: a category for a picture, and steps for a rule."""
 
 import json
 from collections.abc import Mapping
@@ -10,12 +10,12 @@ VISION_SCHEMA = "waste_classification"
 ANSWER_SCHEMA = "disposal_answer"
 
 LABEL = "[모의 모델]"
-"""Stands before every answer, so that nobody takes it for a real model's."""
+"""This prefix marks each answer, so that nobody mistakes it for a real model's."""
 ENGLISH_LABEL = "[stand-in model]"
 
 _MOST_STEPS = 10
 _STEPS_KEY = "배출방법_공통"
-"""The key under which the project's rule files keep their steps."""
+"""The key of the steps in the rule that the prompt contains."""
 
 _DETAILS: dict[str, tuple[str, tuple[str, ...]]] = {
     "종이": ("상자류", ("테이프_있음", "택배상자")),
@@ -38,9 +38,9 @@ Categories = tuple[str, str]
 
 
 def content_for(call: Call, categories: Categories | None, filler: str = "") -> str:
-    """The content of the answer to ``call``, whose picture has these categories.
+    """Returns the content of the answer to ``call``, whose picture has these categories.
 
-    ``filler`` replaces the free texts, for answers of a wanted size.
+    ``filler`` replaces the free text, to produce an answer of a given size.
     """
     if call.form is None:
         return f"{LABEL} {filler or '질문을 받았습니다. JSON 스키마를 주시면 그 형식으로 답합니다.'}"
@@ -56,7 +56,7 @@ def _classification(major: str, middle: str) -> dict[str, Any]:
 
 
 def _disposal(prompt: str) -> dict[str, Any]:
-    """The steps of the rule that the prompt quotes, or two that hold for everything."""
+    """Returns the steps of the rule in the prompt, or two generic steps."""
     name = _quoted(prompt, "이름")
     if _quoted(prompt, "language") == "en":
         general = ["Empty it and remove any dirt.", "Put it out as your district's recycling guide says."]
@@ -69,15 +69,15 @@ def _disposal(prompt: str) -> dict[str, Any]:
 
 
 def _quoted(text: str, key: str) -> Any:
-    """The value of a key in JSON that stands in a text; None without one."""
+    """Returns the value of a key in JSON that is embedded in a text, or None."""
     _, found, rest = text.partition(f'"{key}":')
     return json.JSONDecoder().raw_decode(rest.lstrip())[0] if found else None
 
 
 def fill(schema: Mapping[str, Any], wanted: Mapping[str, Any]) -> Any:
-    """A value that has the schema's form. ``wanted`` maps property names, at any depth, to what is wanted there.
+    """Returns a value that matches the schema. ``wanted`` maps property names, at any depth, to their values.
 
-    Where an enum does not have what is wanted, its first value is taken, and an item of a list is left out.
+    If an enum lacks the wanted value, a property gets the enum's first value and a list item is omitted.
     """
 
     def filled(part: Mapping[str, Any], value: Any) -> Any:

@@ -1,6 +1,6 @@
-"""The chat completion call: what a request may look like, and the shape of its answer.
+"""Defines the request and the response of a chat completion.
 
-A request is refused for what the real API refuses and a client can run into.
+Validation rejects the same client mistakes as the real API.
 """
 
 import base64
@@ -15,11 +15,11 @@ from pydantic_core import PydanticCustomError
 _DATA_URL = re.compile(r"data:image/[a-z0-9.+-]+;base64,")
 _CHARACTERS_PER_TOKEN = 4
 _TOKENS_PER_PICTURE = 85
-"""What the real API counts for a picture of detail "low"."""
+"""The real API counts this many tokens for a picture with detail "low"."""
 
 
 def _picture(url: str) -> str | bytes:
-    """An https address as it is, and of a data URL the content."""
+    """Returns an HTTPS URL unchanged, or the decoded content of a data URL."""
     if url.startswith("https://"):
         return url
     start = _DATA_URL.match(url)
@@ -83,12 +83,12 @@ class Call(BaseModel):
 
     @property
     def text(self) -> str:
-        """What its messages say."""
+        """The text of all messages."""
         return "\n".join(part.text for one in self.messages for part in one.content)
 
     @property
     def pictures(self) -> list[str | bytes]:
-        """The content of each picture, or the address of one that was not sent along."""
+        """The bytes of each embedded picture, or the URL of a linked one."""
         return [part.image_url.url for one in self.messages for part in one.content if part.image_url]
 
     @property
@@ -98,12 +98,12 @@ class Call(BaseModel):
 
     @property
     def form_name(self) -> str:
-        """Empty without a schema."""
+        """The schema's name, or an empty string if there is no schema."""
         return self.form.name if self.form else ""
 
 
 def completion(call: Call, number: int, content: str, finish_reason: str = "stop") -> dict[str, Any]:
-    """The body of a successful answer; ``number`` is the server's running number of the call."""
+    """Returns the body of a successful response. ``number`` is the call's sequence number."""
     prompt = len(call.text) // _CHARACTERS_PER_TOKEN + len(call.pictures) * _TOKENS_PER_PICTURE + 1
     answer = len(content) // _CHARACTERS_PER_TOKEN + 1
     return {

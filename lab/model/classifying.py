@@ -1,8 +1,7 @@
-"""What the stand-in sees in a picture: the colour and the shape of the thing in front of a plain background.
+"""Classifies a picture by the colour and shape of the item in front of a plain background.
 
-Nothing is learned here. A picture is measured (``measure``), and the category with the nearest prototype
-wins. The same bytes always give the same category. A picture that is only named by its address is never
-fetched: ``classify_address`` reads the address itself.
+There is no trained model: the category whose prototype is nearest to the result of ``measure`` wins. The same bytes
+always give the same category. A URL is never fetched; ``classify_address`` classifies the URL's text.
 """
 
 import colorsys
@@ -17,10 +16,10 @@ from PIL import Image, ImageChops, ImageFilter, ImageOps, ImageStat
 RECYCLABLE = "재활용폐기물"
 
 _SIDE = 96
-"""Pixels of the longer side that is looked at: enough for an outline, and JPEG decodes to it at little cost."""
+"""Pictures are shrunk to this many pixels on the longer side, which is enough for an outline and cheap to decode."""
 
 _BACKGROUND_DISTANCE = 30
-"""Brightness steps, of 255, by which a pixel must differ from the background to belong to the thing."""
+"""A pixel belongs to the item if it differs from the background by this much, on a scale of 0 to 255."""
 
 
 class Look(NamedTuple):
@@ -74,17 +73,17 @@ _WORDS = {
     "일반종량제폐기물": ("종량제", "tissue", "diaper"),
     "미분류": ("미분류", "unknown"),
 }
-"""What an address may call a thing, by its middle category. Other waste than recyclable has one category for both."""
+"""Keywords in URLs, by middle category. Non-recyclable waste uses the same name for the major and middle category."""
 
 
 def classify_picture(data: bytes) -> tuple[str, str]:
-    """The major and the middle category of an encoded picture. Raises ``ValueError`` for what is none."""
+    """Returns the major and middle category of an encoded picture. Raises ``ValueError`` if it is not a picture."""
     seen = _in_cone(measure(data))
     return RECYCLABLE, min(_PROTOTYPES, key=lambda middle: math.dist(seen, _in_cone(_PROTOTYPES[middle])))
 
 
 def classify_address(address: str) -> tuple[str, str]:
-    """The categories that an address speaks of; without a word that is known, one that depends on the address only."""
+    """Returns the categories that a keyword in the URL names, or else a category derived from the URL's checksum."""
     text = unquote(address).lower()
     for middle, words in _WORDS.items():
         if any(word in text for word in words):
@@ -93,11 +92,11 @@ def classify_address(address: str) -> tuple[str, str]:
 
 
 def measure(data: bytes) -> Look:
-    """Colour and shape of what stands out from the background."""
+    """Measures the colour and shape of the item that stands out from the background."""
     picture = _decode(data)
     thing = _outline(picture)
     left, top, right, bottom = thing.getbbox() or (0, 0, *picture.size)
-    # Pillow cannot average over an empty mask: a picture of one colour is all thing.
+    # Pillow cannot average over an empty mask, so a picture of one colour is measured as a whole.
     mask = thing if thing.getbbox() else None
     red, green, blue = (channel / 255 for channel in ImageStat.Stat(picture, mask).mean)
     hue, saturation, brightness = colorsys.rgb_to_hsv(red, green, blue)
@@ -116,13 +115,13 @@ def _decode(data: bytes) -> Image.Image:
             picture.draft("RGB", (_SIDE, _SIDE))
             picture.thumbnail((_SIDE, _SIDE))
             return ImageOps.exif_transpose(picture).convert("RGB")
-    # Pillow's decoders also fail with errors of their own languages: SyntaxError for PNG, struct.error, zlib.error.
+    # Pillow's decoders raise many types of error, such as SyntaxError for PNG, struct.error and zlib.error.
     except Exception as error:
         raise ValueError(str(error)) from error
 
 
 def _outline(picture: Image.Image) -> Image.Image:
-    """A mask of the pixels that differ from the median colour of the picture's edge."""
+    """Returns a mask of the pixels that differ from the median colour of the picture's edge."""
     edge = Image.new("L", picture.size, 255)
     margin = max(1, min(picture.size) // 16)
     edge.paste(0, (margin, margin, picture.width - margin, picture.height - margin))
@@ -134,7 +133,7 @@ def _outline(picture: Image.Image) -> Image.Image:
 
 
 def _in_cone(look: Look) -> tuple[float, ...]:
-    """The look as a point: in the cone of colours, in shape (a doubling of the height is a third) and in contrast."""
+    """Returns coordinates for the colour cone, the shape and the contrast. Doubling the height adds a third."""
     angle = math.radians(look.hue)
     return (
         look.saturation * math.cos(angle),

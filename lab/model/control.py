@@ -1,4 +1,4 @@
-"""What tests can set on the stand-in, how long it takes and which faults it makes, and what they can count."""
+"""Lets tests set the stand-in's latency and faults, and read its counters."""
 
 import re
 from collections import Counter
@@ -14,7 +14,7 @@ from lab.model.chat import Call
 
 
 class Fault(StrEnum):
-    """What a faulty call does instead of answering. The first ones are refused at once, as ``server.REFUSALS`` says."""
+    """The ways in which a call can fail. Those in ``server.REFUSALS`` fail immediately."""
 
     ERROR_500 = "error500"
     ERROR_429 = "error429"
@@ -24,19 +24,19 @@ class Fault(StrEnum):
     QUOTA = "quota"
     DOWNLOAD_TIMEOUT = "download_timeout"
     HANG = "hang"
-    """Nothing at all, until the client goes away."""
+    """The server sends nothing until the client disconnects."""
     NONSENSE = "nonsense"
-    """200 in time, with a content that is not the JSON that was asked for."""
+    """Status 200, with content that is not the requested JSON."""
     CLOSE_MID_BODY = "close_mid_body"
-    """200 in time, the connection ends in the middle of the body."""
+    """Status 200, but the connection closes in the middle of the body."""
     HUGE = "huge"
-    """200 in time, valid, with a text of 10 MB in it."""
+    """Status 200, with a valid answer that contains 10 MB of text."""
     CONTENT_FILTER = "content_filter"
-    """200 in time, without a content: the provider's filter has removed it."""
+    """Status 200, without content, as if the provider's filter had removed it."""
     LENGTH = "length"
-    """200 in time, with half of the content, unless the call says how many tokens it needs."""
+    """Status 200, with half of the content, unless the call sets a token limit."""
     UNKNOWN_FIELDS = "unknown_fields"
-    """200 in time, valid, with fields and values that OpenAI's own answers do not have."""
+    """Status 200, with a valid answer that has fields and values which OpenAI does not send."""
 
 
 class Settings(BaseModel):
@@ -48,30 +48,30 @@ class Settings(BaseModel):
     answer_seconds: float = Field(default=7.0, ge=0, le=3600)
     fault: Fault | None = None
     fault_calls: int | None = None
-    """How many more calls are faulty; None: all of them."""
+    """The number of further calls that fail. None means all calls."""
     fault_marker: str | None = None
-    """Only calls whose prompt or picture address contains this text are faulty; None: any."""
+    """If set, only calls whose prompt or picture URL contains this text fail."""
     fault_schema: str | None = None
-    """Only calls that ask for the JSON schema of this name are faulty; None: any."""
+    """If set, only calls that request the JSON schema with this name fail."""
     retry_after_seconds: int = 60
-    """What a 429 says."""
+    """The Retry-After value of a 429 response."""
 
     def seconds_for(self, schema_name: str) -> float:
         return {VISION_SCHEMA: self.vision_seconds, ANSWER_SCHEMA: self.answer_seconds}.get(schema_name, 0.0)
 
     def changed(self, wanted: dict[str, Any]) -> "Settings":
-        """These settings with those of ``wanted``; naming ``fault`` clears the last one's limits. Raises ValueError."""
+        """Returns these settings updated by ``wanted``. Setting ``fault`` resets its filters. Raises ``ValueError``."""
         limits = {"fault_calls": None, "fault_marker": None, "fault_schema": None} if "fault" in wanted else {}
         return Settings.model_validate({**self.model_dump(), **limits, **wanted})
 
 
 _MARKER = re.compile(r"\bmarker-[A-Za-z0-9_-]{1,64}")
 _MOST_MARKERS = 100_000
-"""Markers beyond it are not counted, so that a long load test cannot fill the memory."""
+"""Further markers are not counted, so that a long load test cannot exhaust the memory."""
 
 
 class Counters(BaseModel):
-    """Calls by the name of their schema, and calls in which a word ``marker-…`` stood, by that word and schema."""
+    """Counts calls by schema name. Calls that contain a word ``marker-…`` are also counted by that word."""
 
     calls: Counter[str] = Counter()
     faulty: Counter[str] = Counter()
@@ -81,7 +81,7 @@ class Counters(BaseModel):
 
 
 class Control:
-    """The settings in force and the counters since the start or the last ``reset``. Used from one event loop only."""
+    """Holds the current settings, and the counters since the last ``reset``. Use it from only one event loop."""
 
     def __init__(self, start: Settings) -> None:
         self._start = start
@@ -107,7 +107,7 @@ class Control:
             self.counters.in_flight -= 1
 
     def note(self, call: Call) -> Fault | None:
-        """Counts the call and tells which fault, if any, it has to make; a limited fault is used up by that."""
+        """Counts the call and returns its fault, if any. This decrements ``fault_calls``."""
         self.counters.calls[call.form_name] += 1
         searched = "\n".join((call.text, *(picture for picture in call.pictures if isinstance(picture, str))))
         for marker in set(_MARKER.findall(searched)):

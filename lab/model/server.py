@@ -1,9 +1,10 @@
 """The stand-in's HTTP server: ``python -m lab.model.server``.
 
-``POST /v1/chat/completions`` and ``GET /v1/models`` as an OpenAI-compatible endpoint has them, with any bearer key;
-``GET``, ``PUT`` and ``DELETE /control`` for tests (see ``control.Settings``); ``GET /healthz``.
+It serves ``POST /v1/chat/completions`` and ``GET /v1/models`` like an OpenAI-compatible endpoint, and accepts any
+bearer key. It also serves ``GET /healthz``, and ``GET``, ``PUT`` and ``DELETE /control`` for tests (see
+``control.Settings``).
 
-A call costs a few milliseconds of work and then only waits, so that thousands may be under way at once.
+A call takes a few milliseconds of CPU time and then only waits, so thousands can be in progress at once.
 """
 
 import asyncio
@@ -26,7 +27,7 @@ from lab.model.classifying import classify_address, classify_picture
 from lab.model.control import Control, Fault, Settings
 
 MODELS = ("stand-in-vision", "stand-in-answer")
-"""What ``GET /v1/models`` lists. Any other name is answered as well."""
+"""``GET /v1/models`` lists these names, but the server accepts any name."""
 
 _INVALID = "invalid_request_error"
 REFUSALS = {
@@ -38,18 +39,19 @@ REFUSALS = {
     Fault.QUOTA: (429, "You exceeded your current quota.", "insufficient_quota", "insufficient_quota"),
     Fault.DOWNLOAD_TIMEOUT: (400, "Timeout while downloading the image.", _INVALID, "invalid_image_url"),
 }
-"""Faults that do not take their time: status, and message, type and code of the body."""
+"""The faults that are answered immediately, with their status and the body's message, type and code."""
 
 _HUGE_TEXT = "가" * (10 * 1024 * 1024 // len("가".encode()))
 _REMEMBERED_PICTURES = 4096
 _KEEP_ALIVE_SECONDS = 120
-"""Longer than any client keeps an idle connection: the side that closes first must be the client, or its next request
-meets a closed connection."""
+"""This is longer than any client keeps an idle connection. If the server closed first, the client's next request could
+fail.
+"""
 _SHUTDOWN_SECONDS = 10
 
 
 class Refusal(Exception):
-    """Ends a request with an error of the API's form. ``param`` names the field, ``code`` the reason for programs."""
+    """Ends a request with an error in the API's format. ``param`` names the field, and ``code`` the reason."""
 
     def __init__(
         self, status: int, message: str, kind: str = _INVALID, code: str | None = None, param: str | None = None
@@ -60,16 +62,16 @@ class Refusal(Exception):
 
 
 class ModelServer:
-    """The endpoints, with what they share: the control state, and the categories of pictures seen before."""
+    """The endpoints and their shared state: the test controls and a cache of classified pictures."""
 
     def __init__(self, settings: Settings) -> None:
         self.control = Control(settings)
         self._seen: dict[bytes, Categories] = {}
-        # One thread: decoding is work, and more threads would only take the event loop's core away.
+        # Decoding is CPU-bound, so more threads would only take CPU time from the event loop.
         self._decoder = ThreadPoolExecutor(max_workers=1)
 
     async def complete(self, request: Request) -> Response:
-        """Answers one chat completion, as late as the settings say."""
+        """Answers one chat completion after the configured delay."""
         arrival = asyncio.get_running_loop().time()
         with self.control.counting():
             seconds, response = await self._prepare(request)
@@ -77,13 +79,13 @@ class ModelServer:
             return response
 
     async def _prepare(self, request: Request) -> tuple[float, Response]:
-        """How long the call takes, and its answer. Nothing else outlives this: a waiting call keeps no picture."""
+        """Returns the call's delay and its response. The picture is released before the wait begins."""
         _authorise(request)
         call = Call.model_validate_json(await _body(request))
         seconds = self.control.settings.seconds_for(call.form_name)
         fault = self.control.note(call)
         if fault is Fault.HANG:
-            # After the body only the client's going away is left to be received.
+            # After the body, the only remaining event is the client's disconnect.
             await request.receive()
             raise Refusal(504, "The client has gone away.")
         if fault in REFUSALS:
@@ -95,12 +97,12 @@ class ModelServer:
             body |= {"service_tier": "on_demand", "object": "chat", "created": None, "provider": {"name": "stand-in"}}
         response = JSONResponse(body)
         if fault is Fault.CLOSE_MID_BODY:
-            # The header promises all of it, so that the server ends the connection.
+            # Content-Length still announces the whole body, so the server closes the connection.
             response.body = response.body[: len(response.body) // 2]
         return seconds, response
 
     async def _classify(self, call: Call) -> Categories | None:
-        """The categories of the call's last picture; without a picture only a classification has one."""
+        """Returns the categories of the call's last picture, or None if the call is not a classification."""
         if not call.pictures:
             return ("미분류", "미분류") if call.form_name == VISION_SCHEMA else None
         picture = call.pictures[-1]
@@ -119,7 +121,7 @@ class ModelServer:
         return self._seen[digest]
 
     async def handle_control(self, request: Request) -> Response:
-        """Shows the settings and counters, after a change of some settings or a reset of everything."""
+        """Returns the settings and counters. PUT changes some settings first, and DELETE resets everything."""
         if request.method == "PUT":
             self.control.settings = self.control.settings.changed(await request.json())
         elif request.method == "DELETE":
@@ -127,7 +129,7 @@ class ModelServer:
         return JSONResponse(self.control.report())
 
     async def refuse(self, request: Request, error: Exception) -> Response:
-        """The answer to a request that ended with an exception."""
+        """Converts an exception to an error response."""
         match error:
             case ValidationError():
                 first = error.errors(include_url=False, include_input=False)[0]
@@ -165,7 +167,7 @@ async def report_health(request: Request) -> Response:
 
 
 def _spoil(fault: Fault | None, call: Call, content: str) -> tuple[str, str]:
-    """What is left of an answer's content, and why it ends there."""
+    """Returns the answer's content and finish reason after applying the fault."""
     match fault:
         case Fault.NONSENSE:
             return '{"classification": "모의 모델의 고장난 답변', "stop"

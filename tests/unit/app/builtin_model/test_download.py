@@ -86,8 +86,8 @@ def test_a_picture_is_asked_for_as_a_browser_would(site, path, asked):
         ("{site}/to", "more than 5 times"),
         ("https://impostor.example:{port}/", "certificate"),
         ("{site}/status?404", "status 404"),
-        ("{site}/large", "more than 10,485,760 bytes"),
-        ("{site}/packed", "more than 10,485,760 bytes"),
+        ("{site}/large", "larger than 10,485,760 bytes"),
+        ("{site}/packed", "larger than 10,485,760 bytes"),
     ],
 )
 def test_what_is_refused_for_good_is_told_without_the_address(site, url, reason):

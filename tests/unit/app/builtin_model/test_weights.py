@@ -127,7 +127,7 @@ def test_a_damaged_file_is_fetched_again(hub, tmp_path):
 def test_a_checkpoint_of_the_user_needs_no_hub(hub, tmp_path):
     checkpoint = tmp_path / weights.CHECKPOINT
     checkpoint.write_text("a pointer of Git LFS")
-    with pytest.raises(weights.WeightsMissing, match="has 20 bytes in place of 1,000"):
+    with pytest.raises(weights.WeightsMissing, match="has 20 bytes instead of 1,000"):
         weights.ensure(tmp_path, checkpoint)
     checkpoint.write_bytes(WHOLE)
     assert weights.ensure(tmp_path, checkpoint).read_bytes() == KEPT

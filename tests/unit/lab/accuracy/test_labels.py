@@ -42,9 +42,9 @@ def test_folders_of_a_mac_are_labels(tmp_path):
         (None, "a.jpg has no label"),
         ("a.jpg,종이", "no line names the columns"),
         ("file,accepted", "no labelled photos"),
-        ("file,accepted\na.jpg,paper", "line 2: 'paper' is no category. These are: 금속류, 종이"),
+        ("file,accepted\na.jpg,paper", "line 2: 'paper' is not a category. Valid categories: 금속류, 종이"),
         ("file,accepted\nb.jpg,종이", "line 2: there is no file 'b.jpg'"),
-        ("file,accepted\na.jpg,종이\na.jpg,금속류", "line 3: a.jpg has another label"),
+        ("file,accepted\na.jpg,종이\na.jpg,금속류", "line 3: a.jpg already has another label"),
     ],
 )
 def test_a_mistake_is_named_with_its_place(tmp_path, table, cause):
