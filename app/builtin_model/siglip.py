@@ -19,7 +19,6 @@ from PIL import Image
 from app.builtin_model.cores import idle_cores
 
 Vectors = NDArray[np.float32]
-_Linear = Callable[[str, str], str]
 
 _SIDE = 224
 _PATCH = 16
@@ -59,7 +58,7 @@ class ImageEncoder:
         projected = (graph.linear(one, "head.attention.in_proj_", third) for third, one in enumerate(inputs))
         pooled = graph.linear(graph.attention(*projected), "head.attention.out_proj.")
         hidden = graph.norm(pooled, "head.layernorm.")
-        output = graph.node("Add", pooled, graph.mlp(hidden, "head.mlp.", graph.linear, graph.linear))
+        output = graph.node("Add", pooled, graph.mlp(hidden, "head.mlp.", graph.linear))
         model = graph.model(TensorProto.FLOAT, [_PATCHES, 3 * _PATCH**2], output)
         del graph  # It holds a copy of the weights.
         self._cores = cores
@@ -105,7 +104,7 @@ class _Graph:
         self._origin = file.stat().st_size - max(tensor["data_offsets"][1] for tensor in self._header.values())
         self._nodes: list[NodeProto] = []
         self._weights: list[TensorProto] = []
-        self._rotations: dict[str, str] = {}
+        self._quantised: dict[str, tuple[str, str]] = {}
 
     def node(self, operator: str, *inputs: str, **attributes: Any) -> str:
         output = f"value{len(self._nodes)}"
@@ -135,33 +134,28 @@ class _Graph:
         return self.node("Gemm", states, matrix, bias, transB=1)
 
     def quantised_linear(self, states: str, prefix: str) -> str:
-        """Multiplies in 8-bit integers, which takes half the time. All patches share one scale."""
-        inputs = (self._rotated(states), *self._integer_weights(prefix), "", self.weight(f"{prefix}bias"))
-        return self.node("DynamicQuantizeMatMul", *inputs, domain=_MICROSOFT)
+        """Multiplies in integers, which takes half the time of ``linear``."""
+        if states not in self._quantised:
+            self._quantised[states] = self._integer_states(states)
+        (integers, patch_scales), (matrix, column_scales) = self._quantised[states], self._integer_weights(prefix)
+        inputs = (integers, matrix, self.constant(np.float32(1)), column_scales, self.constant(np.uint8(_STATE_ZERO)))
+        product = self.node("MatMulIntegerToFloat", *inputs, domain=_MICROSOFT)
+        return self.node("Add", self.node("Mul", product, patch_scales), self.weight(f"{prefix}bias"))
 
-    def quantised_linear_by_patch(self, states: str, prefix: str) -> str:
-        """Like ``quantised_linear``, with a scale for each patch. In ``fc2``, a few patches dwarf all others."""
-        rotated, channels = self._rotated(states), self.constant([1])
+    def _integer_states(self, states: str) -> tuple[str, str]:
+        """Returns the rotated states as integers, and the scale of each patch.
+
+        A few channels and a few patches are far larger than the rest, so one scale for all would spoil the vectors.
+        The rotation evens out the channels. It does not change the product, because the weights are rotated too.
+        """
+        blocks = self.node("Reshape", states, self.constant([-1, _BLOCK]))
+        blocks = self.node("MatMul", blocks, self.constant(_ROTATION))
+        rotated, channels = self.node("Reshape", blocks, self.constant([_PATCHES, -1])), self.constant([1])
         highest, lowest = self.node("ReduceMax", rotated, channels), self.node("ReduceMin", rotated, channels)
         largest = self.node("Max", highest, self.node("Neg", lowest), self.constant(np.float32(_EPSILON)))
         scales = self.node("Div", largest, self.constant(np.float32(_STATE_MAX)))
         zeros = self.constant(np.full(_PATCHES, _STATE_ZERO, np.uint8))
-        integers = self.node("QuantizeLinear", rotated, self.node("Squeeze", scales), zeros, axis=0)
-        matrix, column_scales = self._integer_weights(prefix)
-        inputs = (integers, matrix, self.constant(np.float32(1)), column_scales, self.constant(np.uint8(_STATE_ZERO)))
-        product = self.node("MatMulIntegerToFloat", *inputs, domain=_MICROSOFT)
-        return self.node("Add", self.node("Mul", product, scales), self.weight(f"{prefix}bias"))
-
-    def _rotated(self, states: str) -> str:
-        """Evens out the few very large channels, which would leave no precision for the others.
-
-        The weights are rotated in the same way, so the product does not change.
-        """
-        if states not in self._rotations:
-            blocks = self.node("Reshape", states, self.constant([-1, _BLOCK]))
-            rotated = self.node("MatMul", blocks, self.constant(_ROTATION))
-            self._rotations[states] = self.node("Reshape", rotated, self.constant([_PATCHES, -1]))
-        return self._rotations[states]
+        return self.node("QuantizeLinear", rotated, self.node("Squeeze", scales), zeros, axis=0), scales
 
     def _integer_weights(self, prefix: str) -> tuple[str, str]:
         """Returns the rotated matrix as integers, and the scale of each column."""
@@ -176,8 +170,8 @@ class _Graph:
         scale, bias = self.weight(f"{prefix}weight"), self.weight(f"{prefix}bias")
         return self.node("LayerNormalization", states, scale, bias, epsilon=_EPSILON)
 
-    def mlp(self, states: str, prefix: str, first: _Linear, second: _Linear) -> str:
-        return second(self.node("Gelu", first(states, f"{prefix}fc1."), approximate="tanh"), f"{prefix}fc2.")
+    def mlp(self, states: str, prefix: str, linear: Callable[[str, str], str]) -> str:
+        return linear(self.node("Gelu", linear(states, f"{prefix}fc1."), approximate="tanh"), f"{prefix}fc2.")
 
     def attention(self, query: str, key: str, value: str) -> str:
         batches = (self.node("Reshape", one, self.constant([1, -1, _WIDTH])) for one in (query, key, value))
@@ -186,7 +180,6 @@ class _Graph:
 
     def encoder(self, embedded: str, *, quantised: bool = False) -> str:
         linear = self.quantised_linear if quantised else self.linear
-        last_linear = self.quantised_linear_by_patch if quantised else self.linear
         states = self.node("Add", embedded, self.weight("embeddings.position_embedding.weight"))
         for number in range(_LAYERS):
             layer = f"encoder.layers.{number}."
@@ -194,7 +187,7 @@ class _Graph:
             attended = self.attention(*(linear(normed, f"{layer}self_attn.{one}_proj.") for one in "qkv"))
             states = self.node("Add", states, linear(attended, f"{layer}self_attn.out_proj."))
             normed = self.norm(states, f"{layer}layer_norm2.")
-            states = self.node("Add", states, self.mlp(normed, f"{layer}mlp.", linear, last_linear))
+            states = self.node("Add", states, self.mlp(normed, f"{layer}mlp.", linear))
         return states
 
     def model(self, input_type: int, input_shape: Sequence[int], output: str) -> bytes:

@@ -64,8 +64,8 @@ def _openvino_model(source):
     import openvino as ov
     import torch
 
-    shape = [1, 3, 224, 224]
-    return ov.convert_model(_torch_model(source), example_input=torch.zeros(shape), input=shape)
+    pixels = torch.zeros(1, 3, 224, 224)
+    return ov.convert_model(torch.export.export(_torch_model(source), (pixels,)), input=list(pixels.shape))
 
 
 def _compiled(model, threads):
