@@ -1,4 +1,4 @@
-"""Which categories count as right for each photo of a folder: by its labels.csv, or by the names of its subfolders."""
+"""Reads the accepted categories of each photo from a folder's labels.csv, or from the names of its subfolders."""
 
 import codecs
 import csv
@@ -15,24 +15,28 @@ NO_WASTE = "미분류"
 _TABLE = "labels.csv"
 _COLUMNS = ("file", "accepted")
 _SUFFIXES = {".avif", ".bmp", ".gif", ".heic", ".heif", ".jfif", ".jpeg", ".jpg", ".png", ".tif", ".tiff", ".webp"}
+_IGNORED = {"@eaDir", "@Recycle", "@__thumb", "#recycle", "#snapshot", "$RECYCLE.BIN", "__MACOSX"}
+"""Folders in which NAS systems, Windows and macOS keep thumbnails, metadata or deleted files."""
 
 
 def category(rule: str) -> str:
-    """A rule's name without its major category. macOS writes the syllables of file names as single letters."""
+    """Returns a rule's name without its major category, in NFC because macOS decomposes Hangul in file names."""
     return unicodedata.normalize("NFC", rule).strip().rpartition("_")[2]
 
 
 def read_labels(folder: Path, known: Collection[str]) -> dict[Path, tuple[str, ...]]:
-    """Raises ``LabError`` with the place and the cause."""
+    """Returns the accepted categories of each photo. Raises ``LabError`` with the location and the cause."""
     if not folder.is_dir():
-        raise LabError(f"{folder} is no folder")
+        raise LabError(f"{folder} is not a folder")
     labels: dict[Path, tuple[str, ...]] = {}
     for place, photo, label in _in_table(folder / _TABLE) if (folder / _TABLE).is_file() else _in_subfolders(folder):
         accepted = tuple(map(category, label.split("|")))
         if unknown := [one for one in accepted if one not in known]:
-            raise LabError(f"{place}: {unknown[0]!r} is no category. These are: {', '.join(sorted(known))}")
+            raise LabError(f"{place}: {unknown[0]!r} is not a category. Valid categories: {', '.join(sorted(known))}")
         if labels.setdefault(photo, accepted) != accepted:
-            raise LabError(f"{place}: {photo.name} has another label above. Write several in one row, with | between")
+            raise LabError(
+                f"{place}: {photo.name} already has another label. List all its labels in one row, separated by |"
+            )
     if not labels:
         raise LabError(
             f"{folder} has no labelled photos: sort them into folders such as 금속류, or list them in {_TABLE}"
@@ -41,12 +45,28 @@ def read_labels(folder: Path, known: Collection[str]) -> dict[Path, tuple[str, .
 
 
 def _in_subfolders(folder: Path) -> Iterator[tuple[str, Path, str]]:
-    for photo in sorted(folder.rglob("*")):
+    for photo in _photos_below(folder, ()):
         parts = photo.relative_to(folder).parts
-        if photo.suffix.lower() in _SUFFIXES and not any(part.startswith(".") for part in parts):
-            if len(parts) == 1:
-                raise LabError(f"{photo} has no label: move it into a folder such as 금속류, or write a {_TABLE}")
-            yield str(folder / parts[0]), photo, parts[0]
+        if len(parts) == 1:
+            raise LabError(f"{photo} has no label: move it into a folder such as 금속류, or write a {_TABLE}")
+        yield str(folder / parts[0]), photo, parts[0]
+
+
+def _photos_below(folder: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
+    """Follows symbolic links, except those that lead back to a folder on the way here."""
+    if (real := folder.resolve()) in parents:
+        return
+    try:
+        entries = sorted(one for one in folder.iterdir() if not one.name.startswith(".") and one.name not in _IGNORED)
+    except OSError as error:
+        raise LabError(f"cannot read the folder {folder}: {error.strerror}") from error
+    for entry in entries:
+        if not entry.exists():
+            raise LabError(f"{entry} is a broken link. Repair it or delete it")
+        if entry.is_dir():
+            yield from _photos_below(entry, (*parents, real))
+        elif entry.suffix.lower() in _SUFFIXES:
+            yield entry
 
 
 def _in_table(table: Path) -> Iterator[tuple[str, Path, str]]:
@@ -63,14 +83,14 @@ def _in_table(table: Path) -> Iterator[tuple[str, Path, str]]:
 
 
 def _rows(text: str) -> Iterator[tuple[int, str, str]]:
-    """Line, file and label of each row below the header, which also tells the delimiter."""
+    """Yields the line number, file and label of each row. The header determines the delimiter."""
     for delimiter in ",;\t":
         reader = csv.reader(io.StringIO(text, newline=None), delimiter=delimiter, skipinitialspace=True)
         headers = ([cell.strip().lower() for cell in row] for row in reader)
         if header := next((one for one in headers if set(_COLUMNS) <= set(one)), None):
             break
     else:
-        raise csv.Error(f"no line names the columns {' and '.join(_COLUMNS)}, with a comma, semicolon or tab between")
+        raise csv.Error(f"no line names the columns {' and '.join(_COLUMNS)}, separated by a comma, semicolon or tab")
     for row in reader:
         cells = dict(zip(header, row, strict=False))
         name, label = (cells.get(column, "").strip() for column in _COLUMNS)
@@ -79,7 +99,7 @@ def _rows(text: str) -> Iterator[tuple[int, str, str]]:
 
 
 def _text(table: Path) -> str:
-    """Excel writes CP949 on a Korean Windows, and UTF-16 for "Unicode text"."""
+    """Decodes the table. Excel writes CP949 on Korean Windows, and UTF-16 for "Unicode text"."""
     content = table.read_bytes()
     is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     for encoding in ("utf-16",) if is_utf16 else ("utf-8-sig", "cp949"):

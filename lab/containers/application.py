@@ -1,6 +1,7 @@
-"""Starts the application, waits until it would answer a photo, and ends it."""
+"""Starts the application, waits until it is ready, and stops it."""
 
 import os
+import shlex
 import socket
 import time
 from collections.abc import Mapping
@@ -35,7 +36,7 @@ _EXEC_SECONDS = 30
 
 
 def start(checkout: Checkout) -> None:
-    """Raises ``LabError`` with what a person can do about it."""
+    """Starts the application and prints how to use it. Raises ``LabError``."""
     compose_file = checkout.root / "compose.yaml"
     file = checkout.folder / variables.NAME
     ports = variables.ports(variables.read(file), compose_file)
@@ -46,13 +47,11 @@ def start(checkout: Checkout) -> None:
         _check_free({name: port for name, port in ports.items() if name != "KAFKA_PORT" or compose.has_kafka})
     launch(compose)
     issuer.check_keys(ports["API_PORT"], compose.given)
-    _tell(
-        ports, checkout.root / "examples" / "photos" / "can.jpg", checks_tokens=bool(compose.given.get("AUTH_ISSUER"))
-    )
+    _print_next_steps(checkout, ports)
 
 
 def stop(checkout: Checkout, *, delete_data: bool) -> None:
-    """Raises ``LabError``."""
+    """Stops this folder's application. Raises ``LabError``."""
     if _has_run(checkout):
         end(_own_project(checkout), delete_data=delete_data)
     else:
@@ -60,7 +59,7 @@ def stop(checkout: Checkout, *, delete_data: bool) -> None:
 
 
 def show(checkout: Checkout, *words: str) -> int:
-    """Run a command of Compose in this terminal, for all services that have containers. Raises ``LabError``."""
+    """Runs a Compose command in this terminal, for all services that have containers. Raises ``LabError``."""
     if not _has_run(checkout):
         raise LabError(_never_ran(checkout))
     compose = _own_project(checkout)
@@ -83,7 +82,7 @@ def _own_project(checkout: Checkout) -> Compose:
 
 
 def launch(compose: Compose) -> None:
-    """Start all containers and wait until each service is ready. Raises ``LabError``."""
+    """Starts all containers and waits until each service is ready. Raises ``LabError``."""
     with compose.prepared():
         lacks_feature_flags = broker.check_data(compose)
         compose.create()
@@ -95,21 +94,21 @@ def launch(compose: Compose) -> None:
 
 
 def end(compose: Compose, *, delete_data: bool) -> None:
-    """Remove all containers, and on demand what they have stored. Raises ``LabError``."""
-    # Also of profiles that are off by now. What is deleted need not be brought to a good end.
+    """Removes all containers, and optionally their data. Raises ``LabError``."""
+    # Include the profiles that are now disabled. A graceful shutdown is not needed if the data is deleted.
     everything = compose.with_profiles(*variables.PROFILES)
     everything.read("down", "--remove-orphans", *(["--volumes", "--timeout=1"] if delete_data else []))
 
 
 def _check_free(ports: Mapping[str, int]) -> None:
-    """Docker tells of a taken port late, and Podman in a page of text."""
+    """Fails early if a port is in use. Docker would report that late, and Podman in a very long message."""
     for name, port in ports.items():
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 probe.bind(("127.0.0.1", port))
             except OSError as error:
-                raise LabError(f"port {port}: {error.strerror}. Choose another by {name}={port + 1}") from error
+                raise LabError(f"port {port}: {error.strerror}. Choose another port with {name}={port + 1}") from error
 
 
 def _wait_until_ready(compose: Compose, watch: Watch) -> None:
@@ -129,10 +128,12 @@ def _wait_until_ready(compose: Compose, watch: Watch) -> None:
     watch.run("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages)
 
 
-def _tell(ports: Mapping[str, int], photo: Path, *, checks_tokens: bool) -> None:
-    api = f"http://localhost:{ports['API_PORT']}"
-    user = '"Authorization: Bearer $TOKEN"' if checks_tokens else "'X-User-ID: me'"
-    post = f"curl -sf -H {user} -F image=@{os.path.relpath(photo)} {api}/classify/async"
-    say(f"queues http://localhost:{ports['MANAGEMENT_PORT']} (administrator; its password stands in {variables.NAME})")
-    say(f"API {api}")
-    say(f"""curl -sN {api}$({post} | sed 's/.*"events_url":"//; s/".*//')""")
+def _print_next_steps(checkout: Checkout, ports: Mapping[str, int]) -> None:
+    """Prints the addresses, and as the last line a command that scans a sample photo."""
+    say(f"queues http://localhost:{ports['MANAGEMENT_PORT']} (user administrator, password in {variables.NAME})")
+    say(f"API http://localhost:{ports['API_PORT']}")
+    photo = checkout.root / "examples" / "photos" / "pan.jpg"
+    words = [str(photo)] if checkout.called_in else [f"PHOTO={photo.relative_to(checkout.root)}"]
+    # A port from the environment may have been set for this command only.
+    port = f"API_PORT={ports['API_PORT']} " if os.environ.get("API_PORT") else ""
+    say(f"{port}{checkout.command('scan')} {shlex.join(words)}")

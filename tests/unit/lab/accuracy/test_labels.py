@@ -42,9 +42,9 @@ def test_folders_of_a_mac_are_labels(tmp_path):
         (None, "a.jpg has no label"),
         ("a.jpg,종이", "no line names the columns"),
         ("file,accepted", "no labelled photos"),
-        ("file,accepted\na.jpg,paper", "line 2: 'paper' is no category. These are: 금속류, 종이"),
+        ("file,accepted\na.jpg,paper", "line 2: 'paper' is not a category. Valid categories: 금속류, 종이"),
         ("file,accepted\nb.jpg,종이", "line 2: there is no file 'b.jpg'"),
-        ("file,accepted\na.jpg,종이\na.jpg,금속류", "line 3: a.jpg has another label"),
+        ("file,accepted\na.jpg,종이\na.jpg,금속류", "line 3: a.jpg already has another label"),
     ],
 )
 def test_a_mistake_is_named_with_its_place(tmp_path, table, cause):
@@ -53,3 +53,18 @@ def test_a_mistake_is_named_with_its_place(tmp_path, table, cause):
         (tmp_path / "labels.csv").write_text(table)
     with pytest.raises(LabError, match=cause):
         read_labels(tmp_path, KNOWN)
+
+
+def test_links_are_followed_and_thumbnails_are_skipped(tmp_path):
+    elsewhere, folder = tmp_path / "elsewhere", tmp_path / "photos"
+    (elsewhere / "@eaDir" / "a.jpg").mkdir(parents=True)
+    (elsewhere / "@eaDir" / "a.jpg" / "SYNOPHOTO_THUMB_M.jpg").touch()
+    (elsewhere / "a.jpg").touch()
+    (elsewhere / "loop").symlink_to(elsewhere)
+    folder.mkdir()
+    (folder / "종이").symlink_to(elsewhere)
+    assert read_labels(folder, KNOWN) == {folder / "종이" / "a.jpg": ("종이",)}
+
+    (folder / "금속류").symlink_to(tmp_path / "unmounted")
+    with pytest.raises(LabError, match="금속류 is a broken link"):
+        read_labels(folder, KNOWN)
