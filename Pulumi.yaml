@@ -469,7 +469,8 @@ config:
     default: ""
     description: >-
       Name of an existing RabbitmqCluster to use. The stack then deploys neither brokers nor RabbitMQ operators, so the
-      cluster must have both operators. Set it before the first update.
+      cluster must have both operators. Set it before the first update. The settings for the brokers' size then have no
+      effect, except `rabbitmqReplicas`, which the alerts use. `infra.restore` does not apply to an existing broker.
   rabbitmqExistingNamespace:
     type: string
     default: ""
@@ -485,13 +486,16 @@ config:
   redisPassword:
     type: string
     secret: true
-    description: Redis password, at least 16 characters.
+    description: >-
+      Redis password, at least 16 characters. With `highAvailability`, Redis accepts the previous password for 15
+      minutes after a change, while its clients are replaced.
   redisStorage:
     type: string
     default: 5Gi
     description: >-
       Volume size of each Redis server. It must be at least twice `redisMaxMemory`, because two copies of the
-      append-only file exist during a rewrite.
+      append-only file exist during a rewrite. With `highAvailability`, allow three times, because a replica stores
+      another copy while it synchronises.
   redisResources:
     type: object
     default: {}
@@ -1040,7 +1044,9 @@ config:
   modelThreads:
     type: integer
     default: 1
-    description: Number of photos that each pod of the built-in model processes at once. Each photo uses one core.
+    description: >-
+      Number of photos that each pod of the built-in model processes at once. Each photo uses one core, or up to four
+      while they are idle.
   modelResources:
     type: object
     default:

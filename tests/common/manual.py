@@ -28,7 +28,8 @@ MAKE = re.compile(r"(?:\S+=\S+ )*make ")
 
 LOOKS = re.compile(
     r"kubectl (-n \S+ )?(get|describe|logs|rollout status) "
-    r"|kubectl -n \S+ exec \S+ -- (rabbitmqctl list_|rabbitmq-diagnostics |df |python -m app\.[\w.]+ (?!.*--yes))"
+    r"|kubectl -n \S+ exec \S+ -- (rabbitmqctl list_|rabbitmq-diagnostics |df )"
+    r"|kubectl -n \S+ exec \S+ -- python -m app\.(?!erasure )[\w.]+ (?!.*--yes)"
     r"|deadletters (?!.*--yes)"
     r"|curl -s "
     r"|pulumi (stack output|preview$)"
@@ -57,6 +58,9 @@ NOT_HERE = {
     r"python -m infra\.manifests pin ": "GitHub is out of reach",
     r"(cd|pip install|uv tool install) ": "tests install the package with uv, from a wheel and by a local address",
     r"kubectl -n events |.* --consumer kafka$": "only a stack with Kafka has these",
+    r"kubectl -n scan exec \S+ -- python -m app\.erasure ": (
+        "it deletes a user's data; tests/containers/test_erasure.py runs the same command through Compose"
+    ),
     r"kubectl -n shop ": "its stack is an example of its own, which tests/cluster/test_example*.py run",
     r"eco2 setup --stack dev --app-image IMAGE$": "it asks questions, and needs the image of the reader's own app",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",

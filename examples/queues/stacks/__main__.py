@@ -1,4 +1,27 @@
-"""A message-driven service: two queues, a worker for each, and a RabbitMQ user for the publisher."""
+r"""A message-driven service: two queues, a worker for each, and a RabbitMQ user for the publisher.
+
+``work_queues`` gives each queue a dead-letter queue, an archive, a delivery limit and a time limit, and adds one queue
+for unroutable messages. Each service gets a RabbitMQ user with only the permissions that it declares.
+
+After ``eco2 up``, send a message and read the worker's log:
+
+    eval "$(eco2 env)"
+    kubectl -n rabbitmq exec eco2-rabbitmq-server-0 -- \
+        rabbitmqadmin --vhost=shop publish exchange=work routing_key=orders.paid payload=42
+    kubectl -n shop logs deployment/orders-paid
+
+The workers run worker.py in Eco²'s image. To use your own image, set ``eco2:appImage`` and change the command below.
+Your program must:
+
+- read RABBITMQ_HOST, RABBITMQ_PORT, RABBITMQ_VHOST, RABBITMQ_USERNAME, RABBITMQ_PASSWORD and, with TLS,
+  RABBITMQ_CA_FILE;
+- declare nothing, and use only the queues and exchanges that its ``Service`` names;
+- serve /livez and /readyz over HTTP on port 9000 (without /livez, the pod restarts after a minute);
+- run as user 10001, and write only to /tmp;
+- connect only to the broker, unless you add network flows.
+
+A Celery worker declares queues and has no health endpoints, so use ``CeleryApp`` for it.
+"""
 
 from pathlib import Path
 

@@ -2,6 +2,13 @@
 
 Setup inspects the cluster of the current kube context, and asks for what it cannot detect. On kind, k3d, minikube and
 Docker Desktop, it uses the built-in model and loads the images into the nodes, so you need no registry.
+
+Setup shows its plan and asks before it writes. It generates passwords, pins the operators' manifests and the images,
+and records your choices in `policies/<stack>.json`. It creates no Kubernetes objects, and never replaces a secret or a
+value that you chose.
+
+It uses the registry login of Docker or Podman. Only a registry at localhost, NAME.localhost or a loopback address may
+use plain HTTP. A stack that requires digests, such as prod, needs a registry even on a local cluster.
 """
 
 from argparse import ArgumentParser, Namespace

@@ -39,7 +39,7 @@ class PostgreSQL(Store):
 
     The component creates a namespace with default-deny NetworkPolicies, the operator, backups and monitoring. It is
     ready when every instance is ready and, with ``backups``, archiving works. Clients must depend on it. See
-    docs/how-to/high-availability.md for the guarantees with standbys.
+    docs/explanation/failover.md for the guarantees with standbys.
 
     In the ``uses`` argument of ``CeleryApp``, it provides the URL
     ``postgresql://{user}:{password}@{host}:{port}/{database}``.

@@ -46,7 +46,10 @@ class UserArgs:
 
 
 class User(pulumi.ComponentResource):
-    """The RabbitMQ user ``NAMESPACE.NAME`` with its ``Rights``, and a Secret with its login. The vhost must exist."""
+    """The RabbitMQ user ``NAMESPACE.NAME`` with its ``Rights``, and a Secret with its login. The vhost must exist.
+
+    Pass ``RabbitMQ.reference`` unchanged as ``cluster``, because it carries the topology operator's version.
+    """
 
     secret_name: str
     """The Secret with ``username`` and ``password``. Its name depends on the topology operator's version."""

@@ -26,7 +26,7 @@ class Redis(Store):
     """Runs a persistent Redis in its own namespace, with default-deny NetworkPolicies.
 
     The component is ready when every server is ready. Clients must depend on it. Redis never evicts keys, so give cache
-    entries a timeout. See docs/how-to/high-availability.md for the failures that it survives.
+    entries a timeout. See docs/explanation/failover.md for the failures that it survives.
 
     In the ``uses`` argument of ``CeleryApp``, it provides the URL ``redis://:{password}@{host}:{port}/0``. With
     ``high_availability``, there is no single URL: use ``format`` instead.

@@ -1,4 +1,4 @@
-"""Three Redis servers and three Sentinels, with automatic failover. See docs/how-to/high-availability.md.
+"""Three Redis servers and three Sentinels, with automatic failover. See docs/explanation/failover.md.
 
 The servers' StatefulSet has the same name, selector and claims as a single Redis, so a stack can switch in place.
 """
