@@ -1,7 +1,7 @@
-"""The recording engine: takes the place of Pulumi's, and remembers what a program registers.
+"""Provides a mock Pulumi engine that records the resources that a program registers.
 
-Each recording runs in a context of its own, so that nothing of it is left for the next test. It ends when every
-registration has landed; only then does the absence of a resource prove anything.
+Each recording runs in its own context, so no state leaks into the next test. It ends only after all registrations have
+completed, so a test can safely assert that a resource is absent.
 """
 
 import asyncio
@@ -35,10 +35,10 @@ POSTGRES_OPERATOR = CLUSTER_OPERATOR.with_name("postgres-operator.yaml")
 
 SPECIAL = "4dabf18193072939515e22adb298388d"
 SECRET = "1b47061264138c4ac30d75fd1eb44270"
-"""The marks by which Pulumi's protocol says that a value is a secret."""
+"""The markers that identify a secret in Pulumi's wire format."""
 ENCRYPTED = ["eco2:modelApiKey", "eco2:alertWebhookUrl", "eco2:alertSlackUrl"]
 ENCRYPTED += ["eco2:backupAccessKeyId", "eco2:backupSecretAccessKey"]
-"""The keys of which the engine would say that they were set with --secret."""
+"""The keys that the engine would report as set with --secret."""
 
 
 def pytest_collection_finish() -> None:
@@ -49,27 +49,27 @@ def pytest_collection_finish() -> None:
 
 @dataclass(frozen=True)
 class Made:
-    """One registered resource. ``waits_for`` are the names of all resources that are made before it."""
+    """A registered resource."""
 
     type: str
     name: str
     inputs: dict[str, Any]
     secrets: frozenset[str]
-    """Paths of the inputs that are secret, like ``data.password``."""
+    """The paths of the secret inputs, such as ``data.password``."""
     protected: bool
     urn: str
     parent: str
     depends_on: frozenset[str]
     keeps: frozenset[str]
-    """Paths of the inputs that stay as they were made, whatever the program says later."""
+    """The paths of the inputs whose later changes are ignored."""
     was_at_top_level: bool = False
-    """An alias says that it had no parent."""
+    """Whether an alias declares that the resource had no parent."""
     replaced_on: frozenset[str] = frozenset()
-    """Paths of the inputs whose change makes it anew."""
+    """The paths of the inputs whose change replaces the resource."""
     deleted_first: bool | None = None
-    """Whether a replacement deletes it before it makes the new one. None: its provider decides."""
+    """Whether a replacement deletes the old resource first. None leaves the decision to the provider."""
     retained: bool = False
-    """Deleting it only removes it from the state."""
+    """Whether deleting the resource only removes it from the state."""
     update_timeout: str = ""
 
     @property
@@ -83,7 +83,7 @@ class Made:
 
 @dataclass
 class Recording:
-    """What a program registered, by URN, and the stack's outputs."""
+    """The resources that a program registered, by URN, and the stack's outputs."""
 
     by_urn: dict[str, Made] = field(default_factory=dict)
     outputs: dict[str, Any] = field(default_factory=dict)
@@ -93,21 +93,21 @@ class Recording:
         return list(self.by_urn.values())
 
     def of_kind(self, kind: str) -> list[Made]:
-        """Kubernetes objects of one kind, in the order of their registration."""
+        """Returns the Kubernetes objects of one kind, in registration order."""
         return [made for made in self.made if made.type.startswith("kubernetes:") and made.type.endswith(f":{kind}")]
 
     def of_aws(self, kind: str) -> list[Made]:
-        """Resources of AWS of one kind, like ``NodeGroup``."""
+        """Returns the AWS resources of one kind, such as ``NodeGroup``."""
         return [made for made in self.made if made.type.startswith("aws:") and made.type.endswith(f":{kind}")]
 
     def one_of_aws(self, kind: str, name: str | None = None) -> Made:
-        """The resource of AWS of that kind, and of that name if there are several."""
+        """Returns the only AWS resource of that kind. Pass ``name`` if there are several."""
         found = [made for made in self.of_aws(kind) if name in (None, made.name)]
         assert len(found) == 1, f"{len(found)} resources {kind} {name or ''}"
         return found[0]
 
     def one(self, kind: str, name: str, namespace: str | None = None) -> Made:
-        """The Kubernetes object of that kind and ``metadata.name``."""
+        """Returns the only Kubernetes object with that kind and ``metadata.name``."""
         found = [
             made
             for made in self.of_kind(kind)
@@ -117,7 +117,7 @@ class Recording:
         return found[0]
 
     def needed_by(self, made: Made) -> list[Made]:
-        """Everything that is made before ``made``: what it, its parents and those in turn depend on."""
+        """Returns the resources that are created before ``made``: its transitive parents and dependencies."""
         seen: set[str] = set()
         todo = [made.urn]
         while todo:
@@ -131,7 +131,7 @@ class Recording:
 
 
 class Echo(Mocks):
-    """Every resource comes out as it went in, as in a preview without a cluster."""
+    """Mocks that return each resource's inputs as its outputs, like a preview without a cluster."""
 
     def call(self, args: Any) -> tuple[dict[str, Any], None]:
         return {}, None
@@ -141,7 +141,7 @@ class Echo(Mocks):
 
 
 def _made_by_aws(args: MockResourceArgs) -> dict[str, Any]:
-    """The name that others use a resource by, and policies as the text that they are in AWS."""
+    """Returns the outputs that AWS computes: the ARN, and the policies as JSON strings."""
     policies = {key: args.inputs[key] for key in ("assumeRolePolicy", "policy") if key in args.inputs}
     return {"arn": f"arn:{args.name}"} | {key: json.dumps(policy) for key, policy in policies.items()}
 
@@ -153,7 +153,7 @@ class _Monitor(MockMonitor):
 
     def RegisterResource(self, request: Any) -> Any:
         if request.type.startswith("kubernetes:"):
-            # The same answer as that of Echo, without decoding and encoding the object.
+            # This gives the same response as Echo, without decoding and re-encoding the object.
             urn = self.make_urn(request.parent, request.type, request.name)
             response = resource_pb2.RegisterResourceResponse(urn=urn, id=f"{request.name}-id", object=request.object)
         else:
@@ -180,7 +180,7 @@ class _Monitor(MockMonitor):
 
 
 def _plain(value: Any, path: str, secrets: set[str]) -> Any:
-    """The value without the protocol's wrapping; the paths of secrets are added to ``secrets``."""
+    """Returns the value without Pulumi's wire-format wrappers, and adds the paths of secrets to ``secrets``."""
     if isinstance(value, list):
         return [_plain(item, f"{path}[{index}]", secrets) for index, item in enumerate(value)]
     if not isinstance(value, dict):
@@ -194,7 +194,7 @@ def _plain(value: Any, path: str, secrets: set[str]) -> Any:
 def record(
     program: Callable[[], object], config: Mapping[str, Any] | None = None, stack: str = "dev", mocks: type[Echo] = Echo
 ) -> Recording:
-    """Runs ``program`` on a new engine. What it raises, now or in an ``apply``, is raised here."""
+    """Runs ``program`` on a new engine. Its exceptions are re-raised, including those from an ``apply``."""
     recording = Recording()
 
     def program_then_outputs() -> pulumi.Output[None]:
@@ -203,10 +203,10 @@ def record(
         return pulumi.Output.all(**exported).apply(recording.outputs.update)
 
     def run() -> None:
-        # Pulumi takes the thread's event loop, which asyncio.run() in another test has taken away.
+        # Pulumi uses the thread's event loop, which asyncio.run() in another test may have removed.
         loop = asyncio.new_event_loop()
         loop.set_default_executor(engine)
-        # What fails is raised below. Hundreds of futures that waited for it would each tell of it again, pages in all.
+        # The failure is raised below. Without this handler, hundreds of waiting futures would each log it again.
         loop.set_exception_handler(lambda _loop, _context: None)
         asyncio.set_event_loop(loop)
         monitor = _Monitor(recording, mocks())
@@ -214,19 +214,19 @@ def record(
         pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()}, ENCRYPTED)
         pulumi.runtime.test(program_then_outputs)()
 
-    # Pulumi sends a stack trace with each resource, which nothing here reads and which takes a third of the time.
+    # Pulumi sends a stack trace with each resource. The tests do not use it, and it takes a third of the time.
     with ThreadPoolExecutor(1) as engine, patch("pulumi.runtime.resource._get_stack_trace", source_pb2.StackTrace):
         contextvars.Context().run(run)
     return recording
 
 
 def _text(value: Any) -> str:
-    """Configuration arrives as text, as the engine sends it."""
+    """Converts a configuration value to a string, as the engine does."""
     return json.dumps(value) if isinstance(value, bool | dict) else str(value)
 
 
 def stack_config(stack: str, **overlay: Any) -> dict[str, Any]:
-    """What the engine would hand to the program: the schema's defaults, the stack's file, and ``overlay`` over both."""
+    """Returns the configuration that the engine would pass: the defaults, then the stack file, then ``overlay``."""
     schema = config_in("Pulumi.yaml")
     defaults = {f"eco2:{key}": entry["default"] for key, entry in schema.items() if "default" in entry}
     own = config_in(f"Pulumi.{stack}.yaml")
@@ -236,7 +236,7 @@ def stack_config(stack: str, **overlay: Any) -> dict[str, Any]:
 
 @functools.cache
 def config_in(file: str) -> dict[str, Any]:
-    """The ``config`` section of a file at the project's root."""
+    """Returns the ``config`` section of a file in the project root."""
     section: dict[str, Any] = yaml.safe_load((ROOT / file).read_text())["config"]
     return section
 
@@ -257,7 +257,7 @@ UNSET = {
     "postgresOperatorManifest": str(POSTGRES_OPERATOR),
     "postgresOperatorManifestSha256": hashlib.sha256(POSTGRES_OPERATOR.read_bytes()).hexdigest(),
 }
-"""What every user has to set; the manifests are short ones of the same shape as the operators' own."""
+"""The settings that every user must set. The manifests are shortened versions of the operators' own."""
 PINNED = Cluster(
     operators=Operators(
         cluster_manifest=UNSET["clusterOperatorManifest"],
@@ -268,15 +268,15 @@ PINNED = Cluster(
         postgres_sha256=UNSET["postgresOperatorManifestSha256"],
     )
 )
-"""The same for the library."""
+"""The same manifests, as arguments for the library."""
 STORES = {
     "elasticacheNodeType": "cache.m7g.large",
     "rdsInstanceClass": "db.m7g.large",
     "awsVpcId": "vpc-0000000e",
 }
-"""Settings by which AWS has the stores, and not the cluster."""
+"""The settings that replace the in-cluster stores with AWS-managed ones."""
 AWS_BACKUPS = {"highAvailability": "true", "awsBackups": "true"}
-"""Settings by which the stack creates a bucket and a role for its backups."""
+"""The settings that make the stack create a bucket and a role for its backups."""
 
 IMAGES = {
     f"{name}Image": f"registry.example/{name.lower()}:1@sha256:{'0' * 64}"
@@ -286,13 +286,14 @@ IMAGES = {
         *("alertmanager", "postgresCluster", "postgresOperator"),
     )
 } | {"appImage": f"registry.example/eco2-app:1@sha256:{'0' * 64}"}
-"""What the user of a stack that asks for digests has to set as well."""
+"""The additional settings that a stack needs if it requires image digests."""
 
 
 def run_stack(stack: str, mocks: type[Echo] = Echo, **overlay: Any) -> Recording:
-    """Returns the recording of a stack, with settings laid over its file. Tests share it and must not change it.
+    """Returns the recording of a stack, with ``overlay`` overriding its file.
 
-    Each new combination of settings costs about a second, so prefer one that another test uses.
+    Tests share the recording and must not change it. Each new combination of settings costs about a second, so prefer
+    one that another test uses.
     """
     config = frozenset((key, _text(value)) for key, value in stack_config(stack, **overlay).items())
     return _recording_of(stack, mocks, config)
@@ -304,13 +305,13 @@ def _recording_of(stack: str, mocks: type[Echo], config: frozenset[tuple[str, st
     try:
         return record(lambda: runpy.run_path(program, run_name="__main__"), dict(sorted(config)), stack, mocks)
     finally:
-        # The program does without, because it ends soon.
+        # The program disables garbage collection, because it is short-lived.
         gc.enable()
 
 
 @pytest.fixture
 def variant() -> Recording:
-    """The dev stack with its options turned the other way, all in one recording to save time."""
+    """Returns the dev stack with non-default options, combined in one recording to save time."""
     return run_stack(
         "dev",
         clusterOperatorImage="registry.example/cluster-operator:x",
@@ -322,7 +323,7 @@ def variant() -> Recording:
 
 @pytest.fixture(params=["dev", "prod"])
 def built(request: pytest.FixtureRequest) -> Recording:
-    """Each stack in turn."""
+    """Runs the test once for each stack."""
     return run_stack(request.param)
 
 

@@ -1,4 +1,4 @@
-"""An image works whatever the umask of the clone was. tests/containers/test_docker.py builds the app's from one."""
+"""Tests that images work with any umask of the clone. tests/containers/test_docker.py builds the app's from a clone."""
 
 import re
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 DOCKERFILES = sorted(file for top in ("app", "examples", "lab") for file in (ROOT / top).rglob("Dockerfile"))
 COPY_FOR_THE_USER = re.compile(r"(?m)^COPY (?!--from|requirements\.txt).* (?!/tmp/)\S+$")
-"""Files in /tmp and lists of requirements are read only by root, during the build."""
+"""Files in /tmp and requirements files are exempt, because only root reads them, during the build."""
 
 
 @pytest.mark.parametrize("dockerfile", DOCKERFILES, ids=lambda file: file.parent.name)

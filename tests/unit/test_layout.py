@@ -1,4 +1,4 @@
-"""The rules of the house that a machine can check."""
+"""Tests the project conventions that can be checked automatically."""
 
 import re
 import subprocess
@@ -69,7 +69,7 @@ SUPPORT = {
     "word_count.py",
 }
 PROGRAMS = {ROOT / "tests" / "bench"}
-"""Folders of what is not run by pytest; what they are made of is tested in `unit`."""
+"""The folders that pytest does not run. Their code is tested in `unit`."""
 
 
 def tracked(pattern: str) -> list[Path]:
@@ -105,7 +105,7 @@ def test_no_folder_of_the_source_lists_more_than_twenty_modules() -> None:
 
 @pytest.mark.parametrize("folder", ["infra", "policies", "app/gateway"])
 def test_what_projects_import_uses_relative_names(folder: str) -> None:
-    """Installed, they are below ``eco2``, and ``infra`` or ``app`` may be a user's own package."""
+    """Once installed, these modules are under ``eco2``, and ``infra`` or ``app`` may be a user's own package."""
     modules = [path for path in tracked(f"{folder}/*.py") if path.name not in ("__main__.py", "_app.py")]
     assert not [path for path in modules if re.search(r"(?m)^ *(from|import) (app|infra|policies)\b", path.read_text())]
 

@@ -1,4 +1,4 @@
-"""Links in Markdown files, and addresses of pages in the source, lead to a file and a heading that exist."""
+"""Tests that Markdown links, and page references in the source, point to an existing file and heading."""
 
 import re
 import tomllib

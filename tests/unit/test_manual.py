@@ -1,4 +1,4 @@
-"""Each command that the pages print is run by a test, or it is known why none can."""
+"""Tests that each command in the docs is either run by a test or exempted with a reason."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""Everything that is fetched is pinned, and its content is known beforehand."""
+"""Tests that every Python package and Go module is pinned to a version and a checksum."""
 
 import re
 import tomllib
@@ -39,7 +39,7 @@ def test_every_go_module_has_exact_versions_and_checksums_of_all_of_them(module:
     if not required:
         return
     sums = module.with_name("go.sum").read_text()
-    # A module that is required at one version and replaced by another is fetched at that one.
+    # Go fetches a replaced module at the version of its replacement.
     replaced = dict(re.findall(r"^(?:replace )?\s*(\S+) (?:v\S+ )?=> (\S+ v\S+)", text, re.MULTILINE))
     fetched = [replaced.get(name, f"{name} {version}") for name, version in required]
     missing = [one for one in fetched if f"{one}/go.mod h1:" not in sums]

@@ -1,4 +1,4 @@
-"""tests/pitfalls.toml keeps its word: every known failure has an entry, and every entry something that holds."""
+"""Tests that tests/pitfalls.toml has an entry for every known failure, and that each has tests or a valid reason."""
 
 import ast
 import tomllib
@@ -36,7 +36,7 @@ def test_every_test_that_is_named_exists() -> None:
 
 
 def functions(file: Path) -> Iterator[str]:
-    """Names of the tests that pytest collects from a file, without running anything of it."""
+    """Yields the names of the tests that pytest collects from a file, without importing it."""
     for node in ast.parse(file.read_text()).body:
         if isinstance(node, ast.FunctionDef) and node.name.startswith("test_"):
             yield node.name
@@ -59,7 +59,7 @@ def test_a_failure_that_needs_a_module_has_come_within_reach_when_the_app_import
 
 
 def imported(source: Path) -> Iterator[str]:
-    """The modules that a file imports, with the packages around them; of ``from a import b`` also ``a.b``."""
+    """Yields the modules that a file imports and their parent packages. ``from a import b`` also yields ``a.b``."""
     for node in ast.walk(ast.parse(source.read_text())):
         names: list[str] = []
         if isinstance(node, ast.Import):

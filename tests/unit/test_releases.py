@@ -1,4 +1,4 @@
-"""The names and signatures of every release are still there."""
+"""Tests that the names and signatures of every release still exist."""
 
 import ast
 import functools
@@ -19,13 +19,13 @@ from tests.common.releases import POSTGRES_FORMATS, RELEASES, Release
 
 PROMISED = ("infra", "app.topology")
 PROGRAMS = ("stacks/*.py", "examples/*/stacks/*.py", "policies/__main__.py")
-"""What users have copies of. All that these files import of ours is promised as well."""
+"""The files that users have copies of. Everything that they import from our packages must stay compatible too."""
 OURS = ("app", "infra", "policies")
 ALLOWED = (
-    # As versions and sizes do. infra/test_upgrades.py holds the values that stored data depends on.
+    # Versions and sizes may change. infra/test_upgrades.py checks the values that stored data depends on.
     griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE,
     griffe.BreakageKind.PARAMETER_CHANGED_DEFAULT,
-    # Also said of a base that has moved. What a class inherits is compared all the same.
+    # griffe also reports this for a base class that has moved. Inherited members are still compared.
     griffe.BreakageKind.CLASS_REMOVED_BASE,
 )
 
@@ -72,12 +72,12 @@ def modules(root: Path) -> griffe.ModulesCollection:
             found.set_member(former, module)
             for name, member in (member for part in parts for member in found[part].members.items()):
                 module.set_member(name, alias := griffe.Alias(name, member.path))
-                alias.public = member.is_public  # As in a real module, what it imports is not promised.
+                alias.public = member.is_public  # As in a real module, imported names are not public.
     return found
 
 
 def moved(root: Path) -> dict[str, list[str]]:
-    """The modules that hold the names of each former module."""
+    """Maps each former module to the modules that now hold its names."""
     table = root / "app" / "_former_names.py"
     return {
         f"{package}.{former}": [part if part.startswith("infra.") else f"{package}.{part}" for part in parts.split()]
@@ -87,7 +87,7 @@ def moved(root: Path) -> dict[str, list[str]]:
 
 
 def used_by_programs(root: Path) -> set[str]:
-    """The full names that programs import, and those that they read from an imported module."""
+    """Returns the qualified names that programs import, or read from an imported module."""
     used = set()
     for file in (file for pattern in PROGRAMS for file in root.glob(pattern)):
         nodes = list(ast.walk(ast.parse(file.read_text())))
@@ -116,9 +116,9 @@ def is_of_a_class(found: griffe.Breakage) -> bool:
 
 
 def breakages(release: Release, root: Path) -> list[str]:
-    """What code that was written against the release would miss in ``root``."""
+    """Returns the changes in ``root`` that would break code written against the release."""
     used = used_by_programs(release.root)
-    # A changed signature is reported by the name that it has today.
+    # griffe reports a changed signature under its current name.
     used |= {
         f"{part}.{name.rpartition('.')[2]}" for name in used for part in moved(root).get(name.rpartition(".")[0], ())
     }
@@ -152,13 +152,13 @@ show(parser(), "eco2")
 
 
 def command_lines(root: Path) -> set[str]:
-    """Runs in a process of its own, in which a release's parser imports that release's modules."""
+    """Returns the commands and options. Runs a subprocess, so that a release's parser imports its own modules."""
     return set(subprocess.check_output([sys.executable, "-c", COMMAND_LINES], cwd=root, text=True).splitlines())
 
 
 @functools.cache
 def names(root: Path) -> set[str]:
-    """What people type, and what their dashboards ask for."""
+    """Returns the public names that users type or that their dashboards query."""
     return command_lines(root) | {
         f"{kind}: {name}"
         for kind, (files, pattern) in IN_TEXT.items()
@@ -195,7 +195,7 @@ def test_every_released_database_schema_has_a_commit_that_writes_it() -> None:
 
 def test_a_former_module_has_the_very_objects_of_todays() -> None:
     for former, parts in moved(ROOT).items():
-        if former.endswith("migrations.env"):  # It runs a migration when it is imported.
+        if former.endswith("migrations.env"):  # Importing it runs a migration.
             continue
         today = {name: value for part in parts for name, value in vars(importlib.import_module(part)).items()}
         module = importlib.import_module(former)

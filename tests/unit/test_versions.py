@@ -1,4 +1,4 @@
-"""The table of docs/reference/versions.md matches the code."""
+"""Tests that the table in docs/reference/versions.md matches the code."""
 
 import re
 
@@ -12,7 +12,7 @@ from tests.common.clients import ROOT
 
 CONFIG = yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]
 PLUGIN_RELEASES = {"v4.0.0-20260115033456-f47bc2d6f199": "4.25.0"}
-"""Go names this module's commits by their date, not by their release."""
+"""Go identifies this module's commits by date instead of by release."""
 REDIS_OF_DEBIAN = {"trixie": "8.0"}
 
 

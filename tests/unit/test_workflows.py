@@ -1,4 +1,4 @@
-"""The workflows of .github: their permissions, pins and names, and what the steps that call Pulumi do."""
+"""Tests the GitHub workflows: their permissions, pins and names, and the steps that call Pulumi."""
 
 import json
 import os
@@ -165,7 +165,7 @@ cat "$RUNNER_TEMP/printed"
 
 
 class GitHub(BaseHTTPRequestHandler):
-    """The API for the comments of pull request 7, with GitHub's page size and its limit on a comment's length."""
+    """A fake GitHub API for the comments on pull request 7, with the real page size and comment length limit."""
 
     def do_GET(self):
         url = urlsplit(self.path)

@@ -1,4 +1,4 @@
-"""A broker that keeps what is published, and a worker that works on it."""
+"""Provides a fake broker that records published messages, and a helper that processes them like a worker."""
 
 from collections import defaultdict
 from dataclasses import dataclass
@@ -17,11 +17,11 @@ from app.messaging.publishing import ConfirmingCelery
 
 @dataclass(frozen=True)
 class Sent:
-    """What the client library was given."""
+    """A message as it was passed to the client library."""
 
     body: bytes
     place: tuple[str, str]
-    """Exchange and routing key."""
+    """The exchange and the routing key."""
     options: dict[str, Any]
 
     @property
@@ -29,7 +29,7 @@ class Sent:
         return dict(self.options["application_headers"])
 
     def delivered(self, **headers: Any) -> Message:
-        """As a consumer gets it, with headers of the broker."""
+        """Returns the message as a consumer receives it, with ``headers`` added by the broker."""
         return Message(
             self.body,
             headers=self.headers | headers,
@@ -40,7 +40,7 @@ class Sent:
 
 
 class FakeBroker:
-    """Refuses a number of publishes, then confirms. Stands in for the pool of connections."""
+    """A fake connection pool that rejects the first ``refusals`` publishes and confirms the rest."""
 
     def __init__(self, refusals: int = 0, refusal: Exception | None = None) -> None:
         self._refusals = refusals
@@ -55,13 +55,13 @@ class FakeBroker:
         self.sent.append(Sent(message.body, (exchange, routing_key), message.properties))
 
     def serve(self, monkeypatch: pytest.MonkeyPatch) -> Self:
-        """To every Celery application of the test."""
+        """Makes every Celery application in the test publish to this broker."""
         monkeypatch.setattr(PublisherPool, "publish", self.publish)
         return self
 
 
 class FakeConnection:
-    """A connection and its channel. ``answers`` are the broker's events, one for each read; then it is silent."""
+    """A fake connection and channel. Each read gets the next event from ``answers``; after those, none arrives."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, *answers: tuple[Any, ...]) -> None:
         self.answers = list(answers)
@@ -82,9 +82,9 @@ class FakeConnection:
 
 
 def work(celery: ConfirmingCelery, message: Message, told: list[str] | None = None) -> str:
-    """Has its task work on a message, as Celery's consumer does. What then becomes of it, in the broker's words.
+    """Runs the message's task as Celery's consumer does, and returns "acknowledged", "requeued" or "rejected".
 
-    ``told`` gets that in the moment in which the broker hears it.
+    The outcome is also appended to ``told`` at the moment when the broker would receive it.
     """
     ends = [] if told is None else told
 

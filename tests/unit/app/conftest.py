@@ -1,4 +1,4 @@
-"""Stand-ins for what the app talks to: a model, a step's store, and the API's store of scans."""
+"""Provides fakes for the app's dependencies: the model, the step store and the API's scan store."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -51,14 +51,14 @@ def clock() -> Clock:
 
 @pytest.fixture
 def environment(monkeypatch: pytest.MonkeyPatch) -> Mapping[str, str]:
-    """The least environment that the API runs in."""
+    """Sets the minimal environment that the API needs."""
     for name, value in ENVIRONMENT.items():
         monkeypatch.setenv(name, value)
     return ENVIRONMENT
 
 
 class FakeModel:
-    """Answers each call with the next of ``answers``: a document in the form that is asked for, or an error."""
+    """Answers each call with the next item of ``answers``: a document in the requested format, or an error."""
 
     def __init__(self, *answers: Mapping[str, Any] | Exception) -> None:
         self._answers = list(answers)
@@ -74,13 +74,13 @@ class FakeModel:
 
 @dataclass
 class FakeSteps:
-    """A step's store without Redis. Its fields are what it answers and what it was told."""
+    """An in-memory step store. Its fields configure its responses and record its calls."""
 
     beginning: Beginning = Beginning.BEGUN
     ending: Ending = Ending.STORED
     losses: int = 0
     fault: Exception | None = None
-    """Raised when the outcome is stored."""
+    """The error to raise when the outcome is stored."""
     outputs: dict[Step, dict[str, Any]] = field(default_factory=dict)
     stored: list[tuple[dict[str, Any], list[Change], bool]] = field(default_factory=list)
     errors: list[dict[str, str]] = field(default_factory=list)
@@ -126,7 +126,7 @@ class FakeSteps:
 
 
 class FakeScans:
-    """The API's store of scans without Redis."""
+    """An in-memory replacement for the API's scan store."""
 
     def __init__(self) -> None:
         self.scans: dict[str, NewScan] = {}
@@ -176,7 +176,7 @@ class FakeScans:
 
 
 class FakeUsers:
-    """What Character knows of each user, or the error that it gives."""
+    """A fake Character client that returns the users in ``known``, or raises ``fault``."""
 
     def __init__(self) -> None:
         self.known: dict[str, character_pb2.GetUserResponse] = {}
@@ -195,7 +195,7 @@ class FakeUsers:
 
 @dataclass
 class Api:
-    """The API over fakes, as a client sees it."""
+    """A test client for the API, with the fakes behind it."""
 
     client: TestClient
     scans: FakeScans
@@ -204,7 +204,7 @@ class Api:
     users: FakeUsers
 
     def post(self, *, headers: Mapping[str, str] | None = None, **request: Any) -> Any:
-        """Asks for a scan as user u1."""
+        """Starts a scan as user u1."""
         return self.client.post("/classify/async", headers={"X-User-ID": "u1", **(headers or {})}, **request)
 
 
@@ -225,25 +225,25 @@ def api(environment: Mapping[str, str]) -> Iterator[Api]:
     )
     app = create_app(settings)
     app.dependency_overrides[get_services] = lambda: services
-    # Without its lifespan the app connects to nothing.
+    # The lifespan does not run, so the app opens no connections.
     yield Api(TestClient(app, raise_server_exceptions=False), scans, services.hub, services.memory, users)
     services.uploads.close()
 
 
 class Recorded:
-    """Records spans as with an endpoint, and keeps them here."""
+    """Records spans in memory, as if a collector endpoint were configured."""
 
     def __init__(self) -> None:
         self._exporter = InMemorySpanExporter()
         tracing.start(tracer_provider("test", self._exporter))
 
     def all(self) -> tuple[ReadableSpan, ...]:
-        """In the order of their ends. Nothing is recorded any more after it."""
+        """Stops recording, and returns the spans in the order in which they ended."""
         tracing.close()
         return self._exporter.get_finished_spans()
 
     def finished(self) -> dict[str, ReadableSpan]:
-        """The same by their names, of which there is one each."""
+        """Stops recording, and returns the spans by name. The names must be unique."""
         found = self.all()
         by_name = {span.name: span for span in found}
         assert len(by_name) == len(found), "two spans of one name"

@@ -1,4 +1,4 @@
-"""Celery's configuration against the topology that it is computed from."""
+"""Checks Celery's configuration against the topology that it is derived from."""
 
 from collections.abc import Mapping
 from types import SimpleNamespace

@@ -1,4 +1,4 @@
-"""The application as Celery's users meet it: what they ask for is done, or refused in words."""
+"""Tests the application through Celery's usual interfaces: each call either works or fails with a clear error."""
 
 import subprocess
 import sys
@@ -135,7 +135,7 @@ def test_a_sender_is_refused_before_anything_is_sent(app: Application, broker: F
 
 
 def sent_by_plain_celery(call: Call, routed_like: Application) -> Any:
-    """The message of a client that has none of our code but the routes, by kombu's broker in memory."""
+    """Returns the message that a plain Celery client with only our routes sends to kombu's in-memory broker."""
     plain = Celery(broker="memory://", set_as_current=False)
     plain.conf.task_routes = routed_like.conf.task_routes
     with Connection("memory://") as connection:
@@ -149,7 +149,7 @@ def sent_by_plain_celery(call: Call, routed_like: Application) -> Any:
 
 
 def test_a_worker_takes_a_chain_of_plain_celery(app: Application) -> None:
-    """Releases have left such messages in the queues."""
+    """Earlier releases may have left such messages in the queues."""
     links = [task.name for task in topology.CHAIN[1:]]
     sent = sent_by_plain_celery(lambda its: chain(its.signature(VISION, [SCAN]), *map(its.signature, links))(), app)
     assert [link["task"] for link in reversed(TaskMessage.read(sent).following)] == links
@@ -167,7 +167,10 @@ Type = Callable[..., Result]
 
 @pytest.fixture
 def typed(app: Application, monkeypatch: pytest.MonkeyPatch) -> Type:
-    """Runs the ``celery`` command, which adds the application's options to its subcommands for good."""
+    """Returns a runner for the ``celery`` command.
+
+    The subcommands are restored afterwards, because the command adds the application's options to them permanently.
+    """
     monkeypatch.setattr("app.celery.app", app)
     for subcommand in command.commands.values():
         monkeypatch.setattr(subcommand, "params", list(subcommand.params))
@@ -185,7 +188,7 @@ def typed(app: Application, monkeypatch: pytest.MonkeyPatch) -> Type:
 
 @pytest.fixture
 def started(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Any, ...]]:
-    """Workers that would have run: name, queues, threads, level of logs, and node name. Each ends with 3."""
+    """Records workers instead of starting them: name, queues, threads, log level and node name. Each exits with 3."""
     found: list[tuple[Any, ...]] = []
 
     def run_worker(celery: Celery, settings: Any, queues: list[str], hostname: str | None) -> int:
@@ -228,7 +231,7 @@ def test_the_beat_command_starts_the_timer(typed: Type, monkeypatch: pytest.Monk
     assert given == [{"log_level": "DEBUG", "schedule_file": "/tmp/other"}]
 
 
-@pytest.mark.filterwarnings("ignore:The parameter -d is used more than once")  # in Celery's own `events`
+@pytest.mark.filterwarnings("ignore:The parameter -d is used more than once")  # From Celery's `events` command.
 @pytest.mark.parametrize(
     ("words", "variables", "said"),
     [

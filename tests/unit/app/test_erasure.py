@@ -1,4 +1,4 @@
-"""How erasures share their walks through Redis, and how the command is called. See also tests/containers."""
+"""Tests how erasures share passes over Redis, and the command's arguments. See also tests/containers."""
 
 import asyncio
 from collections.abc import Collection
@@ -12,7 +12,7 @@ from app.state.erasure import ErasureStore
 
 
 class Walks(ErasureStore):
-    """Notes for whom each walk is. The one with the number ``failing`` fails."""
+    """Records the users of each pass over Redis. The pass with the number ``failing`` fails."""
 
     def __init__(self, failing: int = 0) -> None:
         super().__init__(Redis(), ttl_seconds=1)
@@ -26,7 +26,7 @@ class Walks(ErasureStore):
             raise ConnectionError
 
     def at_once(self, *users: str) -> list[bool]:
-        """Whether each erasure has succeeded."""
+        """Erases the users concurrently, and returns whether each erasure succeeded."""
 
         async def erase() -> list[BaseException | None]:
             return await asyncio.gather(*map(self.erase, users), return_exceptions=True)

@@ -1,4 +1,4 @@
-"""Libraries that load their parts when they are first used do so before a process is ready, not while a scan waits."""
+"""Tests that lazily loaded libraries are loaded before a process is ready, so that no scan waits for them."""
 
 import subprocess
 import sys

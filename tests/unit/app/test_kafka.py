@@ -1,4 +1,4 @@
-"""A consumer of topics over a fake Kafka, and a store that does what it is told."""
+"""Tests the topic consumer with a fake Kafka and a fake store."""
 
 import json
 from collections.abc import Callable, Sequence
@@ -33,7 +33,10 @@ def scan(user: str) -> ScanCompleted:
 
 
 class Kafka:
-    """One partition. It gives what follows the place that the consumer has come to, or gone back to."""
+    """A fake Kafka consumer with one partition.
+
+    It returns messages from the current offset, which a seek can rewind.
+    """
 
     def __init__(self, *bodies: bytes) -> None:
         self.stored = 0
@@ -77,7 +80,7 @@ Run = Callable[..., TopicConsumer]
 
 @pytest.fixture
 def run(monkeypatch: pytest.MonkeyPatch) -> Run:
-    """Consumes all that Kafka has, in batches of three."""
+    """Returns a function that consumes all messages in batches of three."""
 
     def consume(kafka: Kafka, save: Callable[[Sequence[Any]], None]) -> TopicConsumer:
         monkeypatch.setattr(consumer, "Consumer", lambda _: kafka)

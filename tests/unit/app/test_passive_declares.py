@@ -1,4 +1,4 @@
-"""From 4.2.7 and 4.3.1 on, RabbitMQ answers a passive declare only to a user with some right on that very queue."""
+"""Since 4.2.7 and 4.3.1, RabbitMQ allows a passive declare only if the user has a permission on that queue."""
 
 import re
 from collections.abc import Callable, Iterable
@@ -13,7 +13,7 @@ APP = Path(topology.__file__).parent
 
 
 def looked_into(service: topology.Service) -> Iterable[str]:
-    """By the replay and by the command for people, which both run as reward-worker."""
+    """Returns the queues that the replay and the dead-letter command inspect. Both run as reward-worker."""
     if service.name != "reward-worker":
         return ()
     return (*replay.QUEUES, *(queue.name for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES)))
@@ -27,7 +27,7 @@ DECLARED: dict[str, Callable[[topology.Service], Iterable[str]]] = {
     "deadletters/broker.py": looked_into,
     "messaging/fanout.py": listened_to,
 }
-"""The queues that a service declares passively, by the file that does it."""
+"""Maps each file that declares queues passively to a function that returns those queues for a service."""
 
 
 def test_every_passive_declare_is_known() -> None:

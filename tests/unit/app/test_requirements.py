@@ -1,4 +1,4 @@
-"""The image has what the app imports: it is made of app/requirements.lock and nothing else."""
+"""Tests that app/requirements.lock, the image's only source of packages, covers everything that the app imports."""
 
 import ast
 import re
@@ -12,9 +12,9 @@ APP = Path(__file__).parents[3] / "app"
 
 
 def imported() -> Iterator[str]:
-    """Every module that the app imports and that is neither Python's nor its own.
+    """Yields every third-party module that the app imports.
 
-    The built-in model has another image, whose build fails if it lacks a module.
+    The built-in model is excluded: it has its own image, whose build fails if a module is missing.
     """
     for source in set(APP.rglob("*.py")) - set(APP.glob("builtin_model/*.py")):
         for node in ast.walk(ast.parse(source.read_text())):
@@ -28,7 +28,7 @@ def imported() -> Iterator[str]:
 
 
 def brought() -> Iterator[str]:
-    """Every module of the image's packages, as far as they are installed here, and the packages that it lies in."""
+    """Yields every module, with its parent packages, of those of the image's distributions that are installed here."""
     for name in re.findall(r"^([a-z0-9-]+)==", (APP / "requirements.lock").read_text(), re.MULTILINE):
         try:
             files = distribution(name).files or []

@@ -27,7 +27,7 @@ def test_the_api_does_not_start_without_a_secret(
 
 @pytest.fixture
 def worker(environment: Mapping[str, str], monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
-    """The environment of a scan-worker, to be changed."""
+    """Sets a scan-worker's environment, and returns ``monkeypatch`` for further changes."""
     for name, value in MODEL.items():
         monkeypatch.setenv(name, value)
     return monkeypatch

@@ -1,4 +1,4 @@
-"""What must hold of the topology as data, whoever reads it."""
+"""Tests the invariants of the topology data, independently of the code that reads it."""
 
 import re
 from datetime import timedelta
@@ -86,7 +86,7 @@ def test_the_queue_of_copies_never_holds_up_the_dead_letters_themselves() -> Non
 
 def test_no_publish_vanishes_for_want_of_a_binding() -> None:
     published = {exchange for service in topology.SERVICES for exchange in service.publishes}
-    # What is told to whoever listens just now is kept elsewhere, and read from there by who comes later.
+    # Broadcasts may be lost: their content is stored elsewhere, and later listeners load it from there.
     published -= {exchange for service in topology.SERVICES for exchange in service.listens}
     without = [
         exchange.name for exchange in topology.EXCHANGES if exchange.name in published and not exchange.alternate

@@ -1,4 +1,4 @@
-"""What is predicted, from which constants."""
+"""Tests the capacity predictions and the constants that they use."""
 
 from tests.bench.capacity import plan
 

@@ -1,4 +1,4 @@
-"""The page shows what one run has measured, rounded for readers."""
+"""Tests that the benchmark page shows the rounded figures of one run."""
 
 from pathlib import Path
 

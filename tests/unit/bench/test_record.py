@@ -1,4 +1,4 @@
-"""What is said of a figure: its median, beside its rivals', and whether it met its goal."""
+"""Tests how a figure is reported: its median, the comparison with alternatives, and whether it met its goal."""
 
 import json
 from pathlib import Path

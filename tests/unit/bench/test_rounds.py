@@ -1,4 +1,4 @@
-"""In which order the bench measures, and how often."""
+"""Tests the order and the number of benchmark rounds."""
 
 import time
 from collections import Counter
@@ -11,14 +11,14 @@ Turns = list[tuple[int, str]]
 
 
 class Bench:
-    """Follows the turns, with a clock of its own."""
+    """Runs the benchmark schedule with a fake clock."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.seconds = 0.0
         monkeypatch.setattr(time, "monotonic", lambda: self.seconds)
 
     def run(self, share: float, asked: int | None = None, disturbed: Turns | None = None) -> Turns:
-        """Each figure takes ``share`` of the time that there is."""
+        """Returns the turns taken if each measurement uses the fraction ``share`` of the time limit."""
         calm: Counter[str] = Counter()
         done = []
         for turn in turns(["workers", "idle", "burst"], calm, asked):

@@ -1,4 +1,4 @@
-"""RabbitMQ's definitions file and the topology operator's custom resources declare the same, one for one."""
+"""Tests that RabbitMQ's definitions file matches the topology operator's custom resources one to one."""
 
 import base64
 import hashlib

@@ -1,4 +1,4 @@
-"""What is made before what. On the way down it is the other way round."""
+"""Tests the order in which resources are created. They are deleted in reverse order."""
 
 import re
 
@@ -23,7 +23,7 @@ def test_a_definition_comes_before_the_operator_and_the_operator_before_its_obje
 
 
 def namespaced(resources: list[Made], kind: str) -> set[tuple[str, str]]:
-    """Namespace and name of each."""
+    """Returns the namespace and name of each resource of that kind."""
     found = [made.metadata for made in resources if re.fullmatch(f"kubernetes:.*:{kind}", made.type)]
     return {(metadata["namespace"], metadata["name"]) for metadata in found}
 
@@ -121,10 +121,10 @@ def test_a_name_that_a_pod_is_told_is_there_before_anybody_asks_for_it(built: Re
     told = 0
     for made in (made for kind in ("Deployment", "Job") for made in built.of_kind(kind)):
         needed = built.needed_by(made)
-        # The cluster operator makes the brokers' Service.
+        # The cluster operator creates the brokers' Service.
         known = namespaced(needed, "Service") | namespaced(needed, "RabbitmqCluster")
         for variable in made.spec["template"]["spec"]["containers"][0].get("env", ()):
-            # The API asks Character when a user asks for what they have, and neither waits for the other's start.
+            # The API calls Character only for a user's own data, so neither waits for the other to start.
             if variable["name"].endswith("_HOST") and (made.name, variable["name"]) != ("scan-api", "CHARACTER_HOST"):
                 name, namespace, suffix = variable["value"].split(".")
                 assert (namespace, name) in known, f"{made.name}: {variable['name']} is nobody, and DNS remembers that"

@@ -1,4 +1,4 @@
-"""Pods that a volume ties to a zone have a priority, so that stateless pods cannot keep them out of it."""
+"""Tests that pods bound to a zone by a volume have a priority, so that stateless pods cannot crowd them out."""
 
 from dataclasses import replace
 
@@ -47,7 +47,7 @@ def test_every_store_of_the_stack_has_its_class(built: Recording) -> None:
 def test_replicated_stores_have_it_too_and_stateless_pods_do_not() -> None:
     made = run_stack("prod", highAvailability=True)
     assert_all_wait_for("eco2-stores", made)
-    # GKE also refuses the classes system-* outside of kube-system.
+    # GKE also rejects the system-* classes outside kube-system.
     assert not [one.urn for one in made.of_kind("Deployment") if "priorityClassName" in one.spec["template"]["spec"]]
 
 

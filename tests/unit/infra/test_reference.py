@@ -1,4 +1,4 @@
-"""The reference of the components is generated from the code, and describes every public name and argument."""
+"""Tests that the component reference is generated from the code, and describes every public name and argument."""
 
 import dataclasses
 import importlib

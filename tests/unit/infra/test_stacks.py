@@ -1,4 +1,4 @@
-"""What differs between the stacks is data, and the data is what each stack promises."""
+"""Tests that the stacks differ only in configuration, and that each configuration meets its stack's guarantees."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def test_no_code_asks_which_stack_it_is() -> None:
 
 
 def test_both_stacks_are_made_of_the_same_resources(dev: Recording) -> None:
-    """But for the budgets of what has several pods in one of them alone, and what AWS gives to one of them."""
+    """The exceptions are AWS resources, and disruption budgets of workloads that are replicated in only one stack."""
     prod = run_stack("prod", awsClusterName="")
 
     def identities(stack: Recording) -> set[tuple[str, str]]:

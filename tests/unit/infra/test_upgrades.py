@@ -1,6 +1,6 @@
-"""The projects of every release work with today's components, and an update replaces nothing that holds data.
+"""Tests that every release's projects work with the current components, and that an update replaces no stored data.
 
-What a release has made is recorded from the release itself: its program runs on its own components, in another process.
+The baseline is recorded from the release itself: its program runs on its own components, in a separate process.
 """
 
 import contextlib
@@ -30,14 +30,14 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True)
 class Project:
-    """A stack of a program in the repository, with settings laid over its file."""
+    """A stack of a program in the repository, with ``settings`` overriding its stack file."""
 
     name: str
     stack: str
     folder: str = "."
     settings: Json = field(default_factory=dict, compare=False)
     declares_settings: bool = True
-    """False for what ``eco2 init`` writes: its Pulumi.yaml has no defaults."""
+    """False for projects from ``eco2 init``, whose Pulumi.yaml has no defaults."""
 
     def __str__(self) -> str:
         return self.name
@@ -46,7 +46,7 @@ class Project:
         return root / self.folder / "stacks" / "__main__.py"
 
     def config(self, root: Path) -> Json:
-        """What the engine would hand to the program. No setting is given that is unknown in ``root``."""
+        """Returns the configuration that the engine would pass. Test defaults apply only to settings in ``root``."""
         schema = declared(root)
         defaults = {key: entry["default"] for key, entry in schema.items() if "default" in entry}
         own = yaml.safe_load((root / self.folder / f"Pulumi.{self.stack}.yaml").read_text())["config"]
@@ -65,7 +65,10 @@ PROJECTS = (
     Project("the example", "dev", "examples/queues", declares_settings=False),
 )
 STOPPED = {(RELEASES[0], PROD): {"require-tokens"}}
-"""Its API is open to anybody. Its prod.json equals a later one whose owner has taken the exception out on purpose."""
+"""The first release's prod API is open to anyone, so the policies block it.
+
+Its prod.json is identical to a later one whose owner removed the exception on purpose.
+"""
 
 NAMES = ("metadata.name", "metadata.namespace")
 FIXED = {
@@ -86,7 +89,7 @@ FIXED = {
     ),
     "Repository": ("name", "encryptionConfigurations"),
 }
-"""Of each kind that holds data or carries the brokers, the properties that cannot change while it lives."""
+"""The immutable properties of each kind of resource that holds data or hosts the brokers."""
 
 RECORD = """
 import gc, json, os, runpy, sys
@@ -103,7 +106,7 @@ for program, config, stack in json.load(sys.stdin):
 assert sys.modules["infra"].__file__.startswith(os.environ["PYTHONPATH"])
 json.dump(found, sys.stdout)
 """
-"""Runs with the modules of a release."""
+"""The script that records programs with a release's own modules."""
 
 
 def namespaced(settings: Json) -> Json:
@@ -116,14 +119,14 @@ def declared(root: Path) -> Json:
 
 
 def projects_of(release: Release) -> list[Project]:
-    """Other settings are tried with the last release alone: each recording takes a second."""
+    """Returns the release's projects. Those with extra settings run for the last release only: each takes a second."""
     present = [project for project in PROJECTS if project.program(release.root).exists()]
     return [project for project in present if not project.settings or release == RELEASES[-1]]
 
 
 @functools.cache
 def as_released(release: Release) -> dict[Project, Json]:
-    """What each project of a release has made: ``inputs`` by URN, and the names of its ``outputs``."""
+    """Returns what each of the release's projects created: ``inputs`` by URN, and the names of its ``outputs``."""
     root, projects = release.root, projects_of(release)
     done = subprocess.run(
         [sys.executable, "-P", "-c", RECORD],
@@ -139,7 +142,7 @@ def as_released(release: Release) -> dict[Project, Json]:
 
 @functools.cache
 def on_todays_components(project: Project, root: Path) -> Recording:
-    """The program, the Pulumi.yaml and the stack file are those in ``root``."""
+    """Records the program, Pulumi.yaml and stack file from ``root`` with the current components."""
     program = project.program(root)
     try:
         with contextlib.chdir(program.parent):
@@ -155,13 +158,13 @@ def at(inputs: Json, path: str) -> Any:
 
 
 def alerts(inputs: list[Json]) -> set[str]:
-    """The names of all alerts and recording rules."""
+    """Returns the names of all alerts and recording rules."""
     groups = [group for one in inputs if one.get("kind") == "PrometheusRule" for group in one["spec"]["groups"]]
     return {rule.get("alert") or rule["record"] for group in groups for rule in group["rules"]}
 
 
 def losses(before: Json, after: Recording) -> list[str]:
-    """What an update would take away from a stack that a release has made."""
+    """Returns what an update would remove or replace in a stack that a release deployed."""
     found = [f"the output {name} is gone" for name in before["outputs"] if name not in after.outputs]
     gone = alerts(list(before["inputs"].values())) - alerts([made.inputs for made in after.made])
     found += [f"the alert or recording rule {name} is gone" for name in sorted(gone)]
@@ -179,7 +182,10 @@ def losses(before: Json, after: Recording) -> list[str]:
 
 
 def has_moved_without_alias(urn: str, type_: str, after: Recording) -> bool:
-    """The mocks' URNs name the parent alone. The engine's name all ancestors, so they change with a component's."""
+    """Returns whether a component has moved without an alias.
+
+    The mocks' URNs include only the parent. The engine's include all ancestors, so they change when a component moves.
+    """
     was_at_top_level = urn.split("::")[2] == f"pulumi:pulumi:Stack${type_}"
     same = [made for made in after.made if (made.type, made.name) == (type_, urn.split("::")[3])]
     return any(not (was_at_top_level and made.was_at_top_level) for made in same)

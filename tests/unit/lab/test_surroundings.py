@@ -1,4 +1,4 @@
-"""Control groups, Debian packages, add-ons: what the machine and the cluster are given."""
+"""Tests the cgroups, Debian packages and add-ons that the lab sets up on the machine and in the cluster."""
 
 from pathlib import Path
 

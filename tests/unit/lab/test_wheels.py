@@ -1,4 +1,4 @@
-"""The test tools install without a compiler, or the user is told before the install."""
+"""Tests that the test tools install without a compiler, or that the user gets an error before the install."""
 
 import subprocess
 import sys

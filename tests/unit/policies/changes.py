@@ -1,4 +1,4 @@
-"""Changes to our own stacks: those that the pack must stop, each with the rule that does, and harmless ones."""
+"""Lists changes to our stacks: harmless ones, and those that the policy pack must block, each with its rule."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -9,7 +9,7 @@ from tests.unit.conftest import AWS_BACKUPS, STORES
 from tests.unit.policies.conftest import HIGH
 
 DROPPED, UNPROTECTED, IN_PLAIN = "dropped", "unprotected", "in plain"
-"""Changes to a whole resource: it is no longer declared, or protected, or its secrets are no longer encrypted."""
+"""Changes to a whole resource: it is removed, loses its protection, or has its secrets unencrypted."""
 
 TEMPLATE = "spec.template.spec"
 FIRST = f"{TEMPLATE}.containers.0"
@@ -26,9 +26,10 @@ WORLD = [{"ipBlock": {"cidr": "0.0.0.0/0"}}]
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """One property of one resource is another one, or is gone if its value is ``...``.
+    """A change to one property of one resource.
 
-    ``says`` is the property in the message, where that is not the one that was changed; ``about`` its resource.
+    The value ``...`` removes the property. ``says`` and ``about`` are the property and resource that the message names,
+    if they differ from the changed ones.
     """
 
     name: str
@@ -41,7 +42,7 @@ class Change:
     about: str = ""
     stack: str = "prod"
     overlay: Mapping[str, str] = field(default_factory=dict)
-    """Settings of the stack that the change is made to."""
+    """The settings of the stack that the change is applied to."""
 
 
 def queue(name: str, path: str, value: Any, rule: str, title: str, says: str = "") -> Change:
@@ -61,7 +62,7 @@ def alertmanager(path: str, value: Any, rule: str, title: str, says: str = "") -
 
 
 def policy(name: str, key: str, value: Any, rule: str, title: str) -> Change:
-    """In the definition of a queue's policy."""
+    """Returns a change to the definition of a queue's policy."""
     return Change(name=title, kind="Policy", object=name, path=f"{DEFINITION}.{key}", value=value, rule=rule)
 
 
@@ -80,7 +81,7 @@ def pod(path: str, value: Any, rule: str, title: str, name: str = "scan-api", sa
 
 
 def cloud(kind: str, name: str, path: str, value: Any, rule: str, title: str, says: str = "") -> Change:
-    """To a resource of AWS in production, which has its stores there as well."""
+    """Returns a change to an AWS resource in the prod stack with AWS-managed stores."""
     return Change(name=title, kind=kind, object=name, path=path, value=value, rule=rule, says=says, overlay=STORES)
 
 
@@ -152,7 +153,7 @@ STOPPED = (
         value="scan.rules",
         rule="require-own-routing-keys",
     ),
-    # Who consumes and publishes what.
+    # Consumers and publishers.
     dropped("Deployment", "scan-worker", "require-consumers", "no consumer", "Queue rabbitmq/scan-vision", "spec.name"),
     pod(
         "metadata.annotations.eco2\\.dev/consumes",
@@ -276,7 +277,7 @@ STOPPED = (
     pod(f"{TEMPLATE}.terminationGracePeriodSeconds", 30, "require-grace-periods", "a worker cut off", "scan-worker"),
     pod("spec.replicas", 2, "keep-single-pods", "two timers, each of which sends every task", "celery-beat"),
     pod("spec.strategy.type", "RollingUpdate", "keep-single-pods", "two timers during an update", "celery-beat"),
-    # What names each other.
+    # References between objects.
     Change(
         name="a Service for all pods of an application",
         kind="Service",
@@ -564,7 +565,7 @@ STOPPED = (
     alertmanager("spec.automountServiceAccountToken", ..., "forbid-service-account-tokens", "a needless token"),
     alertmanager("spec.securityContext.runAsUser", 0, "require-non-root", "an Alertmanager that is root"),
     alertmanager("spec.affinity.podAntiAffinity", ..., "spread-replicas", "Alertmanagers that may share a node"),
-    # What it costs, and what it deletes.
+    # Costs and deletions.
     pod(
         "spec.replicas",
         40,

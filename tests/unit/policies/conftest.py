@@ -1,4 +1,4 @@
-"""Small resources to hold against single rules, and whole stacks as the rules see them."""
+"""Provides small resources for testing single rules, and whole stacks in the form that the rules receive."""
 
 import copy
 import functools
@@ -27,17 +27,17 @@ TOKENS = {
         "rabbitmq.com/v1beta1",
     ),
 }
-"""Group and version by kind, of what is not in the core group."""
+"""The API group and version of each kind outside the core group."""
 HIGH = {
     "highAvailability": "true",
     "backupUrl": "s3://eco2-backups/prod",
     "alertSlackUrl": "https://hooks.slack.example/services/1",
 }
-"""Settings by which a stack has replicated stores, backups and an Alertmanager."""
+"""The settings that give a stack replicated stores, backups and an Alertmanager."""
 
 
 def aws(kind: str, properties: Mapping[str, Any]) -> Resource:
-    """A resource of AWS of a kind like ``aws:ec2:LaunchTemplate``, with the type token that Pulumi has for it."""
+    """Returns an AWS resource of a kind such as ``aws:ec2:LaunchTemplate``, with Pulumi's type token for it."""
     package, module, name = kind.split(":")
     return made(f"{package}:{module}/{name[0].lower()}{name[1:]}:{name}", "it", properties)
 
@@ -73,7 +73,6 @@ def kubernetes(
     protected: bool = False,
     **other: Any,
 ) -> Resource:
-    """A Kubernetes object."""
     metadata = {"name": name, "namespace": namespace, "labels": labels or {}, "annotations": annotations or {}}
     content = {"metadata": metadata, **({"spec": spec} if spec is not None else {}), **other}
     return made(f"kubernetes:{TOKENS.get(kind, 'core/v1')}:{kind}", name, content, secrets, protected=protected)
@@ -85,7 +84,7 @@ def rule(name: str) -> Rule:
 
 
 def messages(name: str, *resources: Resource, **settings: Any) -> list[str]:
-    """What a rule has against these resources, which are the whole stack."""
+    """Returns a rule's violation messages for a stack that consists of these resources."""
     return [report.message for report in reports(rule(name), Stack(resources), settings)]
 
 
@@ -97,7 +96,7 @@ def reports(one: Rule, stack: Stack, settings: Mapping[str, Any]) -> list[Report
 
 @functools.cache
 def recorded(stack: str, **overlay: str) -> Stack:
-    """A stack of ours with the checkout's own file, and settings laid over it."""
+    """Returns one of our stacks, with ``overlay`` overriding its stack file."""
     return as_stack(run_stack(stack, **overlay))
 
 
@@ -111,7 +110,7 @@ def as_stack(recording: Recording) -> Stack:
 
 
 def stopped_by(stack: Stack, name: str, level: str = "mandatory") -> dict[str, list[Report]]:
-    """What each rule of that level has against a stack, with the settings of the stack ``name``."""
+    """Returns the violations of each rule at ``level``, using the policy settings of the stack ``name``."""
     choices = chosen(name)
     found = {}
     for one in RULES:
@@ -122,7 +121,10 @@ def stopped_by(stack: Stack, name: str, level: str = "mandatory") -> dict[str, l
 
 
 def changed(resource: Resource, path: str, value: Any) -> Resource:
-    """A copy with another value at a path like ``spec.template.spec.containers.0.image``; ``...`` takes it away."""
+    """Returns a copy with a new value at a path such as ``spec.template.spec.containers.0.image``.
+
+    The value ``...`` removes the property.
+    """
     properties = copy.deepcopy(dict(resource.properties))
     holder: Any = properties
     *way, last = (int(key) if key.isdigit() else key for key in path.replace("\\.", "\0").split("."))
@@ -146,7 +148,7 @@ def changed(resource: Resource, path: str, value: Any) -> Resource:
 
 @dataclass(frozen=True)
 class Case:
-    """What a rule lets pass, and what it stops with a message that names ``says``."""
+    """Resources that a rule accepts, and resources that it rejects with a message that contains ``says``."""
 
     rule: str
     good: tuple[Resource, ...]

@@ -1,4 +1,4 @@
-"""Ranges are judged by what they add up to, by the policies and by the program alike."""
+"""Tests that the policies and the program both evaluate address ranges by their union."""
 
 import random
 from ipaddress import ip_network

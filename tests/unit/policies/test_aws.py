@@ -1,4 +1,4 @@
-"""Rules on what the stack asks of AWS."""
+"""Tests the rules for AWS resources."""
 
 import json
 from typing import Any
@@ -75,7 +75,7 @@ ONLY_TLS = policy(
 
 
 def trust(principal: Any) -> Resource:
-    """A role as a program has it: data, which becomes text in the provider."""
+    """Returns a role whose trust policy is an object, as in a program. The provider converts it to a string."""
     return aws(
         "aws:iam:Role",
         {"assumeRolePolicy": document({"Effect": "Allow", "Principal": principal, "Action": "sts:AssumeRole"})},

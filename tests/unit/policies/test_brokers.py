@@ -1,4 +1,4 @@
-"""Rules on the RabbitmqCluster, on volumes and on budgets."""
+"""Tests the rules for the RabbitmqCluster, volumes and disruption budgets."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Rules on what a change costs and deletes."""
+"""Tests the rules for what a change costs and deletes."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Of a pull request the pack stops what breaks something, with the resource and the property, and nothing else."""
+"""Tests that the pack blocks only harmful changes, and names the resource and property of each."""
 
 import functools
 
@@ -13,7 +13,7 @@ from tests.unit.policies.conftest import changed, made, recorded, reports, rule
 
 
 def after(change: Change) -> Stack:
-    """The stack with the change; all resources of the kind and the name are changed, as a program would do it."""
+    """Returns the changed stack. Like a program edit, the change affects all resources with that kind and name."""
     whole = recorded(change.stack, **change.overlay).resources
     touched = [one for one in whole if (one.kind, one.object_name) == (change.kind, change.object)]
     assert touched, f"there is no {change.kind} {change.object}"

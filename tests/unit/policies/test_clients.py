@@ -1,4 +1,4 @@
-"""Rules on who consumes and publishes what, and on RabbitMQ's users."""
+"""Tests the rules for consumers, publishers and RabbitMQ users."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""``require-tokens`` reads the filter chain of the port that the internet calls: here that of our own gateway."""
+"""Tests ``require-tokens``, which inspects the public port's filter chain, on our own gateway."""
 
 import functools
 import json
@@ -26,7 +26,7 @@ Json = dict[str, Any]
 
 @functools.cache
 def gateway() -> tuple[Resource, str]:
-    """Its ConfigMap, and the name of its file there."""
+    """Returns the gateway's ConfigMap and the name of the configuration file in it."""
     [own] = (one for one in recorded("dev", **WITH_TOKENS).of("ConfigMap") if one.object_name == "gateway")
     [file] = own.get("data")
     return own, file

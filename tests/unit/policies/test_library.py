@@ -1,4 +1,4 @@
-"""The pack judges stacks that are made with the library: it lets them pass, and finds what is broken in them."""
+"""Tests that the pack accepts stacks that are built with the library, and detects faults in them."""
 
 import functools
 from collections.abc import Callable
@@ -54,7 +54,7 @@ def authority() -> str:
 
 
 def apps(broker: RabbitMQ) -> None:
-    """Both have a queue ``celery``, and each has a database of its own."""
+    """Declares two apps. Each has a queue named ``celery`` and its own database."""
     shop = CeleryApp(
         "shop",
         broker=broker,
@@ -158,7 +158,7 @@ def test_the_librarys_defaults_are_not_taken_for_production() -> None:
 
 
 def of_shop(kind: str, name: str) -> Resource:
-    """By the name that it has in RabbitMQ, or else in Kubernetes."""
+    """Returns a resource of the shop by its RabbitMQ name, or by its Kubernetes name if it has none."""
     [found] = (
         one
         for one in library(for_production).of(kind)
@@ -174,7 +174,7 @@ INTERNET = "spec.egress.3"
 @pytest.mark.parametrize(
     ("kind", "name", "path", "value", "rule"),
     [
-        # The other app's objects of the same names do not make up for these.
+        # The other app's objects with the same names must not satisfy these rules.
         ("Deployment", "shop-worker-default", GONE, None, "require-consumers"),
         ("Queue", "celery", GONE, None, "require-queues-of-consumers"),
         ("Binding", "celery", GONE, None, "require-bound-queues"),

@@ -1,4 +1,4 @@
-"""Rules on NetworkPolicies and Services, on one namespace with one server that Prometheus measures."""
+"""Tests the rules for NetworkPolicies and Services, on a namespace with one server that Prometheus scrapes."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The pack judges any stack of our components: here the example of a shop with two queues of its own."""
+"""Tests the pack on another stack built from our components: the example shop, which has two queues of its own."""
 
 import contextlib
 import functools
@@ -13,7 +13,7 @@ from tests.unit.conftest import ROOT, record, stack_config
 from tests.unit.policies.conftest import as_stack, changed, kubernetes, messages, stopped_by
 
 PROGRAM = ROOT / "examples" / "queues" / "stacks" / "__main__.py"
-"""What `eco2 init` gives to people who write such a service."""
+"""The program that `eco2 init` creates for such a service."""
 
 
 @functools.cache
@@ -25,7 +25,7 @@ def shop(stack: str, **overlay: str) -> Stack:
 
 @pytest.mark.parametrize(
     ("stack", "left"),
-    # Its class of volumes is the cluster's own: whoever runs it in production has to say that this one encrypts them.
+    # The example uses the cluster's StorageClass. In production, its owner must confirm that it encrypts volumes.
     [("dev", set()), ("prod", {"require-encrypted-volumes"})],
 )
 def test_a_stack_with_queues_of_its_own_passes(stack: str, left: set[str]) -> None:

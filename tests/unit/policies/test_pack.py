@@ -1,4 +1,4 @@
-"""The pack around the rules: names, messages, secrets, unknown values, and the table of README.md."""
+"""Tests the pack's framework: rule names, messages, secrets, unknown values, and the table in its README.md."""
 
 import importlib
 import re

@@ -1,4 +1,4 @@
-"""Rules on pods, on one that satisfies all of them."""
+"""Tests the rules for pods, starting from a pod that satisfies all of them."""
 
 import copy
 from typing import Any
@@ -52,7 +52,7 @@ TEMPLATE, FIRST = "spec.template.spec", "spec.template.spec.containers.0"
 
 
 def case(rule: str, path: str, value: Any, says: str = "", **settings: Any) -> Case:
-    """Of the good pod one property otherwise, which is the one that the message names."""
+    """Returns a case that changes one property of the valid pod, and expects the message to name that property."""
     return Case(rule, (GOOD,), (changed(GOOD, path, value),), says or path.replace(".0", "[0]"), settings)
 
 

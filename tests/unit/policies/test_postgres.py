@@ -1,4 +1,4 @@
-"""Clusters of CloudNativePG that our own component would not declare."""
+"""Tests the rules on CloudNativePG clusters that our own component would never declare."""
 
 from typing import Any
 

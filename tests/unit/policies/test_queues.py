@@ -1,4 +1,4 @@
-"""Rules on queues and their policies, on a work queue with everything that belongs to it."""
+"""Tests the rules for queues and their policies, starting from a complete work queue."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Rules on objects that name each other, on one server with everything that belongs to it."""
+"""Tests the rules for references between objects, starting from a server with all its related objects."""
 
 from typing import Any
 

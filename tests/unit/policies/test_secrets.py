@@ -1,4 +1,4 @@
-"""Rules on secrets, and on what only looks like one."""
+"""Tests the rules for secrets, including values that only look like secrets."""
 
 from typing import Any
 

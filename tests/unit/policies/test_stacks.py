@@ -1,4 +1,4 @@
-"""Both stacks pass; a rule neither fails on what is not known yet, nor does it hold that against anybody."""
+"""Tests that both stacks pass, and that an unknown value neither crashes a rule nor counts as a violation."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -45,7 +45,7 @@ def test_every_stack_has_a_file_and_every_choice_in_it_is_one_of_a_rules_setting
 
 
 def paths(value: Any, before: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
-    """Of everything in nested data."""
+    """Yields the path of every value in nested data."""
     items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, part in items:
         yield (*before, key)
@@ -61,7 +61,7 @@ def with_unknown(value: Any, path: tuple[Any, ...]) -> Any:
 
 
 def deep_unknown(value: Any, depth: int) -> Any:
-    """Everything from some depth on."""
+    """Returns a copy in which every value at ``depth`` is unknown."""
     if depth == 0:
         return UNKNOWN
     if isinstance(value, dict):
@@ -81,7 +81,7 @@ def test_no_single_unknown_value_stops_a_change_or_fails_a_rule() -> None:
     for one in (each for each in resources if each.kind != "CustomResourceDefinition"):
         for path in paths(dict(one.properties)):
             shape = (one.kind, *(key if isinstance(key, str) else 0 for key in path))
-            # An object's name is always known: the program gives it.
+            # An object's name is always known, because the program sets it.
             if path[0] == "metadata" or shape in seen:
                 continue
             seen.add(shape)

@@ -1,4 +1,4 @@
-"""Asking for a scan, as a client sees it."""
+"""Tests the requests that start a scan, from the client's side."""
 
 import io
 from typing import Any
@@ -21,7 +21,7 @@ def photo(color: str = "red") -> dict[str, Any]:
 
 
 def form_in(content_type: str) -> dict[str, Any]:
-    """A form with a photo, whose header says what the client likes."""
+    """Returns a form with a photo. ``content_type`` holds the parameters of its Content-Type header."""
     image = b'--b\r\nContent-Disposition: form-data; name=image; filename="a"\r\n\r\n' + photo()["files"]["image"][1]
     return {"content": image + b"\r\n--b--\r\n", "headers": {"Content-Type": f"multipart/form-data; {content_type}"}}
 

@@ -1,4 +1,4 @@
-"""docs/reference/api.md: its examples are sent to the API, and its tables have the words of the OpenAPI document."""
+"""Tests docs/reference/api.md: the examples against the API, and the tables against the OpenAPI document."""
 
 import ast
 import json
@@ -24,7 +24,7 @@ from tests.unit.app.conftest import GIVEN, Api, FakeModel
 
 PAGE = (ROOT / "docs" / "reference" / "api.md").read_text()
 IDS = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3"
-"""Of the page's scans, but for the last digit."""
+"""The ID of the page's example scans, without the last digit."""
 
 SEEN = {
     "major_category": "재활용폐기물",
@@ -50,20 +50,20 @@ MINJI = character_pb2.GetUserResponse(
 
 
 def examples() -> list[tuple[str, str]]:
-    """Requests, each with its answer."""
+    """Returns the page's example requests, each with its response."""
     blocks = re.findall(r"(?ms)^```http\n(.*?)^```$", PAGE)
     return list(zip(blocks[::2], blocks[1::2], strict=True))
 
 
 def parts(message: str) -> tuple[str, dict[str, str], str]:
-    """First line, headers and body."""
+    """Splits an HTTP message into its first line, headers and body."""
     head, _, body = message.partition("\n\n")
     first, *headers = head.splitlines()
     return first, dict(line.split(": ", 1) for line in headers), body
 
 
 def records() -> dict[str, Record]:
-    """The page's scans, as the worker's steps leave them."""
+    """Returns the page's example scans, as the worker's steps store them."""
     fields: dict[str, Any] = {"version": 5, "status": Status.PROCESSING, "step": Step.ANSWER}
     given = replace(GIVEN, language="en")
     steps = (Vision(model=FakeModel(SEEN), model_name="-"), Rule(), Answer(model=FakeModel(ADVICE), model_name="-"))
@@ -108,7 +108,7 @@ def test_each_example_is_what_the_api_answers(
 
 
 def rows() -> dict[str, str]:
-    """The tables' rows by the names in their first cells."""
+    """Returns the page's table rows, keyed by the names in their first cells."""
     found: dict[str, str] = {}
     for first, rest in re.findall(r"(?m)^\| (.+?) \| (.+) \|$", PAGE):
         for name in re.findall(r"`([^`]+)`", first):
@@ -143,7 +143,7 @@ def test_the_page_and_the_document_say_the_same(api: Api) -> None:
 
 
 def problems() -> Iterator[tuple[str, str]]:
-    """The status (empty if it is decided elsewhere) and the name of each problem in the source."""
+    """Yields the status and name of each problem in the source. The status is empty if it is set elsewhere."""
     for mapper in local_replies(checks_tokens=True, cross_origin=False)["mappers"]:
         if document := mapper["body_format_override"].get("json_format"):
             yield str(document["status"]), document["type"].rpartition(":")[2]

@@ -1,4 +1,4 @@
-"""A user's own page. Its usual answer is in docs/reference/api.md."""
+"""Tests the /me routes. docs/reference/api.md shows the normal response."""
 
 import grpc
 import pytest
@@ -22,7 +22,7 @@ def test_nobody_is_asked_who_they_are(api: Api, method: str) -> None:
 @pytest.mark.parametrize("code", [grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNIMPLEMENTED])
 @pytest.mark.parametrize("method", ["GET", "DELETE"])
 def test_an_outage_of_character_is_a_problem_that_passes(api: Api, method: str, code: grpc.StatusCode) -> None:
-    """An earlier release of Character does not know the call."""
+    """An earlier release of Character does not implement the call."""
     api.users.fault = grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details="away")
     answer = api.client.request(method, "/me", headers={"X-User-ID": "u1"})
     assert (answer.status_code, answer.json()["type"]) == (503, "urn:eco2:problem:character-unavailable")

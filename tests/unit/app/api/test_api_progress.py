@@ -1,4 +1,4 @@
-"""Following a scan, and what else the API serves."""
+"""Tests a scan's status and event stream, and the API's remaining routes."""
 
 import asyncio
 import json
@@ -60,7 +60,7 @@ def test_a_stream_tells_the_present_state_and_ends_with_the_scan(api: Api, seen:
 
 @pytest.mark.parametrize("result", [{"answer": "캔"}, {"answer": "캔", "reward": {"status": "none"}}, None])
 def test_a_client_that_has_seen_the_end_is_told_to_stay_away(api: Api, result: dict[str, Any] | None) -> None:
-    """A browser comes back after every end of a stream, until it is answered 204."""
+    """A browser reconnects whenever a stream ends, until it gets a 204 response."""
     api.scans.records[TASK] = replace(DONE, result=result, status=Status.COMPLETED if result else Status.FAILED)
     response = api.client.get(f"/task/{TASK}/events", headers={"Last-Event-ID": "8"})
     assert (response.status_code, response.content) == (204, b"")

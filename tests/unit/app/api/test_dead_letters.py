@@ -1,4 +1,4 @@
-"""What is done about the scans of dead letters."""
+"""Tests how the API fails the scans whose messages were dead-lettered."""
 
 import json
 from types import SimpleNamespace
@@ -17,14 +17,17 @@ RULE = topology.RULE.queue
 
 
 def died(queue: str, reason: str = "rejected") -> dict[str, Any]:
-    """Headers of a message that died there after a retry. The broker puts the latest death first."""
+    """Returns the headers of a message that was dead-lettered from ``queue`` after a retry.
+
+    The broker lists the latest death first.
+    """
     return {
         "x-death": [{"queue": queue, "reason": reason}, {"queue": topology.SCAN_LADDER[0].name, "reason": "expired"}]
     }
 
 
 class Copy:
-    """A message of the queue of copies."""
+    """A message from the queue that holds copies of dead letters."""
 
     def __init__(
         self,
@@ -47,7 +50,7 @@ def consumer(fail_scan: FailScan) -> DeadLetters:
 
 
 def failed_by(copy: Copy) -> tuple[str, Step, Reason] | None:
-    """The scan that fails because of the message, the step and the reason. It is acknowledged in any case."""
+    """Returns the scan that the message fails, with the step and reason. Asserts that the message is acknowledged."""
     failed = []
 
     def fail_scan(*scan: Any) -> Ending:

@@ -1,4 +1,4 @@
-"""One event stream as ASGI sees it: what it sends, and when it gives its place back."""
+"""Tests an event stream at the ASGI level: what it sends, and when it releases its slot."""
 
 import asyncio
 from typing import Any
@@ -15,7 +15,7 @@ PRESENT = Change(2, False, "{}")
 
 
 class Client:
-    """Takes what is sent, and leaves when it is told to."""
+    """An ASGI client that records what it receives, and disconnects when ``leaves`` is set."""
 
     def __init__(self) -> None:
         self.sent: list[bytes] = []
@@ -34,7 +34,7 @@ class Client:
 
 
 class Stream:
-    """A stream that runs, with its hub and its client."""
+    """A running stream with its hub and client."""
 
     def __init__(self, *, seen_version: int = 0) -> None:
         self.hub = Hub(NO_REDIS, streams_max=1)
@@ -44,7 +44,7 @@ class Stream:
         self.running = asyncio.create_task(self._run(response))
 
     async def _run(self, response: EventStream) -> None:
-        """As a ``StreamingApp`` does it."""
+        """Runs the response the way ``StreamingApp`` does."""
         await response({"type": "http"}, self.client.receive, self.client.send)
         await response.run(self.client.receive, self.client.send)
 

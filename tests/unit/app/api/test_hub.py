@@ -53,7 +53,7 @@ def test_streams_are_bounded_and_given_back() -> None:
 
 
 class Subscription:
-    """Redis' side of a subscription: the confirmation and one change, each when it is let through."""
+    """A fake Redis subscription. The test decides when the confirmation and the change are delivered."""
 
     def __init__(self) -> None:
         self.steps: asyncio.Queue[dict[str, Any]] = asyncio.Queue()

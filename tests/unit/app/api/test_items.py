@@ -1,4 +1,4 @@
-"""The routes that give advice without a photo."""
+"""Tests the routes that give advice without a photo."""
 
 import pytest
 from fastapi.testclient import TestClient

@@ -1,4 +1,4 @@
-"""How a request chooses its language."""
+"""Tests how a request selects its language."""
 
 from dataclasses import asdict
 

@@ -1,4 +1,4 @@
-"""/openapi.json: what programs read to make clients."""
+"""Tests /openapi.json, which client generators read."""
 
 import schemathesis
 

@@ -1,4 +1,4 @@
-"""The relay over a small stand-in for the outbox' stream."""
+"""Tests the relay with a fake outbox stream."""
 
 import threading
 import time
@@ -16,7 +16,7 @@ Entries = dict[bytes, bytes]
 
 
 class Outbox:
-    """New entries are handed out once; what is not acknowledged is this consumer's own, or a dead one's."""
+    """A fake outbox that delivers new entries once. Unacknowledged entries belong to this consumer or a dead one."""
 
     def __init__(self, new: list[str], dead: list[str] | None = None) -> None:
         self._new = [(number, name) for number, name in enumerate(new)]
@@ -64,7 +64,7 @@ class Outbox:
 
 
 class Broker:
-    """Refuses a number of publishes, then takes them."""
+    """A fake broker that rejects the first ``refusals`` publishes and accepts the rest."""
 
     def __init__(self, refusals: int = 0) -> None:
         self._refusals = refusals
@@ -88,7 +88,7 @@ def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def relay_to(publish: Any, outbox: Any, *, threads: int) -> Relay:
-    """A relay whose broker is ``publish``."""
+    """Returns a relay that calls ``publish`` instead of a broker."""
     no_celery: Any = None
     one = Relay(outbox, no_celery, threads=threads)
     one.publish = publish  # type: ignore[method-assign]

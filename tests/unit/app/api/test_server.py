@@ -1,4 +1,4 @@
-"""The server's way out, over real sockets: clients that keep their connection lose no request."""
+"""Tests graceful shutdown over real sockets: keep-alive clients must not lose a request."""
 
 import asyncio
 import contextlib
@@ -17,7 +17,7 @@ from app.runtime.health import STILL_SECONDS, LoopHealth
 
 
 class App:
-    """Answers everything, and is told that the streams are to end."""
+    """An ASGI app that answers every request, and records when its streams are closed."""
 
     def __init__(self) -> None:
         self.closed = False
@@ -32,10 +32,10 @@ class App:
 
 
 class Serving:
-    """A server within the block, told to end by ``end``."""
+    """A context manager that runs a server. Call ``end`` to start the shutdown."""
 
     seconds = 0.0
-    """What its health takes for the time."""
+    """The time that the health check's fake clock returns."""
 
     async def __aenter__(self) -> "Serving":
         self.app = App()
@@ -53,7 +53,7 @@ class Serving:
         self.server.handle_exit(signal.SIGTERM, None)
 
     async def ended(self) -> float:
-        """Seconds until it has ended."""
+        """Waits for the server to stop, and returns the seconds waited."""
         begun = time.monotonic()
         await self._served
         return time.monotonic() - begun
@@ -65,7 +65,7 @@ class Serving:
 
 
 async def asks_until_told_to_leave(http: httpx.AsyncClient) -> None:
-    """Asks on its one connection until an answer says that it is the last."""
+    """Sends requests on one connection until a response has ``Connection: close``."""
     while True:
         answer = await http.post("/", content=b"{}")
         assert answer.status_code == 202

@@ -1,4 +1,4 @@
-"""More photos at a time than the API has room for."""
+"""Tests the API when more photos arrive than it can decode at once."""
 
 import asyncio
 import threading
@@ -46,7 +46,7 @@ def test_who_would_wait_in_vain_is_told_to_come_back(api: Api, monkeypatch: pyte
 
 
 class SlowDecoders:
-    """Each photo takes until the test lets it end."""
+    """Fake decoders that block on each photo until the test releases them."""
 
     def __init__(self, http: httpx.AsyncClient) -> None:
         self._http = http

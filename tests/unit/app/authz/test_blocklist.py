@@ -1,4 +1,4 @@
-"""The list in memory, and what it takes over from Redis and from messages."""
+"""Tests the in-memory blocklist, and how it is updated from Redis and from messages."""
 
 import json
 import time

@@ -1,4 +1,4 @@
-"""What Envoy is answered."""
+"""Tests the responses to Envoy's authorization checks."""
 
 import json
 from base64 import urlsafe_b64encode

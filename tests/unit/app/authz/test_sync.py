@@ -1,4 +1,4 @@
-"""How a process' list is kept in step, and what its probes say."""
+"""Tests how a process keeps its blocklist in sync, and what its probes report."""
 
 from typing import Any
 

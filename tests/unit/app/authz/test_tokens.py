@@ -1,4 +1,4 @@
-"""What a token is blocked by, and how the command is told."""
+"""Tests how a token is identified for blocking, and the arguments of the command that blocks it."""
 
 import io
 import json

@@ -28,7 +28,7 @@ def recognised(prompt):
 
 @pytest.fixture
 def between(monkeypatch):
-    """Recognises a photo that is equally near to these prompts, and far from all others."""
+    """Returns a function that classifies a photo equally close to the given prompts and far from all others."""
     monkeypatch.setattr(recognition, "prompt_vectors", lambda: np.eye(len(PROMPTS), dtype=np.float32))
     return lambda *prompts: nearest(np.array([0.2 * (prompt in prompts) for prompt in PROMPTS], dtype=np.float32))
 

@@ -1,4 +1,4 @@
-"""From a real TLS server. Here 127.0.0.1 counts as public, and 127.0.0.2 does not."""
+"""Tests downloads from a real TLS server. Here 127.0.0.1 counts as a public address, and 127.0.0.2 does not."""
 
 import asyncio
 import gzip

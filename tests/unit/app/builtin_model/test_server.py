@@ -1,4 +1,4 @@
-"""scan-worker's own steps and client against the service, in which only the encoder is replaced."""
+"""Tests the model service with scan-worker's real steps and client. Only the encoder is replaced."""
 
 import asyncio
 import json
@@ -36,7 +36,7 @@ SEEN = {
 
 @pytest.fixture
 def working():
-    """The model stands still while this is cleared."""
+    """Returns an event that blocks the model while it is cleared."""
     event = threading.Event()
     event.set()
     return event
@@ -75,7 +75,7 @@ def url(working, monkeypatch):
 
 @pytest.fixture
 def scan(url):
-    """Gives the result, and whether a rule holds, without which there is no reward."""
+    """Yields a function that runs a scan. It returns the result and whether a rule applies, which a reward requires."""
 
     def run(photo=None, **others):
         given = replace(GIVEN, photo=photo, **others)

@@ -1,4 +1,4 @@
-"""With a small checkpoint, on a hub of the test's own."""
+"""Tests the download of the weights, with a small checkpoint on a local model hub."""
 
 import hashlib
 import random
@@ -17,7 +17,7 @@ KEPT = WHOLE[:100] + WHOLE[600:]
 
 
 class Hub(LocalServer):
-    """Breaks each connection after ``at_once`` bytes, and fails once it has sent ``in_all``."""
+    """A model hub that drops each connection after ``at_once`` bytes, and fails after ``in_all`` bytes in total."""
 
     def __init__(self):
         self.content, self.sent, self.at_once, self.in_all = WHOLE, 0, 1000, 10_000

@@ -1,4 +1,4 @@
-"""What a scan earns. How decisions are kept needs a database: tests/containers/test_character.py."""
+"""Tests which reward a scan earns. tests/containers/test_character.py tests how decisions are stored."""
 
 import pytest
 

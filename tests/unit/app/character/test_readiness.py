@@ -18,7 +18,7 @@ class Listener:
 
 
 class Said:
-    """What the health service says of itself over all, and of its decisions."""
+    """A callable that returns whether the server as a whole and the decision service are reported as serving."""
 
     def __init__(self) -> None:
         self.servicer = HealthServicer()
@@ -48,7 +48,7 @@ def fails() -> bool:
 
 
 def looked(check: Check) -> DatabaseWatch:
-    """A watch that has had its first answer."""
+    """Returns a watch that has completed its first check."""
     watch = DatabaseWatch(check, pause_seconds=1, patience_seconds=3)
     watch.look()
     return watch

@@ -1,4 +1,4 @@
-"""The service over a real channel, with decisions that need no database."""
+"""Tests the service over a real gRPC channel, with fake decisions instead of a database."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -42,7 +42,7 @@ USERS = {
 
 @dataclass
 class FakeDecisions:
-    """Answers each question with ``answer``, or raises it."""
+    """Answers each request with ``answer``, or raises it if it is an exception."""
 
     answer: Reward | Exception = field(
         default_factory=lambda: Reward(
@@ -68,7 +68,7 @@ class FakeDecisions:
 
 @dataclass
 class Service:
-    """A running service; ``ask`` asks it for a reward."""
+    """A running service. ``ask`` requests a reward from it."""
 
     decisions: FakeDecisions
     said: health.HealthServicer
@@ -83,7 +83,7 @@ class Service:
             "has_rules": True,
             "insufficient": False,
         }
-        # Unchecked: what is wrong is for the service to see.
+        # Skip validation, so that the service has to detect invalid values.
         return self.client.grant_reward(RewardRequest.model_construct(**{**usual, **values}))
 
 
@@ -250,7 +250,7 @@ def test_nobody_there_is_said_at_once_and_can_be_retried() -> None:
 def test_a_timeout_does_not_replace_a_connection_that_has_worked(
     service: Service, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A new one would need DNS, which may have lost a pod with the same node."""
+    """A new connection would need DNS, which may have lost a pod on the same failed node."""
     service.ask()
     connection = service.client._connection
     connection.begun -= 3600
@@ -262,7 +262,7 @@ def test_a_timeout_does_not_replace_a_connection_that_has_worked(
 
 
 def test_a_connection_that_fails_is_replaced_once_it_is_old(monkeypatch: pytest.MonkeyPatch) -> None:
-    """gRPC looks for new addresses ever more rarely; after a long outage it would go on asking pods that are gone."""
+    """gRPC re-resolves addresses less and less often. After a long outage, it would keep calling deleted pods."""
     begun: list[str] = []
     connect, now = grpc.insecure_channel, [1000.0]
     monkeypatch.setattr(grpc, "insecure_channel", lambda target, **options: begun.append(target) or connect(target))

@@ -1,4 +1,4 @@
-"""Dead letters, and queues of them without a broker."""
+"""Provides sample dead letters and in-memory queues for them."""
 
 import json
 from collections.abc import Iterator, Sequence
@@ -31,7 +31,7 @@ def order_body(task_id: str | None = None) -> bytes:
 
 
 def reward_letter(*, body: bytes | None = None, headers: dict[str, Any] | None = None, **changes: Any) -> DeadLetter:
-    """A dead letter of scan.reward that was rejected after its last retry."""
+    """Returns a scan.reward dead letter that was rejected after its last retry."""
     fields: dict[str, Any] = {
         "queue": topology.dead_letter_queue(REWARD),
         "body": order_body() if body is None else body,
@@ -43,7 +43,7 @@ def reward_letter(*, body: bytes | None = None, headers: dict[str, Any] | None =
 
 
 class FakeBroker:
-    """Queues in memory. It keeps what was published, in order, and fails as told."""
+    """A fake broker with in-memory queues. It records publishes in order, and can be set to fail."""
 
     def __init__(self) -> None:
         self.queues: dict[str, list[DeadLetter]] = {queue.name: [] for queue in topology.QUEUES}

@@ -1,4 +1,4 @@
-"""What people have done with dead letters, by the words of their commands."""
+"""Tests the dead-letter commands through their command lines."""
 
 import json
 import threading
@@ -53,7 +53,7 @@ class FakeScans:
 
 
 class CommandLine:
-    """Runs commands. ``said`` are the lines of the last one's answer, ``told`` is what it said of how things went."""
+    """Runs commands. ``said`` holds the last command's output lines, and ``told`` holds its status messages."""
 
     def __init__(self, broker: FakeBroker, capsys: pytest.CaptureFixture[str]) -> None:
         self.broker, self.scans, self.stopping = broker, FakeScans(), threading.Event()

@@ -1,4 +1,4 @@
-"""Browsing queues and publishing with confirms, with a connection that plays the broker."""
+"""Tests queue browsing and publisher confirms with a fake broker connection."""
 
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -63,7 +63,7 @@ class Message:
 
 
 class Reading:
-    """A connection with one channel, and a queue of numbered messages. Each consumer gets its window at a time."""
+    """A fake connection with one channel and a queue of numbered messages. Deliveries respect the prefetch limit."""
 
     def __init__(self, messages: int) -> None:
         self.ready = deque(range(1, messages + 1))

@@ -1,4 +1,4 @@
-"""What a dead message tells of itself."""
+"""Tests the information that is read from a dead letter."""
 
 import json
 from datetime import UTC, datetime

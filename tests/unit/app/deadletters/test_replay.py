@@ -1,4 +1,4 @@
-"""One run of the automatic replay."""
+"""Tests a single run of the automatic replay."""
 
 from collections.abc import Callable
 from typing import Any

@@ -1,4 +1,4 @@
-"""Letters that are published again."""
+"""Tests how dead letters are republished."""
 
 import pytest
 

@@ -1,6 +1,6 @@
-"""What others rely on: a type of events that was published once stays as it is, and each version is read by everybody.
+"""Tests event compatibility: a published event type never changes, and every consumer can read every version.
 
-A new type: ``python -m app.events schema TYPE > app/events/schemas/TYPE.json``.
+To add a type, run ``python -m app.events schema TYPE > app/events/schemas/TYPE.json``.
 """
 
 import json
@@ -37,7 +37,7 @@ def test_a_published_type_keeps_its_form_and_its_reader(name: str) -> None:
 
 
 def test_no_published_schema_was_ever_changed() -> None:
-    """Else the form and its file could change together."""
+    """Without this check, an event class and its schema file could change together unnoticed."""
     for command in ("log --format=%h", "diff --stat HEAD"):
         words = ["git", *command.split(), "--diff-filter=MD", "--", str(SCHEMAS)]
         changed = subprocess.run(words, cwd=SCHEMAS, check=True, capture_output=True, text=True).stdout
@@ -55,7 +55,7 @@ def test_what_is_written_is_as_its_schema_says(event: Event) -> None:
 
 
 def test_the_first_type_is_written_as_ever() -> None:
-    """To the byte: old consumers read it from queues, archives and topics."""
+    """The bytes must match exactly, because old consumers read them from queues, archives and topics."""
     assert write_event(GRANT).decode() == (
         f'{{"specversion": "1.0", "id": "{TASK}", "source": "/scan/reward", "type": "reward.granted.v1", '
         '"subject": "u1", "time": "2026-01-02T03:04:05.678901+00:00", "datacontenttype": "application/json", '
@@ -66,7 +66,7 @@ def test_the_first_type_is_written_as_ever() -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class ScanCompletedInTown(ScanCompleted):
-    """The next version, with one more field."""
+    """The next version of the event, with one more field."""
 
     type = "scan.completed.v2"
     town: str
@@ -78,13 +78,13 @@ class ScanCompletedV2(Form):
 
 
 def categories(bodies: list[bytes]) -> list[str | None]:
-    """A consumer that was written for the first version."""
+    """Reads events like a consumer that was written for the first version."""
     read = (read_event(body, CONTENT_TYPE, ScanCompleted) for body in bodies)
     return [event.classification.middle_category for event in read]
 
 
 def towns(bodies: list[bytes]) -> list[str]:
-    """A consumer that was written for the second one."""
+    """Reads events like a consumer that was written for the second version."""
     read = (read_event(body, CONTENT_TYPE, ScanCompleted) for body in bodies)
     return [event.town if isinstance(event, ScanCompletedInTown) else "somewhere" for event in read]
 

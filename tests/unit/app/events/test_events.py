@@ -18,7 +18,7 @@ DOCUMENT: dict[str, Any] = json.loads(write_event(EVENT))
 
 
 def changed(**fields: Any) -> bytes:
-    """The event's body with other fields; those of ``data`` are written ``data__<field>``."""
+    """Returns the event's body with fields overridden. Use ``data__<field>`` for a field of ``data``."""
     document: dict[str, Any] = json.loads(write_event(EVENT))
     for name, value in fields.items():
         first, _, rest = name.partition("__")

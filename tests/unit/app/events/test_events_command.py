@@ -1,4 +1,4 @@
-"""How `python -m app.events` is called. What a replay does is in tests/containers/test_event_store.py."""
+"""Tests the arguments of `python -m app.events`. tests/containers/test_event_store.py tests the replay itself."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What Envoy is told. tests/containers/test_gateway.py shows what it makes of it."""
+"""Tests the generated Envoy configuration. tests/containers/test_gateway.py tests it with a real Envoy."""
 
 import json
 import random
@@ -21,7 +21,7 @@ KEYS = {"AUTH_JWKS": '{"keys": []}'}
 
 @pytest.fixture
 def written(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Any:
-    """The configuration for these variables."""
+    """Returns a function that generates the configuration for the given environment variables."""
 
     def write(**variables: str) -> Any:
         for name, value in variables.items():
@@ -74,7 +74,7 @@ def test_without_an_issuer_the_users_header_is_left_alone(written: Any) -> None:
 
 
 def test_services_are_called_by_their_own_names(written: Any) -> None:
-    """A mesh's sidecar routes by the header Host."""
+    """A service mesh's sidecar routes by the Host header."""
     manager = public(written(**ISSUER, **KEYS, API_HOST="api.scan.svc", AUTHZ_HOST="authz.auth.svc"))
     [host] = manager["route_config"]["virtual_hosts"]
     assert {route["route"]["host_rewrite_literal"] for route in host["routes"]} == {"api.scan.svc:8000"}

@@ -1,4 +1,4 @@
-"""Frames arrive whole and in order, however the network cuts them. The transport is py-amqp's own."""
+"""Tests that frames arrive complete and in order, however the network splits them. Uses py-amqp's real transport."""
 
 import socket
 import struct
@@ -16,7 +16,7 @@ from app.messaging.amqp_io import receive
 
 @contextmanager
 def connected():
-    """The broker's socket, our connection, and the frames that it has handled."""
+    """Yields the broker's socket, the client connection, and the list of frames that the client has handled."""
     transport, handled = TCPTransport("localhost"), []
     broker, transport.sock = socket.socketpair()
     transport._setup_transport()

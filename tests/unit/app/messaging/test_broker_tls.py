@@ -1,4 +1,4 @@
-"""TLS to the broker: with an authority configured, nobody but the broker itself is believed, over a real handshake."""
+"""Tests TLS to the broker with real handshakes: with a CA configured, only the broker's certificate is trusted."""
 
 import socket
 import ssl
@@ -18,7 +18,7 @@ from tests.certificates import Authority, Certificate
 
 HOST = "localhost"
 AMQP = b"AMQP\x00\x00\x09\x01"
-"""The first bytes of a client: it has believed the server."""
+"""The first bytes that a client sends. They show that it trusted the server."""
 REFUSED = b""
 
 
@@ -34,12 +34,12 @@ def stranger(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 @pytest.fixture(autouse=True)
 def no_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Kombu tries twice, two seconds apart."""
+    """Skips the two seconds that Kombu waits between its two connection attempts."""
     monkeypatch.setattr("kombu.utils.functional.sleep", lambda seconds: None)
 
 
 class Server:
-    """Keeps what each of its clients says first: clients try more than once."""
+    """A server that records the first bytes from each connection. Clients try to connect more than once."""
 
     def __init__(self, certificate: Certificate | None) -> None:
         self._listening = socket.create_server(("127.0.0.1", 0))
@@ -94,7 +94,7 @@ CLIENTS = pytest.mark.parametrize("client", [broker_connection, of_celery])
 
 
 def connect(client: Any, server: Server, ca_file: Path | str) -> Exception:
-    """Connects and returns how that ended: the server never gets beyond the client's first word."""
+    """Connects and returns the error. There always is one, because the server stops after the client's first bytes."""
     with server.running():
         try:
             client(settings(server.port, rabbitmq_ca_file=str(ca_file))).connect()

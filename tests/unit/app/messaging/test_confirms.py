@@ -1,4 +1,4 @@
-"""Which answer of the broker is whose. tests/containers/test_confirms.py asks a real one."""
+"""Tests how confirms are matched to messages. tests/containers/test_confirms.py uses a real broker."""
 
 import threading
 from concurrent.futures import ThreadPoolExecutor

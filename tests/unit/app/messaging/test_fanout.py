@@ -1,4 +1,4 @@
-"""The listener over kombu's in-memory broker: the order of binding and loading, and what makes it load anew."""
+"""Tests the listener with kombu's in-memory broker: the order of binding and loading, and what triggers a reload."""
 
 import threading
 import time
@@ -15,7 +15,7 @@ from app.messaging.fanout import FanoutListener
 
 
 class Source:
-    """What is kept in step: ``loaded`` is its state at each load, ``heard`` the messages that were applied."""
+    """The state that the listener syncs. ``loaded`` has the time of each load, and ``heard`` the applied messages."""
 
     def __init__(self) -> None:
         self.loaded: list[float] = []
@@ -36,7 +36,7 @@ class Source:
 
 
 class Exchanged:
-    """One fanout exchange of the in-memory broker."""
+    """A fanout exchange on the in-memory broker."""
 
     def __init__(self) -> None:
         self.name = f"news-{uuid.uuid4()}"
@@ -51,7 +51,7 @@ class Exchanged:
 def exchange(monkeypatch: pytest.MonkeyPatch) -> Exchanged:
     monkeypatch.setattr(fanout, "_LOOK_SECONDS", 0.01)
     monkeypatch.setattr(fanout, "_RETRY_SECONDS", 0.01)
-    # The in-memory broker knows no heartbeats.
+    # The in-memory broker does not support heartbeats.
     monkeypatch.setattr(Connection, "heartbeat_check", lambda self, rate=2: None)
     return Exchanged()
 
@@ -181,7 +181,7 @@ def test_a_queue_that_is_gone_while_its_connection_lives_on_is_made_anew(
             raise NotFound(f"no queue '{self.name}'")
         return declare(self, passive=passive, **options)
 
-    # The in-memory broker itself makes every queue that is read from.
+    # Simulate the deletion, because the in-memory broker creates any queue that is read from.
     monkeypatch.setattr(Queue, "queue_declare", first_is_gone)
     assert lost.wait(5), "nobody would know that changes may be missed"
     until(lambda: listener.is_synced and len(source.loaded) == 2, "a second load")

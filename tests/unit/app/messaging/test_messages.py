@@ -1,4 +1,4 @@
-"""Messages of tasks, beside those that Celery itself writes and reads."""
+"""Compares our task messages with those that Celery itself writes and reads."""
 
 import contextlib
 import json
@@ -28,7 +28,7 @@ def delivered(headers: Mapping[str, Any], body: bytes | str, content_type: str =
 
 
 def of_celery() -> Message:
-    """The first message of a scan, as Celery's own chain writes it."""
+    """Returns a scan's first message as Celery's own chain writes it."""
     celery = Celery(set_as_current=False)
     first, *others = (celery.signature(task.name) for task in topology.CHAIN)
     links = chain(first.clone(args=(SCAN,), task_id=SCAN), *others, app=celery)
@@ -64,7 +64,7 @@ def test_the_chain_goes_on_link_by_link_whoever_has_written_it() -> None:
 
 
 def test_workers_that_leave_it_to_celery_read_our_messages() -> None:
-    """Those of earlier versions, while an update replaces them."""
+    """Workers of earlier releases read these messages during a rolling update."""
 
     def rule(argument: Any) -> Any:
         return argument

@@ -73,7 +73,7 @@ def test_each_message_is_persistent_and_tells_its_time(
 def test_each_task_goes_to_its_queue_by_exchange_and_key(
     celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """By the default exchange it would go past the alternate one."""
+    """Publishing through the default exchange would bypass the alternate exchange."""
     broker = FakeBroker().serve(monkeypatch)
     bound = {(binding.exchange, binding.routing_key): binding.queue for binding in topology.BINDINGS}
     for task in (*topology.TASKS, topology.REPLAY_TASK):

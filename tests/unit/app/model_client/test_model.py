@@ -1,4 +1,4 @@
-"""The model client against a server in a thread, which answers as models do at their worst."""
+"""Tests the model client against a threaded server that simulates misbehaving models."""
 
 import json
 import socket
@@ -22,10 +22,10 @@ from app.model_client.errors import Cause, ModelMisconfigured, ModelRejected, Mo
 from tests.certificates import Authority
 
 PATIENT_SECONDS = 30
-"""For calls that are answered at once, on a machine however busy."""
+"""The timeout for calls that are answered at once. It is long enough for a busy machine."""
 
 SHORT_SECONDS = 0.4
-"""For those that nobody answers in time."""
+"""The timeout for calls that are expected to time out."""
 
 Behaviour = Callable[[BaseHTTPRequestHandler], None]
 
@@ -65,7 +65,7 @@ def hanging(request: BaseHTTPRequestHandler) -> None:
 
 
 def dripping(request: BaseHTTPRequestHandler) -> None:
-    """A byte now and then: each read succeeds, the answer never comes."""
+    """Sends one byte at a time, so that every read succeeds but the response never completes."""
     request.send_response(200)
     request.end_headers()
     for _ in range(20):
@@ -83,7 +83,7 @@ def cut(request: BaseHTTPRequestHandler) -> None:
 
 
 class Server:
-    """Behaves as it is told to, and keeps what it was asked."""
+    """A model server that responds with ``behaviour`` and records its requests."""
 
     def __init__(self) -> None:
         self.behaviour: Behaviour = hanging
@@ -91,7 +91,7 @@ class Server:
         self.paths: list[str] = []
         self.headers: dict[str, str] = {}
         self.callers: set[int] = set()
-        """Their ports."""
+        """The clients' source ports."""
         self.tunnels: list[tuple[str, str | None]] = []
         outer = self
 
@@ -314,7 +314,7 @@ def test_a_model_that_is_not_there_may_come_back() -> None:
 def test_a_connection_is_used_again_unless_the_server_has_closed_it(server: Server) -> None:
     def closing_after(request: BaseHTTPRequestHandler) -> None:
         answering(200, completion('{"text": "hello"}'))(request)
-        # Without a word of it in the answer.
+        # Close the connection without announcing it in the response.
         request.close_connection = True
 
     client = ModelClient(base_url=server.url, api_key="key", timeout_seconds=PATIENT_SECONDS)

@@ -1,4 +1,4 @@
-"""What is taken out of a photo's file: metadata, never a piece of the picture, whatever the file holds."""
+"""Tests that stripping a photo's metadata never removes image data, whatever the file contains."""
 
 import io
 import struct

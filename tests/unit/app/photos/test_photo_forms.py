@@ -1,4 +1,4 @@
-"""Forms with a photo as programs write them. The heads of their parts are told by each program's source."""
+"""Tests photo forms as real clients send them. The part headers follow each client's source code."""
 
 import asyncio
 import io
@@ -17,7 +17,7 @@ from tests.unit.app.conftest import Api
 
 QUESTION = "뚜껑은요?"
 JAVA = "multipart/form-data; charset=ISO-8859-1; boundary=b"
-"""Apache HttpClient 5 names this encoding whatever the texts have, and Spring names UTF-8."""
+"""Apache HttpClient 5 declares this charset regardless of the texts' encoding. Spring declares UTF-8."""
 PLAIN = "multipart/form-data; boundary=b"
 
 
@@ -83,7 +83,7 @@ def test_a_photo_is_taken_from_every_program(api: Api, program: str) -> None:
 
 
 def read(body: bytes, cuts: frozenset[int] = frozenset(), content_type: str = PLAIN) -> tuple[bytes, str | None]:
-    """The photo and the text of a body that comes in pieces."""
+    """Parses a body that is split at ``cuts``, and returns its photo and text."""
 
     async def pieces() -> AsyncIterator[bytes]:
         ends = [*sorted(cut for cut in cuts if cut < len(body)), len(body)]

@@ -15,7 +15,7 @@ from app.photos.pictures import LONGEST_SIDE, Decoders, memory_by_pixel, prepare
 from tests.common.clients import ROOT
 from tests.common.processes import memory_within
 
-# The application's own library for HEIC only decodes.
+# The application's HEIC library can only decode, and the tests need to encode.
 pillow_heif.register_heif_opener()
 
 ORIENTATION = 0x0112
@@ -39,7 +39,7 @@ def decoded(jpeg: bytes) -> Image.Image:
 
 
 def scene(mode: str = "RGB") -> Image.Image:
-    """Something to recognise: red above, blue below, green at the left, and no area without detail."""
+    """Returns a test picture: red at the top, blue at the bottom, green on the left, and noise in between."""
     picture = Image.effect_noise((400, 300), 60).convert("RGB")
     draw = ImageDraw.Draw(picture)
     draw.rectangle((50, 0, 400, 140), "red")
@@ -49,14 +49,14 @@ def scene(mode: str = "RGB") -> Image.Image:
 
 
 def color_at(picture: Image.Image, x: float, y: float) -> str:
-    """Which of the scene's colours is at a place, given in shares of the picture's width and height."""
+    """Returns the scene's colour at a position, given as fractions of the picture's width and height."""
     place = int(x * picture.width), int(y * picture.height)
     red, green, blue = picture.convert("RGB").getpixel(place)  # type: ignore[misc]
     return max((red, "red"), (green, "green"), (blue, "blue"))[1]
 
 
 def taken_by_an_odd_phone(picture: Image.Image, format: str) -> io.BytesIO:
-    """Lying on its side, and with an altitude whose reference is a text: by the standard it is a byte."""
+    """Returns a rotated photo whose EXIF altitude reference is text, although the standard requires a byte."""
     exif = Image.Exif()
     exif.endian = "<"
     exif[ORIENTATION] = 6
@@ -68,7 +68,7 @@ def taken_by_an_odd_phone(picture: Image.Image, format: str) -> io.BytesIO:
 
 
 def png_of_size(width: int, height: int) -> io.BytesIO:
-    """The head of a PNG, which is all that is read before its size is checked."""
+    """Returns a PNG without pixel data. Only the header is read before the size check."""
 
     def chunk(kind: bytes, data: bytes) -> bytes:
         return struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
@@ -132,7 +132,7 @@ def test_no_metadata_is_too_large_or_too_broken_for_a_png() -> None:
 
 
 def video(seed: int = 0) -> bytes:
-    """What a phone appends to a motion photo. Compressed frames have every byte, and so every marker of JPEG."""
+    """Returns the video that a phone appends to a motion photo. Like real frames, it can contain any JPEG marker."""
     return b"MotionPhoto_Data\0\0\0\x18ftypmp42\0\0\0\0isommp42" + random.Random(seed).randbytes(50_000)
 
 
@@ -258,7 +258,7 @@ def test_what_is_no_usable_photo_is_refused(file: io.BytesIO, status: int) -> No
 def test_a_decoder_takes_no_more_memory_than_is_reckoned_with(
     format: str, mode: str, options: dict[str, object]
 ) -> None:
-    """By the pixel, so that the largest photo of a format need not be tried."""
+    """The limit is per pixel, so the test does not need the largest photo of each format."""
     pixels = 4000 * 2000
     photo = encoded(Image.new(mode, (4000, 2000)), format, **options)
     expected = pixels * memory_by_pixel(Image.open(photo))
@@ -275,7 +275,7 @@ def test_of_large_photos_one_is_decoded_at_a_time() -> None:
         await asyncio.gather(*(decoders.run(partial(prepare, io.BytesIO(photo))) for _ in range(2)))
 
     try:
-        with memory_within(250 * MEGABYTE, [os.getpid()]):  # one takes 160
+        with memory_within(250 * MEGABYTE, [os.getpid()]):  # One photo needs 160 MB.
             asyncio.run(prepare_two())
     finally:
         decoders.close()
@@ -284,7 +284,7 @@ def test_of_large_photos_one_is_decoded_at_a_time() -> None:
 def test_a_refusal_holds_no_memory() -> None:
     photo = encoded(Image.new("RGBA", (5000, 4000)), "PNG").getvalue()[:-1000]
     refusals = []
-    with memory_within(250 * MEGABYTE, [os.getpid()]):  # a picture is 80
+    with memory_within(250 * MEGABYTE, [os.getpid()]):  # One picture needs 80 MB.
         for _ in range(5):
             with pytest.raises(Problem) as refused:
                 prepare(io.BytesIO(photo))

@@ -62,7 +62,7 @@ def test_every_text_is_korean_first_and_english_second():
     tables = (RULES, METHODS, CASES, WARNINGS, SOURCES, ITEMS)
     texts = [text for table in tables for entry in table.values() for text in texts_of(entry)]
     assert len(texts) > len(ITEMS) + 2 * len(CASES)
-    # English texts quote the Korean words that people have to look for or write.
+    # English texts quote the Korean words that users have to look for or write.
     unquoted = re.compile(r"\(.*?\)|‘.*?’")
     assert [text for text in texts if HANGUL.search(unquoted.sub("", text.en))] == []
     assert [text.ko for text in texts if not HANGUL.search(text.ko)] == []

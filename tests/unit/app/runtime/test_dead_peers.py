@@ -1,4 +1,4 @@
-"""Dead servers, as the real resolver and kernel see them. Each scenario runs in a network namespace of its own."""
+"""Tests dead servers with the real resolver and kernel. Each scenario runs in its own network namespace."""
 
 import json
 import socket
@@ -34,7 +34,7 @@ def isolated(scenario, tmp_path, pytestconfig):
 
 
 class DnsServer:
-    """Knows every name that starts with ``host`` in the namespace ``scan`` or ``data``.
+    """A DNS server that resolves every name that starts with ``host`` in the namespace ``scan`` or ``data``.
 
     Like a Service with a dead pod, it ignores all queries of the flows for which ``is_lost(name, number)`` is true.
     ``number`` counts the source ports that have asked for the name.

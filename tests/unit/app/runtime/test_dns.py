@@ -1,4 +1,4 @@
-"""The fallback for DNS lookups, with a scripted resolver. test_dead_peers.py has the real one."""
+"""Tests the fallback for DNS lookups with a scripted resolver. test_dead_peers.py uses the real one."""
 
 import asyncio
 import os
@@ -23,7 +23,7 @@ DENIAL = socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
 
 class Script:
-    """Gives these outcomes in turn and then repeats the last one. It hangs while ``answers`` is not set."""
+    """A resolver that gives its outcomes in turn, then repeats the last. It blocks while ``answers`` is not set."""
 
     def __init__(self, *outcomes):
         self.outcomes, self.asked, self.answers = list(outcomes), [], threading.Event()
@@ -40,7 +40,7 @@ class Script:
 
 @pytest.fixture(autouse=True)
 def patient(monkeypatch):
-    """Keeps a busy machine from looking like a slow resolver."""
+    """Raises the timeouts, so that a busy machine does not look like a slow resolver."""
     for name in ("_SHORT_WAIT_SECONDS", "_LONG_WAIT_SECONDS", "_NEXT_ATTEMPT_SECONDS", "_SHORTEST_TIMEOUT_SECONDS"):
         monkeypatch.setattr(_dns, name, 30)
 

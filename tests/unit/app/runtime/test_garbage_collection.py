@@ -1,4 +1,4 @@
-"""A container's program collects no garbage while it starts, and collects as usual afterwards."""
+"""Tests that garbage collection is postponed during startup and runs normally afterwards."""
 
 import subprocess
 import sys

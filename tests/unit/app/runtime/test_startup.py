@@ -1,4 +1,4 @@
-"""A program that is told to end while it still starts."""
+"""Tests a program that receives SIGTERM during startup."""
 
 import signal
 import subprocess
@@ -14,7 +14,7 @@ STARTING = "import app, time; print('starting', flush=True); time.sleep(600)"
 
 @pytest.mark.privileged
 def test_a_container_that_is_ended_while_it_starts_ends_at_once() -> None:
-    """As the first process of a container, which the kernel treats otherwise."""
+    """The program runs as PID 1, for which the kernel ignores signals that have no handler."""
     command = ["unshare", "--pid", "--fork", "--kill-child", sys.executable, "-c", STARTING]
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as container:
         assert container.stdout is not None

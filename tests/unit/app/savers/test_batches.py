@@ -1,4 +1,4 @@
-"""A saver's consumer over a fake broker, a fake clock and a store that does what it is told."""
+"""Tests a saver's consumer with a fake broker, clock and store."""
 
 import itertools
 from collections.abc import Callable, Sequence
@@ -28,7 +28,7 @@ def event(user: str) -> RewardGranted:
 
 @dataclass
 class Store:
-    """Refuses what is of a user called "bad". While it ``is_away`` it saves nothing."""
+    """A fake store that rejects events of the user "bad", and fails every save while ``is_away`` is set."""
 
     is_away: bool = False
     saved: list[str] = field(default_factory=list)
@@ -45,9 +45,9 @@ class Store:
 
 
 class Broker:
-    """A connection and its channel. Each time somebody listens, the next thing of ``script`` happens.
+    """A fake connection and channel that runs the next step of ``script`` each time the consumer waits for events.
 
-    After the last one the consumer is told to stop. Time passes only while somebody listens for something.
+    After the last step, it stops the consumer. The clock advances only while the consumer waits.
     """
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, *script: Callable[[], None] | str | float) -> None:
@@ -72,7 +72,7 @@ class Broker:
         self.consumer.run()
 
     def finish(self) -> None:
-        """The saving under way ends."""
+        """Completes the save that is in progress."""
         self._running.pop()()
 
     def _save(self, events: Sequence[RewardGranted]) -> None:
@@ -148,7 +148,7 @@ Script = Callable[..., Broker]
 
 @pytest.fixture
 def script(monkeypatch: pytest.MonkeyPatch) -> Script:
-    """A broker at which this happens: users whose events come, seconds that pass, and calls."""
+    """Returns a broker factory. Each step is a user whose event arrives, a number of seconds to pass, or a callable."""
     return lambda *steps: Broker(monkeypatch, *steps)
 
 

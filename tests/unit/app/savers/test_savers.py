@@ -1,4 +1,4 @@
-"""What the savers write, and what they make of PostgreSQL's errors. No database: its cluster tests have one."""
+"""Tests the savers' statements and their handling of PostgreSQL errors. The cluster tests use a real database."""
 
 import uuid
 from datetime import UTC, datetime, timedelta
@@ -47,7 +47,7 @@ def test_rows_are_written_in_one_order_whoever_writes_them() -> None:
 
 
 class Database:
-    """Records what is executed, or fails."""
+    """A fake database that records statements, or raises ``error``."""
 
     def __init__(self, error: Exception | None = None) -> None:
         self._error = error
@@ -83,7 +83,7 @@ def test_a_batch_is_one_statement_that_bears_repetition() -> None:
 
 
 def from_postgres(error: psycopg.Error) -> SQLAlchemyError:
-    """As SQLAlchemy raises it."""
+    """Wraps a psycopg error the way SQLAlchemy does."""
     return DBAPIError.instance("INSERT", {}, error, psycopg.Error, dialect=postgresql.dialect())  # type: ignore
 
 

@@ -1,4 +1,4 @@
-"""How long a command to Redis may take in all, and which one is tried again."""
+"""Tests the total timeout of Redis commands, and which commands are retried."""
 
 import asyncio
 from collections.abc import Mapping
@@ -13,7 +13,7 @@ from app.state.steps import LEASE_SECONDS
 
 
 async def pinged_in_vain(monkeypatch: pytest.MonkeyPatch, on_connect: str) -> tuple[int, type[Exception]]:
-    """How many connections a ping has made to a server that ``hangs`` or ``cuts``, and what it raised."""
+    """Pings a server that ``hangs`` or ``cuts`` connections. Returns the connection count and the exception type."""
     connections = 0
 
     async def serve(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -51,7 +51,7 @@ def test_a_command_whose_connection_was_cut_is_tried_again(
 
 
 class FailedOver:
-    """A server that has become a replica for who connected first, and is the new primary for all others."""
+    """A server that acts as a demoted primary on the first connection, and as the new primary on later ones."""
 
     def __init__(self) -> None:
         self.connections = 0

@@ -1,4 +1,4 @@
-"""Whom the Sentinels' answers make the primary, when one replica is enough, and how long a request waits for either."""
+"""Tests how the Sentinels' replies select the primary, when one replica is enough, and how long a request waits."""
 
 import asyncio
 import random
@@ -89,7 +89,7 @@ def test_nobody_waits_for_a_replica_that_was_just_missed() -> None:
 
 
 def outlasted(*errors: Exception) -> str:
-    """Of a call that raises these, one each time, and then succeeds."""
+    """Runs ``outlasting_handover`` on a call that raises each of ``errors`` in turn and then succeeds."""
     left = list(errors)
 
     async def call() -> str:

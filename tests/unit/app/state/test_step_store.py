@@ -1,4 +1,4 @@
-"""How steps' outputs reach a Redis that answers late. What its scripts do is tested in the lab."""
+"""Tests how step outputs are stored when Redis responds late. The lab tests cover the Redis scripts."""
 
 from typing import Any
 
@@ -14,7 +14,7 @@ LEASE = Lease(task_id="3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c", step=Step.VISION, 
 
 
 class Faulty:
-    """A Redis whose scripts raise these errors first, one a call, and then answer that the output is stored."""
+    """A fake Redis whose scripts raise ``errors``, one per call, and then report that the output is stored."""
 
     def __init__(self, *errors: Exception) -> None:
         self.errors = list(errors)

@@ -1,4 +1,4 @@
-"""The reward's step: what it asks, tells and shows, in which order, and what becomes of its message."""
+"""Tests the reward step: the order in which it requests, publishes and shows a reward, and its message's outcome."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -31,7 +31,7 @@ def reward(status: RewardStatus) -> Reward:
 
 @dataclass
 class Neighbours:
-    """Character, the broker and Redis. Each may have a fault; ``calls`` tells who was called, in this order."""
+    """A fake for Character, the broker and Redis. Each can be set to fail, and ``calls`` records the calls in order."""
 
     answer: Reward | Exception = field(default_factory=lambda: reward(RewardStatus.GRANTED))
     publishing: Exception | None = None

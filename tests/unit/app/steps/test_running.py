@@ -24,7 +24,7 @@ FINAL = StepFailed(Reason.INPUT_EXPIRED, "photo", retryable=False)
 
 
 class OneStep(ScanStep):
-    """A step that ends as it is told to."""
+    """A step that succeeds, or raises ``failure``."""
 
     task = topology.VISION
     progress = 0

@@ -1,4 +1,4 @@
-"""Spans: their places in traces, what they say, and that without an endpoint there is nothing of them."""
+"""Tests the spans' parents and attributes, and that tracing is fully disabled without an endpoint."""
 
 import logging
 import subprocess

@@ -1,4 +1,4 @@
-"""Spans arrive at an OTLP collector; one that is away or wrong disturbs nobody."""
+"""Tests that spans reach an OTLP collector, and that an unavailable or faulty collector does not affect the app."""
 
 import logging
 import socket
@@ -89,7 +89,7 @@ def test_the_reason_is_logged_without_the_password_in_the_address(
 
 
 def test_a_collector_that_is_silent_holds_nobody_up() -> None:
-    """The last test: its exporter goes on trying for some seconds, and has its logger with the others."""
+    """Keep this test last: its exporter retries for several seconds, and shares its logger with the other tests."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         tracing.configure("scan-api", f"http://127.0.0.1:{silent.getsockname()[1]}")
         begun = time.monotonic()

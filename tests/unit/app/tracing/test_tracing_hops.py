@@ -1,4 +1,4 @@
-"""One trace from hop to hop: each of the app's parts hands on what it was handed."""
+"""Tests that each component of the app propagates the trace context to the next."""
 
 import itertools
 import json
@@ -56,7 +56,7 @@ def ids(text: str | None) -> tuple[str, str]:
     return (text or "")[3:35], (text or "")[36:52]
 
 
-# From the client into the outbox, and out of it.
+# From the client through the outbox.
 
 
 def test_a_post_goes_on_with_its_callers_trace_and_its_scan_with_the_posts(api: Api, recorded: Recorded) -> None:
@@ -123,7 +123,7 @@ def test_the_relay_begins_a_trace_for_a_scan_that_was_opened_again(recorded: Rec
 
 
 class Messages:
-    """A broker that keeps what is published, and a worker that works on it."""
+    """A fake broker that records published messages, with a worker that processes them."""
 
     def __init__(self, celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch) -> None:
         self._celery = celery
@@ -132,13 +132,13 @@ class Messages:
         self.sent = FakeBroker().serve(monkeypatch).sent
 
     def work(self, decision: Decision, **headers: Any) -> None:
-        """The oldest message is worked on, and this comes out."""
+        """Processes the oldest message, with ``decision`` as the step's outcome."""
         self.decision = decision
         work(self._celery, self.sent.pop(0).delivered(**headers))
 
 
 class Rewarded:
-    """A reward's step that publishes what it has granted."""
+    """A reward step that publishes a grant."""
 
     def __init__(self, celery: ConfirmingCelery) -> None:
         self._publish = publisher(celery)
@@ -253,7 +253,7 @@ def test_without_an_endpoint_messages_carry_no_trace(celery: ConfirmingCelery, m
     assert not [name for name in messages.sent[0].headers if "trace" in name]
 
 
-# To the model, to Character and to those who save.
+# To the model, Character and the savers.
 
 
 class Advice(BaseModel):
@@ -271,7 +271,7 @@ def test_a_call_of_the_model_is_a_span_that_says_how_it_went(recorded: Recorded)
 
 @contextmanager
 def serving() -> Iterator[int]:
-    """Character behind this port, with a decision that is always the same."""
+    """Yields the port of a Character service that always makes the same decision."""
     reward = Reward(status=RewardStatus.GRANTED, character=CAN, catalogue_version=1, decided_at=datetime.now(UTC))
     catalogue: Any = SimpleNamespace(snapshot=None)
     decisions: Any = SimpleNamespace(decide=lambda question, snapshot: Decided(reward=reward, is_repeated=False))

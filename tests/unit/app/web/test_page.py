@@ -12,7 +12,7 @@ HANGUL = re.compile("[가-힣]")
 
 
 class Page(HTMLParser):
-    """What a content security policy without "unsafe-inline" cares about, and the ids that scripts look up."""
+    """Collects the page's assets, the ids that scripts look up, and the inline code that the CSP would block."""
 
     def __init__(self) -> None:
         super().__init__()

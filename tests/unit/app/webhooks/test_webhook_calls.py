@@ -1,4 +1,4 @@
-"""Calls of a receiver with TLS on this machine: what it gets, which answers count, and what is said of a failure."""
+"""Tests calls to a local TLS receiver: the request, which responses count as success, and how failures are reported."""
 
 import asyncio
 import socket
@@ -31,7 +31,7 @@ OK = b"HTTP/1.1 200 OK\r\n"
 
 
 class Receiver(LocalServer):
-    """Answers with the bytes of ``answer``, in which ``{request}`` stands for the request's head."""
+    """A receiver that responds with the bytes of ``answer``. ``{request}`` in them is replaced by the request head."""
 
     def __init__(self, authority: Authority) -> None:
         self.answer = OK + b"\r\n"
@@ -66,7 +66,7 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 @pytest.fixture
 def receiver(authority: Authority, monkeypatch: pytest.MonkeyPatch) -> Iterator[Receiver]:
-    """Every name leads to it."""
+    """Yields a receiver that every hostname resolves to."""
     monkeypatch.setenv("SSL_CERT_FILE", str(authority.certificate))
     receivers._tls.cache_clear()
     with Receiver(authority) as made:
@@ -170,7 +170,7 @@ def test_a_name_that_leads_inside_gets_no_connection(receiver: Receiver) -> None
 
 
 def test_no_proxy_is_used(receiver: Receiver, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The receiver would get the proxy's CONNECT, and refuse it."""
+    """If the proxy were used, the receiver would get a CONNECT request and reject it."""
     for name in ("HTTPS_PROXY", "https_proxy"):
         monkeypatch.setenv(name, f"http://127.0.0.1:{receiver.server.server_port}")
     assert isinstance(send(), Succeeded)

@@ -1,4 +1,4 @@
-"""How a worker's slots are shared among users and receivers."""
+"""Tests how a worker's slots are shared among users and receivers."""
 
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
@@ -14,7 +14,7 @@ Caller = Callable[[int], tuple[str, str]]
 
 
 def hold(calls: ExitStack, slots: Slots, caller: Caller, count: int = 300) -> int:
-    """How many of so many calls that do not end get a slot."""
+    """Starts ``count`` calls that never finish, and returns how many got a slot."""
     taken = 0
     for number in range(count):
         with suppress(NoSlot):

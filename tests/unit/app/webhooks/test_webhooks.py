@@ -1,4 +1,4 @@
-"""Signatures, addresses, and what becomes of a webhook's message."""
+"""Tests webhook signatures, receiver URLs, and the outcome of a webhook's message."""
 
 import re
 from datetime import UTC, datetime, timedelta
@@ -33,7 +33,7 @@ def sender(secret: str = "stack", slots: int = 10) -> Sender:
 
 
 def test_a_signature_is_that_of_the_specifications_own_libraries() -> None:
-    """Their tests have this one, in libraries/go/webhook_symmetric_test.go of standard-webhooks."""
+    """The test vector is from libraries/go/webhook_symmetric_test.go in standard-webhooks."""
     example = {"id": "msg_p5jXN8AQM9LWM0D4loKWxJek", "document": '{"test": 2432232314}'}
     at = datetime.fromtimestamp(1614265330, UTC)
     headers = signed(Webhook.model_validate(WEBHOOK | example), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", at)

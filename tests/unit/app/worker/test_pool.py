@@ -1,4 +1,4 @@
-"""When a worker sends its acknowledgements."""
+"""Tests when a worker sends its acknowledgements."""
 
 from unittest.mock import Mock
 
@@ -8,7 +8,7 @@ from app.worker.pool import DrainingPool
 
 
 class Loop:
-    """Does at once what is to be done soon, and keeps timers until their time is said to be up."""
+    """A fake event loop that runs ``call_soon`` callbacks immediately, and holds timers until the test fires them."""
 
     def __init__(self):
         self.timers = []

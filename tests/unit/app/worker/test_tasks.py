@@ -1,4 +1,4 @@
-"""What the tasks do on the broker with each decision."""
+"""Tests what the tasks publish and acknowledge for each decision."""
 
 from collections.abc import Callable, Mapping
 from datetime import timedelta
@@ -35,7 +35,7 @@ Decide = Callable[..., tuple[str, list[Sent]]]
 
 @pytest.fixture
 def decide(celery: ConfirmingCelery, broker: FakeBroker) -> Decide:
-    """Has a scan's first message end with a decision: what becomes of it, and what is published."""
+    """Returns a function that ends a scan's first task with a decision, and returns the outcome and the publishes."""
 
     def end(decision: Decision, retries: int = 0) -> tuple[str, list[Sent]]:
         tasks.register(celery, TASK, lambda *_: decision)
@@ -46,7 +46,7 @@ def decide(celery: ConfirmingCelery, broker: FakeBroker) -> Decide:
 
 
 def waited(published: Sent) -> timedelta:
-    """In its retry queue."""
+    """Returns how long the message waits in its retry queue."""
     return timedelta(milliseconds=int(published.options["expiration"]))
 
 

@@ -1,4 +1,4 @@
-"""Runs the checks of a cluster the way setup does."""
+"""Runs the cluster checks the way setup does."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Clusters of the usual kinds, with what kubectl shows of their objects, and a project as `eco2 init` writes it."""
+"""Provides fake clusters of the common types, as kubectl shows them, and a project as `eco2 init` creates it."""
 
 import json
 from collections.abc import Mapping
@@ -61,7 +61,7 @@ def in_state(kind: str, name: str) -> Object:
 
 
 class Described(Cluster):
-    """Answers from a table, in place of kubectl. Anything but a read fails the test."""
+    """A fake cluster that answers from a table instead of kubectl. Any operation other than a read fails the test."""
 
     def __init__(self, version: str, api_address: str, api_port: int, **objects: list[Object]) -> None:
         super().__init__()
@@ -156,7 +156,7 @@ class Described(Cluster):
 
 
 def bare(*nodes: Object) -> Described:
-    """As kubeadm leaves it, before it has a DNS server."""
+    """Returns a fresh kubeadm cluster that has no DNS server yet."""
     classes = [storage_class("standard", "rancher.io/local-path", is_default=True)]
     return Described("v1.34.0", "172.18.0.2", 6443, nodes=list(nodes or [node("one")]), storageclasses=classes)
 
@@ -197,7 +197,7 @@ def k3s() -> Described:
 
 
 def gke() -> Described:
-    """With Dataplane V2 and NodeLocal DNSCache."""
+    """Returns a GKE cluster with Dataplane V2 and NodeLocal DNSCache."""
     driver = "pd.csi.storage.gke.io"
     return Described(
         "v1.35.4-gke.1172000",
@@ -215,7 +215,10 @@ def gke() -> Described:
 
 
 def autopilot(*nodes: Object) -> Described:
-    """An idle cluster has no nodes, and the pod of kube-dns is pending. Nobody may read a kubelet."""
+    """Returns a GKE Autopilot cluster, which forbids access to kubelets.
+
+    When it is idle, it has no nodes and the kube-dns pod is pending.
+    """
     webhook = thing("sasecret-redacter.config.common-webhooks.networking.gke.io")
     cluster = gke().without("nodes").having(nodes=list(nodes), mutatingwebhookconfigurations=[webhook])
     cluster.objects["pods"][0]["status"] = {"phase": "Pending"}
@@ -230,7 +233,7 @@ def node_pool(name: str, group: str, *architectures: str, taints: tuple[Object, 
 
 
 def auto_mode(*nodes: Object) -> Described:
-    """EKS Auto Mode has no DNS Service, no DaemonSets, and no StorageClass that its nodes can use."""
+    """Returns an EKS Auto Mode cluster: no DNS Service, no DaemonSets, and no StorageClass that its nodes can use."""
     cluster = eks().without("nodes", "daemonsets", "pods")
     del cluster.objects["services"][1:]
     critical = {"key": "CriticalAddonsOnly", "effect": "NoSchedule"}
@@ -270,5 +273,5 @@ def project(folder: Path, example: str = "stack") -> Path:
 
 
 def loaded(folder: Path, name: str, *state: Object, **settings: str) -> Stack:
-    """The fixture ``pulumi`` has to be in use."""
+    """Loads a stack with the given state and settings. Requires the ``pulumi`` fixture."""
     return replace(stacks.load(folder, name), resources=state).with_settings(settings)

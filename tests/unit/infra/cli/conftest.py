@@ -15,7 +15,7 @@ from tests.unit.infra.cli.checked import Stacks
 
 
 class Pulumi:
-    """Stands for the CLI. A "ciphertext" is the secret, backwards."""
+    """A fake Pulumi CLI. It "encrypts" a secret by reversing it."""
 
     def __init__(self) -> None:
         self.stacks: dict[str, list[dict[str, Any]]] = {}
@@ -77,7 +77,7 @@ def stack(tmp_path: Path, pulumi: Pulumi) -> Stacks:
 
 @pytest.fixture
 def aws(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
-    """The subnets of the cluster, as eksctl makes them. The AWS CLI fails if there are none."""
+    """Fakes the AWS CLI, and returns the subnets as eksctl creates them. Empty the list to make the CLI fail."""
     subnets = [
         {"SubnetId": f"subnet-0000000{first + number}", "AvailabilityZone": f"eu-west-1{zone}", **kind}
         for first, kind in ((1, {"MapPublicIpOnLaunch": True}), (4, {"MapPublicIpOnLaunch": False}))

@@ -156,7 +156,7 @@ def test_a_deployed_stack_does_not_take_its_own_operators_for_the_clusters(stack
 
 
 def test_a_deployed_stack_gets_no_remedy_that_deletes_data(stack: Stacks) -> None:
-    """Its state knows none of the operators, its class is gone, and its data nodes have lost their label."""
+    """The stack's state has none of the operators, its StorageClass is gone, and its data nodes lost their label."""
     cluster = clusters.gke().with_rabbitmq().with_prometheus("monitoring", "kps")
     deployed = stack("prod", DEPLOYED, awsClusterName="")
     assert set(written(deployed, cluster)) == {"dnsPods"}

@@ -1,4 +1,4 @@
-"""With a script in place of kubectl. tests/cluster has the command in the lab."""
+"""Tests the dead-letters command with a fake kubectl script. tests/cluster runs the command in the lab."""
 
 import json
 import shlex
@@ -39,7 +39,7 @@ class Terminal:
     folder: Path
 
     def __call__(self, typed, *deployments, errors="", code=0):
-        """Returns the command's exit code."""
+        """Runs the command and returns its exit code."""
         lines = [
             f'echo "$KUBECONFIG" "$@" > {self.folder}/called',
             f"[ $1 = get ] && echo {shlex.quote(json.dumps({'items': deployments}))} && exit",

@@ -1,4 +1,4 @@
-"""Setup allows the nameserver that pods really use, and says when it cannot know."""
+"""Tests that setup allows the nameserver that pods really use, and reports when it cannot determine it."""
 
 from collections.abc import Callable
 from ipaddress import IPv4Address
@@ -19,12 +19,12 @@ CACHE_PODS = "kube-system/k8s-app=node-local-dns"
 
 
 def cloud_dns() -> Described:
-    """kube-dns keeps running, although no pod uses it."""
+    """Returns a GKE cluster with Cloud DNS. kube-dns keeps running, although no pod uses it."""
     return clusters.gke().without("daemonsets").asking(CLOUD_DNS)
 
 
 def host_cache() -> Described:
-    """As Kubespray installs NodeLocal DNSCache."""
+    """Returns a cluster with NodeLocal DNSCache as Kubespray installs it."""
     cache = daemon_set("nodelocaldns", "-localip", "169.254.25.10")
     return clusters.kind().having(daemonsets=[cache]).asking("169.254.25.10")
 
@@ -111,7 +111,7 @@ def test_a_cache_on_the_host_is_doubtful_with_cilium(stack: Stacks) -> None:
 
 
 def blocked(cluster: Cluster, address: str, protocol: str, port: int) -> set[str]:
-    """Returns the pods that the lab's enforcer would not let connect."""
+    """Returns the pods whose connection the lab's NetworkPolicy enforcer would block."""
     return {
         str(pod)
         for pod in cluster.pods

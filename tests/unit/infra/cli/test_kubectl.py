@@ -1,4 +1,4 @@
-"""With a script in place of kubectl, which says what the real one says."""
+"""Tests the kubectl wrapper with a script that reproduces the real kubectl's output."""
 
 import shlex
 from collections.abc import Callable

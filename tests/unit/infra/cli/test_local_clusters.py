@@ -1,4 +1,7 @@
-"""Setup and doctor on kind, k3d, minikube and Docker Desktop. tests/containers/test_kind.py runs the real kind."""
+"""Tests setup and doctor on kind, k3d, minikube and Docker Desktop.
+
+tests/containers/test_kind.py runs the real kind.
+"""
 
 import io
 import json
@@ -32,7 +35,7 @@ NO_PROFILE = 'X Exiting due to MK_USAGE: loading profile: cluster "{}" does not 
 
 
 class Laptop:
-    """Stands for the engines and the cluster tools. It refuses any command that it does not know."""
+    """A fake for the container engines and cluster tools. It rejects unknown commands."""
 
     def __init__(self, cluster: clusters.Described, tool: str, name: str, engine: str) -> None:
         self.tool, self.name, self.engine = tool, name, engine
@@ -108,7 +111,10 @@ class Laptop:
         return ""
 
     def _import(self, archive: str) -> bool:
-        """Of the three tools, only kind reports that a node has failed."""
+        """Loads the image into the nodes, and returns whether all succeeded.
+
+        Of the three tools, only kind reports that.
+        """
         for node in set(self.nodes) - self.full:
             self.nodes[node].add(Path(archive).read_text())
         return not self.full

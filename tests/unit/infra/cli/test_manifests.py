@@ -1,4 +1,4 @@
-"""Setup, previews and pin decide from a stack file which manifests the program reads."""
+"""Tests how setup, previews and pin determine from a stack file which manifests the program reads."""
 
 import pytest
 

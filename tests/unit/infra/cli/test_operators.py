@@ -1,4 +1,4 @@
-"""Setup and doctor check the versions of operators that the cluster already has."""
+"""Tests how setup and doctor check the versions of operators that the cluster already has."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Managed clusters: EKS Auto Mode, GKE Autopilot, clusters without nodes, versions, and IAM roles."""
+"""Tests the checks for managed clusters: EKS Auto Mode, GKE Autopilot, no nodes, versions and IAM roles."""
 
 from collections.abc import Callable
 

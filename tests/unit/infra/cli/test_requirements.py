@@ -1,4 +1,4 @@
-"""What `eco2 init` and `eco2 init --update` write about a project's environment. tests/preview installs it."""
+"""Tests the environment files that `eco2 init` and `eco2 init --update` write. tests/preview installs them."""
 
 import re
 from importlib.metadata import version

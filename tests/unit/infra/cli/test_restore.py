@@ -1,4 +1,4 @@
-"""A restore gives each claim the volume that it had, and takes no other's."""
+"""Tests that a restore binds each claim to its former volume, and never takes another claim's volume."""
 
 from typing import Any
 

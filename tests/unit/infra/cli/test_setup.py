@@ -315,7 +315,7 @@ def test_an_issuer_says_where_its_keys_are_and_what_it_is_called(monkeypatch: py
 
 
 def test_the_commands_import_nothing_that_only_linux_has() -> None:
-    """Python's own modules, and those of other packages, see to Windows themselves."""
+    """Only our imports are checked: the standard library and other packages handle Windows themselves."""
     script = """
 import builtins, signal, sys
 real = builtins.__import__

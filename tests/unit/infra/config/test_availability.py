@@ -1,4 +1,4 @@
-"""What the setting highAvailability makes of the others, and who is told to set it."""
+"""Tests how highAvailability changes the other settings, and which stacks are advised to set it."""
 
 import pulumi
 import pytest

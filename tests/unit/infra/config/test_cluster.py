@@ -1,4 +1,4 @@
-"""``cluster_from_config``: what a project sets, and the library's defaults for the rest."""
+"""Tests that ``cluster_from_config`` uses a project's settings, and the library's defaults for the rest."""
 
 import re
 from dataclasses import asdict, replace

@@ -1,4 +1,4 @@
-"""Settings: the schema and the code agree, and a value that cannot work is named with its harm."""
+"""Tests that the settings' schema matches the code, and that an invalid value is reported with its consequence."""
 
 import json
 import re
@@ -65,7 +65,7 @@ def test_a_misspelt_key_is_told_with_the_one_that_may_be_meant() -> None:
 
 
 def test_secrets_are_read_also_when_typing_has_forgotten_their_type() -> None:
-    """It remembers the last 128 types of this kind. A program that imports many has used more."""
+    """``typing`` caches only the last 128 parameterised types, and a program with many imports uses more."""
     for number in range(200):
         _ = pulumi.Output[Literal[number]]
     load()

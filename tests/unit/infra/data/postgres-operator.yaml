@@ -1,4 +1,4 @@
-# Short, and of the shape of CloudNativePG's released manifest.
+# A shortened version of CloudNativePG's released manifest.
 apiVersion: v1
 kind: Namespace
 metadata: {name: cnpg-system}

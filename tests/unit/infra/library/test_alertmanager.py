@@ -1,4 +1,4 @@
-"""Alertmanager: who is told, that the URLs stay secret, and whom its pods may call."""
+"""Tests Alertmanager's receivers, the secrecy of their URLs, and its pods' egress rules."""
 
 import functools
 import json
@@ -36,7 +36,7 @@ def installed(replicas: int = 1, **receivers: Any) -> Recording:
 
 @pytest.fixture(params=["library", "eco2"])
 def with_both(request: pytest.FixtureRequest) -> Recording:
-    """Two receivers and two pods."""
+    """Returns a stack with two receivers and two Alertmanager pods."""
     if request.param == "library":
         return installed(2, webhook_url=WEBHOOK, slack_url=SLACK)
     return run_stack("prod", alertWebhookUrl=WEBHOOK, alertSlackUrl=SLACK, highAvailability=True)

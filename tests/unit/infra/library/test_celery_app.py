@@ -1,4 +1,4 @@
-"""What ``CeleryApp`` declares. tests/containers/test_celery_app.py runs an app on it."""
+"""Tests the resources that ``CeleryApp`` declares. tests/containers/test_celery_app.py runs an app on them."""
 
 import ast
 import base64
@@ -67,7 +67,7 @@ def policy(stack: Recording, queue: str) -> dict[str, Any]:
 
 
 def ways(stack: Recording, namespace: str, direction: str) -> set[tuple[str, str, int]]:
-    """Each as the name of the policy, the other end's namespace or network, and the port."""
+    """Returns the allowed connections, each as the policy's name, the peer's namespace or CIDR, and the port."""
     return {
         (one.metadata["name"], peer.get("ipBlock", {}).get("cidr") or peer["namespaceSelector"]["matchLabels"][NAME], p)
         for one in stack.of_kind("NetworkPolicy")
@@ -89,7 +89,7 @@ def test_an_image_and_the_name_of_its_app_are_enough() -> None:
 
 def test_the_grace_period_and_the_consumer_timeout_outlast_the_longest_task() -> None:
     assert pod_of(shop(), "shop-worker-reports")["terminationGracePeriodSeconds"] == 45 * 60 + 30
-    # A task of one queue may wait in the worker for that of the other.
+    # A task from one queue may wait in the worker behind a task from the other queue.
     assert policy(shop(), "reports")["consumer-timeout"] == (2 * 45 + 5) * 60_000
     assert policy(shop(), "celery")["consumer-timeout"] == 30 * 60_000
     shared = record(lambda: app(workers={"quick": Worker(), "slow": Worker(longest_task="1h", prefetch=3)}))
@@ -151,7 +151,7 @@ def test_only_what_was_asked_for_is_open() -> None:
     assert out == {("mq", 5672), ("shop", 6379), ("db", 5432), ("0.0.0.0/0", 443)}
     assert {way[1:] for way in ways(shop(), "shop", "ingress")} == {("shop", 6379), ("web", 6379), ("monitoring", 9000)}
     assert {way[1:] for way in ways(shop(), "mq", "ingress")} >= {("shop", 5672), ("web", 5672), ("keda", 15672)}
-    # A first policy for the publisher's pods would cut them off from all else.
+    # The first egress policy on the publisher's pods would block all their other traffic.
     assert not ways(shop(), "web", "egress")
 
 

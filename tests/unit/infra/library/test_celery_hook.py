@@ -1,4 +1,4 @@
-"""The hook in a real Python, without a broker. tests/containers/test_celery_settings.py sends tasks through it."""
+"""Tests the hook in a real Python without a broker. tests/containers/test_celery_settings.py sends tasks through it."""
 
 import subprocess
 import sys
@@ -36,7 +36,7 @@ def test_the_images_own_sitecustomize_runs_once_and_keeps_its_name(launcher: Pat
 
 def test_usercustomize_installs_the_hook_behind_another_sitecustomize(launcher: Path, tmp_path: Path) -> None:
     (tmp_path / "sitecustomize.py").write_text("print('own')")
-    # Python imports it by itself, except in a virtual environment such as this one.
+    # Python imports usercustomize automatically, except in a virtual environment such as this one.
     assert python(f"import usercustomize; {QUEUES}", tmp_path, launcher, **SETTINGS).split() == ["own", "mail"]
 
 

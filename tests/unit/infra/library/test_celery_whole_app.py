@@ -1,4 +1,4 @@
-"""What ``CeleryApp`` declares for a web process, a migration, stores, Flower and shared folders."""
+"""Tests what ``CeleryApp`` declares for a web process, a migration, stores, Flower and shared folders."""
 
 import functools
 import re
@@ -66,7 +66,7 @@ def container(stack: Recording, name: str) -> dict[str, Any]:
 
 
 def peers(stack: Recording, namespace: str, labels: dict[str, str], direction: str, port: int) -> set[str]:
-    """Whom the policies that select these labels allow on a port: components, namespaces or networks."""
+    """Returns the components, namespaces or CIDRs that the policies for ``labels`` allow on a port."""
 
     def called(peer: dict[str, Any]) -> str:
         if "ipBlock" in peer:

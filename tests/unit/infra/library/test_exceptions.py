@@ -1,4 +1,4 @@
-"""The checkers' exceptions: few, with a reason, on objects that exist, and none on what is our own."""
+"""Tests the checkers' exceptions: they are few, have reasons, name existing objects, and exempt no workload of ours."""
 
 from infra.library.kubernetes.exceptions import EXEMPT, annotated, annotations
 from tests.unit.conftest import run_stack

@@ -1,4 +1,4 @@
-"""``Monitoring``: prometheus-operator and a Prometheus for a cluster that has neither."""
+"""Tests ``Monitoring``, which installs prometheus-operator and Prometheus on a cluster that has neither."""
 
 import functools
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""A manifest is the pinned one, or the program ends with a line that says what to do."""
+"""Tests that a manifest must match its pinned checksum, and that the error says how to fix a mismatch."""
 
 import hashlib
 from pathlib import Path
@@ -88,7 +88,7 @@ def test_a_new_checksum_goes_into_the_config_section() -> None:
 
 
 def test_the_command_and_the_program_work_in_the_users_project(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As ``eco2 init`` writes it: its Pulumi.yaml declares no setting."""
+    """The project's Pulumi.yaml declares no settings, like the one that ``eco2 init`` writes."""
     stack_file = file.with_name("Pulumi.mine.yaml")
     file.with_name("Pulumi.yaml").write_text("name: mine\n")
     stack_file.write_text(yaml.safe_dump({"config": {f"eco2:{key}": file.name for key in PINNED_KEYS}}))

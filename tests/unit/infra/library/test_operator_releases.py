@@ -1,4 +1,4 @@
-"""The stack installs newer releases of RabbitMQ's operators, and works beside them."""
+"""Tests that the stack can install newer releases of RabbitMQ's operators, or use existing installations of them."""
 
 import base64
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The operators' manifests become resources, changed where this stack asks for it and nowhere else."""
+"""Tests that the operators' manifests become resources, with only the changes that the stack needs."""
 
 from typing import Any
 
@@ -33,7 +33,7 @@ def test_the_namespace_of_the_operators_is_made_once_and_is_ours(dev: Recording)
 
 
 def test_the_cluster_operator_may_create_no_brokers(dev: Recording) -> None:
-    """Its manifest lets it, and it has brought back ones that were deleted."""
+    """The upstream manifest grants this permission, and the operator has used it to recreate deleted clusters."""
     rules = dev.one("ClusterRole", "rabbitmq-cluster-operator-role").inputs["rules"]
     (verbs,) = (rule["verbs"] for rule in rules if rule.get("resources") == ["rabbitmqclusters"])
     assert sorted(verbs) == ["get", "list", "update", "watch"]
@@ -61,7 +61,7 @@ def test_what_a_manifest_sets_in_the_environment_stays(dev: Recording) -> None:
 
 
 def test_what_is_deleted_on_the_broker_comes_back_within_minutes(dev: Recording) -> None:
-    """Without this the operator looks every ten hours."""
+    """By default, the operator reconciles only every ten hours."""
     period = env(dev, "messaging-topology-operator")["SYNC_PERIOD"]
     assert f"within {period.removesuffix('m')} minutes" in RUNBOOKS.read_text()
 

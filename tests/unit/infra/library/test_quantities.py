@@ -1,4 +1,4 @@
-"""Kubernetes quantities as numbers."""
+"""Tests the parsing of Kubernetes quantities."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The RabbitmqCluster: what the brokers must be told."""
+"""Tests the broker configuration in the RabbitmqCluster."""
 
 from infra.library.rabbitmq.cluster import disk_free_bytes
 from tests.unit.conftest import Recording
@@ -60,6 +60,6 @@ def test_the_plugins_are_those_for_metrics_management_and_moving_messages(dev: R
 
 
 def test_a_new_cluster_keeps_its_metadata_in_a_raft_group(built: Recording) -> None:
-    """With Mnesia it would stay in two halves after a network cut that ends too soon."""
+    """With Mnesia, the cluster would stay split after a network partition that heals too quickly."""
     spec = built.one("RabbitmqCluster", "eco2-rabbitmq").spec
     assert spec["rabbitmq"]["advancedConfig"] == "[{rabbit, [{forced_feature_flags_on_init, [khepri_db]}]}]."

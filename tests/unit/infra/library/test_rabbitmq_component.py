@@ -1,4 +1,4 @@
-"""``RabbitMQ`` in programs of one's own, which set none of Eco²'s settings."""
+"""Tests ``RabbitMQ`` in users' programs, which set none of Eco²'s settings."""
 
 import re
 from collections import Counter
@@ -30,7 +30,7 @@ def declared(name: str = "mq", **arguments: Any) -> Recording:
 
 
 def app(name: str, broker: RabbitMQ) -> None:
-    """Every app has the same queues, and calls its user the same."""
+    """Declares an app. All apps use the same queue names and the same user name."""
     definitions = Definitions(
         vhost=name,
         exchanges=[Exchange(name="tasks", type="topic")],
@@ -52,7 +52,7 @@ def objects(stack: Recording) -> list[tuple[str, str, str]]:
 
 
 def let_in(stack: Recording, namespace: str) -> set[tuple[str, int]]:
-    """The namespaces that policies of ``namespace`` let in, each with a port."""
+    """Returns the namespaces and ports that the ingress policies of ``namespace`` allow."""
     policies = [made for made in stack.of_kind("NetworkPolicy") if made.metadata["namespace"] == namespace]
     return {
         (peer["namespaceSelector"]["matchLabels"][NAME], port["port"])

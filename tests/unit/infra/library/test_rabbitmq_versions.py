@@ -1,4 +1,4 @@
-"""Which versions of RabbitMQ are refused, for new brokers and for brokers with data."""
+"""Tests which RabbitMQ versions are rejected, for new brokers and for brokers with data."""
 
 import random
 

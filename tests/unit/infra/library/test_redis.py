@@ -1,4 +1,4 @@
-"""Redis keeps what was accepted, and keeps its password to itself."""
+"""Tests that Redis persists accepted writes and does not expose its password."""
 
 import base64
 

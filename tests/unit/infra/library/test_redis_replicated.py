@@ -1,4 +1,4 @@
-"""Redis with Sentinels: what is declared, in which order, and that a single Redis can become it in place."""
+"""Tests Redis with Sentinel: its resources, their order, and the in-place upgrade from a single Redis."""
 
 from typing import Any
 
@@ -72,7 +72,7 @@ def test_old_clients_are_kept_with_the_first_server_before_there_are_others(grou
 
 
 def test_what_a_handover_needs_is_not_changed_by_the_way_back(group: Recording, single: Recording) -> None:
-    """Pulumi changes first and deletes last."""
+    """Pulumi applies updates first and deletions last."""
     [config] = [one for one in pod(group.one("StatefulSet", "cache"))["volumes"] if one["name"] == "config"]
     assert config["configMap"]["name"] not in names(single, "ConfigMap")
     assert {"cache.peers", "cache-sentinel.peers"} <= names(group, "NetworkPolicy") - names(single, "NetworkPolicy")

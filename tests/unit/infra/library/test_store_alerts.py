@@ -1,4 +1,4 @@
-"""What the alerts of Redis with Sentinel, of PostgreSQL with standbys and of Alertmanager mean, tried by promtool."""
+"""Tests the alerts for Redis with Sentinel, PostgreSQL with standbys, and Alertmanager, using promtool."""
 
 import functools
 from pathlib import Path

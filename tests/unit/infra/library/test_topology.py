@@ -1,4 +1,4 @@
-"""The custom resources and app/topology.py say the same, in both directions."""
+"""Tests that the custom resources match app/topology.py, in both directions."""
 
 import re
 from collections.abc import Iterable
@@ -12,7 +12,7 @@ TOPOLOGY_KINDS = ("Vhost", "Exchange", "Queue", "Policy", "Binding")
 
 
 def specs(stack: Recording, kind: str) -> list[dict[str, object]]:
-    """The specs without what all of them have."""
+    """Returns the specs of one kind, without the cluster reference that they all share."""
     cluster = {"name": "eco2-rabbitmq", "namespace": "rabbitmq"}
     found = [made.spec for made in stack.of_kind(kind)]
     assert all(spec.pop("rabbitmqClusterReference") == cluster for spec in found)

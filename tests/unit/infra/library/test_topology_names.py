@@ -1,4 +1,4 @@
-"""``Topology`` and ``User`` for any vhost: whatever RabbitMQ takes as a name becomes an object of its own."""
+"""Tests that ``Topology`` and ``User`` map every valid RabbitMQ name to a distinct Kubernetes object."""
 
 import base64
 import re
@@ -50,7 +50,7 @@ def test_every_name_gets_a_valid_object_of_its_own() -> None:
 
 
 def test_a_queue_keeps_its_objects_name_for_ever() -> None:
-    """Another name would delete the queue of every live stack."""
+    """Renaming the object would delete the queue in every deployed stack."""
     alone, among = (record(lambda own=own: topology(with_queues(*own))) for own in (["Emails"], AWKWARD))
     assert names(alone, "Queue")["Emails"] == names(among, "Queue")["Emails"] == "shop-emails-83e57d703b"
     assert alone.of_kind("Queue")[0].name == "topology-queue-shop-emails-83e57d703b"

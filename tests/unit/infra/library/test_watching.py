@@ -1,4 +1,4 @@
-"""What a broker and a Celery app get for their monitoring: two of each here, which must not be taken for each other."""
+"""Tests the monitoring of brokers and Celery apps. The stack has two of each, which must not be confused."""
 
 import functools
 import json
@@ -57,7 +57,7 @@ def alerts() -> list[dict[str, Any]]:
 
 
 def dashboards() -> dict[str, dict[str, Any]]:
-    """By the name of their files."""
+    """Returns the dashboards by file name."""
     maps = watched().of_kind("ConfigMap")
     return {file: json.loads(text) for made in maps for file, text in made.inputs["data"].items()}
 

@@ -1,4 +1,4 @@
-"""The component ``PostgreSQL`` by itself: what it declares, in which order, and what it refuses."""
+"""Tests the ``PostgreSQL`` component on its own: its resources, their order, and the arguments that it rejects."""
 
 import json
 import random

@@ -1,4 +1,4 @@
-"""Eco²'s PostgreSQL with highAvailability: its forms, the order of the move, and the steps that are refused."""
+"""Tests Eco²'s PostgreSQL with highAvailability: its modes, the order of the migration, and rejected transitions."""
 
 import itertools
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The alerts' meaning, tried by Prometheus' own tool on measurements of half an hour to three days.
+"""Tests the alert rules with promtool, on series that span half an hour to three days.
 
 ``make test-cluster`` fetches promtool.
 """
@@ -26,7 +26,7 @@ ARCHIVE = ARCHIVES[0]
 
 
 def series(metric: str, values: str, **labels: str) -> dict[str, str]:
-    """``values`` in promtool's notation: ``start+stepxcount``."""
+    """Returns an input series. ``values`` uses promtool's notation, ``start+stepxcount``."""
     pairs = ",".join(f'{name}="{value}"' for name, value in labels.items())
     return {"series": f"{metric}{{{pairs}}}", "values": values}
 
@@ -46,14 +46,14 @@ def posts(status: str, values: str) -> dict[str, str]:
 
 @dataclass(frozen=True, kw_only=True)
 class Case:
-    """What is measured, once a minute, and when the alert must fire, and must not (minutes)."""
+    """An alert's input series, sampled once a minute, and the minutes at which it must fire or stay silent."""
 
     alert: str
     given: Sequence[dict[str, str]]
     silent: Sequence[int] = ()
     fires: Sequence[int] = ()
     computed_every: int = 1
-    """Minutes. The rules of days take long to compute every minute."""
+    """The evaluation interval in minutes. Rules that span days are slow to evaluate every minute."""
 
 
 def from_gateway(metric: str, values: str, **labels: str) -> dict[str, str]:
@@ -309,7 +309,7 @@ def promtool(*arguments: str) -> None:
 
 
 def rules_for(alert: str, groups: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """The rules without all other alerts."""
+    """Returns the recording rules and the rules of ``alert``, without the other alerts."""
     return {
         "groups": [
             group | {"rules": [rule for rule in group["rules"] if rule.get("alert", alert) == alert]}
@@ -339,10 +339,10 @@ def test_an_alert_fires_when_it_should_and_not_before(name: str, dev: Recording,
 
 
 def try_out(case: Case, groups: Sequence[dict[str, Any]], tmp_path: Path, where: str = "") -> None:
-    """``where`` are labels that the alert must have."""
+    """Runs the case with promtool. ``where`` holds label matchers that the alert must satisfy."""
     rules = tmp_path / "rules.yaml"
     rules.write_text(yaml.safe_dump(rules_for(case.alert, groups)))
-    # An alert that fires counts whatever its labels and texts say; ALERTS has them as a series.
+    # Query the ALERTS series, so that the test does not depend on the alert's other labels and annotations.
     query = f'count(ALERTS{{alertname="{case.alert}",alertstate="firing",{where}}}) > bool 0 or vector(0)'
     wanted = [(minute, 0) for minute in case.silent] + [(minute, 1) for minute in case.fires]
     tests = {

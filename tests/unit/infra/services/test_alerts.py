@@ -1,4 +1,4 @@
-"""The alerts: each is explained, each can fire, and none does while all is well and busy."""
+"""Tests that each alert is documented and can fire, and that none fires on a healthy stack under load."""
 
 import re
 from typing import Any
@@ -54,7 +54,7 @@ def test_a_recorded_series_is_recorded_before_anybody_asks_for_it(built: Recordi
 
 @pytest.mark.parametrize("stack", ["dev", "prod"])
 def test_thresholds_suit_the_slots_of_the_stack(stack: str) -> None:
-    """A full load is silent, and each alert can fire: no more tasks run than there are slots."""
+    """Full load must not alert, but each threshold must be reachable: no more tasks can run than there are slots."""
     config = stack_config(stack)
     slots = config["eco2:workerReplicas"] * config["eco2:workerConcurrency"]
     assert slots * 0.9 <= config["eco2:alertActiveTasks"] < slots

@@ -1,4 +1,4 @@
-"""The Service that clients call: whom it lets in, whether by TLS, and what the warnings and policies say of that."""
+"""Tests the public Service: its allowed clients, its TLS, and the related warnings and policies."""
 
 import json
 from typing import Any
@@ -40,7 +40,7 @@ def service(stack: Recording) -> Made:
 
 
 def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
-    """Of prod with these settings, without the second that the whole stack takes."""
+    """Returns the exposure of prod with these settings. This saves the second that recording the whole stack takes."""
     config, read = stack_config("prod", **overlay), []
     record(lambda: read.append(settings.read(Api)), config)
     on_aws = bool(config["eco2:awsClusterName"])
@@ -53,7 +53,7 @@ def of_aws(of: Recording | Exposure) -> dict[str, str]:
 
 
 def admitted(stack: Recording, pods: str) -> dict[int, list[str]]:
-    """The address ranges that the pods' NetworkPolicy lets in, by port."""
+    """Returns the CIDRs that the pods' NetworkPolicy allows, by port."""
     rules = stack.one("NetworkPolicy", pods, "scan").spec["ingress"]
     return {
         port["port"]: [peer["ipBlock"]["cidr"] for peer in rule["from"]]

@@ -1,4 +1,4 @@
-"""Autoscalers: who decides how many pods there are decides alone, and sees what it decides by."""
+"""Tests that an autoscaler has sole control of the replica count, and can read the metrics that it needs."""
 
 import re
 from typing import Any
@@ -36,7 +36,7 @@ def trigger(stack: Recording) -> dict[str, Any]:
 
 
 def management_clients(stack: Recording) -> list[Any]:
-    """The peers that the brokers let in to their management API."""
+    """Returns the peers that may connect to the brokers' management API."""
     policy = stack.one("NetworkPolicy", "rabbitmq", "rabbitmq")
     return [peer for peer, ports in ends(policy.spec, "Ingress") if ports == (15672,)]
 
@@ -72,7 +72,7 @@ def test_an_autoscaler_by_cpu_keeps_within_the_settings(name: str, least: int, m
 
 @pytest.mark.parametrize("name", CPU)
 def test_keda_may_take_the_place_of_an_autoscaler_by_cpu_in_one_update(name: str, by_cpu: Recording) -> None:
-    """The old one is deleted last: until then KEDA would refuse a ScaledObject for the same Deployment."""
+    """Pulumi deletes the old autoscaler last. Until then, KEDA would reject a ScaledObject for the same Deployment."""
     annotations = by_cpu.one("HorizontalPodAutoscaler", name, "scan").metadata["annotations"]
     assert annotations == {"validations.keda.sh/hpa-ownership": "false"}
 
@@ -93,7 +93,7 @@ def test_pods_go_one_at_a_time(kind: str, by_cpu: Recording, by_messages: Record
 
 
 def test_what_workers_hold_is_counted_too(by_messages: Recording) -> None:
-    """A full worker holds everything: over AMQP, or without the unacknowledged, its queues look empty."""
+    """Workers may have prefetched every message. Over AMQP, or without unacknowledged messages, queues look empty."""
     assert (trigger(by_messages)["protocol"], trigger(by_messages)["excludeUnacknowledged"]) == ("http", "false")
     assert trigger(by_messages)["mode"] == "QueueLength"
 

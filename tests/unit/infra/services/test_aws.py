@@ -1,4 +1,4 @@
-"""What AWS is asked for: nothing without a cluster's name, and nothing that is open to others with one."""
+"""Tests the AWS resources: there are none without a cluster name, and none of them is open to outsiders."""
 
 import subprocess
 import sys
@@ -17,12 +17,12 @@ NODES_AND_PODS = "sg-0000000d"
 
 @pytest.fixture
 def stores() -> Recording:
-    """Production with stores of AWS instead of those in the cluster."""
+    """Returns the prod stack with AWS-managed stores instead of in-cluster ones."""
     return run_stack("prod", **STORES)
 
 
 def aws_only(**overlay: object) -> Recording:
-    """Records what prod declares for AWS, which is much quicker than the whole stack."""
+    """Records only prod's AWS resources, which is much faster than recording the whole stack."""
     return record(lambda: cloud(settings.load()), stack_config("prod", **overlay), "prod")
 
 
@@ -31,13 +31,13 @@ def template(stack: Recording) -> Made:
 
 
 def trust(role: Made) -> list[dict[str, object]]:
-    """The statements that say who may take a role on."""
+    """Returns the statements of the role's trust policy."""
     statements: list[dict[str, object]] = role.inputs["assumeRolePolicy"]["Statement"]
     return statements
 
 
 def rights(stack: Recording, role: str) -> set[str]:
-    """Names of the managed policies of a role."""
+    """Returns the names of the role's managed policies."""
     attached = [made for made in stack.of_aws("RolePolicyAttachment") if made.name.startswith(f"{role}-")]
     return {str(made.inputs["policyArn"]).rpartition("/")[2] for made in attached}
 
@@ -64,7 +64,7 @@ def test_the_data_nodes_are_one_in_each_zone_and_go_away_one_at_a_time(prod: Rec
 
 @pytest.mark.parametrize("overlay", [{}, {"protectData": False}], ids=["prod", "without protectData"])
 def test_no_update_replaces_or_deletes_the_data_nodes(overlay: dict[str, object]) -> None:
-    """tests/preview/test_data_nodes.py shows what the engine makes of these options."""
+    """tests/preview/test_data_nodes.py tests how the real engine handles these options."""
     group = aws_only(**overlay).one_of_aws("NodeGroup")
     assert group.protected
     assert group.deleted_first is False, "an update that brings the protection is not stopped by it"

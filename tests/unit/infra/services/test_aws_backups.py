@@ -1,4 +1,4 @@
-"""Backups on EKS without keys: the bucket, the role, and the way of PostgreSQL's pods to their credentials."""
+"""Tests keyless backups on EKS: the bucket, the role, and how PostgreSQL's pods get their credentials."""
 
 import json
 from typing import Any
@@ -26,7 +26,7 @@ def own() -> Recording:
 
 @pytest.fixture
 def existing() -> Recording:
-    """A stack that restores, writes to a bucket that exists, and runs on a cluster that has the EBS driver."""
+    """Returns a stack that restores a backup, uses an existing bucket, and runs on a cluster with the EBS driver."""
     return run_stack("prod", **AWS_BACKUPS | NAMED, restoreUrl="s3://eco2-backups-old", awsEbsCsi=False)
 
 
@@ -35,7 +35,7 @@ def database(stack: Recording) -> Made:
 
 
 def rights(stack: Recording) -> dict[str, set[str]]:
-    """The role's actions by bucket or path. HeadBucket would fail under a condition."""
+    """Returns the role's actions by bucket or path. Asserts that there are no conditions, which break HeadBucket."""
     statements = json.loads(stack.one_of_aws("RolePolicy").inputs["policy"])["Statement"]
     assert all(one.keys() == {"Effect", "Action", "Resource"} for one in statements)
     return {

@@ -1,4 +1,4 @@
-"""The IAM policy for `pulumi up` fits what the stack declares. tests/aws holds it against the provider's calls."""
+"""Tests that the IAM policy for `pulumi up` covers the stack. tests/aws checks it against the provider's calls."""
 
 import json
 from fnmatch import fnmatchcase
@@ -11,10 +11,10 @@ from tests.unit.conftest import AWS_BACKUPS, ROOT, STORES, Recording, run_stack
 POLICY = json.loads((ROOT / "infra" / "services" / "aws" / "permissions.json").read_text())
 BACKUPS = json.loads((ROOT / "infra" / "services" / "aws" / "permissions-backups.json").read_text())
 LIMIT = 6144
-"""Characters of a managed policy. IAM does not count white space."""
+"""The maximum number of characters in a managed policy. IAM does not count whitespace."""
 WHERE = "ap-northeast-2:123456789012"
 RANDOM = "1a2b3c4"
-"""What Pulumi appends to a name."""
+"""An example of the random suffix that Pulumi appends to a name."""
 NAMED = {
     "aws:iam/role:Role": ("iam:{}Role", "arn:aws:iam::123456789012:role/{}-" + RANDOM),
     "aws:rds/instance:Instance": ("rds:{}DBInstance", f"arn:aws:rds:{WHERE}:db:{{}}{RANDOM}"),
@@ -32,7 +32,7 @@ NAMED = {
         ("parameterGroup", "ParameterGroup", "CacheParameterGroup"),
     )
 }
-"""What the policy knows by its name: the action without its verb, and the ARN without the name."""
+"""The resources that the policy matches by name: templates for the action (without verb) and ARN (without name)."""
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def listed(value: str | list[str]) -> list[str]:
 
 
 def allowing(action: str, arn: str | None = None, policy: dict[str, Any] = POLICY) -> list[dict[str, Any]]:
-    """The statements with that action, for that resource if one is given."""
+    """Returns the statements that allow the action, on ``arn`` if it is given."""
     return [
         statement
         for statement in policy["Statement"]
@@ -107,7 +107,7 @@ def test_it_gives_roles_the_stacks_policies_and_no_other(stores: Recording) -> N
 
 @pytest.mark.parametrize("action", ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "kms:Decrypt"])
 def test_it_covers_the_state_and_its_secrets(action: str) -> None:
-    """They are in AWS as well, with the backend that docs/how-to/ci-and-gitops.md asks for."""
+    """With the backend from docs/how-to/ci-and-gitops.md, the state and its encryption key are in AWS too."""
     assert allowing(action)
 
 

@@ -1,4 +1,4 @@
-"""The stack with the built-in model, and what stays as it is with an external one."""
+"""Tests the stack with the built-in model, and that a stack with an external model is unaffected."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""The dashboards are what Grafana takes, and nothing that a runbook points at is missing."""
+"""Tests that the dashboards are valid for Grafana, and contain everything that the runbooks refer to."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""The gateway: what clients call stays where it is, and whoever has no good token stays out once an issuer is named."""
+"""Tests that the gateway keeps the public endpoint unchanged, and requires a valid token once an issuer is set."""
 
 import json
 import re
@@ -33,7 +33,7 @@ def with_issuer() -> Recording:
 
 @pytest.fixture
 def behind_another() -> Recording:
-    """A cluster that has a gateway of its own."""
+    """Returns a stack for a cluster that has its own gateway."""
     return run_stack("prod", gatewayNamespace="ingress")
 
 
@@ -42,7 +42,7 @@ def public(stack: Recording) -> Made:
 
 
 def types_of(stack: Recording, made: Made | None) -> Iterator[str]:
-    """Its own and those of its parents: with its name they are what Pulumi knows it by."""
+    """Yields the types of the resource and its ancestors. Pulumi identifies a resource by these and its name."""
     while made is not None:
         yield made.type
         made = stack.by_urn.get(made.parent)
@@ -59,7 +59,7 @@ def configuration(stack: Recording) -> dict[str, Any]:
 
 
 def called(stack: Recording) -> dict[str, tuple[str, int]]:
-    """Host and port of each cluster of Envoy's."""
+    """Returns the host and port of each Envoy cluster."""
     found = {}
     for cluster in configuration(stack)["static_resources"]["clusters"]:
         address = cluster["load_assignment"]["endpoints"][0]["lb_endpoints"][0]["endpoint"]["address"]
@@ -204,7 +204,7 @@ def test_the_outputs_say_who_is_believed(prod: Recording, with_issuer: Recording
 
 def test_envoy_keeps_what_alerts_and_dashboards_ask_for(prod: Recording) -> None:
     matcher = configuration(prod)["stats_config"]["stats_matcher"]["inclusion_list"]["patterns"]
-    # On the page for Prometheus a dot is another underscore, and the class of an answer is a label.
+    # In Envoy's Prometheus output, dots become underscores, and the response class becomes a label.
     kept = [one["safe_regex"]["regex"].replace(r"\.", "_") for one in matcher]
     rules = json.dumps(prod.one("PrometheusRule", "alerts").spec)
     asked = set(re.findall(r"envoy_http_(\w+){", rules + "".join(dashboard.text() for dashboard in ALL)))

@@ -1,4 +1,4 @@
-"""A Network Load Balancer that calls the gateway's pods at their own addresses."""
+"""Tests a Network Load Balancer that targets the gateway's pods by IP address."""
 
 import re
 
@@ -30,7 +30,7 @@ def gated(stack: Recording) -> list[str]:
 
 
 def drain(stack: Recording) -> tuple[int, int]:
-    """The shortest and the longest drain in Envoy's script, in seconds."""
+    """Returns the minimum and maximum drain time in Envoy's script, in seconds."""
     script = stack.one("ConfigMap", "gateway").inputs["data"]["envoy.json"]
     return int(re.search(r"seconds >= (\d+)", script)[1]), int(re.search(r"seconds = 1, (\d+)", script)[1])
 
@@ -54,7 +54,7 @@ def test_the_service_does_not_wait_for_pods_that_wait_for_it(by_ip: Recording, b
 
 
 def test_the_load_balancer_chooses_the_clients_and_may_call_the_pods(by_ip: Recording) -> None:
-    """Clients and health checks come from its private addresses, both to the clients' port."""
+    """Client traffic and health checks both come from the load balancer's private addresses, to the client port."""
     assert service(by_ip).spec["loadBalancerSourceRanges"] == [OFFICE]
     assert "healthcheck-port" not in of_aws(by_ip)
     rules = by_ip.one("NetworkPolicy", "gateway").spec["ingress"]

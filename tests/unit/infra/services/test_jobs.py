@@ -1,4 +1,4 @@
-"""Jobs run once for each image, are waited for, and leave what is needed to see why they failed."""
+"""Tests that Jobs run once per image, are awaited, and are kept so that a failure can be diagnosed."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Events by Kafka: what a stack gets with ``eventBus kafka``, and that one without it stays as it was."""
+"""Tests the resources that ``eventBus kafka`` adds, and that other stacks are unaffected."""
 
 import pytest
 
@@ -13,7 +13,7 @@ CLIENTS = ("kafka-connect", "outbox", "events-worker")
 
 @pytest.fixture
 def own() -> Recording:
-    """With brokers of its own."""
+    """Returns a stack that runs its own Kafka brokers."""
     return run_stack("prod", eventBus="kafka", kafkaConnectImage=CONNECT_IMAGE)
 
 

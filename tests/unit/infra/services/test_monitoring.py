@@ -1,4 +1,4 @@
-"""Monitoring: everything that measures itself is asked, and who asks may do nothing else."""
+"""Tests that everything that exports metrics is scraped, and that Prometheus has no other access."""
 
 from typing import Any
 
@@ -12,7 +12,7 @@ from tests.unit.infra.services.test_pods import SERVICES
 
 @pytest.fixture
 def watched_elsewhere() -> Recording:
-    """A cluster with a Prometheus of its own, and a PostgreSQL outside of it."""
+    """Returns a stack that uses the cluster's existing Prometheus and an external PostgreSQL."""
     return run_stack("prod", monitoringOperator=False, postgresHost="db.example")
 
 
@@ -147,7 +147,10 @@ def test_a_cluster_with_a_prometheus_of_its_own_gets_what_is_to_be_watched_only(
 
 
 def test_a_clusters_own_monitoring_keeps_its_namespace(watched_elsewhere: Recording) -> None:
-    """It usually lives in ``monitoring``: Pulumi cannot make that again, and our policies would cut it off."""
+    """Existing monitoring usually runs in ``monitoring``.
+
+    Pulumi cannot create that namespace again, and our NetworkPolicies would isolate it.
+    """
     made = {one.metadata["name"]: one for one in watched_elsewhere.of_kind("Namespace")}
     assert "monitoring" not in made
     assert made["eco2-monitoring"].keeps == {"metadata.name"}, "a stack that has made the other one would lose it"

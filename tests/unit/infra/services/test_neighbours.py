@@ -1,4 +1,4 @@
-"""Eco²'s stack in a cluster that has RabbitMQ's operators already, or a broker."""
+"""Tests Eco²'s stack in a cluster that already has RabbitMQ's operators or a broker."""
 
 from pathlib import Path
 from typing import Any
@@ -15,14 +15,14 @@ UNPINNED = {
     **dict.fromkeys(("clusterOperatorManifestSha256", "topologyOperatorManifestSha256"), ""),
     **dict.fromkeys(("clusterOperatorImage", "topologyOperatorImage"), ""),
 }
-"""Production would refuse these for operators of its own."""
+"""The prod stack would reject these settings if it installed its own operators."""
 OPERATORS = {"rabbitmqOperators": "existing", "rabbitmqOperatorsNamespace": "operators", **UNPINNED}
 BROKER = {"rabbitmqExisting": "mq", "rabbitmqExistingNamespace": "shared", "rabbitmqImage": "rabbitmq:4", **UNPINNED}
 NAME = "kubernetes.io/metadata.name"
 
 
 def rows(stack: Recording, policy: str, namespace: str, direction: str) -> set[tuple[str | None, int]]:
-    """The namespace and port of each peer that is pods. None is every namespace."""
+    """Returns the namespace and port of each peer that selects pods. None means all namespaces."""
     return {
         (peer["namespaceSelector"].get("matchLabels", {}).get(NAME), port["port"])
         for rule in stack.one("NetworkPolicy", policy, namespace).spec[direction]

@@ -1,4 +1,4 @@
-"""NetworkPolicies: closed both ways, open on both sides for each row of the table, and for pods that exist."""
+"""Tests the NetworkPolicies: default deny in both directions, both ends of each flow allowed, no stale selectors."""
 
 from collections.abc import Iterator
 from dataclasses import MISSING, fields
@@ -87,14 +87,14 @@ def policies(stack: Recording, namespace: str) -> dict[str, Policy]:
 
 
 def pods_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
-    """Namespace and labels of every pod that the stack makes."""
+    """Yields the namespace and labels of every pod that the stack creates."""
     for made in (made for kind in ("Deployment", "StatefulSet", "Job") for made in stack.of_kind(kind)):
         yield made.metadata["namespace"], made.spec["template"]["metadata"]["labels"]
     for made in stack.of_kind("Prometheus"):
         yield made.metadata["namespace"], made.spec["podMetadata"]["labels"]
     for cluster in stack.of_kind("RabbitmqCluster"):
         name = cluster.metadata["name"]
-        own = {"app.kubernetes.io/name": name, "app.kubernetes.io/component": "rabbitmq"}  # the operator's labels
+        own = {"app.kubernetes.io/name": name, "app.kubernetes.io/component": "rabbitmq"}  # Set by the operator.
         yield cluster.metadata["namespace"], own
 
 
@@ -130,7 +130,7 @@ def ends(spec: Policy, side: str) -> Iterator[tuple[dict[str, Any], tuple[int, .
 
 
 def test_what_is_open_on_one_side_is_open_on_the_other(built: Recording) -> None:
-    """Read from the policies alone: a row of which one side is missing is refused in the cluster."""
+    """This test reads only the policies. The cluster blocks a flow that is allowed at only one end."""
     by_selector = {
         (made.metadata["namespace"], frozenset(made.spec["podSelector"]["matchLabels"].items())): made.spec
         for made in built.of_kind("NetworkPolicy")
@@ -154,18 +154,18 @@ def test_what_is_open_on_one_side_is_open_on_the_other(built: Recording) -> None
 
 
 def services_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
-    """Namespace and selector of every Service with an address of its own. The others have their pods' addresses."""
+    """Yields the namespace and selector of every Service with a cluster IP. Headless Services use pod addresses."""
     for made in stack.of_kind("Service"):
         if made.spec.get("clusterIP") != "None":
             yield made.metadata["namespace"], made.spec["selector"]
     for cluster in stack.of_kind("RabbitmqCluster"):
-        # LabelSelector in internal/metadata/label.go of the cluster operator.
+        # See LabelSelector in the cluster operator's internal/metadata/label.go.
         yield cluster.metadata["namespace"], {"app.kubernetes.io/name": cluster.metadata["name"]}
 
 
 @pytest.mark.parametrize("stack", [{"stack": "dev", "topologyWebhooks": True}, {"stack": "prod"}], ids=str)
 def test_whom_a_policy_lets_out_to_has_the_labels_that_its_service_selects_by(stack: dict[str, Any]) -> None:
-    """EKS' network policy agent knows a Service by its selector alone, in which it looks for all labels of the peer."""
+    """The EKS network policy agent matches a Service only if its selector contains all of the peer's labels."""
     made = run_stack(**stack)
     peers = {
         (peer["namespaceSelector"]["matchLabels"]["kubernetes.io/metadata.name"], frozenset(labels.items()))
@@ -212,7 +212,7 @@ def test_a_stack_with_webhooks_lets_the_kubernetes_api_in_where_they_are_served(
 
 
 def test_brokers_answer_each_others_rabbitmqctl() -> None:
-    """It waits on one of eleven ports for what the other brokers say of their queues."""
+    """rabbitmqctl listens on one of eleven ports for the other brokers' replies about their queues."""
     (row,) = [flow for flow in table() if flow.client == flow.server == BROKERS]
     assert set(row.ports) == {4369, 25672, *range(35672, 35683)}
 
@@ -261,7 +261,7 @@ def test_a_setting_that_somebody_leaves_out_in_python_is_as_in_the_schema() -> N
 
 @pytest.mark.parametrize("side", ["Ingress", "Egress"])
 def test_no_pod_needs_more_ports_than_every_network_plugin_keeps(side: str, built: Recording) -> None:
-    """EKS' network policy agent keeps 24 for an address, and forgets the others (MAX_PORT_PROTOCOL)."""
+    """The EKS network policy agent keeps 24 ports per address (MAX_PORT_PROTOCOL) and drops the rest."""
     for made in built.of_kind("NetworkPolicy"):
         ports = {port for _, numbers in ends(made.spec, side) for port in numbers}
         assert len(ports) + len({"UDP", "TCP"}) <= 24, f"{made.name}, with DNS: {sorted(ports)}"
@@ -318,7 +318,7 @@ def test_the_model_is_reached_where_its_address_says(url: str, port: int, namesp
     ("url", "port"), [("http://llm.models.svc/v1", 8000), ("https://api.example/v1", 443)], ids=["service", "outside"]
 )
 def test_a_model_behind_a_service_is_reached_at_its_pods_port(url: str, port: int) -> None:
-    """Most network plugins see the pods' port, the others look it up in the Service."""
+    """Most network plugins see the pod's port. The others look it up in the Service."""
     rows = [flow for flow in table(url, model_pod_port=8000) if flow.client == SCAN_WORKER]
     assert rows[-1].ports == (port,)
 

@@ -1,4 +1,4 @@
-"""What the application's pods and Services have with highAvailability, so that no node's death or drain stops them."""
+"""Tests how highAvailability keeps the application's pods and Services available when a node fails or is drained."""
 
 import pytest
 

@@ -54,7 +54,7 @@ def containers(pod: Pod) -> list[Pod]:
 
 
 def violations(pod: Pod) -> list[str]:
-    """What Pod Security ``restricted`` would refuse the pod for."""
+    """Returns the pod's violations of the ``restricted`` Pod Security Standard."""
     context = pod.get("securityContext", {})
     found = [name for name in FORBIDDEN if pod.get(name)]
     found += [f"volume {v['name']}" for v in pod.get("volumes", []) if not ALLOWED_VOLUMES & set(v)]
@@ -116,11 +116,11 @@ def test_the_api_requests_the_disk_that_its_uploads_may_take(dev: Recording) -> 
 
 
 DEV_NODE = 2.0
-"""Cores of the one node of a development machine that takes everything but the broker."""
+"""The cores of the development node that runs everything except the broker."""
 OTHERS = 0.52
-"""The requests of the operators, and of a cluster's own DNS, storage and the like."""
+"""The CPU requests of the operators and of the cluster's own services, such as DNS and storage."""
 ROOM = 0.3
-"""For a rollout's new pods beside the old ones, and for the Jobs."""
+"""The cores reserved for Jobs, and for the extra pods during a rollout."""
 
 
 def test_the_development_stack_leaves_room_for_an_update_on_a_node_of_two_cores(dev: Recording) -> None:
@@ -155,7 +155,7 @@ def test_our_pods_have_a_read_only_root_and_no_token(name: str, built: Recording
 @pytest.mark.parametrize("name", SERVICES)
 def test_our_services_are_probed(name: str, built: Recording) -> None:
     pod = dict(pods(built))[name]
-    # What only measures a store beside it must not decide whether that is ready.
+    # Check only the main container: a store's metrics sidecar must not affect readiness.
     container, *_ = pod["containers"]
     for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
         assert probe in container

@@ -1,4 +1,4 @@
-"""PostgreSQL keeps what it confirmed, keeps its password to itself, and runs in whatever image has its programs."""
+"""Tests that PostgreSQL keeps commits durable, protects its password, and runs in any image that has its binaries."""
 
 import base64
 import subprocess
@@ -92,7 +92,7 @@ def test_a_volume_that_kubelet_made_group_writable_is_private_again_before_the_s
     (data / "PG_VERSION").write_text("17\n")
     data.chmod(0o2770)
     programs.mkdir()
-    # PostgreSQL's own rule: it refuses a data directory that its group may write to.
+    # Like the real PostgreSQL, this script rejects a group-writable data directory.
     (programs / "postgres").write_text('#!/bin/sh\ncat >/dev/null\n[ -z "$(find "$PGDATA" -prune -perm -020)" ]\n')
     (programs / "postgres").chmod(0o755)
     env = {"PATH": f"{programs}:/usr/bin:/bin", "PGDATA": str(data), "AUTH_FILE": "/dev/null", "CONFIG_FILE": "none"}

@@ -1,4 +1,4 @@
-"""scan-api and scan-worker: when they come and go, and what kubelet asks them. Their environment: test_services.py."""
+"""Tests the rollout, shutdown and probes of scan-api and scan-worker. test_services.py tests their environment."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Every pod of the app image gets what it needs, and no more."""
+"""Tests that every pod of the app image gets the configuration that it needs, and nothing more."""
 
 from typing import Any
 
@@ -57,7 +57,7 @@ COMMANDS = {
     "character-warm-up": "app.character.catalogue reload",
 }
 CALLED = {"scan-api": ("scan-api-pods", 8000), "character": ("character", 50051), "authz": ("authz", 50052)}
-"""The Service in front of a service, and its port."""
+"""The name and port of each service's Kubernetes Service."""
 SERVICES = {service.name: service for service in topology.SERVICES}
 
 
@@ -120,7 +120,7 @@ def test_a_pod_reads_all_that_it_gets_and_gets_all_that_it_must_have(name: str) 
 def test_defaults_are_the_same_in_the_stack_and_in_the_image(name: str, dev: Recording) -> None:
     own = {field: info.default for field, info in READ_AS[name].model_fields.items() if not info.is_required()}
     told = {field.lower(): entry["value"] for field, entry in env(dev, name).items() if "value" in entry}
-    # Where something is only the stack knows.
+    # Hostnames are excluded, because only the stack knows them.
     both = {field for field in own.keys() & told.keys() if not field.endswith("_host")}
     assert {field: str(own[field]).lower() for field in both} == {field: told[field].lower() for field in both}
 

@@ -1,4 +1,4 @@
-"""AMQP by TLS: with the setting every client goes by it and none can go without; without it nothing of it is there."""
+"""Tests AMQP over TLS: with the setting, all clients must use TLS; without it, no TLS resources exist."""
 
 from pathlib import PurePosixPath
 from typing import Any
@@ -43,7 +43,7 @@ def broker_spec(stack: Recording) -> dict[str, Any]:
 
 
 def ports_to_the_brokers(stack: Recording) -> set[int]:
-    """Of those by which any of the app's pods may reach them."""
+    """Returns the broker ports that any of the app's pods may connect to."""
     return {
         port
         for made in stack.of_kind("NetworkPolicy")
@@ -103,7 +103,7 @@ def test_a_client_verifies_the_broker_by_a_file_that_it_has(name: str, secured: 
 
 
 def authority_of(stack: Recording, client: Made, name: str) -> Made:
-    """The ConfigMap of that name in the client's namespace, which is made before it."""
+    """Returns the named ConfigMap in the client's namespace. It must be created before the client."""
     (found,) = (
         made
         for made in stack.needed_by(client)

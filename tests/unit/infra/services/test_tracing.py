@@ -1,4 +1,4 @@
-"""Traces: who makes them is told where they go and may go there; without the setting there is nothing of it."""
+"""Tests that traced services get the collector's address and may reach it, but only if the setting is given."""
 
 import pytest
 
@@ -15,7 +15,7 @@ ENDPOINT = "http://collector.tracing.svc:4318"
 VARIABLE = "OTEL_EXPORTER_OTLP_ENDPOINT"
 NAMES = sorted(pods.name for pods in TRACED)
 OF_APP = [name for name in NAMES if name != "gateway"]
-"""Envoy is told by its configuration, the others by their environment."""
+"""Envoy gets the endpoint from its configuration file. The other services get it from their environment."""
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""Errors and verdicts. tests/containers/test_manual.py runs the command against the application."""
+"""Tests the command's errors and verdicts. tests/containers/test_manual.py runs it against the application."""
 
 import pytest
 
@@ -14,7 +14,10 @@ METAL = (200, {"status": "completed", "result": {"rule": "재활용폐기물_금
 
 @pytest.fixture
 def measured(tmp_path, monkeypatch):
-    """Measures one photo with an API that gives these answers. Returns the exit code and each request's headers."""
+    """Returns a function that measures one photo against a scripted API.
+
+    The function returns the exit code and each request's headers.
+    """
     monkeypatch.setattr(client, "_RETRY_SECONDS", 0)
     monkeypatch.setattr(client, "_POLL_SECONDS", 0)
 

@@ -1,4 +1,4 @@
-"""The operators' manifests as their releases have them."""
+"""Tests the operators' released manifests."""
 
 from lab.builder.manifests import released
 

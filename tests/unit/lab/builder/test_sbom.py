@@ -1,4 +1,4 @@
-"""The bill of materials, of a small archive in the form in which buildah writes the app's."""
+"""Tests the SBOM with a small archive in the format that buildah writes for the app image."""
 
 import io
 import json
@@ -73,7 +73,7 @@ def test_it_holds_what_a_container_has_of_both_kinds_and_nothing_else(archive: P
 
 
 def test_it_is_what_the_schema_of_cyclonedx_asks_for(archive: Path) -> None:
-    # The import takes seconds, which every process would spend while it collects the tests.
+    # Import here: it takes seconds, which every process would otherwise spend during test collection.
     from cyclonedx.validation.json import JsonStrictValidator
 
     assert JsonStrictValidator(SCHEMA).validate_str(sbom(archive)) is None

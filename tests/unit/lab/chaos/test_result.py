@@ -1,4 +1,4 @@
-"""The figures of a fault are computed from what clients saw."""
+"""Tests how a fault's figures are computed from what the clients observed."""
 
 import math
 

@@ -1,4 +1,4 @@
-"""What `make run` concludes from the broker's image and from the feature flags in its data."""
+"""Tests how `make run` checks the broker's image against the feature flags in its data."""
 
 from types import SimpleNamespace
 from typing import Any

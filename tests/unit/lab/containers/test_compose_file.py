@@ -1,4 +1,4 @@
-"""compose.yaml is valid to Docker, and has the services and defaults that the stacks have."""
+"""Tests that Docker accepts compose.yaml, and that its services and defaults match the stacks."""
 
 import json
 import os
@@ -22,7 +22,7 @@ PASSWORDS = re.findall(r"\$\{(\w*PASSWORD\w*)", (ROOT / "compose.yaml").read_tex
 
 
 def config(*files: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    """Of all profiles, and without this checkout's own variables."""
+    """Runs `docker compose config` for all profiles, ignoring this checkout's variables."""
     options = (f"--env-file={os.devnull}", "--profile=*", *(f"--file={file}" for file in files))
     command = [*docker_compose.command(), *options, "config", "--format=json"]
     environment = {name: os.environ[name] for name in ("PATH", "HOME") if name in os.environ} | variables
@@ -31,7 +31,7 @@ def config(*files: str, **variables: str) -> subprocess.CompletedProcess[str]:
 
 @cache
 def project(*files: str, **variables: str) -> dict[str, Any]:
-    """As Docker reads it; each password is the name of its variable."""
+    """Returns the project as Docker parses it. Each password is set to the name of its variable."""
     done = config(*files, **{name: name for name in PASSWORDS}, **variables)
     assert done.returncode == 0, done.stderr
     found: dict[str, Any] = json.loads(done.stdout)

@@ -1,4 +1,4 @@
-"""`make run` and `make test` tell a user who cannot use Docker how to fix it."""
+"""Tests that `make run` and `make test` tell a user who cannot use Docker how to fix it."""
 
 import os
 from pathlib import Path

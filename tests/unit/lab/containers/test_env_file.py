@@ -1,4 +1,4 @@
-"""``.env`` means to the commands what it means to Docker Compose."""
+"""Tests that the commands parse ``.env`` the same way as Docker Compose."""
 
 import json
 import os
@@ -41,7 +41,7 @@ PIECES = [*"ab =:#{}한\t", " #", "$$", "$SET", "${SET}", "$NONE", "${EMPTY:-x}"
 
 
 def by_docker(file: Path, names: list[str]) -> dict[str, str] | None:
-    """None if it refuses the file."""
+    """Returns the values that Docker Compose reads from the file, or None if it rejects the file."""
     service = {"image": "none", "environment": dict.fromkeys(names)}
     compose = file.with_name("compose.yaml")
     compose.write_text(json.dumps({"name": "none", "services": {"one": service}}))

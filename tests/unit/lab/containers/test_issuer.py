@@ -1,4 +1,4 @@
-"""`make run` says so when the gateway has no keys of the issuer."""
+"""Tests that `make run` reports when the gateway cannot fetch the issuer's keys."""
 
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -13,7 +13,7 @@ GIVEN = {"AUTH_ISSUER": "https://issuer.example/", "AUTH_AUDIENCE": "eco2", "AUT
 
 
 class Gateway(LocalServer):
-    """It answers with each of ``problems`` in turn, and from then on with the last."""
+    """A fake gateway that responds with each of ``problems`` in turn, and then repeats the last."""
 
     def __init__(self, *problems: str) -> None:
         tokens = self.tokens = list[str]()

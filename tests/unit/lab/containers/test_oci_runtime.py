@@ -1,4 +1,4 @@
-"""What runc gets to read has no limits that it could not raise, and is otherwise what Podman wrote."""
+"""Tests that runc gets Podman's configuration unchanged, except for resource limits that it could not raise."""
 
 import json
 import subprocess

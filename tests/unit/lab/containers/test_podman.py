@@ -1,4 +1,4 @@
-"""Starts of several checkouts share Podman's images."""
+"""Tests concurrent starts from several checkouts, which share Podman's images."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ from lab.layout import Checkout
 
 
 class Start(podman.PodmanCompose):
-    """One that runs no program."""
+    """A ``PodmanCompose`` that runs no programs."""
 
     has_removed_images = False
 

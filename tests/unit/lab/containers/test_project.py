@@ -1,4 +1,4 @@
-"""Each folder has a Compose project of its own, and keeps it."""
+"""Tests that each folder gets its own Compose project and keeps it."""
 
 import hashlib
 import shutil
@@ -16,7 +16,7 @@ from lab.layout import Checkout
 
 @dataclass(kw_only=True)
 class Engine(Compose):
-    """It has volumes, and containers of one folder."""
+    """A fake engine with volumes, and with containers that belong to one folder."""
 
     volumes: list[str] = field(default_factory=list)
     running_in: Path | None = None
@@ -43,7 +43,7 @@ def last_started_with_the_password_first(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def checkout(folder: Path, password: str = "") -> Path:
-    """With a password, as a release has left it that wrote no name."""
+    """Creates a checkout. With a password, it looks like one from a release that did not store a project name."""
     folder.mkdir(parents=True)
     (folder / "compose.yaml").write_text("# A comment.\nname: eco2\n")
     if password:

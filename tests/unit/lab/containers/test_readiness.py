@@ -1,4 +1,4 @@
-"""Waiting for services: who is ready is told at once, who is not by its own reason."""
+"""Tests the wait for services: a ready service is reported at once, and an unready one with its own reason."""
 
 import os
 import subprocess
@@ -14,7 +14,7 @@ from lab.containers import readiness
 
 @pytest.fixture
 def service() -> Iterator[str]:
-    """Ready from the third time on that it is asked at /late, and never at /never."""
+    """Yields the URL of a service that is ready from the third request to /late, and never at /never."""
     asked = iter(range(1000))
 
     class Handler(BaseHTTPRequestHandler):

@@ -1,4 +1,4 @@
-"""The passwords in .env: made up once, kept whatever else people write there."""
+"""Tests that the passwords in .env are generated once, and survive the user's other edits."""
 
 from pathlib import Path
 

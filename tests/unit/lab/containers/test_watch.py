@@ -1,4 +1,4 @@
-"""A start never waits forever, and its error has the logs of the containers that failed."""
+"""Tests that a start never waits forever, and that its error includes the logs of the failed containers."""
 
 import os
 from collections.abc import Iterable
@@ -21,7 +21,7 @@ def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def start(folder: Path, script: str, **states: Iterable[str]) -> None:
-    """Run ``script`` in place of Compose. Each poll finds each service's next restarts, exit code and start."""
+    """Runs ``script`` instead of Compose. Each poll reads each service's next restart count, exit code and start."""
     engine = folder / "engine"
     engine.write_text('#!/bin/sh\necho "output of $3"; echo "error of $3" >&2\n')
     engine.chmod(0o755)

@@ -1,4 +1,4 @@
-"""Nothing is built or started for a stack that does not ask for it."""
+"""Tests that the lab builds and starts only what a stack needs."""
 
 from pathlib import Path
 from typing import Any
@@ -25,7 +25,7 @@ def checkout(tmp_path: Path) -> Checkout:
 
 
 def extra(needs: Needs) -> list[str]:
-    """The images beyond those of Eco²'s default stack."""
+    """Returns the images that Eco²'s default stack does not need."""
     return [name for name in needs.images if name not in (*ONLY_FOR_ECO2, *PROMETHEUS)]
 
 

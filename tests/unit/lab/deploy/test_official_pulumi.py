@@ -1,4 +1,4 @@
-"""Which Pulumi is used. The engine is a script that answers as the real one does."""
+"""Tests which Pulumi installation is used. The engine is a script that responds like the real one."""
 
 import pwd
 from pathlib import Path
@@ -23,7 +23,7 @@ def install(home: Path, version: str = "v3.250.0", download: str = f': >"$PULUMI
 
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A PULUMI_HOME without plugins, and a PATH with nothing but an engine."""
+    """Sets up a PULUMI_HOME without plugins, and a PATH that contains only the engine."""
     (tmp_path / "bin").mkdir()
     install(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))

@@ -1,4 +1,4 @@
-"""A stack's deployment in the lab, up to where the engine begins."""
+"""Tests a stack's deployment in the lab, up to the point where the engine starts."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Where a plan by an installed Pulumi gets the manifests that a stack has not pinned."""
+"""Tests where a preview with an installed Pulumi gets the manifests that a stack has not pinned."""
 
 from collections.abc import Iterator
 from hashlib import sha256
@@ -18,7 +18,7 @@ CLUSTER, TOPOLOGY, PROMETHEUS, POSTGRES = MANIFESTS
 
 @pytest.fixture
 def releases(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Downloads]:
-    """The defaults of a checkout in ``tmp_path`` lead here. Each file holds its own key."""
+    """Yields the server that the default manifest URLs in ``tmp_path`` point to. Each file contains its own key."""
     monkeypatch.setattr(unpinned, "official_pulumi", lambda: True)
     with Downloads(tmp_path) as server:
         for key in MANIFESTS:

@@ -1,4 +1,4 @@
-"""The summary of `pulumi up`. The lines are as Pulumi prints them without a terminal."""
+"""Tests the summary of `pulumi up`. The sample lines are what Pulumi prints without a terminal."""
 
 from lab.deploy.update_log import progress, result
 

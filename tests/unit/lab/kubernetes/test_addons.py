@@ -1,4 +1,4 @@
-"""The add-ons that only some stacks get, and where add-ons run with high availability."""
+"""Tests the optional add-ons, and where add-ons are scheduled with high availability."""
 
 from pathlib import Path
 

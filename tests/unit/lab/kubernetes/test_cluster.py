@@ -16,7 +16,7 @@ from lab.records import Record
 
 @pytest.fixture
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    """A cluster that was started from what this checkout says, and whose API server answers."""
+    """Returns a cluster that was started from this checkout's configuration, and whose API server responds."""
     unused: Any = None
     found = Cluster(Checkout(tmp_path), "dev", {}, unused, unused)
     found.__dict__["content"] = "4:this"

@@ -1,4 +1,4 @@
-"""Images by tag and by digest, as containerd lists and finds them."""
+"""Tests how images are listed and looked up in containerd, by tag and by digest."""
 
 from lab.kubernetes.image_store import by_digest, digests_in
 

@@ -1,4 +1,4 @@
-"""In a process of its own, because it takes note of all children that end."""
+"""Tests the node's init in a separate process, because it reaps all child processes."""
 
 import subprocess
 import sys
@@ -33,7 +33,7 @@ time.sleep(5)
 
 
 def start(folder: Path, fails: int) -> subprocess.CompletedProcess[str]:
-    """A node whose only program ends at its first ``fails`` starts."""
+    """Runs a node whose only program exits on its first ``fails`` starts."""
     command = (sys.executable, "-c", SERVER, str(folder), str(fails))
     program = Process(name="kubelet", command=command, ready=f"unix:{folder}/socket")
     replace(SPEC, processes=(program,), log=folder).write(folder / "spec.json")

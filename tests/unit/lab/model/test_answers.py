@@ -1,4 +1,4 @@
-"""The stand-in fills whatever form it is given."""
+"""Tests that the stand-in model answers in any schema that it is given."""
 
 import json
 from typing import Any

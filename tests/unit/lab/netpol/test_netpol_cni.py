@@ -1,4 +1,4 @@
-"""What the container runtime says of a new pod, and what the enforcer is told."""
+"""Tests what the CNI plugin receives from the container runtime for a new pod, and what it passes to the enforcer."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""A node's rules in the kernel: a client, a server and the node between them, in network namespaces of these tests."""
+"""Tests a node's rules in the kernel, with separate network namespaces for a client, a server and the node."""
 
 import subprocess
 import sys
@@ -39,11 +39,11 @@ table ip proxy {{
   }}
 }}
 """
-"""What kube-proxy does for the Service."""
+"""The rules that kube-proxy would install for the Service."""
 
 
 class Network:
-    """The namespaces, by their part in it."""
+    """The test's network namespaces, named by role."""
 
     def __init__(self) -> None:
         self._suffix = uuid.uuid4().hex[:8]
@@ -52,7 +52,7 @@ class Network:
         return f"netpol-{part}-{self._suffix}"
 
     def ip(self, *lines: str) -> None:
-        """Commands of ``ip``, in which {node}, {client} and {server} are the namespaces."""
+        """Runs ``ip`` commands, replacing {node}, {client} and {server} with the namespaces' names."""
         names = {part: self.name(part) for part in ("node", "client", "server")}
         for line in lines:
             subprocess.run(["ip", *line.format(**names).split()], check=True)
@@ -99,7 +99,7 @@ def network() -> Iterator[Network]:
 
 
 def cluster(peer: dict[str, str], *, before: bool) -> Cluster:
-    """The client may go out to the server, which a policy knows by the labels of ``peer``."""
+    """Returns a cluster whose policy allows egress from the client to pods with the labels ``peer``."""
     server = pod("db", SERVER)
     server["metadata"]["labels"]["tier"] = "back"
     service: Object = {
@@ -130,7 +130,7 @@ def cluster(peer: dict[str, str], *, before: bool) -> Cluster:
 def test_a_service_is_reached_as_its_cluster_judges(
     network: Network, peer: dict[str, str], before: bool, by_service: str
 ) -> None:
-    """Before the translation a Service is known by its selector, which has one of its pods' two labels."""
+    """Before address translation, a Service is matched by its selector, which has only one of its pods' two labels."""
     network.load(ruleset(NODE, cluster(peer, before=before)))
     assert network.connect(SERVICE, SERVICE_PORT) == by_service
     assert network.connect(SERVER, OWN_PORT) == ("refused" if peer["app"] == "other" else "connected")

@@ -1,4 +1,4 @@
-"""NetworkPolicies as the API means them, and their form in nft's language."""
+"""Tests the semantics of NetworkPolicies, and their translation into nftables rules."""
 
 from ipaddress import IPv4Address
 from typing import Any
@@ -25,7 +25,7 @@ ALL: dict[str, Any] = {}
 
 
 def pod(name: str, address: str, namespace: str = "shop", **changes: Any) -> Object:
-    """A running pod on NODE; its label ``app`` is its name."""
+    """Returns a running pod on NODE, with its name as its ``app`` label."""
     changes = {"phase": "Running", "created": "2026-01-01T00:00:00Z", "ports": [], "node": NODE.name} | changes
     return {
         "metadata": {
@@ -71,7 +71,7 @@ def the_pod(where: Cluster, address: str) -> Pod:
 
 
 def allowed(spec: Object, direction: Direction = Direction.INGRESS, address: str = "10.244.0.2") -> list[str] | None:
-    """What a policy of namespace shop allows to (or from) the pod of an address, as ``peers protocol first-last``."""
+    """Returns what a policy in namespace shop allows for the pod at ``address``, as ``peers protocol first-last``."""
     where = cluster(policy(spec))
     found = allowances(the_pod(where, address), direction, where)
     if found is None:
@@ -244,7 +244,7 @@ TO_WEB = {"podSelector": {"matchLabels": {"app": "web"}}}
 
 
 def called(rule: Object, one: Object, system: Object = SYSTEM) -> list[str]:
-    """What an egress rule allows of the addresses of Services, as ``address protocol port``."""
+    """Returns the Service addresses that an egress rule allows, as ``address protocol port``."""
     where = Cluster.of(PODS, [namespace("shop"), system], [policy(egress(rule))], [one])
     found = allowances(the_pod(where, "10.244.0.4"), Direction.EGRESS, where) or []
     return [
@@ -302,7 +302,7 @@ def test_the_newest_pod_has_the_address() -> None:
 
 
 def chain(text: str, name: str) -> list[str]:
-    """The lines of one chain."""
+    """Returns the lines of one nftables chain."""
     lines = [line.strip() for line in text.splitlines()]
     first = lines.index(f"chain {name} {{") + 1
     return lines[first : lines.index("}", first)]

@@ -1,4 +1,4 @@
-"""The stack's own policies, judged by the lab's enforcer after a Service's address is translated, and before."""
+"""Tests the stack's policies with the lab's enforcer, both before and after Service address translation."""
 
 from collections.abc import Iterator
 from ipaddress import IPv4Address
@@ -11,9 +11,9 @@ from tests.unit.conftest import Made, Recording
 
 Json = dict[str, Any]
 TOLD = ("RABBITMQ", "REDIS", "POSTGRES", "CHARACTER")
-"""What the names of the variables begin with by which pods are told of a server's host and port."""
+"""The prefixes of the environment variables that give pods a server's host and port."""
 BROKER_PORTS = [{"port": port, "targetPort": port} for port in (5672, 15672, 15692)]
-"""Of the brokers' Service, which the cluster operator makes (internal/resource/service.go)."""
+"""The ports of the brokers' Service, which the cluster operator creates (internal/resource/service.go)."""
 
 
 def workloads(stack: Recording) -> list[Made]:
@@ -21,7 +21,7 @@ def workloads(stack: Recording) -> list[Made]:
 
 
 def pods(stack: Recording) -> Iterator[Json]:
-    """One of each workload, by the workload's name."""
+    """Yields one pod for each workload, named after the workload."""
     found = [(made.metadata, made.spec["template"]["metadata"]["labels"], made) for made in workloads(stack)]
     for number, (metadata, labels, made) in enumerate(found, start=2):
         yield pod(metadata, labels, made.spec["template"]["spec"]["containers"], f"10.244.0.{number}")
@@ -37,7 +37,7 @@ def pod(metadata: Json, labels: Json, containers: list[Json], address: str) -> J
 
 
 def services(stack: Recording) -> Iterator[Json]:
-    """Those with an address of their own."""
+    """Yields the Services that have a cluster IP."""
     for number, made in enumerate(stack.of_kind("Service"), start=2):
         if made.spec.get("clusterIP") != "None":
             yield {"metadata": made.metadata, "spec": {**made.spec, "clusterIP": f"10.96.0.{number}"}}
@@ -59,7 +59,7 @@ def judged(stack: Recording, *, before: bool) -> Cluster:
 
 
 def told(stack: Recording) -> Iterator[tuple[str, str, str, int]]:
-    """Each client, with the namespace, the name and the port of the Service that it is told of."""
+    """Yields each client with the namespace, name and port of each Service that it is configured to use."""
     for made in workloads(stack):
         entries = made.spec["template"]["spec"]["containers"][0].get("env", ())
         env = {entry["name"]: entry.get("value", "") for entry in entries}
@@ -80,7 +80,7 @@ def lets(allowed: list[Allowance] | None, address: IPv4Address, port: int) -> bo
 
 @pytest.mark.parametrize("before", [False, True], ids=["after", "before"])
 def test_every_pod_reaches_the_services_that_it_is_told_of(before: bool, dev: Recording) -> None:
-    """All of these have the ports of their pods, by which a client's policies know them in both ways."""
+    """These Services use the same ports as their pods, so a client's policies match before and after translation."""
     cluster = judged(dev, before=before)
     by_name = {one.name: one for one in cluster.pods}
     addresses = {(one["metadata"]["namespace"], one["metadata"]["name"]): one["spec"] for one in services(dev)}

@@ -1,4 +1,4 @@
-"""List and watch against a server that says what a test tells it to."""
+"""Tests list and watch against a scripted API server."""
 
 import json
 import threading
@@ -24,7 +24,7 @@ def event(kind: str, name: str, version: str) -> Object:
 
 
 class Server:
-    """Gives the next of its answers (status and lines) to each request, and remembers what was asked."""
+    """A server that sends the next of its answers (status and lines) to each request, and records the paths."""
 
     def __init__(self, *answers: tuple[int, list[Any]]) -> None:
         self.asked: list[str] = []
@@ -99,7 +99,7 @@ def test_a_version_that_is_gone_is_told(answer: tuple[int, list[Any]]) -> None:
 
 def test_it_lists_anew_after_a_gone_version_and_tries_again_after_errors() -> None:
     class Over(Exception):
-        """Ends what goes on for ever."""
+        """Raised to break out of an endless loop."""
 
     def changed() -> None:
         if names(watcher) == ["new", "newer"]:

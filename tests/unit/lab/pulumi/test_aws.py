@@ -1,4 +1,4 @@
-"""The AWS stand-in as the engine meets it: policies become text, and what is no preview is refused."""
+"""Tests the AWS stand-in from the engine's side: policies become strings, and only previews are accepted."""
 
 import json
 import signal

@@ -1,4 +1,4 @@
-"""The language host as the engine meets it, and how it runs a program."""
+"""Tests the language host from the engine's side, and how it runs a program."""
 
 import asyncio
 import inspect
@@ -82,7 +82,7 @@ def test_a_traceback_begins_in_the_users_project(tmp_path):
 
 @pytest.fixture
 def sdk(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
-    """Its module that waits, as the host changes it."""
+    """Returns the SDK module that waits for outputs, with the host's patch applied."""
     monkeypatch.setattr(pulumi.runtime.stack, "asyncio", asyncio)
     wait_for_outputs_at_once()
     return pulumi.runtime.stack

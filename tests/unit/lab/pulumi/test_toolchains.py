@@ -1,4 +1,4 @@
-"""The lab's language host chooses an environment as the official one does."""
+"""Tests that the lab's language host selects the same environment as the official one."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""Resources of a plan, as short as they can be."""
+"""Provides a factory for minimal plan resources."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -12,7 +12,7 @@ Make = Callable[..., Resource]
 
 @pytest.fixture
 def make() -> Make:
-    """A Kubernetes object by default, whose URN ends with its name."""
+    """Returns a resource factory. By default, it builds a Kubernetes object whose URN ends with its name."""
 
     def made(
         kind: str,

@@ -38,7 +38,7 @@ def test_every_variable_is_explained_and_empty() -> None:
 def run(
     tmp_path: Path, script: str, variables: str | bytes, shell: tuple[str, ...] = ("sh",)
 ) -> subprocess.CompletedProcess[str]:
-    """With a kubectl that prints its arguments, what it is given and the files that it is pointed to."""
+    """Runs the script with a fake kubectl that prints its arguments, its input and the files passed to it."""
     kubectl = tmp_path / "bin" / "kubectl"
     kubectl.parent.mkdir()
     kubectl.write_text(
@@ -96,7 +96,7 @@ LITERAL = "Ab$1cd&ef;gh`id`$(id)\\n%s#=*~"
 
 
 def redis_and_model(make: Make) -> str:
-    """The script for a Secret of each."""
+    """Returns the script that creates a Redis Secret and a model Secret."""
     found = [
         make("Secret", name, namespace=name, data={"value": base64(secrets.marker(key))})
         for name, key in {"model": "modelApiKey", "redis": "redisPassword"}.items()

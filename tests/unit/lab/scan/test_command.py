@@ -1,4 +1,4 @@
-"""`eco2 scan` against a scripted API. tests/containers/test_manual.py runs it against the application."""
+"""Tests `eco2 scan` against a scripted API. tests/containers/test_manual.py runs it against the application."""
 
 import json
 import subprocess
@@ -41,7 +41,10 @@ def command(*words):
 
 @pytest.fixture
 def scan(tmp_path, monkeypatch):
-    """Runs the command with an API that gives these answers. Returns the exit code and each request's headers."""
+    """Returns a function that runs the command against a scripted API.
+
+    The function returns the exit code and each request's headers.
+    """
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(client, "_POLL_SECONDS", 0)
     for name in ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG", "TOKEN"):

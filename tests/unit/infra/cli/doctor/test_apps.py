@@ -1,4 +1,4 @@
-"""What doctor says of a Celery app's migration, web process and routes."""
+"""Tests what doctor reports about a Celery app's migration, web process and routes."""
 
 from collections.abc import Iterator
 from contextlib import nullcontext
@@ -18,7 +18,7 @@ CAUSE = 'django.db.utils.ProgrammingError: relation "orders" does not exist'
 
 
 class Site(LocalServer):
-    """Answers with ``status``, or without it closes the connection."""
+    """A web server that responds with ``status``, or closes the connection if that is None."""
 
     def __init__(self) -> None:
         self.status: int | None = 200

@@ -1,4 +1,4 @@
-"""What doctor makes of a cluster's objects. Their messages are those of Kubernetes 1.36 and RabbitMQ 4."""
+"""Tests how doctor diagnoses a cluster's objects. The sample messages are from Kubernetes 1.36 and RabbitMQ 4."""
 
 import json
 from dataclasses import dataclass, field, replace
@@ -31,7 +31,7 @@ def ago(seconds: float) -> str:
 
 @dataclass
 class World(Cluster):
-    """A healthy stack, and a kubectl that tells of it."""
+    """A fake cluster with a healthy stack."""
 
     objects: list[Object] = field(default_factory=list)
     resources: list[Object] = field(default_factory=list)
@@ -89,7 +89,7 @@ class World(Cluster):
         event |= {"involvedObject": involved, "reason": reason, "message": message, "lastTimestamp": ago(5)}
 
     def stop(self, name: str, state: Object = RUNS, **container: Any) -> Object:
-        """The pod is not ready, and scan-worker's queues lose their consumers."""
+        """Marks the pod as not ready. For scan-worker, it also removes the consumers from its queues."""
         pod = self.find("Pod", name)
         pod["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
         pod["status"]["containerStatuses"][0] |= {"ready": False, "state": state, **container}
@@ -134,7 +134,7 @@ class World(Cluster):
         return [one.line("dev") for one in self.findings(**changes) if one.state is not State.OK]
 
     def failure(self, *words: str, **changes: Any) -> str:
-        """The only line that is not ok. It has failed, and has these words."""
+        """Returns the only line that is not ok, and asserts that it is a failure that contains ``words``."""
         [line] = self.complaints(**changes)
         assert [word for word in ("failed  ", *words) if word not in line] == [], line
         return line

@@ -1,4 +1,4 @@
-"""The scan that doctor sends, against a server that answers as the API does."""
+"""Tests doctor's trial scan against a fake API server."""
 
 import json
 import os
@@ -50,7 +50,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(document).encode())
 
     def log_message(self, format: str, *args: Any) -> None:
-        """Nothing is printed."""
+        """Suppresses the request log."""
 
 
 class Api(HTTPServer):
@@ -63,7 +63,7 @@ class Api(HTTPServer):
 
 
 class Logs(Cluster):
-    """Its workers have logged these messages, one after the other."""
+    """A fake cluster whose workers have logged ``messages`` in order."""
 
     def __init__(self, *messages: str, task_id: str = TASK) -> None:
         super().__init__()

@@ -9,7 +9,7 @@ from tests.common.registry import Registry, running_registry
 
 @pytest.fixture(autouse=True)
 def _no_logins(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Neither this machine's logins, nor another test's answers."""
+    """Isolates the test from this machine's registry logins and from other tests' cached lookups."""
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path / "docker"))
     monkeypatch.setenv("REGISTRY_AUTH_FILE", str(tmp_path / "auth.json"))
     look_up.cache_clear()

@@ -1,4 +1,4 @@
-"""Which images a stack needs, what is said of them, and building its own."""
+"""Tests which images a stack needs, how they are checked, and how the project's own images are built."""
 
 import hashlib
 import json
@@ -117,7 +117,7 @@ def test_docker_builds_for_the_nodes(shop: Stack) -> None:
 
 
 def finding(stack: Stack, key: str, *processors: str) -> Finding:
-    """Of one image: the others are in registries on the internet."""
+    """Checks a single image, because the others are in registries on the internet."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(checks, "needed", lambda _: [key if ":" in key else f"eco2:{key}"])
         [found] = check_images(stack, processors or ["amd64"])
@@ -227,7 +227,7 @@ class TestWithRegistry:
 
 @pytest.fixture(scope="module")
 def podman(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
-    """It is told of no registry of these tests: setup has to allow it plain HTTP."""
+    """Returns a Podman environment that does not know the test registries, so setup has to allow plain HTTP."""
     return podman_environment(tmp_path_factory.mktemp("engine") / "podman", "localhost:1")
 
 
@@ -241,7 +241,7 @@ class TestWithPodman:
         for name, value in podman.items():
             monkeypatch.setenv(name, value)
         shutil.copy(private.log_in(tmp_path / "docker") / "config.json", tmp_path / "auth.json")
-        # A Docker that answers would come first.
+        # Hide Docker, which would take precedence over Podman.
         monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/absent")
 
     def test_the_example_is_built_and_pushed_once(self, private: Registry, shop: Stack) -> None:

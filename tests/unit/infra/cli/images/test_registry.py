@@ -1,4 +1,4 @@
-"""Names of images, and what registries say of them: Debian's real one, and a small one that wants tokens."""
+"""Tests image names and registry lookups, with Debian's real registry and a small fake that requires tokens."""
 
 import base64
 import hashlib
@@ -141,7 +141,7 @@ class TestRealRegistry:
 
 Answer = tuple[int, dict[str, str], bytes]
 Answering = Callable[[str, str], Answer]
-"""From the path with its query or form, and the header Authorization."""
+"""Computes a response from the path (with its query or form) and the Authorization header."""
 
 
 class Server(LocalServer):
@@ -151,7 +151,7 @@ class Server(LocalServer):
 
         class Handler(BaseHTTPRequestHandler):
             def handle(self) -> None:
-                if self.request.recv(1, socket.MSG_PEEK) != b"\x16":  # TLS
+                if self.request.recv(1, socket.MSG_PEEK) != b"\x16":  # 0x16 starts a TLS handshake.
                     super().handle()
 
             def do_GET(self) -> None:
