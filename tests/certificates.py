@@ -1,4 +1,4 @@
-"""A certificate authority of a test's own, and servers' certificates under it, made with openssl."""
+"""Creates a certificate authority and server certificates for tests, using openssl."""
 
 import subprocess
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ class Certificate:
 
 @dataclass(frozen=True)
 class Authority:
-    """Its files are in ``directory``."""
+    """A certificate authority whose files are in ``directory``."""
 
     directory: Path
 
@@ -38,7 +38,7 @@ class Authority:
         return self.directory / "ca.key"
 
     def issue(self, *names: str) -> Certificate:
-        """A server's certificate for these DNS names or IPv4 addresses."""
+        """Issues a server certificate for these DNS names or IPv4 addresses."""
         file = self.directory / names[0]
         made = Certificate(file.with_name(f"{file.name}.crt"), file.with_name(f"{file.name}.key"))
         request, extensions = file.with_name(f"{file.name}.csr"), file.with_name(f"{file.name}.ext")

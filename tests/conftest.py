@@ -1,4 +1,4 @@
-"""What the tests in containers and those in the lab share. Each folder says itself what it talks to."""
+"""Fixtures shared by the container and cluster tests. Each folder provides its own clients."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,7 +10,7 @@ from tests.common.clients import ROOT, Model
 
 @pytest.fixture
 def model(model_client: Model) -> Iterator[Model]:
-    """A quick model, so that tests wait for what they test; set back to its usual times afterwards."""
+    """Makes the model fast, so that tests wait only for what they test. Restores its usual latency afterwards."""
     with model_client.set(vision_seconds=0.6, answer_seconds=0.6, fault=None):
         yield model_client
 

@@ -1,6 +1,6 @@
-"""An account in MiniStack, with what the program expects to be there: a network and an EKS cluster.
+"""An emulated AWS account in MiniStack, with the network and the EKS cluster that the program expects.
 
-All of it is records. No instance, no store and no Kubernetes runs, and no permission is enforced.
+MiniStack only keeps records. It runs no instances, data stores or Kubernetes, and enforces no permissions.
 """
 
 import json
@@ -19,16 +19,16 @@ CLUSTER = config_in("Pulumi.prod.yaml")["eco2:awsClusterName"]
 
 NOT_KEPT = {
     "aws_db_instance": ["enabled_cloudwatch_logs_exports"],
-    # It returns them only because of the patch in emulator.py.
+    # MiniStack returns these only because of the patch in emulator.py.
     "aws_eks_addon": ["pod_identity_association"],
     "aws_eks_node_group": ["launch_template", "update_config"],
-    # It lists the defaults as the user's.
+    # MiniStack lists the default parameters as if the user had set them.
     "aws_elasticache_parameter_group": ["parameter"],
     "aws_launch_template": ["network_interfaces[0].security_groups", "network_interfaces[0].delete_on_termination"],
     # The default rule stays when the provider revokes it.
     "aws_security_group": ["egress"],
 }
-"""What MiniStack does not report as it was sent, by type. Of these attributes the emulator shows nothing."""
+"""Attributes that MiniStack does not return as they were sent, by type. The emulator cannot test them."""
 
 
 class Account:
@@ -42,7 +42,7 @@ class Account:
         """The stack's settings for this account."""
 
     def call(self, service: str, operation: str, **arguments: Any) -> Json:
-        """Asks the emulator itself, and not the provider."""
+        """Calls the emulator directly, bypassing the provider."""
         done = self._sandbox.run(*_EMULATOR, service, operation, json.dumps(arguments))
         if done.returncode:
             pytest.fail(f"{service} {operation} failed:\n{done.stderr[-2000:]}", pytrace=False)

@@ -1,7 +1,7 @@
-"""Runs in MiniStack's Python environment, in the sandbox; ``account.py`` calls it.
+"""Starts or calls the AWS emulator. ``account.py`` runs this in the sandbox, in MiniStack's Python environment.
 
-emulator.py serve                       the emulator
-emulator.py SERVICE OPERATION JSON      calls it by AWS's own SDK, and prints the answer
+emulator.py serve                       runs the emulator
+emulator.py SERVICE OPERATION JSON      calls it with the AWS SDK and prints the response
 """
 
 import json
@@ -11,14 +11,14 @@ from typing import Any
 
 
 def serve() -> None:
-    """With the two patches without which the resources cannot be created."""
+    """Runs MiniStack with two patches that are needed to create the resources."""
     from ministack import app
     from ministack.services import eks
 
     create_addon, handle = eks._create_addon, app.app
 
     def with_associations(cluster: str, body: dict[str, Any]) -> Any:
-        """EKS makes an add-on's pod identities, and answers with their ARNs. MiniStack returns what it was sent."""
+        """Returns ARNs for an add-on's pod identity associations, as EKS does. MiniStack only echoes the request."""
         arns = []
         for wanted in body.get("podIdentityAssociations", []):
             _, _, answer = eks._create_pod_identity_association(cluster, wanted | {"namespace": "kube-system"})
@@ -26,7 +26,7 @@ def serve() -> None:
         return create_addon(cluster, body | {"podIdentityAssociations": arns})
 
     async def as_proxy(scope: dict[str, Any], receive: Any, send: Any) -> None:
-        """A request to a proxy has a whole URL in place of its path."""
+        """Accepts proxy requests, which have an absolute URL instead of a path."""
         if scope["type"] == "http":
             scope["path"] = re.sub("^http://[^/]+", "", scope["path"])
             scope["raw_path"] = re.sub(b"^http://[^/]+", b"", scope["raw_path"])

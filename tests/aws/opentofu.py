@@ -17,36 +17,36 @@ _SOURCE = "hashicorp/aws"
 _REATTACH = re.compile(r"TF_REATTACH_PROVIDERS='(.+)'")
 _CALL = re.compile(r'^\{.*"rpc\.method".*\}$', re.MULTILINE)
 _PROVIDER = {"skip_metadata_api_check": True, "max_retries": 5}
-"""The emulator closes a connection now and then. By default, the provider would try for an hour."""
+"""The emulator occasionally closes a connection. By default, the provider would retry for an hour."""
 _WITHOUT_ACCOUNT = {"skip_credentials_validation": True, "skip_requesting_account_id": True}
-"""Arguments of the provider with which it plans new resources and calls nobody."""
+"""Provider arguments that let it plan new resources without any API call."""
 
 
 class OpenTofu:
-    """The provider is started once, and every command attaches to it, so that there is no ``tofu init``."""
+    """Runs OpenTofu commands. They all attach to one running provider, so ``tofu init`` is not needed."""
 
     def __init__(self, sandbox: Sandbox, **environment: str) -> None:
         self._sandbox = sandbox
         self._programs = programs.installed()
         [provider] = self._programs.rglob("terraform-provider-aws_v*")
         self._log = sandbox.serve("provider", provider, "-debug", ready=_REATTACH.search, **environment)
-        # By the short name, which OpenTofu completes with its own host and not with Terraform's.
+        # Register the provider by its short name, which OpenTofu expands with its own hostname, not Terraform's.
         [attachment] = json.loads(_REATTACH.findall(self._log.read_text())[0]).values()
         self._attach = json.dumps({_SOURCE: attachment})
 
     @cached_property
     def schemas(self) -> Json:
-        """Of all types of resources."""
+        """Returns the schemas of all resource types."""
         folder = self.write("schemas", {})
         [provider] = json.loads(self._output(folder, "providers", "schema", "-json"))["provider_schemas"].values()
         return dict(provider["resource_schemas"])
 
     def write(self, name: str, module: Json, **provider: object) -> Path:
-        """The folder of a root module. A state that it has stays."""
+        """Writes a root module and returns its folder. Existing state is kept."""
         return self._file(name, module | {"provider": {"aws": _PROVIDER | provider}})
 
     def objections(self, name: str, modules: Mapping[str, Json]) -> dict[str, list[str]]:
-        """Errors and warnings of one plan that creates all these modules, by module. It needs no emulator."""
+        """Plans all modules at once, without the emulator, and returns the errors and warnings by module."""
         for child, module in modules.items():
             self._file(f"{name}/{child}", module)
         calls = {child: {"source": f"./{child}"} for child in modules}
@@ -63,15 +63,15 @@ class OpenTofu:
         return found
 
     def plan(self, folder: Path, *options: str) -> dict[str, str]:
-        """What would be done, by address: ``create``, ``update``, ``replace`` or ``delete``."""
+        """Returns the planned action by address: ``create``, ``update``, ``replace`` or ``delete``."""
         return _actions(self._output(folder, "plan", "-json", *options))
 
     def apply(self, folder: Path, *options: str) -> dict[str, str]:
-        """What was done, in the same words."""
+        """Applies the module and returns the actions taken, in the same format as ``plan``."""
         return _actions(self._output(folder, "apply", "-json", "-auto-approve", *options))
 
     def calls(self) -> set[str]:
-        """What the provider has called so far, like ``RDS/CreateDBInstance``, if it logs with ``TF_LOG=debug``."""
+        """Returns the provider's API calls so far, such as ``RDS/CreateDBInstance``. Requires ``TF_LOG=debug``."""
         lines = [json.loads(line) for line in _CALL.findall(self._log.read_text())]
         return {line["rpc.method"] for line in lines}
 
@@ -107,6 +107,6 @@ def _diagnostics(output: str) -> list[Json]:
 
 
 def _sentence(diagnostic: Json) -> str:
-    """Without the lines of the source that it quotes, in which there may be a password."""
+    """Formats a diagnostic without its quoted source lines, which may contain a password."""
     where = diagnostic.get("address") or diagnostic.get("snippet", {}).get("context")
     return f"{diagnostic['severity']} in {where}: {diagnostic['summary']} {diagnostic['detail']}"

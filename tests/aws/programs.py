@@ -1,7 +1,7 @@
-"""OpenTofu and Terraform's AWS provider, as conda-forge builds them. Pulumi's provider wraps Terraform's.
+"""Installs conda-forge's builds of OpenTofu and Terraform's AWS provider, which Pulumi's provider wraps.
 
-``python -m tests.aws.programs`` fetches them before any test waits for them. Standard library only, like all that this
-imports. ``python -m lab.builder.conda NAME=VERSION`` prints a new pin.
+``python -m tests.aws.programs`` downloads them ahead of the tests. This module and its imports use only the standard
+library. ``python -m lab.builder.conda NAME=VERSION`` prints a new pin.
 """
 
 import sys
@@ -25,7 +25,7 @@ _PACKAGES = (
 
 
 def installed() -> Path:
-    """The folder of the lab's cache that has both. Raises ``LabError``."""
+    """Returns the folder in the lab's cache that contains both programs. Raises ``LabError`` on failure."""
     return conda.installed(Cache(cache_root()), *_PACKAGES)
 
 

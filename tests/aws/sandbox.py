@@ -1,4 +1,4 @@
-"""Where OpenTofu, the provider and the emulator run: no account can be reached from there, and no key gets in."""
+"""A sandbox for OpenTofu, the provider and the emulator. It has no access to AWS accounts or credentials."""
 
 import subprocess
 import tempfile
@@ -13,7 +13,7 @@ from tests.unit.conftest import config_in
 
 REGION = config_in("Pulumi.prod.yaml")["aws:region"]
 PORT = 4566
-"""Of the emulator. Nothing else listens in this network."""
+"""The emulator's port. Nothing else listens in this network namespace."""
 _ENVIRONMENT = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
     "AWS_ACCESS_KEY_ID": "test",
@@ -29,7 +29,7 @@ _RUN_SECONDS = 1200
 
 
 class Sandbox:
-    """A network namespace with loopback alone, and a folder. Programs get nothing of the caller's environment."""
+    """A loopback-only network namespace and a folder. Programs do not inherit the caller's environment."""
 
     def __init__(self, folder: Path, holder: int, undo: ExitStack) -> None:
         self.folder = folder
@@ -50,7 +50,7 @@ class Sandbox:
         )
 
     def serve(self, name: str, *command: str | Path, ready: Callable[[str], object], **environment: str) -> Path:
-        """Starts a program that ends with the sandbox. Returns the file of what it prints, once that is ``ready``."""
+        """Starts a program that ends with the sandbox. Returns its log file once the output satisfies ``ready``."""
         log = self.folder / f"{name}.log"
         with log.open("w") as output:
             server = subprocess.Popen(
@@ -72,10 +72,13 @@ class Sandbox:
 
 @contextmanager
 def sandbox() -> Iterator[Sandbox]:
-    """Its processes have a namespace too, which ends with the input of the first: also when pytest is killed."""
+    """Yields a sandbox with its own PID namespace.
+
+    The namespace ends when the stdin of its first process closes, so it also ends if pytest is killed.
+    """
     first = ["unshare", "--net", "--pid", "--fork", "sh", "-c", "ip link set lo up && echo up && exec cat"]
     with (
-        # Not pytest's, which are kept, and whose paths are too long for a socket.
+        # pytest's temporary folders are kept after the run, and their paths are too long for a socket.
         tempfile.TemporaryDirectory(prefix="eco2-aws-") as folder,
         ExitStack() as undo,
         subprocess.Popen(first, env=_ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder,

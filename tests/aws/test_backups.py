@@ -1,4 +1,4 @@
-"""Terraform's AWS provider creates the bucket and the role of the backups in an emulator, changes and removes them."""
+"""Terraform's AWS provider creates, updates and deletes the backup bucket and role in an emulator."""
 
 import json
 
@@ -22,11 +22,11 @@ ACTIONS = {
     "S3/GetBucketAccelerateConfiguration": "S3/GetAccelerateConfiguration",
     "S3/GetObjectLockConfiguration": "S3/GetBucketObjectLockConfiguration",
 }
-"""The calls of S3 whose IAM action has another name."""
+"""The S3 calls whose IAM action has a different name."""
 
 
 def test_they_are_created_changed_and_removed_with_the_documented_permissions(sandbox: Sandbox) -> None:
-    # S3 Control, which has a bucket's tags, puts the account's ID before the host. No name resolves in the sandbox.
+    # S3 Control, which stores bucket tags, prefixes the hostname with the account ID. The sandbox has no DNS.
     account, tofu = Account(sandbox), OpenTofu(sandbox, TF_LOG="debug", HTTP_PROXY=f"http://127.0.0.1:{PORT}")
 
     def declared(**settings: str) -> dict[str, Made]:

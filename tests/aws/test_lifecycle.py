@@ -27,7 +27,7 @@ UPDATE = {
     "protectData": False,
 }
 LAST_UPDATE = UPDATE | {"elasticacheTokenUpdate": "SET", "elasticacheNodeType": "cache.m7g.xlarge"}
-"""With other tags. MiniStack takes the node type and the tags, and goes on reporting some of the old ones."""
+"""Applied with changed tags. MiniStack accepts the node type and the tags, but still reports some old values."""
 
 LISTS = {
     "ec2 describe_launch_templates": "LaunchTemplates",
@@ -43,7 +43,7 @@ LISTS = {
     "rds describe_db_parameter_groups": "DBParameterGroups",
     "rds describe_db_subnet_groups": "DBSubnetGroups",
 }
-"""Calls that list what an account has, and the keys of their answers."""
+"""The API calls that list an account's resources, and the keys of their responses."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,25 +51,25 @@ class Step:
     done: dict[str, str]
     """The actions by address."""
     drift: list[str]
-    """What the next plan would change."""
+    """The changes that the next plan would make."""
     counts: dict[str, int]
-    """Of what the emulator lists afterwards."""
+    """The resource counts that the emulator reports afterwards."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Life:
-    """What happened between the first and the last command. It holds no password, because pytest may print it."""
+    """The results of a whole lifecycle. It contains no passwords, because pytest may print it."""
 
     addresses: list[str]
     before: dict[str, int]
-    """The counts of the account with its cluster alone."""
+    """The resource counts when the account has only its cluster."""
     created: Step
     updated: Step
     retagged: dict[str, str]
     destroyed: dict[str, str]
     after: dict[str, int]
     database: Json
-    """As the emulator describes it after the update."""
+    """The emulator's description of the database after the update."""
     snapshots: list[str]
     calls: set[str]
 
@@ -83,7 +83,7 @@ def counts(account: Account) -> dict[str, int]:
 
 
 def retagged(made: Made) -> Made:
-    """One tag goes and one comes, as in a release that changes them."""
+    """Removes one tag and adds another, as a new release might."""
     if "tags" not in made.inputs:
         return made
     tags = {key: value for key, value in made.inputs["tags"].items() if key != "managed-by"}
@@ -92,7 +92,7 @@ def retagged(made: Made) -> Made:
 
 @pytest.fixture(scope="module")
 def life(sandbox: Sandbox) -> Life:
-    """One for all tests: it takes minutes, in most of which the provider waits for the stores."""
+    """Runs the lifecycle once for all tests. It takes minutes, mostly while the provider waits for the stores."""
     account, tofu = Account(sandbox), OpenTofu(sandbox, TF_LOG="debug")
     settings = STORES | account.settings
 
@@ -119,7 +119,7 @@ def life(sandbox: Sandbox) -> Life:
 
 
 def refused(calls: Iterable[str], statements: list[Json]) -> list[str]:
-    """The calls whose action no statement allows. Resources and conditions are not judged."""
+    """Returns the calls whose action no statement allows. Resources and conditions are not checked."""
     listed = [one["Action"] for one in statements if one["Effect"] == "Allow"]
     allowed = [action for one in listed for action in ([one] if isinstance(one, str) else one)]
     actions = {f"{service.lower()}:{name}" for service, name in (call.split("/") for call in calls)}
@@ -158,7 +158,7 @@ def test_the_policy_allows_the_action_of_every_call(life: Life) -> None:
 
 
 def test_a_policy_that_lacks_an_action_is_found(life: Life) -> None:
-    """One action of each step, which also shows that the calls of all steps are read."""
+    """Removes one action from each step, which also proves that the calls of all steps are recorded."""
     lacking = ["ec2:DeleteTags", "eks:CreateNodegroup", "iam:DeleteRole", "rds:ModifyDBInstance"]
     text = POLICY.read_text()
     for action in lacking:

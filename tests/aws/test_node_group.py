@@ -1,6 +1,6 @@
-"""Which changes of settings take the brokers' nodes away at once, by the plans of Terraform's AWS provider.
+"""Uses the plans of Terraform's AWS provider to find the setting changes that remove all broker nodes at once.
 
-Each of them has to meet a protected node group, which Pulumi neither deletes nor replaces.
+Each such change must be blocked by a protected node group, which Pulumi neither deletes nor replaces.
 """
 
 import json
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.long
 
 GROUP, TEMPLATE = "aws_eks_node_group.data", "aws_launch_template.data"
 UNPROTECTED = {"protectData": False}
-"""The node group is protected even so."""
+"""The node group is protected even with this setting."""
 NOTHING, UPDATE, REPLACE, DELETE = None, "update", "replace", "delete"
 CHANGES: list[tuple[Json, str | None]] = [
     ({"awsSubnetIds": "subnet-0000001a,subnet-0000001b,subnet-0000001c"}, REPLACE),
@@ -36,7 +36,7 @@ CHANGES: list[tuple[Json, str | None]] = [
     (AWS_BACKUPS, NOTHING),
     (STORES | {"elasticacheTokenUpdate": "SET", "protectData": True}, NOTHING),
 ]
-"""What the provider plans for the group."""
+"""Setting changes, and the action that the provider plans for the node group."""
 
 Planner = Callable[[Json], dict[str, str]]
 
@@ -47,7 +47,7 @@ def attributes(state: Json, address: str) -> Json:
 
 
 def complete(file: Path, security_group: str) -> None:
-    """Writes into a state what MiniStack has not kept of the group and its template."""
+    """Adds the node group and launch template attributes that MiniStack drops to a state file."""
     state = json.loads(file.read_text())
     group, template = attributes(state, GROUP), attributes(state, TEMPLATE)
     version = str(template["latest_version"])
@@ -64,7 +64,7 @@ def account(sandbox: Sandbox) -> Account:
 
 @pytest.fixture(scope="module")
 def planned(sandbox: Sandbox, account: Account) -> Planner:
-    """The actions by address if settings of the created stack change. Like Pulumi, it reads only the state."""
+    """Returns a function that plans setting changes on the created stack. Like Pulumi, it does not refresh."""
     tofu, settings = OpenTofu(sandbox), account.settings | UNPROTECTED
     folder = tofu.write("prod", module(prod(**settings), tofu.schemas, NOT_KEPT))
     tofu.apply(folder)

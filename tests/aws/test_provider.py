@@ -1,4 +1,4 @@
-"""Terraform's AWS provider validates and plans every AWS resource of prod. It has no account and no emulator."""
+"""Terraform's AWS provider validates and plans every AWS resource of prod, without an account or an emulator."""
 
 import json
 from dataclasses import replace
@@ -26,7 +26,7 @@ VARIANTS: dict[str, dict[str, Any]] = {
         "awsRepository": "",
     },
 }
-"""Other settings only leave resources out."""
+"""Other settings only remove resources."""
 
 NODES, CACHE = "aws_eks_node_group.data", "aws_elasticache_replication_group.redis"
 MISTAKES: dict[str, tuple[str, Json, str]] = {
@@ -39,7 +39,7 @@ MISTAKES: dict[str, tuple[str, Json, str]] = {
     "log": ("aws_db_instance.postgres", {"enabledCloudwatchLogsExports": ["postgres"]}, "cloudwatch_logs"),
     "trust": ("aws_iam_role.data-node", {"assumeRolePolicy": "{"}, "assume_role_policy"),
 }
-"""A resource, inputs that are laid over its own, and a word of the objection."""
+"""A resource, overrides for its inputs, and a word from the expected error."""
 
 
 @pytest.fixture(scope="module")
@@ -77,6 +77,6 @@ def test_each_planted_mistake_is_found(tofu: OpenTofu) -> None:
 
 
 def test_arguments_that_do_not_go_together_are_found(tofu: OpenTofu) -> None:
-    """These the provider finds in its plan, which does not begin while any argument is invalid by itself."""
+    """The provider finds these conflicts while planning, which starts only when each argument is valid by itself."""
     found = tofu.objections("together", {"zones": planted(tofu, CACHE, {"automaticFailoverEnabled": False})})
     assert "automatic_failover_enabled must be true if multi_az_enabled is true" in " ".join(found["zones"])

@@ -1,6 +1,6 @@
-"""The AWS resources that the program registers, in OpenTofu's JSON syntax.
+"""Translates the AWS resources that the program registers into OpenTofu's JSON syntax.
 
-This takes the place of Pulumi's bridge, which does the same between Pulumi's names and those of Terraform's provider.
+This replaces Pulumi's bridge, which maps Pulumi's names to those of Terraform's provider in the same way.
 """
 
 import json
@@ -15,19 +15,19 @@ from tests.unit.conftest import Echo, Made, run_stack
 Json = dict[str, Any]
 
 _PREFIXES = {"ec2": "aws", "rds": "aws_db"}
-"""Of the types of Pulumi's modules; of all others it is ``aws_MODULE``."""
+"""Terraform's type prefixes by Pulumi module. The default is ``aws_MODULE``."""
 _NAMED_BY = {
     "aws_db_instance": "identifier",
     "aws_eks_node_group": "node_group_name",
     "aws_elasticache_replication_group": "replication_group_id",
 }
-"""Where Pulumi puts the name that it makes up, if not into ``name``."""
+"""The attribute that receives Pulumi's generated name, if it is not ``name``."""
 _OUTPUTS = ("arn", "name", "latestVersion")
-"""What one resource takes from another, besides its id."""
+"""The outputs that other resources refer to, besides the ID."""
 
 
 class _References(Echo):
-    """Answers with expressions, which OpenTofu evaluates in the inputs of other resources."""
+    """Mocks outputs as reference expressions, which OpenTofu evaluates in the inputs of other resources."""
 
     def new_resource(self, args: MockResourceArgs) -> tuple[str, Json]:
         id_, state = super().new_resource(args)
@@ -38,19 +38,19 @@ class _References(Echo):
 
 
 def prod(**settings: Any) -> dict[str, Made]:
-    """The AWS resources of prod with these settings, by their addresses in OpenTofu."""
+    """Returns prod's AWS resources for these settings, keyed by OpenTofu address."""
     made = run_stack("prod", _References, **settings).made
     return {address(one.type, one.name): one for one in made if one.type.startswith("aws:")}
 
 
 def address(token: str, name: str) -> str:
-    """Of ``aws:eks/nodeGroup:NodeGroup`` and ``data``: ``aws_eks_node_group.data``."""
+    """Maps ``aws:eks/nodeGroup:NodeGroup`` and ``data`` to ``aws_eks_node_group.data``, for example."""
     module, _, kind = re.split("[/:]", token.removeprefix("aws:"))
     return f"{_PREFIXES.get(module, f'aws_{module}')}_{_snake(kind)}.{name}"
 
 
 def module(resources: Mapping[str, Made], schemas: Json, ignored: Mapping[str, Iterable[str]] | None = None) -> Json:
-    """The content of a ``main.tf.json``. ``ignored`` are more attributes whose changes do not count, by type."""
+    """Returns the content of a ``main.tf.json``. ``ignored`` lists extra ``ignore_changes`` attributes by type."""
     addresses = {made.urn: at for at, made in resources.items()}
     blocks: Json = {}
     for at, made in resources.items():
@@ -74,7 +74,11 @@ def _arguments(inputs: Json, schema: Json) -> Json:
 
 
 def _name(key: str, schema: Json) -> str:
-    """Pulumi names a list in the plural. A name that the schema lacks is passed on, for the provider to refuse."""
+    """Returns Terraform's name for a key.
+
+    Pulumi uses the plural for lists. A name that is not in the schema is passed through, so that the provider rejects
+    it.
+    """
     name, known = _snake(key), schema.get("attributes", {}) | schema.get("block_types", {})
     singular = name.removesuffix("s")
     return singular if name not in known and singular in schema.get("block_types", {}) else name
@@ -82,7 +86,7 @@ def _name(key: str, schema: Json) -> str:
 
 def _value(value: Any, name: str, schema: Json) -> Any:
     if nested := schema.get("block_types", {}).get(name):
-        # Where there can be only one block, Pulumi has no list.
+        # Pulumi does not use a list where only one block is allowed.
         return [_arguments(one, nested["block"]) for one in (value if isinstance(value, list) else [value])]
     match schema.get("attributes", {}).get(name, {}).get("type"), value:
         case "string", dict():

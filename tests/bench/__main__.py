@@ -52,18 +52,20 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
 }
 NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues", "builtin-model")
 BY_DEFAULT = ("builtin-model", "preview", "load", "steady", "rate", "chain-burst", "chain", "posts")
-"""Those of docs/reference/benchmarks.md."""
+"""The measurements for docs/reference/benchmarks.md."""
 ONCE = ("workers", "cold-tools")
-"""A quarter of an hour each, in which slow minutes are evened out."""
+"""These take about 15 minutes each, which is long enough to average out slow periods."""
 ROUNDS = 3
 LIMIT_MINUTES = 16
-"""20 minutes with the lab's start. On a machine that is too slow for three rounds by then there are fewer, unless
-they are asked for."""
+"""This makes 20 minutes with the lab's startup.
+
+A slow machine runs fewer than three rounds, unless a number of rounds is requested.
+"""
 MOST_ROUNDS = 5
-"""Where some of them were disturbed."""
+"""The maximum number of rounds, including repeats of disturbed ones."""
 REST_SECONDS = 60
 IDLE_CORES = 0.5
-"""Nobody's use of the lab takes a third of a core."""
+"""An idle lab uses a third of a core."""
 
 
 def main() -> int:
@@ -80,13 +82,13 @@ def main() -> int:
         parser.error(f"unknown: {', '.join(unknown)}; there are {', '.join(FIGURES)}")
     if arguments.rounds is not None and arguments.rounds < 1:
         parser.error("--rounds must be 1 or more")
-    # What was begun is ended and put back, as after Ctrl-C.
+    # Clean up on SIGTERM in the same way as on Ctrl-C.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     figures: dict[str, Figure] = {}
     calm: Counter[str] = Counter()
     failed = False
     if not Checkout.here().environment.exists() and not set(chosen) <= set(NEED_NO_LAB):
-        lab.make("up")  # before the first round, which would tell wrongly how long the next ones take
+        lab.make("up")  # before the first round, whose duration is used to estimate the later ones
     try:
         for number, name in turns(chosen, calm, arguments.rounds):
             sys.stderr.write(f"round {number}: {name} …\n")
@@ -103,10 +105,10 @@ def main() -> int:
 
 
 def turns(chosen: list[str], calm: Mapping[str, int], asked: int | None = None) -> Iterator[tuple[int, str]]:
-    """What to measure next, after the number of its round: what has rounds, round by round, then what is measured once.
+    """Yields the round number and name of each measurement: repeated ones round by round, then one-off ones.
 
-    Unless a number of rounds was asked for, there are ROUNDS of each that were ``calm``, or as many as fit into
-    LIMIT_MINUTES if each takes as long as the last. What has fewest of them comes first in its round.
+    Unless ``asked`` sets the number of rounds, each measurement gets ROUNDS undisturbed (``calm``) rounds, or as many
+    as fit into LIMIT_MINUTES, estimated from its last round. In each round, those with the fewest calm rounds go first.
     """
     began = time.monotonic()
     minutes = dict.fromkeys((name for name in chosen if name not in ONCE), 0.0)
@@ -122,23 +124,23 @@ def turns(chosen: list[str], calm: Mapping[str, int], asked: int | None = None) 
 
 
 def measured(name: str, figures: dict[str, Figure], stolen: Callable[[], float]) -> bool:
-    """Adds a round to the figures of this name. If it could not be measured it is said why, and the others go on."""
+    """Adds a round to the figures of this name. A failure is reported and does not stop the other measurements."""
     try:
         rest()
-        speed = core_seconds()  # while nothing is left that could disturb it
+        speed = core_seconds()  # while the machine is idle
         for figure in FIGURES[name]():
             this_round = replace(figure, core_seconds=(speed,), stolen=(stolen(),))
             figures[figure.name] = this_round.after(figures.get(figure.name))
             keep(figures[figure.name].entry(f"make bench ONLY={name}"))
     except Exception:
-        # The other figures are not given up for the fault of one.
+        # One failure must not abort the other measurements.
         sys.stderr.write(f"{name} could not be measured:\n{traceback.format_exc()}")
         return False
     return True
 
 
 def rest() -> None:
-    """Waits until the machine is nearly idle, a minute at most: what one figure leaves is not the next one's."""
+    """Waits up to a minute for the machine to become idle, so that one measurement does not affect the next."""
     for _ in range(REST_SECONDS // 2):
         before = machine_seconds()
         time.sleep(2)

@@ -1,4 +1,4 @@
-"""What FastAPI costs by itself: it takes the same form as POST /classify/async, and does nothing with it."""
+"""The FastAPI baseline: it accepts the same form as POST /classify/async and discards it."""
 
 import uuid
 from typing import Annotated

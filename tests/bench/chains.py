@@ -1,7 +1,7 @@
-"""A chain of three steps on the product's Celery and on its rivals: the same broker, the same rounds, the same hops.
+"""Benchmarks a three-step chain on the product's Celery and on other frameworks, under the same conditions.
 
-Each contender works in a process of its own on this machine and publishes from another one, in a virtual host that is
-made for the round.
+Each contender has one worker process and one publisher process on this machine. All use the same broker, with a new
+virtual host for each round.
 """
 
 import json
@@ -31,16 +31,16 @@ from tests.common.processes import machine_seconds
 VHOST = "bench"
 FASTSTREAM = "faststream"
 RIVALS_PYTHON = ROOT / ".venv-bench" / "bin" / "python"
-"""Made by `make bench` from requirements.lock beside this file."""
+"""`make bench` creates this environment from requirements.lock in this folder."""
 LOG = RESULTS.with_name("bench.log")
-"""What contenders print."""
+"""The contenders' output."""
 START_SECONDS, END_SECONDS = 30, 15
 BURST = 1000
 STEADY_COUNT, STEADY_PER_SECOND = 400, 20.0
-"""Of half as many, the 99th percentile would be the third of the slowest."""
+"""With half as many chains, the 99th percentile would be the third-slowest one."""
 MODEL_SECONDS = 0.6
 HOPS_PER_SECOND = {100: 2_000, 1_000: 2_000}
-"""Messages by rate."""
+"""The number of messages for each rate."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,7 @@ PLAIN = Contender("celery", "celery_as_it_comes", queues=tuple(f"celery.{step}" 
 
 @dataclass(frozen=True)
 class Chain:
-    """The moments of one, in seconds since the epoch."""
+    """The Unix timestamps of one chain."""
 
     sent: float
     begun: float
@@ -68,14 +68,14 @@ class Chain:
 
 @dataclass(frozen=True)
 class Run:
-    """All chains of one run, and what the whole machine took for them, without the start of their publisher."""
+    """The chains of one run, and the CPU time of the whole machine, excluding the publisher's startup."""
 
     chains: list[Chain]
     cpu_seconds: float
 
 
 def burst() -> Iterator[Figure]:
-    """1,000 chains at once, whose steps take no time: how many are done a second, and what one takes of the machine."""
+    """Sends 1,000 chains with empty steps at once, and measures throughput and CPU time per chain."""
 
     def of(contender: Contender) -> Round:
         done = run(contender, BURST, per_second=1e6)
@@ -89,7 +89,7 @@ def burst() -> Iterator[Figure]:
 
 
 def steady() -> Iterator[Figure]:
-    """20 chains a second: how soon the first step begins, and what all hops add to the model's time."""
+    """Sends 20 chains per second, and measures the delay of the first step and the total overhead of the hops."""
 
     def of(contender: Contender) -> Round:
         chains = settled(run(contender, STEADY_COUNT, STEADY_PER_SECOND, MODEL_SECONDS).chains)
@@ -108,7 +108,7 @@ def steady() -> Iterator[Figure]:
 
 
 def hops() -> Iterator[Figure]:
-    """One message from its publisher to its consumer, on as many brokers as the lab has: `make up STACK=prod` first."""
+    """Measures publish-to-consume latency on the lab's brokers. For a cluster, run `make up STACK=prod` first."""
     shell = lab_stack().shell
     brokers = len(shell.get("pods", namespace="rabbitmq", selector="app.kubernetes.io/name=eco2-rabbitmq")["items"])
     for per_second, count in HOPS_PER_SECOND.items():
@@ -125,7 +125,7 @@ def hops() -> Iterator[Figure]:
 
 
 def settled(chains: list[Chain]) -> list[Chain]:
-    """Without those of the first second, in which every contender opens its connections."""
+    """Drops the chains of the first second, during which the contenders open their connections."""
     first = min(chain.sent for chain in chains)
     return [chain for chain in chains if chain.sent >= first + 1]
 
@@ -133,7 +133,7 @@ def settled(chains: list[Chain]) -> list[Chain]:
 def run(
     contender: Contender, count: int, per_second: float, model_seconds: float = 0.0, last_step: int = len(STEPS) - 1
 ) -> Run:
-    """Chains that end with ``last_step``. Raises AssertionError when some of them have no end."""
+    """Runs chains that end with ``last_step``. Raises AssertionError if any does not finish."""
     shell = lab_stack().shell
     with broker_of(shell) as broker, virtual_host(broker), tempfile.TemporaryDirectory() as folder:
         output = Path(folder) / "chains"
@@ -174,7 +174,7 @@ def _environment(shell: Shell, model_seconds: float, last_step: int, output: Pat
 
 @contextmanager
 def working(contender: Contender, environment: Mapping[str, str], broker: Broker, log: IO[bytes]) -> Iterator[None]:
-    """The contender's worker within the block, which begins when it consumes each of its queues."""
+    """Runs the contender's worker during the block, which starts once the worker consumes all its queues."""
     command = _command(contender, "work")
     with subprocess.Popen(command, cwd=ROOT, env=environment, stdout=log, stderr=log, start_new_session=True) as worker:
         try:
@@ -198,7 +198,7 @@ def _stop(worker: subprocess.Popen[bytes]) -> None:
 
 @contextmanager
 def virtual_host(broker: Broker) -> Iterator[None]:
-    """A new one, with the product's exchange and queues in it; rivals declare their own. Gone after the block."""
+    """Creates a temporary virtual host with the product's exchange and queues. Other contenders declare their own."""
 
     def put(path: str, **body: object) -> None:
         broker.http.put(f"/api/{path}", json=body).raise_for_status()

@@ -1,10 +1,10 @@
-"""The CPU that a scan takes, by container, beside that of another commit: ``make compare WITH=COMMIT``.
+"""Compares the CPU time per scan, by container, with that of another commit: ``make compare WITH=COMMIT``.
 
-Both are started as `make run` does it, and have their turns on this machine: 20 scans a second, with a picture's
-address, a model that takes 1.5 s, and a client that asks for the status of each. Neither sends traces. The other commit
-is its application alone: gateway, webhook-worker and stores are this checkout's.
+Both versions start as with `make run` and take turns on this machine. The load is 20 scans per second with an image
+URL, a model that takes 1.5 s, and a client that polls each scan's status. Tracing is off. Only the application comes
+from the other commit: the gateway, webhook-worker and stores come from this checkout.
 
-With --start, it compares the CPU time of each program's start instead: make compare WITH="COMMIT --start".
+To compare the CPU time of each program's startup instead, run: make compare WITH="COMMIT --start".
 """
 
 import argparse
@@ -53,7 +53,7 @@ def main() -> int:
         turns = list(zip((arguments.commit, "this checkout"), measures, strict=True))
         found: dict[str, list[Costs]] = {name: [] for name, _ in turns}
         for number in range(arguments.rounds):
-            # They take turns at going first: a machine that gets slower would always count against the second.
+            # Alternate the order, so that a machine that slows down does not always penalise the second version.
             for name, measure in turns[:: -1 if number % 2 else 1]:
                 found[name].append(measure())
                 sys.stderr.write(f"round {number + 1}, {name}: {sum(found[name][-1].values()):.1f} ms\n")
@@ -100,7 +100,7 @@ def image_of(root: Path) -> tuple[str, Path]:
 
 
 def costs(instance: Application, seconds: int) -> Costs:
-    """Of one scan. What the application takes when nobody uses it is left out."""
+    """Returns the CPU milliseconds per scan by container, excluding the idle load."""
     began, before = time.monotonic(), taken(instance)
     time.sleep(REST_SECONDS)
     at_rest = {name: (now - before[name]) / (time.monotonic() - began) for name, now in taken(instance).items()}
@@ -109,13 +109,13 @@ def costs(instance: Application, seconds: int) -> Costs:
         with Load(instance.scans, PER_SECOND, seconds) as load:
             pass
         assert not load.refused + list(load.not_completed(60).items()), "not every scan was completed"
-        time.sleep(REST_SECONDS)  # for their rewards
+        time.sleep(REST_SECONDS)  # let the rewards finish
     passed, count = time.monotonic() - began, PER_SECOND * seconds
     return {name: (now - before[name] - passed * at_rest[name]) / count * 1000 for name, now in taken(instance).items()}
 
 
 def taken(instance: Application) -> Costs:
-    """CPU seconds so far."""
+    """Returns the CPU seconds used so far, by container."""
     services = (application.GATEWAY, *application.OF_APP[1:], *STORES)
     return {service: group_seconds(instance.processes(service)[0]) for service in services}
 
@@ -125,7 +125,7 @@ def middle(rounds: list[Costs]) -> Costs:
 
 
 def table(found: dict[str, Costs], title: str) -> str:
-    """Without what takes next to nothing. The last column says how much of the first one's CPU the second one takes."""
+    """Formats the results without negligible rows. The last column is the ratio of the second value to the first."""
     old, now = found.values()
     rows = {name: (old[name], now[name]) for name in old if max(old[name], now[name]) >= 0.1}
     rows["all"] = sum(old.values()), sum(now.values())

@@ -1,4 +1,4 @@
-"""Curves: what more workers drain a second, and what larger messages cost."""
+"""Measures how throughput scales with the number of workers, and what larger messages cost."""
 
 import asyncio
 import statistics
@@ -28,15 +28,15 @@ BACKLOG = 20_000
 WORKERS = (1, 2, 4)
 VISION_SECONDS, ANSWER_SECONDS = 0.2, 0.3
 POSTING = 32
-"""Clients that fill the queue at the same time."""
+"""The number of concurrent clients that fill the queue."""
 FILL_SECONDS = 600
-"""A slow machine takes four minutes for it."""
+"""A slow machine needs four minutes to fill the queue."""
 DRAIN_SECONDS = 180
-"""Three minutes at most: a slow machine takes a quarter of an hour for the whole backlog."""
+"""Limits the measurement, because a slow machine needs 15 minutes for the whole backlog."""
 SIZES = {"1 kB": 1_000, "10 kB": 10_000, "100 kB": 100_000, "1 MB": 1_000_000}
 MESSAGES = 100
 STARTED, NEARLY_ALL = 0.05, 0.95
-"""The rate is that between these shares of the backlog: the workers' start and the last retries are left out."""
+"""The rate is measured between these fractions of the backlog, to exclude worker startup and the last retries."""
 
 
 def backlog_figure(workers: int) -> str:
@@ -48,14 +48,14 @@ def size_figure(name: str) -> str:
 
 
 def workers() -> Iterator[Figure]:
-    """A backlog of 20,000 scans with picture addresses, drained by 1, 2 and 4 pods."""
+    """Drains a backlog of 20,000 scans with image URLs, using 1, 2 and 4 pods."""
     for count in WORKERS:
         note = f"{BACKLOG:,} scans in the queue, model {VISION_SECONDS + ANSWER_SECONDS:g} s"
         yield once(backlog_figure(count), "scans/s", drained(count), note=note)
 
 
 def drained(count: int) -> float:
-    """Scans a second."""
+    """Returns the throughput in scans per second."""
     shell = lab_stack().shell
     model = lab_model(shell)
     with (
@@ -71,12 +71,12 @@ def drained(count: int) -> float:
                 answered = answers(model)
             scans_a_second = rate(model, answered)
             for task in (topology.VISION, topology.RULE, topology.ANSWER, topology.REWARD_TASK):
-                lab.broker.purge(task.queue)  # what is left must not disturb the next figure
+                lab.broker.purge(task.queue)  # leftovers must not affect the next measurement
             return scans_a_second
 
 
 async def fill(base_url: str) -> None:
-    """Posts the backlog, as fast as the API takes it."""
+    """Posts the backlog as fast as the API accepts it."""
     left = iter(range(BACKLOG))
     async with asyncio.timeout(FILL_SECONDS), httpx.AsyncClient(base_url=base_url, timeout=30) as http:
 
@@ -94,12 +94,12 @@ async def post(http: httpx.AsyncClient) -> httpx.Response:
 
 
 def answers(model: Model) -> int:
-    """How often the model has been asked for an answer."""
+    """Returns the number of answer requests that the model has received."""
     return int(model.counters()["counters"]["calls"].get(ANSWER_FORM, 0))
 
 
 def rate(model: Model, before: int) -> float:
-    """Answers a second, from when the workers are at it."""
+    """Returns the answers per second, measured after the workers have started."""
     wait_for("the workers' start", lambda: answers(model) - before >= STARTED * BACKLOG, DRAIN_SECONDS)
     began, first = time.monotonic(), answers(model)
     while time.monotonic() < began + DRAIN_SECONDS and answers(model) - before < NEARLY_ALL * BACKLOG:
@@ -108,7 +108,7 @@ def rate(model: Model, before: int) -> float:
 
 
 def sizes() -> Iterator[Figure]:
-    """One message after the other, of 1 kB to 1 MB, to a quorum queue, each of which is waited for."""
+    """Publishes messages of 1 kB to 1 MB to a quorum queue, one at a time, and waits for each."""
     measured = in_turns({OURS: one_of_each_size})
     for name, values in measured.items():
         yield Figure(size_figure(name), "ms", values)

@@ -1,4 +1,4 @@
-"""The lab and the Pulumi program: how long it takes until something is there."""
+"""Measures how long the lab and the Pulumi program take to build, preview and deploy."""
 
 import json
 import re
@@ -23,7 +23,7 @@ from tests.common.clients import ROOT, Scans
 from tests.common.rewards import CAN
 
 FIRST_SCAN_SECONDS = {"dev": 150, "prod": 300}
-"""Goals, from nothing but warm caches to the first completed scan."""
+"""The goals for the time until the first completed scan, starting with only warm caches."""
 READY_SECONDS = 75
 NOTHING_TO_DO = "pulumi up, nothing to do"
 PREVIEW = "pulumi preview, no changes"
@@ -36,7 +36,7 @@ def timed(run: Callable[[], object]) -> float:
 
 
 def make(target: str, **environment: str) -> str:
-    """What it printed."""
+    """Runs a make target and returns its output."""
     given = [f"{name}={value}" for name, value in environment.items()]
     return subprocess.run(
         ["env", *given, "make", target], cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True
@@ -44,7 +44,7 @@ def make(target: str, **environment: str) -> str:
 
 
 def cold_tools() -> Iterator[Figure]:
-    """All programs and images from nothing but the registries. A quarter of an hour on 2 cores."""
+    """Builds all programs and images with empty caches. This takes about 15 minutes on 2 cores."""
     with empty_caches() as caches:
         seconds = timed(lambda: make("images", **caches))
     yield once("make images, empty caches", "min", seconds / 60, Goal(12), "programs and images, downloads included")
@@ -52,7 +52,7 @@ def cold_tools() -> Iterator[Figure]:
 
 @contextmanager
 def empty_caches() -> Iterator[dict[str, str]]:
-    """Environment of a build from nothing. Where nothing was built yet, the machine's own caches keep what it makes."""
+    """Yields the environment for a cold build. If nothing is cached yet, the build fills the machine's own caches."""
     if not cache_root().exists():
         yield {}
         return
@@ -67,7 +67,7 @@ def empty_caches() -> Iterator[dict[str, str]]:
 
 
 def up(stack: str) -> Iterator[Figure]:
-    """From an empty machine with warm caches to a completed scan, each round anew."""
+    """Measures the time from no lab to a completed scan, with warm caches. Each round starts a new lab."""
     scan = f"make up STACK={stack} → first scan completed"
     ready = f"pulumi up of {stack}, from nothing to ready"
 
@@ -87,7 +87,7 @@ def up(stack: str) -> Iterator[Figure]:
 
 
 def seconds_of_phase(printed: str, phase: str) -> float:
-    """As `make up` tells it in the end."""
+    """Reads a phase's duration from the summary that `make up` prints."""
     [seconds] = re.findall(rf"^  {phase} +([\d.]+) s$", printed, re.MULTILINE)
     return float(seconds)
 
@@ -107,7 +107,7 @@ def resource_count(stack: Stack) -> str:
 
 
 def program() -> Iterator[Figure]:
-    """Previews without a cluster, and an update with nothing to do: beside kubectl, with the same objects as files."""
+    """Times previews without a cluster and a no-op update, compared with kubectl on the same objects."""
     stack = lab_stack()
     note = resource_count(stack)
 
@@ -132,14 +132,14 @@ def program() -> Iterator[Figure]:
 
 
 def rendered(stack: Stack, out: Path) -> Path:
-    """The objects that the lab's stack has deployed, as files."""
+    """Renders the objects of the lab's deployed stack to files."""
     render = [sys.executable, "-m", "lab", "render", "--stack", stack.name, "--stack-file", str(stack.config_file)]
     subprocess.run([*render, "--out", str(out)], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     return out
 
 
 def kubectl(stack: Stack, files: Path, *words: str) -> None:
-    """Server-side, as Pulumi does it. A difference, which only Secrets' checksums would make, is no error."""
+    """Runs kubectl server-side, as Pulumi does. A diff is not an error: only the Secrets' checksums can differ."""
     command = ("kubectl", *words, "--server-side", "--force-conflicts", "--recursive", f"--filename={files}")
     done = stack.shell(*command, check=False)
     assert done.returncode in (0, 1), done.stderr
@@ -147,11 +147,11 @@ def kubectl(stack: Stack, files: Path, *words: str) -> None:
 
 MORE_QUEUES = (100, 1000)
 PARTS = ("app", "infra", "lab", "stacks")
-"""What a preview needs of the checkout. Without policies: none of them lets a queue pass that nobody consumes."""
+"""The folders that a preview needs. Policies are omitted, because they reject queues without consumers."""
 
 
 def queues() -> Iterator[Figure]:
-    """A preview of dev with 100 and with 1,000 queues more than it has."""
+    """Times a preview of dev with 100 and with 1,000 extra queues."""
     with tempfile.TemporaryDirectory() as folder:
         copies = {count: with_more_queues(Path(folder) / str(count), count) for count in MORE_QUEUES}
 
@@ -167,7 +167,7 @@ def queues() -> Iterator[Figure]:
 
 
 def with_more_queues(checkout: Path, count: int) -> Path:
-    """The checkout as far as a preview needs it, with queues that differ from the others by their names alone."""
+    """Copies the files that a preview needs, and adds queues that differ from the others only by name."""
     checkout.mkdir()
     for part in PARTS:
         shutil.copytree(ROOT / part, checkout / part)

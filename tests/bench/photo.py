@@ -1,4 +1,4 @@
-"""The photo of the figures, as the page sends one (app/web/photo.js): its longest side has 1,600 pixels."""
+"""The benchmark photo. Its longest side is 1,600 pixels, as when the web page sends it (app/web/photo.js)."""
 
 import io
 from functools import cache
@@ -16,7 +16,7 @@ NOTE = f"a photo of {BYTES // 1000} kB and {SIDE:,} pixels"
 
 @cache
 def photo() -> bytes:
-    """One of the tests' photos, at the quality at which it has about so many bytes."""
+    """Returns a test photo, encoded at the quality that gives about the target size."""
     picture = Image.open(ROOT / "tests" / "data" / "pet-bottle.jpg")
     scale = SIDE / max(picture.size)
     picture = picture.resize((round(picture.width * scale), round(picture.height * scale)))
@@ -29,6 +29,6 @@ def photo() -> bytes:
 
 
 def form(picture: bytes) -> bytes:
-    """The body of a POST with this photo, of the type ``FORM_TYPE``."""
+    """Returns the body of a POST with this photo. Its content type is ``FORM_TYPE``."""
     head = f'--{BOUNDARY}\r\nContent-Disposition: form-data; name="image"; filename="photo.jpg"\r\n'
     return head.encode() + b"Content-Type: image/jpeg\r\n\r\n" + picture + f"\r\n--{BOUNDARY}--\r\n".encode()

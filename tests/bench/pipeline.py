@@ -1,4 +1,4 @@
-"""The whole product: from a client's POST to the end of its scan's event stream, and to the rows of its reward."""
+"""End-to-end benchmarks: from a client's POST to the end of the scan's event stream, and to the reward's rows."""
 
 import asyncio
 import json
@@ -34,14 +34,14 @@ RATE_CLIENTS = 100
 SCANS_A_SECOND = "scans, highest rate"
 FLIGHT_SECONDS = 60
 FLIGHT_RATES = (40, 100)
-"""Scans a second."""
+"""Scans per second."""
 PATIENCE_SECONDS = 600
-"""For one request. A slow machine of two cores has four minutes of work in a minute of 100 scans a second."""
+"""The timeout for one request. A slow 2-core machine needs four minutes for one minute of 100 scans per second."""
 
 
 @dataclass(frozen=True)
 class Body:
-    """What a POST carries. Made once for all: the clients share the machine with what they measure."""
+    """A POST body. It is built only once, because the clients share the machine with the system under test."""
 
     content_type: str
     content: bytes
@@ -52,14 +52,14 @@ ADDRESS = Body("application/json", json.dumps({"image_url": CAN}).encode())
 
 @dataclass(frozen=True)
 class Scan:
-    """One scan as its client saw it, in seconds since its POST began; ``done`` is None if it did not complete."""
+    """One scan's timings, in seconds since its POST began. ``done`` is None if the scan did not complete."""
 
     accepted: float
     done: float | None
 
 
 def steady() -> Iterator[Figure]:
-    """20 scans a second for 20 s, with a quick model: what the product adds to the model's time."""
+    """Sends 20 scans per second for 20 s to a fast model, and measures the product's overhead."""
     vision, answer = 0.5, 1.0
 
     def one() -> Round:
@@ -80,7 +80,7 @@ def steady() -> Iterator[Figure]:
 
 
 def rate() -> Iterator[Figure]:
-    """As many scans as the machine completes: each client sends its next photo when it has its answer."""
+    """Measures the maximum throughput: each client sends its next photo as soon as it has an answer."""
 
     def one() -> Round:
         with lab_model(lab_stack().shell).set(vision_seconds=0.1, answer_seconds=0.1):
@@ -94,7 +94,7 @@ def rate() -> Iterator[Figure]:
 
 
 def burst() -> Iterator[Figure]:
-    """1,000 scans at once, with the model's usual times."""
+    """Sends 1,000 scans at once, with the model's usual latency."""
 
     def one() -> Round:
         shell = lab_stack().shell
@@ -113,7 +113,7 @@ def burst() -> Iterator[Figure]:
 
 
 def flight() -> Iterator[Figure]:
-    """40 and 100 scans a second for a minute, with the model's usual times; beside it FastStream's chain alone."""
+    """Sends 40 and 100 scans per second for a minute, with the usual model latency. Compares with FastStream."""
     note = f"for a minute, picture addresses, model {MODEL_SECONDS:g} s; {chains.FASTSTREAM}: its chain alone"
     for per_second in FLIGHT_RATES:
         contenders = {OURS: partial(_our_flight, per_second), chains.FASTSTREAM: partial(_rivals_flight, per_second)}
@@ -140,7 +140,7 @@ def _middle_and_end(overheads: list[float]) -> Round:
 
 
 def rewards() -> Iterator[Figure]:
-    """20 scans a second for 20 s, each of which earns something: how late it stands in PostgreSQL."""
+    """Sends 20 rewarded scans per second for 20 s, and measures the delay until the rewards are in PostgreSQL."""
     vision, answer, count, per_second = 0.5, 1.0, 400, 20
 
     def one() -> Round:
@@ -168,7 +168,7 @@ def rewards() -> Iterator[Figure]:
 
 
 async def load(body: Body, *, count: int, per_second: float, clients: int | None = None) -> list[Scan]:
-    """Posts scans at a rate and follows each by its event stream. No more than ``clients`` are under way at a time."""
+    """Posts scans at a fixed rate and follows their event streams, with at most ``clients`` scans in flight."""
     free = asyncio.Semaphore(clients or count)
     async with many_connections(lab_stack().shell.environment["API_URL"], "bench", PATIENCE_SECONDS) as http:
 
@@ -192,7 +192,7 @@ async def load(body: Body, *, count: int, per_second: float, clients: int | None
 
 
 async def accepted_post(http: aiohttp.ClientSession, body: Body) -> str:
-    """The address of the scan's events."""
+    """Posts a scan and returns the URL of its event stream."""
     headers = {"Content-Type": body.content_type}
     async with answered(http, "POST", "/classify/async", data=body.content, headers=headers) as answer:
         return str((await answer.json())["events_url"])
@@ -202,7 +202,7 @@ async def accepted_post(http: aiohttp.ClientSession, body: Body) -> str:
 async def answered(
     http: aiohttp.ClientSession, method: str, url: str, **request: Any
 ) -> AsyncIterator[aiohttp.ClientResponse]:
-    """Comes back as long as it is told to, as a client does."""
+    """Sends a request and retries it after 429 or 503, honouring Retry-After."""
     while True:
         async with http.request(method, url, **request) as answer:
             if answer.status not in (429, 503):
@@ -213,7 +213,7 @@ async def answered(
 
 
 def overheads_ms(scans: list[Scan], model_seconds: float) -> list[float]:
-    """Of those that completed."""
+    """Returns the overhead of each completed scan."""
     return [(scan.done - model_seconds) * 1000 for scan in scans if scan.done is not None]
 
 

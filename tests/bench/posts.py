@@ -1,6 +1,6 @@
-"""POST /classify/async with a photo, on one process of the API, beside an endpoint that does nothing with such a body.
+"""Benchmarks POST /classify/async with a photo on one API process, against an endpoint that discards the body.
 
-The load comes from vegeta (tests/bench/tools), for a client in Python would be what is measured.
+vegeta (tests/bench/tools) generates the load, because a Python client would be the bottleneck.
 """
 
 import json
@@ -32,14 +32,17 @@ from tests.common.clients import ROOT, Scans, wait_for
 BARE = "bare FastAPI"
 BARE_PORT = 8099
 STEADY_PER_SECOND, STEADY_SECONDS = 100, 20
-"""Twice as long as the API lets a photo wait. In ten seconds an API that took 41 a second refused an eighth, and one
-that took 48 refused none: too close together for two runs on a slow machine to agree."""
+"""The duration is twice the time that the API lets a photo wait.
+
+With only ten seconds, a small change in the machine's speed (41 or 48 POSTs per second) decides whether any are
+rejected.
+"""
 HIGHEST_SECONDS, HIGHEST_CONNECTIONS = 4, 16
 POSTS_A_SECOND = "POST, highest rate"
 
 
 def posts() -> Iterator[Figure]:
-    """At 100 a second, and as many as it takes."""
+    """Measures the latency at 100 POSTs per second, and the maximum rate."""
     with tempfile.TemporaryDirectory() as folder, bare_api() as bare:
         body = Path(folder) / "body"
         body.write_bytes(form(photo()))
@@ -52,7 +55,7 @@ def posts() -> Iterator[Figure]:
 
 
 def of_product(body: Path) -> Round:
-    """Without workers: what they would do meanwhile is not the API's."""
+    """Measures the API with the workers stopped, so that their load does not count."""
     shell = lab_stack().shell
     url = shell.environment["API_URL"]
     with httpx.Client(base_url=url, timeout=30) as http, broker_of(shell) as broker:
@@ -83,7 +86,7 @@ def measured(url: str, body: Path, between: Callable[[], object]) -> Round:
 
 
 def attack(url: str, body: Path, *options: str) -> dict[str, Any]:
-    """vegeta's report. Raises AssertionError where a POST was neither accepted nor asked to come back later."""
+    """Returns vegeta's report. Raises AssertionError if a POST was neither accepted nor told to retry later."""
     target = f"POST {url}/classify/async\nContent-Type: {FORM_TYPE}\nX-User-ID: bench\n@{body}\n"
     vegeta = str(programs()["vegeta"])
     hits = subprocess.run(
@@ -96,7 +99,7 @@ def attack(url: str, body: Path, *options: str) -> dict[str, Any]:
 
 
 def forget(lab: Lab) -> None:
-    """The scans that were posted, and their photos: Redis would be full of them, and workers busy with them."""
+    """Deletes the posted scans and their photos, which would otherwise fill Redis and occupy the workers."""
     wait_for("the outbox to be empty", lambda: lab.outbox_entries() == 0, 120)
     lab.broker.purge(topology.VISION.queue)
     store = lab.redis()
@@ -106,7 +109,7 @@ def forget(lab: Lab) -> None:
 
 @contextmanager
 def bare_api() -> Iterator[str]:
-    """One process on this machine; its address."""
+    """Runs the baseline API in one local process and yields its URL."""
     command = [sys.executable, "-m", "uvicorn", "tests.bench.bare_api:app", "--port", str(BARE_PORT)]
     url = f"http://127.0.0.1:{BARE_PORT}"
     with subprocess.Popen([*command, "--log-level=warning"], cwd=ROOT) as server:
@@ -119,7 +122,7 @@ def bare_api() -> Iterator[str]:
 
 @cache
 def programs() -> dict[str, Path]:
-    """Built from their Go module like the lab's tools, and kept with them."""
+    """Builds the programs from their Go module, and caches them with the lab's tools."""
     store = Cache(cache_root())
     with store.locked(), closing(ToolBuilder(store, [Tool("bench", Path(__file__).parent / "tools")])) as tools:
         return dict(tools.programs)

@@ -1,6 +1,6 @@
-"""What a measurement leaves: figures with their goals and rivals, and what is to be said of them.
+"""Benchmark results: figures with their goals, the values of other contenders, and verdicts.
 
-A figure is measured in rounds, in each of which every contender has its turn; what counts is the median.
+A figure is measured in rounds, and every contender runs once per round. The reported value is the median.
 """
 
 import json
@@ -19,17 +19,17 @@ from tests.common.clients import ROOT
 RESULTS = ROOT / ".lab" / "bench.json"
 OURS = "eco2"
 MET, MISSED = 1.05, 1.15
-"""A goal is met if every round is within the first times of it, and missed if every round is beyond the second."""
+"""A goal is met if every round is within MET times the goal, and missed if every round is beyond MISSED times."""
 DISTURBED = 5.0
-"""A round does not count if the host gave more % of the machine's CPU time to others: the same margin as for MET."""
+"""A round does not count if CPU steal exceeds this percentage. This is the same margin as for MET."""
 PACKAGES = ("celery", "kombu", "amqp", "fastapi", "uvicorn", "redis", "pulumi")
 
 
 @dataclass(frozen=True)
 class Goal:
-    """``bound``, or ``factor`` times what ``rival`` made of it in the same round.
+    """A goal is either ``bound``, or ``factor`` times the value of ``rival`` in the same round.
 
-    ``is_least``: more is better. ``is_exact``: nothing may be lacking, because a count has no noise.
+    ``is_least`` means that higher is better. ``is_exact`` allows no tolerance, because a count has no noise.
     """
 
     bound: float = 0.0
@@ -39,7 +39,7 @@ class Goal:
     is_exact: bool = False
 
     def excess(self, one_round: Mapping[str, float]) -> float:
-        """How far beyond the goal a round's value is, as a ratio: 1 is the goal itself."""
+        """Returns the ratio by which a round's value is worse than the goal. 1 means exactly the goal."""
         goal, ours = self.factor * one_round[self.rival] if self.rival else self.bound, one_round[OURS]
         return goal / ours if self.is_least else ours / goal
 
@@ -51,12 +51,12 @@ class Goal:
 
 
 ALL = Goal(100, is_least=True, is_exact=True)
-"""For shares in %."""
+"""The goal for percentages that must be 100."""
 
 
 @dataclass(frozen=True)
 class Figure:
-    """One figure of all contenders: a value a round, ours under ``OURS``."""
+    """One figure, with a value per contender and round. The product's values are under ``OURS``."""
 
     name: str
     unit: str
@@ -64,12 +64,12 @@ class Figure:
     goal: Goal | None = None
     note: str = ""
     core_seconds: Sequence[float] = ()
-    """How quick the machine was (tests/bench/speed.py) before each round."""
+    """The machine's speed before each round (see tests/bench/speed.py)."""
     stolen: Sequence[float] = ()
-    """How much of its CPU time the host gave to others in each round, in %."""
+    """The CPU steal in each round, in percent."""
 
     def after(self, earlier: "Figure | None") -> "Figure":
-        """With the values of earlier rounds before its own."""
+        """Returns this figure with the values of earlier rounds prepended."""
         if earlier is None:
             return self
         values = {name: [*earlier.values[name], *new] for name, new in self.values.items()}
@@ -86,12 +86,12 @@ class Figure:
 
     @property
     def is_disturbed(self) -> bool:
-        """The host disturbed every round."""
+        """Whether CPU steal disturbed every round."""
         return min(self.stolen, default=0.0) > DISTURBED
 
     @property
     def counted(self) -> Mapping[str, Sequence[float]]:
-        """The values of the calm rounds. Of all if there is no such one, or if nothing may be lacking in any."""
+        """Returns the values of the undisturbed rounds, or all values if there are none or the goal is exact."""
         if not self.stolen or self.is_disturbed or self.must_be_complete:
             return self.values
         return {
@@ -101,10 +101,10 @@ class Figure:
 
     @property
     def verdict(self) -> str:
-        """``met`` or ``missed`` where all rounds that count agree, otherwise ``draw``; empty where there is no goal.
+        """Returns ``met`` or ``missed`` if all counted rounds agree, ``draw`` if not, and "" if there is no goal.
 
-        ``disturbed`` if no round counts, unless the goal was met in spite of it. What a rival made of a disturbed
-        round is no goal.
+        Returns ``disturbed`` if every round was disturbed, unless a fixed goal was met anyway. Another contender's
+        value from a disturbed round is not a valid goal.
         """
         if self.goal is None:
             return ""
@@ -117,7 +117,7 @@ class Figure:
 
     @property
     def result(self) -> dict[str, Any]:
-        """What was measured and what is to be said of it."""
+        """Returns the measured values and the verdict."""
 
         def measured(contender: str) -> dict[str, Any]:
             values = self.counted[contender]
@@ -142,14 +142,14 @@ class Figure:
         }
 
     def entry(self, command: str) -> dict[str, Any]:
-        """As it stands in the results."""
+        """Returns the figure's entry for the results file."""
         return {**self.result, "command": command, **surroundings()}
 
 
 def surroundings() -> dict[str, Any]:
-    """On what it was measured."""
+    """Describes the environment of the measurement."""
     commit = _git("describe", "--always", "--abbrev=10").stdout.strip()
-    # The page that is being written makes no other program of it.
+    # Ignore docs/: writing the benchmark page does not change the code.
     if _git("diff", "--quiet", "HEAD", "--", ".", ":(exclude)docs").returncode:
         commit += "-dirty"
     return {
@@ -164,7 +164,7 @@ def _git(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 def keep(entry: Mapping[str, Any], results: Path = RESULTS) -> None:
-    """In the place of the same figure's last value; what was not measured this time stays."""
+    """Saves an entry, replacing the figure's previous one. Other figures are kept."""
     kept = json.loads(results.read_text()) if results.exists() else []
     by_name = {each["figure"]: each for each in [*kept, entry]}
     results.parent.mkdir(parents=True, exist_ok=True)
@@ -185,7 +185,7 @@ Round = Mapping[str, float]
 
 
 def in_turns(contenders: Mapping[str, Callable[[], Round]]) -> dict[str, dict[str, list[float]]]:
-    """One round, in which each contender is measured once: the value by figure, and then by contender."""
+    """Measures each contender once, and returns the values by figure and then by contender."""
     found: dict[str, dict[str, list[float]]] = {}
     for contender, measure in contenders.items():
         for name, value in measure().items():
@@ -194,5 +194,5 @@ def in_turns(contenders: Mapping[str, Callable[[], Round]]) -> dict[str, dict[st
 
 
 def once(name: str, unit: str, value: float, goal: Goal | None = None, note: str = "") -> Figure:
-    """A figure of a single value, without rivals."""
+    """Returns a figure with a single value and no other contenders."""
     return Figure(name, unit, {OURS: [value]}, goal, note)

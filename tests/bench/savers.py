@@ -1,4 +1,4 @@
-"""How many rows a second the batch workers write, and how many by one INSERT: of events that wait in the queue."""
+"""Measures the batch workers' rows per second and rows per INSERT while they drain a backlog of events."""
 
 import time
 import uuid
@@ -26,11 +26,11 @@ SAVERS: dict[Workload, tuple[str, str]] = {
     OWNERSHIPS: (topology.SAVE_OWNERSHIP, "character_ownerships"),
     COPIES: (topology.SAVE_CHARACTER, "user_characters"),
 }
-"""Queue and table of each."""
+"""The queue and table of each batch worker."""
 
 
 def savers() -> Iterator[Figure]:
-    """10,000 events that have gathered while their worker was away."""
+    """Drains 10,000 events that accumulated while their worker was stopped."""
     for workload, (queue, table) in SAVERS.items():
         measured = in_turns({OURS: partial(one, workload, queue, table)})
         note = f"{EVENTS:,} events in the queue, one pod"
@@ -46,14 +46,14 @@ def one(workload: Workload, queue: str, table: str) -> Round:
         with lab.without(*workload):
             publish(shell, queue, prefix)
         rate = rows_a_second(shell, table, prefix)
-        # The worker is a new one: what it has counted is of this round.
+        # The worker has just started, so its counters cover only this round.
         count, rows = inserts(shell)[workload]
         lab.wait_until_well()
     return {"rate": rate, "batch": rows / count}
 
 
 def publish(shell: Shell, queue: str, prefix: str) -> None:
-    """Events, each of a user of its own; returns when the queue has them all."""
+    """Publishes events, each for a different user, and waits until all are in the queue."""
     login = shell.secret("rabbitmq", "eco2-rabbitmq-default-user")
     connection = amqp.Connection(
         host=shell.cluster_ip("rabbitmq", "eco2-rabbitmq"),
@@ -81,7 +81,7 @@ def publish(shell: Shell, queue: str, prefix: str) -> None:
 
 
 def rows_a_second(shell: Shell, table: str, prefix: str) -> float:
-    """From the first rows that are seen to the last: the worker's start is not counted."""
+    """Measures from the first visible rows to the last, which excludes the worker's startup."""
     counting = f"SELECT count(*) FROM {table} WHERE user_id LIKE '{prefix}-%'"
     database = {"host": shell.cluster_ip("postgres", "postgres"), "dbname": "character", "user": "postgres"}
     password = shell.secret("postgres", "postgres")["password"]

@@ -1,8 +1,8 @@
-"""How quick the machine is at this moment, and how much of it the host keeps back.
+"""Measures the machine's current speed and its CPU steal.
 
-A virtual machine's core is often half of a real one, and half as quick while somebody else uses the other half. That
-changes by the minute, for each core by itself, and no counter of the machine shows it. What a counter does show is the
-time in which the host lets a core do nothing at all, though it has work.
+A virtual core is often one hyperthread, which runs at half speed while another tenant uses its sibling. This varies by
+the minute and by core, and no counter shows it. The steal counter shows only the time in which a core has work but the
+host does not run it.
 """
 
 import os
@@ -27,7 +27,7 @@ print(5 * (time.perf_counter() - began))
 
 
 def core_seconds() -> float:
-    """What a core takes for ten million additions in Python while all cores do the same: the mean of all."""
+    """Times ten million Python additions on all cores at once, and returns the mean."""
     command = (sys.executable, "-S", "-c", _PROGRAM)
     programs = [
         subprocess.Popen([*command, str(core)], stdout=subprocess.PIPE, text=True) for core in os.sched_getaffinity(0)
@@ -36,7 +36,7 @@ def core_seconds() -> float:
 
 
 def watch_host() -> Callable[[], float]:
-    """Tells how much of the CPU time that was wanted since this call the host gave to others, in %."""
+    """Returns a function that reports the CPU steal since this call, as a percentage of the CPU time demanded."""
     used, stolen = machine_seconds(), stolen_seconds()
 
     def share() -> float:

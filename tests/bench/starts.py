@@ -35,11 +35,11 @@ ENVIRONMENT = {
 _LIMIT_SECONDS = 120
 _LOOK_SECONDS = 0.05
 _QUIET_LOOKS = 6
-"""A program has started when none of its threads wants the CPU at this many looks in a row."""
+"""A program has started when none of its threads is runnable in this many consecutive polls."""
 
 
 class UnpackedImage:
-    """The files of an image's archive in the empty folder ``root``."""
+    """An image archive, unpacked into the empty folder ``root``."""
 
     def __init__(self, archive: Path, root: Path) -> None:
         self._root = root
@@ -50,7 +50,7 @@ class UnpackedImage:
                 subprocess.run(["tar", "--extract", "--directory", root], input=_read(image, layer), check=True)
 
     def starts(self) -> dict[str, float]:
-        """Milliseconds by program."""
+        """Returns the startup CPU time in milliseconds, by program."""
         return {name: self._start_seconds(command) * 1000 for name, command in PROGRAMS.items()}
 
     def _start_seconds(self, command: str) -> float:
@@ -94,7 +94,7 @@ def _wait_until_quiet(parent: int) -> list[int]:
 
 
 def _states(pid: int) -> set[str]:
-    """The states of a process's threads, as ps shows them."""
-    with suppress(OSError):  # It has ended meanwhile.
+    """Returns the states of a process's threads, as ps shows them."""
+    with suppress(OSError):  # The process may have exited.
         return {stat.read_text().rpartition(")")[2].split()[0] for stat in Path(f"/proc/{pid}/task").glob("*/stat")}
     return set()

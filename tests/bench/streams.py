@@ -1,4 +1,4 @@
-"""Event streams: thousands of them on two processes of the API, each of which is told something every second."""
+"""Benchmarks thousands of event streams on two API processes. Each stream receives one event per second."""
 
 import json
 import resource
@@ -26,15 +26,15 @@ from tests.common.load import percentile
 STREAMS, PROCESSES = 5000, 2
 SECONDS = 12
 PATIENCE_SECONDS = 60
-"""For all events to come: on a slow machine the last ones are seconds late, not lost."""
+"""The timeout for all events. On a slow machine, the last ones are seconds late, but not lost."""
 PIECES = 50
-"""In so many pieces the events of a second are published."""
+"""Each second's events are published in this many batches."""
 FILES = STREAMS + 1000
-"""Open at the same time in the clients' process."""
+"""The number of files that the client process has open at once."""
 
 
 def streams() -> Iterator[Figure]:
-    """How late an event is, and what a stream takes."""
+    """Measures the event latency and the resource usage per stream."""
     values = in_turns({OURS: one})
     note = f"{STREAMS:,} streams on {PROCESSES} processes, an event a second each"
     yield Figure("streams: delivery, p50", "ms", values["p50"], None, note)
@@ -81,7 +81,7 @@ def one() -> Round:
 
 
 def remember(store: Any, task_ids: list[str]) -> None:
-    """Records of scans under way, of which no message is."""
+    """Writes records of scans in progress to Redis, without publishing messages for them."""
     with store.pipeline(transaction=False) as pipeline:
         for task_id in task_ids:
             fields = {"id": task_id, "status": Status.PROCESSING, "step": Step.VISION, "progress": 0, "version": 1}
@@ -93,7 +93,7 @@ def remember(store: Any, task_ids: list[str]) -> None:
 
 
 def tell(store: Any, task_ids: list[str], seconds: int) -> None:
-    """A change of each scan a second, as the scripts publish it."""
+    """Publishes one change per scan and second, in the format of the Redis scripts."""
     begun = time.monotonic()
     for second in range(seconds):
         for piece in range(PIECES):
@@ -107,7 +107,7 @@ def tell(store: Any, task_ids: list[str], seconds: int) -> None:
 
 
 def memory_bytes(pids: list[int]) -> int:
-    """What these processes have in memory by now."""
+    """Returns the current memory usage of these processes."""
     total = 0
     for pid in pids:
         [line] = [line for line in Path(f"/proc/{pid}/status").read_text().splitlines() if line.startswith("VmRSS:")]

@@ -1,9 +1,10 @@
-"""Clients that each keep one event stream open, in a process of their own.
+"""Runs clients that each keep one event stream open, in a separate process.
 
     python -m tests.bench.streams_client HOST FILE --events 60000 --seconds 60
 
-FILE names a task id a line. Prints `open` when every stream has its first event, and listens until so many more have
-come whose document has an `at`, or for so long. Then it prints how late each of them was (seconds), as a JSON array.
+FILE has one task ID per line. The program prints `open` once every stream has received its first event. It then
+listens until `--events` more events with an `at` field have arrived, or for `--seconds`. Finally, it prints their
+latencies in seconds as a JSON array.
 """
 
 import argparse
@@ -18,13 +19,13 @@ FIRST_SECONDS = 30
 
 
 class Stream:
-    """One client's stream, on a connection of its own."""
+    """One client's stream, on its own connection."""
 
     def __init__(self, host: str, task_id: str, delays: list[float]) -> None:
         self._host, self._task_id, self._delays = host, task_id, delays
 
     async def open(self) -> None:
-        """Returns after its first event."""
+        """Opens the stream and waits for its first event."""
         reader, writer = await asyncio.open_connection(self._host, 80)
         head = f"GET /task/{self._task_id}/events HTTP/1.1\r\nHost: {self._host}\r\nAccept: text/event-stream\r\n\r\n"
         writer.write(head.encode())

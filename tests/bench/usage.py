@@ -1,4 +1,4 @@
-"""What the stack's pods take, and how soon a worker works."""
+"""Measures the resource usage of the stack's pods and the startup time of a worker."""
 
 import json
 import os
@@ -21,13 +21,13 @@ from tests.common.load import Load
 from tests.common.processes import machine_seconds, pod_seconds
 
 ADD_ONS = ("kube-system", "local-path-storage", "model")
-"""Namespaces that the lab adds; the stack knows nothing of them."""
+"""Namespaces that belong to the lab, not to the stack."""
 SETTLE_SECONDS, IDLE_SECONDS = 20, 30
 GIBIBYTE = 1024**3
 
 
 def idle() -> Iterator[Figure]:
-    """The stack that nobody uses."""
+    """Measures the idle stack."""
     shell = lab_stack().shell
     time.sleep(SETTLE_SECONDS)
     values = in_turns({OURS: lambda: idle_round(shell)})
@@ -44,9 +44,9 @@ def idle_round(shell: Shell) -> Round:
 
 
 def image_bytes(shell: Shell) -> int:
-    """As containerd counts it: the lab's images have layers that are not compressed."""
+    """Returns the app image's size as containerd reports it. The lab's images have uncompressed layers."""
     [container] = shell.get("deployments", API, namespace="scan")["spec"]["template"]["spec"]["containers"]
-    # The lab names an image by tag and digest, kubelet by one of them.
+    # The lab refers to an image by tag and digest, but kubelet lists only one of them per name.
     digest = container["image"].rpartition("@")[2]
     sizes = {
         image["sizeBytes"]
@@ -59,7 +59,7 @@ def image_bytes(shell: Shell) -> int:
 
 
 def usage(shell: Shell) -> list[Json]:
-    """The running pods of the stack, as in kubelet's summary."""
+    """Returns the entries of the stack's running pods in kubelet's summary."""
     found: list[Json] = []
     for node in shell.get("nodes")["items"]:
         path = f"/api/v1/nodes/{node['metadata']['name']}/proxy/stats/summary?only_cpu_and_memory=true"
@@ -71,7 +71,7 @@ def usage(shell: Shell) -> list[Json]:
 
 
 def pods_spent(shell: Shell, run: Callable[[], object]) -> dict[str, float]:
-    """CPU seconds that the stack's pods took meanwhile, by namespace and component. Those that ended are left out."""
+    """Returns the pods' CPU seconds during ``run``, by namespace and component. Terminated pods are omitted."""
     before = pod_seconds()
     run()
     after = pod_seconds()
@@ -87,9 +87,9 @@ def pods_spent(shell: Shell, run: Callable[[], object]) -> dict[str, float]:
 LOAD_PER_SECOND, LOAD_SECONDS = 20, 20
 REST_SECONDS = 10
 ROWS_SECONDS = 7
-"""Within which the last reward stands in both tables."""
+"""The time within which the last reward is in both tables."""
 COST = "CPU of a scan: "
-"""Begins the figures that say what one takes."""
+"""The name prefix of the figures for CPU time per scan."""
 STACK, CLIENTS, MACHINE = "all pods", "the clients", "the whole machine"
 
 
@@ -123,7 +123,7 @@ def scan_ms() -> Round:
 
 
 def spent(shell: Shell, run: Callable[[], object]) -> dict[str, float]:
-    """CPU seconds that each component took meanwhile, and the whole machine, clients and lab included."""
+    """Returns the CPU seconds during ``run`` of each component and of the machine, including clients and the lab."""
     clients, machine = time.process_time(), machine_seconds()
     pods = pods_spent(shell, run)
     return pods | {
@@ -134,15 +134,15 @@ def spent(shell: Shell, run: Callable[[], object]) -> dict[str, float]:
 
 
 def start() -> Iterator[Figure]:
-    """A worker's container that is started again: from its process to its readiness."""
+    """Measures the time from a worker process's start until it is ready."""
     shell = lab_stack().shell
     values = in_turns({OURS: lambda: {"start": worker_start(shell)}})
     yield Figure("scan-worker: start to ready", "s", values["start"], Goal(3))
 
 
 def worker_start(shell: Shell) -> float:
-    """Replaces a worker's pod, and asks the new one whether it is ready as its probe does, but all the time."""
-    # The pod of the round before answers for itself a little sooner than Kubernetes calls it ready.
+    """Replaces a worker's pod, and polls the new pod's readiness endpoint continuously."""
+    # The previous round's pod reports ready slightly before Kubernetes marks it as ready.
     ready = wait_for("a ready worker", lambda: shell.ready_pods("scan", WORKER), 30)
     before = {pod["metadata"]["uid"] for pod in ready}
     shell.kubectl("delete", "pod", ready[0]["metadata"]["name"], "--namespace=scan", "--wait=false")
@@ -168,6 +168,6 @@ def _is_pause(pid: int) -> bool:
 
 
 def started_at(pid: int) -> float:
-    """Seconds since the machine's boot."""
+    """Returns the process's start time in seconds since boot."""
     after_name = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return int(after_name[19]) / os.sysconf("SC_CLK_TCK")

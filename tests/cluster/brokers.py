@@ -1,4 +1,4 @@
-"""The brokers of the lab."""
+"""Helpers for the lab's RabbitMQ brokers."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""The deployed stack as Pulumi sees it, and its pods' metrics."""
+"""Clients for the deployed Pulumi stack and its pods' metrics."""
 
 import json
 import subprocess
@@ -16,15 +16,15 @@ METRICS_PORT = 9000
 
 
 def metrics(pod: Json) -> str:
-    """What a pod of the app tells Prometheus."""
+    """Returns the Prometheus metrics of an application pod."""
     return httpx.get(f"http://{pod['status']['podIP']}:{METRICS_PORT}/metrics", timeout=5).text
 
 
 @dataclass(frozen=True)
 class Stack:
-    """The deployed stack: its name, its merged configuration file and what Pulumi says of it.
+    """The deployed stack: its name, its merged configuration file, and access to Pulumi.
 
-    ``project`` is the folder of the program; another one than the checkout's is imported from there.
+    ``project`` is the program's folder. If it is not this checkout, the program is imported from that folder.
     """
 
     shell: Shell
@@ -33,7 +33,7 @@ class Stack:
     project: Path = ROOT
 
     def pulumi(self, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-        """Saves the state at the end alone, as the lab does."""
+        """Runs Pulumi. Like the lab, it saves the state only at the end."""
         return self.shell(
             *("env", f"PYTHONPATH={self.project}", "PULUMI_EXPERIMENTAL=true", "PULUMI_SKIP_CHECKPOINTS=true"),
             "pulumi",
@@ -48,7 +48,7 @@ class Stack:
         )
 
     def with_settings(self, config_file: Path, **settings: str) -> "Stack":
-        """The same stack with other settings, which are in force after its ``update``."""
+        """Returns the same stack with other settings, which take effect on ``update``."""
         content = yaml.safe_load(self.config_file.read_text())
         content["config"] |= {f"eco2:{key}": value for key, value in settings.items()}
         config_file.write_text(yaml.safe_dump(content))

@@ -1,4 +1,4 @@
-"""The lab that the cluster tests run in: brought up once, removed at the end if these tests brought it up."""
+"""Fixtures for the cluster tests. The lab is started once, and removed at the end if these tests started it."""
 
 import subprocess
 import sys
@@ -30,13 +30,13 @@ from tests.common.collector import SETTINGS as TRACING
 
 LAB = [sys.executable, "-m", "lab"]
 GROWTH = "test_growth.py"
-"""It finds one broker and leaves three."""
+"""This file starts with one broker and leaves three."""
 ALERTING = "test_alerting.py"
-"""It gives the stack receivers by an update of its own, for which the nodes need Alertmanager's image."""
+"""This file adds receivers to the stack in its own update, so the nodes need the Alertmanager image."""
 MOVE = "test_move.py"
-"""It finds single stores and leaves a stack with ``HIGH_AVAILABILITY``."""
+"""This file starts with single stores and leaves a stack with ``HIGH_AVAILABILITY``."""
 FIRST = (GROWTH, MOVE, "test_recovery.py")
-"""They bring up what the others find."""
+"""These files create the state that the other tests start from."""
 LAST = (
     "test_builtin_model.py",
     "test_kafka.py",
@@ -53,7 +53,7 @@ LAST = (
     "test_own_cluster.py",
     "test_upgrade.py",
 )
-"""They take plain AMQP, the broker, the stack and the lab away from under the others."""
+"""These files remove things that the other tests need: plain AMQP, the broker, the stack and the lab."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -66,9 +66,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """What is marked ``prod`` runs in that stack only, ``every_stack`` in both, and everything else in dev.
+    """Selects the tests for the current stack.
 
-    What is marked ``high_availability`` runs with that option only, and nothing else runs with it.
+    Tests marked ``prod`` run only in prod, ``every_stack`` in both stacks, and all others in dev. Tests marked
+    ``high_availability`` run only with that option, which excludes all other tests.
     """
     stack, is_high = config.getoption("--stack"), config.getoption("--high-availability")
     if is_high and stack != "prod":
@@ -97,7 +98,7 @@ def order(item: pytest.Item) -> int:
 
 
 def lab_is_ours() -> bool:
-    """This checkout has a lab, be it complete or one whose last ``up`` did not come to its end."""
+    """Whether this checkout has a lab, even if its last ``up`` did not finish."""
     status = subprocess.run([*LAB, "status"], cwd=ROOT, capture_output=True, text=True, check=False)
     return status.stdout.startswith(f"lab of {ROOT},")
 
@@ -109,9 +110,9 @@ def has_replicated_stores() -> bool:
 
 
 def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str, str]:
-    """What the stack is brought up with for the tests of these files."""
+    """Returns the stack settings that the tests in these files need."""
     return {
-        # Prod has none, so that both ways are seen to work.
+        # Prod runs without tracing, so that both configurations are tested.
         **(TRACING if stack == "dev" else {}),
         **({"rabbitmqReplicas": "1"} if GROWTH in files else {}),
         **({"alertmanagerImage": "alertmanager"} if ALERTING in files else {}),
@@ -121,19 +122,19 @@ def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str,
 
 @pytest.fixture(scope="session")
 def lab_was_ours() -> bool:
-    """Before any test."""
+    """Whether this checkout had a lab before the first test."""
     return lab_is_ours()
 
 
 @pytest.fixture(scope="session")
 def shell(lab_was_ours: bool, pytestconfig: pytest.Config, request: pytest.FixtureRequest) -> Iterator[Shell]:
-    """The lab's tools. Progress goes to the terminal: a cold start builds a Kubernetes."""
+    """Provides the lab's tools. Progress is shown in the terminal, because a cold start builds Kubernetes."""
     capture = pytestconfig.pluginmanager.getplugin("capturemanager")
     stack, files = pytestconfig.getoption("--stack"), {item.path.name for item in request.session.items}
     settings = settings_for(stack, files, pytestconfig.getoption("--high-availability"))
     up_command = [*LAB, "up", f"--stack={stack}", "--take-over", *(f"--set={k}={v}" for k, v in settings.items())]
     with capture.global_and_fixture_disabled():
-        # A cluster never shrinks, and stores are moved once: the tests of these steps need a new one.
+        # A broker cluster cannot shrink and stores migrate only once, so these tests need a new lab.
         if GROWTH in files or (MOVE in files and lab_was_ours and has_replicated_stores()):
             subprocess.run([*LAB, "down"], cwd=ROOT, check=True)
         up = subprocess.run(up_command, cwd=ROOT, check=False)
@@ -180,13 +181,13 @@ def model_client(shell: Shell) -> Iterator[Model]:
 
 @pytest.fixture
 def rows(shell: Shell) -> Rows:
-    """Of users of the test's own."""
+    """Gives access to the rows of users that are unique to this test."""
     return Rows(partial(query, shell), f"test-{uuid.uuid4().hex[:12]}")
 
 
 @pytest.fixture(scope="module")
 def hurried(lab: Lab) -> Iterator[None]:
-    """Half an hour's schedule of retries and replays passes in half a minute."""
+    """Shortens the 30-minute schedule of retries and replays to 30 seconds."""
     with lab.env(BEAT[1], DEADLETTER_REPLAY_SECONDS="5"), quick_retries(lab.broker, seconds=2.5):
         yield
 

@@ -1,4 +1,4 @@
-"""What the lab wrote down for those who use it."""
+"""Reads the environment that the lab saves for its users."""
 
 from lab.clients.shell import Shell, read_environment
 from lab.layout import Checkout
@@ -6,5 +6,5 @@ from tests.cluster.clients import Stack
 
 
 def lab_stack(name: str = "dev") -> Stack:
-    """The stack that the lab has deployed."""
+    """Returns the stack that the lab has deployed."""
     return Stack(Shell(read_environment()), name, Checkout.here().stack_file(name))

@@ -21,11 +21,11 @@ ALERTING = {
     "alertReceiverPorts": str(RECEIVER[1]),
     "alertRunbooks": RUNBOOKS,
 }
-"""By which a stack of the lab sends its alerts to ``Receiver``."""
+"""The settings that make a lab stack send its alerts to ``Receiver``."""
 
 
 class Receiver(LocalServer):
-    """Takes Alertmanager's messages while the block runs, and answers as Slack does."""
+    """Receives Alertmanager's notifications during the block, and responds as Slack does."""
 
     def __init__(self) -> None:
         self._messages: list[tuple[str, Json]] = []
@@ -62,7 +62,7 @@ class Prometheus:
         return found
 
     def values(self, query: str) -> list[float]:
-        """What an instant query answers, one value for each series."""
+        """Runs an instant query and returns one value per series."""
         return [float(item["value"][1]) for item in self.get("query", query=query)["result"]]
 
     def targets(self) -> list[Json]:
@@ -77,5 +77,5 @@ class Prometheus:
         return found
 
     def firing(self) -> set[str]:
-        """The names of the alerts that fire."""
+        """Returns the names of the firing alerts."""
         return {one["labels"]["alertname"] for one in self.alerts() if one["state"] == "firing"}

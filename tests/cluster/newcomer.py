@@ -1,4 +1,4 @@
-"""Somebody with the installed package, an empty cluster and a registry, who deploys by hand."""
+"""Simulates a new user who deploys manually, with the installed package, an empty cluster and a registry."""
 
 import json
 import shlex
@@ -27,9 +27,9 @@ from tests.common.servers import LocalServer
 
 _OF_THE_LAB = "localhost/eco2/"
 _PYTHON = "/usr/bin/python3"
-"""Debian's, which every user can run."""
+"""Debian's Python, which every user can run."""
 _QUICK = {"PULUMI_EXPERIMENTAL": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
-"""The state is saved at the end alone, as the lab does."""
+"""Save the state only at the end, as the lab does."""
 _RESTLESS = {"events", "events.events.k8s.io", "leases.coordination.k8s.io", "componentstatuses"}
 
 
@@ -41,9 +41,9 @@ def lab(*words: str) -> str:
 
 @contextmanager
 def registry_for_nodes(folder: Path) -> Iterator[Registry]:
-    """Two servers of the same images, so that none has to listen at all of the machine's addresses.
+    """Runs two registry servers on the same storage, and yields the one for the nodes.
 
-    Gives the one that only the nodes ask.
+    With two servers, neither has to listen on all of the machine's addresses.
     """
     (folder / "here" / "images").mkdir(parents=True, exist_ok=True)
     (folder / "nodes").mkdir()
@@ -68,24 +68,24 @@ class Releases(LocalServer):
 class Newcomer:
     package: Package
     profile: Path
-    """What their shell has been told."""
+    """The user's shell profile."""
     images: Mapping[str, str]
-    """The lab's images in the registry, named by their tags, by setting."""
+    """The tagged references of the lab's images in the registry, by setting."""
     manifests: Mapping[str, str]
-    """Addresses by setting."""
+    """The manifest URLs, by setting."""
 
     @cached_property
     def shell(self) -> Shell:
         return Shell(read_environment())
 
     def typed(self, command: str, folder: str = ".", *, check: bool = True) -> subprocess.CompletedProcess[str]:
-        """There is no terminal."""
+        """Runs a command line without a terminal."""
         return self.package.typed(f"source {self.profile} && exec </dev/null && {command}", folder, check=check)
 
     def given(self, *without: str) -> str:
-        """The flags of setup that lead to the lab's images and manifests, because the public ones are out of reach.
+        """Returns the setup flags that select the lab's images and manifests, as the public ones are unreachable.
 
-        The app's image is not among them, nor any whose setting has one of these words.
+        It omits the app's image, and every setting whose name contains a word from ``without``.
         """
         flags = [f"--image={key}={image}" for key, image in self.images.items() if key != "appImage"]
         flags += [f"--set={key}={url}" for key, url in self.manifests.items()]
@@ -99,7 +99,7 @@ class Newcomer:
         return {key.removeprefix("eco2:"): value for key, value in config.items()}
 
     def cluster(self) -> dict[str, Json]:
-        """Every object of every kind, without what the cluster changes by itself."""
+        """Returns all objects in the cluster, without the kinds and fields that change by themselves."""
         kinds = set(self.shell.kubectl("api-resources", "--verbs=list", "--output=name").split()) - _RESTLESS
         found = json.loads(self.shell.kubectl("get", ",".join(kinds), "--all-namespaces", "--output=json"))["items"]
         for one in found:
@@ -109,7 +109,7 @@ class Newcomer:
 
 
 def newcomer_in(place: Path, releases: Releases) -> Newcomer:
-    """The lab is up, and the registry runs."""
+    """Creates the new user. The lab and the registry must be running."""
     package, profile = Package(place, built_wheel(place), _PYTHON), place / "profile"
     variables = {**podman_environment(place / "podman", REGISTRY), **_QUICK}
     exports = [f"export {name}={shlex.quote(value)}" for name, value in variables.items()]

@@ -1,4 +1,4 @@
-"""Takes the broker or Redis away, and brings the lab back to health."""
+"""Causes broker and Redis outages, and restores the lab afterwards."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -22,7 +22,7 @@ class Lab(health.Lab):
 
     @contextmanager
     def well_afterwards(self) -> Iterator[None]:
-        """Whatever the block does, later tests find a lab that works."""
+        """Restores the lab after the block, so that later tests find it healthy."""
         try:
             yield
         finally:
@@ -30,11 +30,11 @@ class Lab(health.Lab):
 
     @contextmanager
     def without_workers(self) -> Iterator[None]:
-        """No worker within the block: messages wait in their queues."""
+        """Stops all workers during the block, so that messages stay in their queues."""
         before = len(self.shell.pods("scan", WORKER))
         try:
             self._scale("scan", f"deployment/{WORKER}", 0)
-            # One that was about to start consumes nothing yet, and still takes a message before it goes.
+            # A worker that is still starting is not a consumer yet, but may take a message before it exits.
             wait_for("the workers to be gone", lambda: not self.shell.all_pods("scan", WORKER))
             yield
         finally:
@@ -43,7 +43,7 @@ class Lab(health.Lab):
 
     @contextmanager
     def without(self, namespace: str, deployment: str) -> Iterator[None]:
-        """No pod of a Deployment within the block."""
+        """Scales a Deployment to zero during the block."""
         before = self.shell.get("deployments", deployment, namespace=namespace)["spec"]["replicas"]
         try:
             self._scale(namespace, f"deployment/{deployment}", 0)
@@ -54,7 +54,7 @@ class Lab(health.Lab):
 
     @contextmanager
     def env(self, *deployments: str, **values: str) -> Iterator[None]:
-        """The pods of these Deployments run with other values of these variables within the block."""
+        """Overrides environment variables of these Deployments during the block."""
         before = {deployment: self._env(deployment) for deployment in deployments}
         try:
             self._set_env(dict.fromkeys(deployments, values))
@@ -68,7 +68,7 @@ class Lab(health.Lab):
         return {variable["name"]: variable["value"] for variable in container["env"] if "value" in variable}
 
     def _set_env(self, wanted: Mapping[str, Mapping[str, str | None]]) -> None:
-        """Of each Deployment; None takes a variable away."""
+        """Sets variables for each Deployment. None removes a variable."""
         for deployment, values in wanted.items():
             words = [f"{name}-" if value is None else f"{name}={value}" for name, value in values.items()]
             self.shell.kubectl("set", "env", f"deployment/{deployment}", "--namespace=scan", *words)
@@ -77,7 +77,7 @@ class Lab(health.Lab):
 
     @contextmanager
     def memory_alarm(self) -> Iterator[None]:
-        """The broker takes no message within the block: it believes that its memory is nearly full."""
+        """Raises the broker's memory alarm during the block, which blocks publishers."""
         share = self._rabbitmqctl("eval", "vm_memory_monitor:get_vm_memory_high_watermark().").strip()
         try:
             self._rabbitmqctl("set_vm_memory_high_watermark", "absolute", "1MB")
@@ -87,7 +87,7 @@ class Lab(health.Lab):
 
     @contextmanager
     def api_pods(self, count: int) -> Iterator[list[Json]]:
-        """So many API pods within the block, all ready."""
+        """Runs ``count`` ready API pods during the block."""
         before = len(self.shell.pods("scan", API))
         try:
             self._scale_api(count)
@@ -103,7 +103,7 @@ class Lab(health.Lab):
         self.shell.kubectl("scale", workload, f"--namespace={namespace}", f"--replicas={replicas}")
 
     def _wait_for_pods(self, component: str) -> None:
-        """Until all its pods are new and ready, and those that go are gone: they would still answer and relay."""
+        """Waits until all pods are new and ready. Terminating pods must be gone, as they still serve and relay."""
 
         def are_there() -> bool:
             pods = self.shell.all_pods("scan", component)
@@ -112,13 +112,13 @@ class Lab(health.Lab):
         wait_for(f"the pods of {component}", are_there, 120)
 
     def messages_in(self, queue: str) -> int:
-        """All messages that the queue holds at this moment; the management API's figure may be seconds old."""
+        """Returns the queue's current message count. The management API's count may be several seconds old."""
         command = ("list_queues", f"--vhost={topology.VHOST}", "name", "messages", "--formatter=json")
         listed = self._rabbitmqctl(*command)
         return {item["name"]: int(item["messages"]) for item in json.loads(listed)}[queue]
 
     def outbox_entries(self) -> float:
-        """What the API's metric says: how many scans wait for the broker."""
+        """Returns the number of scans that wait for the broker, according to the API's metric."""
         lines = self.scans.http.get("/metrics").text.splitlines()
         [value] = [line.split()[1] for line in lines if line.startswith("scan_outbox_entries ")]
         return float(value)

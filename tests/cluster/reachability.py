@@ -1,4 +1,4 @@
-"""Who can connect to whom in the lab: tried from within each pod's own network namespace."""
+"""Tests which pods can connect to which, from inside each pod's network namespace."""
 
 import json
 import subprocess
@@ -42,7 +42,7 @@ print(socket.inet_ntoa(asking.recv(512)[-4:]))
 
 @dataclass(frozen=True)
 class Pod:
-    """A running pod: ``kind`` is its namespace and what it is there, ``pid`` one of its processes."""
+    """A running pod. ``kind`` is its namespace and component, and ``pid`` is one of its processes."""
 
     kind: str
     name: str
@@ -50,17 +50,17 @@ class Pod:
     pid: int
 
     def reaches(self, targets: Iterable[tuple[str, int]]) -> list[bool]:
-        """For each address and TCP port whether a connection opens from this pod."""
+        """Reports for each address and TCP port whether this pod can connect to it."""
         done = self._inside(_TRY_ALL, stdin=json.dumps(list(targets)))
         found: list[bool] = json.loads(done)
         return found
 
     def resolves(self, name: str, server: str) -> str:
-        """The address that the DNS server tells this pod by UDP. Raises AssertionError when it gets no answer."""
+        """Resolves a name from this pod over UDP. Raises AssertionError if the DNS server does not answer."""
         return self._inside(_ASK_DNS, name, server).strip()
 
     def listens_on(self) -> set[int]:
-        """TCP ports that others could connect to."""
+        """Returns the TCP ports that other pods could connect to."""
         return {port for table in ("tcp", "tcp6") for port in _listening(Path(f"/proc/{self.pid}/net/{table}"))}
 
     def _inside(self, script: str, *arguments: str, stdin: str = "") -> str:
@@ -71,7 +71,7 @@ class Pod:
 
 
 def judge_before_translation() -> set[bool]:
-    """Of the lab's nodes, whether their rules look at the address that a client called, and not at the pod's."""
+    """Reports whether the nodes' rules match the original destination address (before DNAT) or the pod's address."""
     nodes = [path.name for path in Path("/run/netns").glob("eco2-n*")]
     command = ("nft", "list", "table", "inet", "eco2-netpol")
     listed = [
@@ -86,7 +86,7 @@ LOOPBACK = ("0100007F", "00000000000000000000000001000000", "0000000000000000FFF
 
 
 def _listening(table: Path) -> Iterator[int]:
-    """/proc/net/tcp: the local address is the second field, the state the fourth."""
+    """Parses /proc/net/tcp, whose second field is the local address and whose fourth is the state."""
     for line in table.read_text().splitlines()[1:]:
         fields = line.split()
         address, _, port = fields[1].partition(":")
@@ -95,7 +95,7 @@ def _listening(table: Path) -> Iterator[int]:
 
 
 def running_pods(items: Iterable[Json]) -> list[Pod]:
-    """Of a list of pods those that run and are not on their way out."""
+    """Returns the pods that are running and not terminating."""
     return [
         Pod(
             kind=kind_of(item["metadata"]),
@@ -112,7 +112,7 @@ NAMED = ("rabbitmq-system", "monitoring")
 
 
 def kind_of(metadata: Json) -> str:
-    """``namespace/component``; operators call themselves the same component, so they go by their names."""
+    """Returns ``namespace/component``. Operators share one component label, so their name label is used instead."""
     labels = metadata["labels"]
     part = "name" if metadata["namespace"] in NAMED else "component"
     own = labels.get(f"app.kubernetes.io/{part}") or labels.get("k8s-app") or labels["app"]
@@ -124,20 +124,20 @@ Row = tuple[str, str, int]
 
 
 def walk(pods: list[Pod]) -> dict[Row, set[bool]]:
-    """Every pair of pods and every port on which the second one listens: whether the first one got through."""
+    """Tries to connect from every pod to every listening port of every other pod, and returns the results."""
     targets = [(server, port) for server in pods for port in sorted(server.listens_on())]
     found: dict[Row, set[bool]] = {}
     with ThreadPoolExecutor(4) as pool:
         all_results = pool.map(lambda client: client.reaches((server.address, port) for server, port in targets), pods)
         for client, results in zip(pods, all_results, strict=True):
             for (server, port), connected in zip(targets, results, strict=True):
-                if server is not client:  # what a pod says to itself never leaves it
+                if server is not client:  # traffic from a pod to itself never leaves the pod
                     found.setdefault((client.kind, server.kind, port), set()).add(connected)
     return found
 
 
 def wrong(found: dict[Row, set[bool]], allowed: set[Row]) -> list[str]:
-    """The rows that are not as they should be, in words."""
+    """Describes the results that differ from the expected ones."""
     return [
         f"{client} {'is refused by' if row in allowed else 'gets through to'} {server} at {port}"
         for row, results in sorted(found.items())

@@ -1,4 +1,4 @@
-"""Somebody who types what the pages print."""
+"""Simulates a reader who runs the commands printed in the docs."""
 
 import shutil
 import subprocess
@@ -13,13 +13,13 @@ from tests.common.clients import ROOT
 
 @dataclass(frozen=True)
 class Reader:
-    """Has a checkout of their own, where the stack's file is that of the deployed stack."""
+    """A reader with a separate checkout, which contains the deployed stack's configuration file."""
 
     shell: Shell
     folder: Path
 
     def __call__(self, printed: str, *, check: bool = True, **values: str) -> str:
-        """What a command says."""
+        """Runs a command and returns its output."""
         done = self.run(printed, **values)
         assert done.returncode == 0 or not check, f"{printed}: exit {done.returncode}\n{done.stdout}{done.stderr}"
         return done.stdout + done.stderr
@@ -28,13 +28,15 @@ class Reader:
         return self.shell(*self.words(printed, **values), check=False, cwd=self.folder, timeout_seconds=900)
 
     def words(self, printed: str, **values: str) -> tuple[str, ...]:
-        """A command as it is printed, with ``values`` for its words in capitals, in a shell that knows the functions
-        which the pages define."""
+        """Builds the command line for a printed command, with ``values`` for its uppercase placeholders.
+
+        The command runs in a shell that has the functions defined in the docs.
+        """
         return ("bash", "-c", "\n".join([*manual.matching(manual.DEFINES), manual.filled_in(printed, values)]))
 
 
 def reader_of(stack: Stack, folder: Path) -> Reader:
-    """They say yes to whatever Pulumi asks."""
+    """Creates a reader who confirms all of Pulumi's prompts."""
     for path in ROOT.iterdir():
         if path.name.startswith("Pulumi."):
             shutil.copy(path, folder)

@@ -1,4 +1,4 @@
-"""What the tests of autoscaling have in common: a Deployment that KEDA scales, and the brokers' own counts."""
+"""Helpers for the autoscaling tests: a Deployment that KEDA scales, and the brokers' delivery counters."""
 
 import json
 import subprocess
@@ -15,7 +15,7 @@ from lab.clients.shell import Shell
 from tests.common.clients import ROOT, Json, wait_for
 
 SCALING_SECONDS = 180
-"""The broker counts every 5 s, KEDA and the autoscaler look every 15 s, and a pod has to start."""
+"""The broker updates its counts every 5 s, KEDA and the autoscaler poll every 15 s, and a pod has to start."""
 _COUNTS = {
     "rabbitmq_detailed_queue_messages_delivered_ack_total": "delivered",
     "rabbitmq_detailed_queue_messages_acked_total": "acknowledged",
@@ -24,14 +24,14 @@ _COUNTS = {
 
 
 def install_autoscalers(**settings: str) -> None:
-    """Adds to the lab what these settings need, and leaves its stack as it is."""
+    """Installs the add-ons that these settings need, without changing the lab's stack."""
     asking = ("--stack=prod", "--no-deploy", *(f"--set={key}={value}" for key, value in settings.items()))
     subprocess.run([sys.executable, "-m", "lab", "up", *asking], cwd=ROOT, check=True)
 
 
 @dataclass(frozen=True)
 class Autoscaled:
-    """A Deployment. Its autoscaler and the component of its pods are named like it."""
+    """A Deployment whose autoscaler and component label have the same name as it does."""
 
     shell: Shell
     namespace: str
@@ -43,11 +43,11 @@ class Autoscaled:
 
     @property
     def pods(self) -> list[Json]:
-        """With those that are ending."""
+        """Returns the pods, including terminating ones."""
         return self.shell.all_pods(self.namespace, self.name)
 
     def wait_for_pods(self, count: int) -> list[Json]:
-        """Until it has exactly so many, all ready."""
+        """Waits until there are exactly ``count`` pods, all ready."""
 
         def are_there() -> bool:
             return self.replicas == count == len(self.pods) == len(self.shell.ready_pods(self.namespace, self.name))
@@ -56,7 +56,7 @@ class Autoscaled:
         return self.pods
 
     def scale_down_at_once(self) -> Json:
-        """Takes the five minutes of waiting out of its ScaledObject. Returns the pod that is then told to end."""
+        """Removes the ScaledObject's five-minute stabilisation window, and returns the pod that is then terminated."""
         behavior = {"scaleDown": {"stabilizationWindowSeconds": 0}}
         self._patch({"advanced": {"horizontalPodAutoscalerConfig": {"behavior": behavior}}})
 
@@ -67,7 +67,7 @@ class Autoscaled:
         return pod
 
     def scale_to_zero_at_once(self) -> None:
-        """Only for a queue that stays empty: the broker's count is some seconds old, and KEDA acts on it."""
+        """Use this only if the queue stays empty: KEDA acts on a message count that is several seconds old."""
         self._patch({"cooldownPeriod": 0})
         self.wait_for_pods(0)
 
@@ -83,7 +83,7 @@ class Autoscaled:
 
 
 def deliveries(brokers: Iterable[Json], vhost: str, queues: Collection[str]) -> Counter[str]:
-    """How many messages of these queues the brokers have delivered, redelivered and got acknowledged so far."""
+    """Returns the numbers of delivered, redelivered and acknowledged messages for these queues."""
     counts: Counter[str] = Counter()
     for broker in brokers:
         url = f"http://{broker['status']['podIP']}:{METRICS_PORT}/metrics/detailed"

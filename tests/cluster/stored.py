@@ -1,4 +1,4 @@
-"""What Redis and PostgreSQL have stored, to compare before and after a move or a restore."""
+"""Reads the contents of Redis and PostgreSQL, to compare them before and after a migration or a restore."""
 
 import uuid
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ LOCALE = "SELECT encoding, datlocprovider, datlocale, datcollate, datctype FROM 
 
 
 def all_rows(connection: "psycopg.Connection[tuple[Any, ...]]") -> dict[str, set[str]]:
-    """Each table's rows as text, but for the one that notes how far Debezium is. Closes the connection."""
+    """Returns each table's rows as text, except for Debezium's progress table. Closes the connection."""
     with connection:
         connection.execute("SET TIME ZONE UTC")
         tables = "SELECT tablename FROM pg_tables WHERE schemaname = 'public' AND tablename != 'outbox_progress'"
@@ -32,7 +32,7 @@ class Written:
 
 
 def write_before_move(shell: Shell, name: str = "redis") -> Written:
-    """Keys that last for an hour."""
+    """Writes keys that expire after an hour."""
     group = RedisGroup(shell, name)
     values = {f"test:move:{uuid.uuid4().hex}": uuid.uuid4().hex for _ in range(100)}
     with group.primary() as primary, primary.pipeline(transaction=False) as pipeline:
@@ -43,7 +43,7 @@ def write_before_move(shell: Shell, name: str = "redis") -> Written:
 
 
 def assert_moved(written: Written, *, servers: int = PODS) -> None:
-    """The first volume is the same, and every server has the keys."""
+    """Asserts that the first volume is unchanged and that every server has the keys."""
     group = written.group
     wait_for("Redis to have one primary and all replicas", group.is_well, 120)
     assert first_volume(group) == written.volume

@@ -1,4 +1,4 @@
-"""An alert reaches somebody: from a real fault through Prometheus and Alertmanager to a receiver."""
+"""Alerts are delivered: from a real fault through Prometheus and Alertmanager to a receiver."""
 
 import json
 import sys
@@ -21,9 +21,9 @@ pytestmark = pytest.mark.long
 
 ALERT = "QueueWithoutConsumers"
 MESSAGE_SECONDS = 240
-"""The alert lasts for a minute before it fires, and Alertmanager waits up to another for more of its kind."""
+"""The alert is pending for a minute, and Alertmanager waits up to another minute to group similar alerts."""
 SECOND_POD_SECONDS = 35
-"""The second Alertmanager may get an alert 15 s after the first, and then waits 15 s to hear that it was sent."""
+"""The second Alertmanager may get an alert 15 s after the first, and then waits 15 s to learn that it was sent."""
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def receiver() -> Iterator[Receiver]:
 
 @pytest.fixture
 def with_receivers(stack: Stack, tmp_path: Path) -> Iterator[None]:
-    """The running stack gains an Alertmanager, and loses it afterwards."""
+    """Adds Alertmanager to the running stack, and removes it afterwards."""
     try:
         stack.with_settings(tmp_path / "alerting.yaml", **ALERTING).update()
         yield
@@ -72,7 +72,7 @@ def test_stopped_workers_are_reported_with_the_runbook_and_so_is_their_return(
 
 @pytest.fixture
 def probes(shell: Shell) -> Iterator[None]:
-    """An alert that always fires, and one that fires when a Prometheus is gone."""
+    """Adds an alert that always fires, and one that fires when a Prometheus instance is down."""
     asked = {"Always": "vector(1)", "HalfGone": 'count(up{job="prometheus"} == 1) < 2'}
     rules = [{"alert": name, "expr": expr} for name, expr in asked.items()]
     manifest = {
@@ -91,11 +91,11 @@ def nodes_of(shell: Shell, component: str) -> set[str]:
 
 
 def node_with_both(shell: Shell) -> str:
-    """Moves each Alertmanager beside a Prometheus, where the scheduler need not have put it. Not the API server's."""
+    """Moves each Alertmanager to a node with a Prometheus, and returns such a node other than the control plane."""
     selector = {"matchLabels": {"app.kubernetes.io/component": "prometheus"}}
     terms = [{"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}]
     affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}
-    # A volume of the lab would keep its pod on the node where it is.
+    # A lab volume would pin the pod to its current node.
     patch = {"spec": {"affinity": affinity, "storage": None}}
     shell.kubectl("-n", "monitoring", "patch", "alertmanager/alertmanager", "--type=merge", "-p", json.dumps(patch))
 

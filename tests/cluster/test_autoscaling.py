@@ -1,4 +1,4 @@
-"""Eco² under real autoscalers: the API follows its CPU by metrics-server, and the workers their queues by KEDA."""
+"""Eco² with real autoscalers: the API scales on CPU (metrics-server), and the workers on queue length (KEDA)."""
 
 import json
 import time
@@ -34,9 +34,9 @@ SETTINGS = {
     "workerCpuRequest": "100m",
 }
 BACKLOG, BACKLOG_SECONDS = 80, 15
-"""The fewest workers would need two and a half minutes for it."""
+"""The minimum number of workers would need 2.5 minutes for this backlog."""
 LAST_SCANS, LAST_SECONDS = 6, 50
-"""Few enough for the fewest workers, and long enough for the autoscaler to find that out."""
+"""Few enough scans for the minimum number of workers, and long enough for the autoscaler to notice."""
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +57,7 @@ def autoscalers(shell: Shell, stack: Stack, tmp_path_factory: pytest.TempPathFac
 
 
 def cpu_percent(shell: Shell) -> int | None:
-    """What the API's autoscaler has last been told."""
+    """Returns the CPU utilisation that the API's autoscaler last observed."""
     status = json.loads(shell.kubectl("get", "hpa", API, "--namespace=scan", "--output=json"))["status"]
     measured = [one["resource"] for one in status.get("currentMetrics") or () if "resource" in one]
     return int(measured[0]["current"]["averageUtilization"]) if measured else None

@@ -1,4 +1,4 @@
-"""The stack's backups reach the bucket by themselves, and a new stack starts from them at a chosen moment."""
+"""The stack backs up to the bucket automatically, and a new stack is restored from it to a point in time."""
 
 import shutil
 from collections.abc import Iterator
@@ -23,12 +23,12 @@ NAMESPACE = "restored"
 
 @pytest.fixture
 def new_stack(shell: Shell, stack: Stack, tmp_path: Path) -> Iterator[Stack]:
-    """With the settings of the lab's stack and a state of its own."""
+    """Creates a stack with the settings of the lab's stack and separate state."""
     shutil.copy(ROOT / "tests" / "data" / "restored.py", tmp_path / "__main__.py")
     (tmp_path / "Pulumi.yaml").write_text(yaml.safe_dump({"name": NAMESPACE, "runtime": "python"}))
     own = Shell({**shell.environment, "PULUMI_BACKEND_URL": f"file://{tmp_path}", "PULUMI_STACK": NAMESPACE})
     made = Stack(own, NAMESPACE, stack.config_file, tmp_path)
-    # Written first, so that the new stack takes the salt with which its secrets are encrypted.
+    # Write the file first, so that the new stack reuses the salt that the secrets are encrypted with.
     file = tmp_path / f"Pulumi.{NAMESPACE}.yaml"
     made = made.with_settings(file, protectData="false", backupUrl="", prometheusNamespace="")
     own("pulumi", "stack", "init", NAMESPACE, cwd=tmp_path)
@@ -61,7 +61,7 @@ def test_a_new_stack_has_the_rows_of_the_moment_that_it_is_restored_to(
 
 
 def settled(shell: Shell) -> tuple[dict[str, set[str]], str]:
-    """All rows, and a moment at which they were so."""
+    """Returns all rows, and a timestamp at which the database had exactly these rows."""
 
     def look() -> tuple[dict[str, set[str]], str] | None:
         before = all_rows(database.connect(shell))
@@ -74,7 +74,7 @@ def settled(shell: Shell) -> tuple[dict[str, set[str]], str]:
 
 
 def archive(shell: Shell) -> None:
-    """Ends the current file of the log, as PostgreSQL does by itself within five minutes."""
+    """Switches to a new WAL file, which PostgreSQL would otherwise do within five minutes."""
     [(file,)] = database.query(shell, "SELECT pg_walfile_name(pg_switch_wal())")
     archived = f"SELECT 1 FROM pg_stat_archiver WHERE last_archived_wal >= '{file}'"
     wait_for("the log to be in the bucket", lambda: database.query(shell, archived), 120, every_seconds=1)

@@ -1,4 +1,4 @@
-"""What the broker has is what app/topology.py says: nothing missing, nothing extra, not even of Celery's own."""
+"""The broker's topology matches app/topology.py exactly. Celery adds nothing to it."""
 
 import re
 from collections.abc import Callable
@@ -25,7 +25,7 @@ def named(queues: list[dict[str, Any]]) -> list[dict[str, Any]]:
 def test_every_process_that_listens_has_a_queue_of_its_own(broker: Broker, shell: Shell) -> None:
     wanted = wanted_listeners(shell)
     assert all(wanted.values()), f"nobody would listen: {wanted}"
-    # A pod that is on its way out has its queue for some seconds more.
+    # A terminating pod keeps its queue for a few more seconds.
     wait_for("a queue for each", lambda: listeners(broker.in_vhost("queues")) == wanted, timeout_seconds=30)
     queues = [queue for queue in ours(broker.in_vhost("queues")) if is_anonymous(queue["name"])]
     assert all(queue["exclusive"] and not queue["durable"] for queue in queues), "what is left of it would fill up"
@@ -39,13 +39,15 @@ def test_the_metadata_are_in_a_raft_group_and_no_feature_is_left_off(broker: Bro
 
 
 def ours(items: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Without what RabbitMQ itself makes in every vhost."""
+    """Filters out the objects that RabbitMQ creates in every vhost."""
     return [item for item in items if item["name"] and not item["name"].startswith("amq.")]
 
 
 def in_the_end(look: Callable[[], dict[str, Any]], wanted: dict[str, Any]) -> dict[str, Any]:
-    """What is seen once it is as wanted, or half a minute later: of a queue whose leader has just moved to another
-    broker the management API knows no more than its name for some seconds."""
+    """Returns the result of ``look`` once it equals ``wanted``, or after 30 seconds.
+
+    For a few seconds after a queue's leader moves to another broker, the management API reports only the queue's name.
+    """
     with suppress(AssertionError):
         wait_for("the queues to be told of", lambda: look() == wanted, 30)
     return look()
@@ -94,7 +96,7 @@ def test_the_exchanges_are_exactly_those_of_the_topology(broker: Broker) -> None
 def test_the_bindings_are_exactly_those_of_the_topology(broker: Broker) -> None:
     bindings = [
         item for item in broker.in_vhost("bindings") if item["source"] and not is_anonymous(item["destination"])
-    ]  # each queue has one to the default exchange
+    ]  # every queue is bound to the default exchange
     found = {(item["source"], item["destination"], item["routing_key"]) for item in bindings}
     assert found == {(item.exchange, item.queue, item.routing_key) for item in topology.BINDINGS}
 
@@ -143,11 +145,11 @@ def test_workers_limit_what_they_hold_per_consumer(broker: Broker) -> None:
 
 
 def test_publishers_confirm(broker: Broker, shell: Shell, scans: Scans, model: Model) -> None:
-    scans.finish(scans.submit_url("https://photos.example.com/can.jpg"))  # the relay connects with its first publish
+    scans.finish(scans.submit_url("https://photos.example.com/can.jpg"))  # the relay connects on its first publish
     api = shell.secret("scan", "scan-api-user-credentials")["username"]
 
     def confirming() -> bool:
-        """The broker tells of a channel as it was opened, and of what it was told then a few seconds later."""
+        """The management API reports a channel's confirm mode a few seconds after the channel opens."""
         channels = [channel for channel in broker.everywhere("channels") if channel["user"] == api]
         publishing = [channel for channel in channels if not channel["consumer_count"]]
         return bool(publishing) and all(channel["confirm"] for channel in publishing)

@@ -1,4 +1,4 @@
-"""The engine refuses a version that must not open the brokers' data, before it touches them."""
+"""Pulumi rejects a RabbitMQ version that is incompatible with the brokers' data, before it changes the brokers."""
 
 from pathlib import Path
 

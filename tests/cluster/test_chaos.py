@@ -1,4 +1,4 @@
-"""Faults of `make chaos` in short, under load: nothing accepted is lost or doubled, and no hand is needed."""
+"""Short `make chaos` faults under load: no accepted scan is lost or duplicated, and recovery is automatic."""
 
 import pytest
 
@@ -19,11 +19,11 @@ ELSEWHERE = {
     "brokers-all-killed": "test_outages.py and test_killed_pods.py",
     "broker-leader-kill": "data-node-death, which takes the leader's node with it",
 }
-"""In prod these are made by `make chaos` alone: where tests make each of them as well."""
+"""In prod, only `make chaos` runs these faults. The values say which other tests cover them."""
 WITHOUT_ANSWERS_SECONDS = 30
-"""Bound of the longest time without a completed scan, and without an accepted POST where the API itself is replaced."""
+"""The longest allowed gap between completed scans, and between accepted POSTs while the API is replaced."""
 UNTIL_MISSED_SECONDS = 20
-"""RabbitMQ's net_ticktime: till then nobody knows that a leader is cut off."""
+"""RabbitMQ's net_ticktime: the time it takes to detect that a leader is partitioned."""
 
 
 @pytest.mark.parametrize("name", [name for name in FAULTS if name not in {*ELSEWHERE, *WITH_REPLICAS}])
@@ -32,7 +32,7 @@ def test_a_fault_loses_and_doubles_nothing_and_is_over_by_itself(name: str, lab:
     [result] = final_results(trial)
     bad = [scan for scan in trial.scans if scan.task_id and scan.state != "completed"]
     assert not result.has_harmed, f"{result}: {bad[:5]}"
-    if name == "rolling-update-apps":  # the API itself goes away
+    if name == "rolling-update-apps":  # the API itself is restarted
         assert result.post_gap_s <= WITHOUT_ANSWERS_SECONDS, f"{result}"
     else:
         assert result.accepted == result.attempted, refusals(result)

@@ -1,4 +1,4 @@
-"""The Character service is updated while it is asked. All else is shown in tests/containers/test_character.py."""
+"""The Character service is updated under load. Its other tests are in tests/containers/test_character.py."""
 
 import os
 import subprocess

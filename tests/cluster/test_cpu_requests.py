@@ -1,4 +1,4 @@
-"""Kubelet turns the pods' CPU requests into weights of their control groups."""
+"""Kubelet converts the pods' CPU requests into cgroup weights."""
 
 from pathlib import Path
 

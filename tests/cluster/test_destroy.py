@@ -1,6 +1,6 @@
-"""The stack goes, and comes back by kubectl alone. Late: every Service gets a new address by it.
+"""The stack is destroyed, and then redeployed with kubectl only.
 
-Each test goes on from where the one before has left the cluster.
+These tests run late, because every Service gets a new address. Each test continues from the state of the previous one.
 """
 
 import re
@@ -26,7 +26,7 @@ OWNER = "has-a-backup"
 
 @pytest.fixture(scope="module")
 def passwords(shell: Shell) -> dict[str, str]:
-    """The stack's own, by the variables of secrets.env."""
+    """Returns the stack's passwords, keyed by their variable names in secrets.env."""
     found = {"REDIS_PASSWORD": ("redis", "redis", "password"), "MODEL_API_KEY": ("scan", "model", "apiKey")}
     found["POSTGRES_PASSWORD"] = ("postgres", "postgres", "password")
     return {variable: shell.secret(namespace, name)[key] for variable, (namespace, name, key) in found.items()}
@@ -40,7 +40,7 @@ def rendered(stack: str, config: Path, out: Path, *settings: str) -> Path:
 
 @pytest.fixture(scope="module")
 def backup(stack: Stack, shell: Shell, scans: Scans, tmp_path_factory: pytest.TempPathFactory) -> Reader:
-    """Somebody who has saved the database, in which ``OWNER`` has earned a character."""
+    """Provides a reader who has backed up the database, in which ``OWNER`` has earned a character."""
     scans.settle(scans.submit_url(CAN, user=OWNER))
     assert owners(shell) == [(OWNER,)]
     reader = reader_of(stack, tmp_path_factory.mktemp("backup"))
@@ -54,7 +54,7 @@ def owners(shell: Shell) -> list[tuple[str]]:
 
 @pytest.fixture(scope="module")
 def tree(stack: Stack, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The stack's own."""
+    """Renders the manifests of the deployed stack."""
     return rendered(stack.name, stack.config_file, tmp_path_factory.mktemp("rendered") / stack.name)
 
 
@@ -69,8 +69,8 @@ def test_destroy_ends_without_hanging_finalizers(
 
 
 def test_the_api_server_takes_every_object_that_is_rendered(tree: Path, shell: Shell, tmp_path: Path) -> None:
-    """Both stacks', into a cluster with no more than their namespaces and definitions."""
-    # AWS' StorageClass has the name of one that the lab has already, and a class cannot be changed.
+    """Submits the objects of both stacks to a cluster that has only their namespaces and CRDs."""
+    # The AWS StorageClass has the same name as one in the lab, and StorageClasses are immutable.
     trees = [tree, rendered("prod", ROOT / "Pulumi.prod.yaml", tmp_path / "prod", "awsClusterName=")]
     apply = ("kubectl", "apply", "--server-side", "--recursive", "--filename")
     shell(*apply, str(trees[0] / "wave-00"))
@@ -83,7 +83,7 @@ def test_the_api_server_takes_every_object_that_is_rendered(tree: Path, shell: S
 def test_what_is_rendered_and_applied_by_hand_completes_a_photo(
     passwords: dict[str, str], tree: Path, shell: Shell, photo: Path
 ) -> None:
-    """By the very commands that are rendered with it."""
+    """Uses exactly the commands that are rendered with the manifests."""
     (tree / "secrets.env").write_text("".join(f"{name}={value}\n" for name, value in passwords.items()))
     fill_in, *commands = re.findall(r"(?m)^\$ (.*?)(?: +#.*)?$", (tree / "README.md").read_text())
     assert "secrets.env.example" in fill_in

@@ -35,9 +35,9 @@ ANSWERS = {
     "chord": "90",
     "queue reports": "1",
 }
-"""What app/demo.py prints, but for the countdown."""
+"""The output of app/demo.py, except for the countdown."""
 REPORTS, REPORT_SECONDS = 4, 15
-"""Twice as many as the one worker runs at a time, and long enough for a fault to find them at work."""
+"""Twice the single worker's concurrency, and long enough that the tasks are running when a fault occurs."""
 DELAYED, COUNTDOWN_SECONDS = 5, 25
 RESULT_SECONDS = 240
 
@@ -88,11 +88,11 @@ for name, broker in {"stock": shared, "vault": secure}.items():
 
 @dataclass
 class Shop:
-    """The example's project, with its lab up."""
+    """The example project, with its lab running."""
 
     package: Tool
     said: str = ""
-    """What the last ``eco2 up`` has printed."""
+    """The output of the last ``eco2 up``."""
 
     @property
     def folder(self) -> Path:
@@ -113,7 +113,7 @@ class Shop:
         path.write_text(change(path.read_text()))
 
     def python(self, *arguments: str) -> str:
-        """In a worker of the queue ``celery``."""
+        """Runs Python code in a worker of the queue ``celery``."""
         return self.shell.kubectl("exec", "-n=shop", "deployment/shop-worker-default", "--", "python", *arguments)
 
     def value(self, expression: str) -> Json:
@@ -132,7 +132,7 @@ class Shop:
 
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
-    """Its lab takes the place of the one that the other tests had."""
+    """Deploys the example in a new lab, which replaces the lab of the other tests."""
     place = tmp_path_factory.mktemp("package")
     made = Shop(Tool(place, built_wheel(place)))
     made.package.typed("eco2 down")
@@ -165,7 +165,7 @@ def test_every_worker_answers_celery_inspect(shop: Shop, command: str) -> None:
 
 
 def test_a_dead_letter_is_listed_shown_and_retried(shop: Shop) -> None:
-    """It expires while four other tasks occupy the two workers."""
+    """The task expires while four other tasks occupy the two workers."""
     assert shop.typed("eco2 dead-letters list") == ""
     busy = "[report.apply_async([5], queue='celery').id for _ in range(4)]"
     *_, expired = shop.value(f"{busy} + [add.apply_async((20, 22), expires=1).id]")
@@ -200,7 +200,7 @@ def test_a_second_up_changes_nothing(shop: Shop) -> None:
 
 @contextmanager
 def no_task_is_lost(shop: Shop) -> Iterator[list[str]]:
-    """The block begins while tasks run, wait in their queue, and wait for their countdown. Gives the reports' IDs."""
+    """Yields report IDs while tasks are running, queued and scheduled. Afterwards, asserts that none was lost."""
     reports = f"[report.delay({REPORT_SECONDS}).id for _ in range({REPORTS})]"
     delayed = f"[add.apply_async((n, 0), countdown={COUNTDOWN_SECONDS}).id for n in range({DELAYED})]"
     ids = list(shop.value(f"{delayed} + {reports}"))
@@ -268,7 +268,7 @@ def test_the_next_up_builds_a_changed_source_which_runs_a_dead_letter_and_no_tas
 
 @pytest.fixture(scope="module")
 def prometheus(shop: Shop) -> Iterator[Prometheus]:
-    """The program has got one."""
+    """Adds Prometheus to the program."""
     watched = 'cluster=Monitoring("monitoring", cluster=cluster_from_config()).cluster'
     shop.edit("stacks/__main__.py", lambda text: text.replace("cluster=cluster_from_config()", watched))
     shop.edit("stacks/__main__.py", lambda text: text.replace("from eco2 import ", "from eco2 import Monitoring, "))
@@ -308,7 +308,7 @@ def test_every_line_of_every_dashboard_has_data(shop: Shop, prometheus: Promethe
 
 @pytest.fixture(scope="module")
 def neighbours(shop: Shop, prometheus: Prometheus, tmp_path_factory: pytest.TempPathFactory) -> Stack:
-    """A second project in the same cluster, with the lab's settings and the shop's image."""
+    """Deploys a second project to the same cluster, with the lab's settings and the shop's image."""
     folder = tmp_path_factory.mktemp("neighbours")
     authority = Authority.create(folder / "ca")
     server = authority.issue("secure.secure.svc")

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.long
 DEPLOYMENTS = ("shop-web", "shop-worker-default", "shop-beat", "shop-flower")
 DOCTOR = 'eval "$(eco2 env)" && eco2 doctor --stack dev --config-file .lab/Pulumi.dev.yaml'
 PAUSE_SECONDS, MOST_FORMS = 0.5, 3000
-"""Between two forms of the steady load, and its bound."""
+"""The pause between two forms of the steady load, and the maximum number of forms."""
 
 NEW_FIELD = "    letters = models.PositiveIntegerField(null=True, editable=False)\n"
 NEW_COLUMN = """
@@ -66,7 +66,7 @@ print(connection.recv(100).decode())
 
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
-    """Its lab takes the place of the one that the other tests had."""
+    """Deploys the example in a new lab, which replaces the lab of the other tests."""
     place = tmp_path_factory.mktemp("package")
     made = Shop(Tool(place, built_wheel(place)))
     made.package.typed("eco2 down")
@@ -88,7 +88,7 @@ def title(shop: Shop) -> str:
 
 
 def pods(shop: Shop) -> set[str]:
-    """Those on their way out included."""
+    """Returns the pods, including terminating ones."""
     return {pod["metadata"]["uid"] for name in DEPLOYMENTS for pod in shop.shell.all_pods("shop", name)}
 
 
@@ -102,7 +102,7 @@ def wait_until_settled(shop: Shop) -> None:
 
 
 def inside(shop: Shop, deployment: str, *command: str) -> str:
-    """Not by the Deployment's name: kubectl might choose a pod that is ending."""
+    """Runs a command in a pod chosen by name. Given the Deployment, kubectl might choose a terminating pod."""
     pod = shop.shell.ready_pods("shop", deployment)[0]
     return shop.shell.kubectl("exec", "-n=shop", pod["metadata"]["name"], "--", *command)
 
@@ -145,7 +145,7 @@ def nothing_is_lost(shop: Shop) -> Iterator[None]:
 def test_the_address_that_up_prints_leads_to_a_form_whose_result_is_stored_and_shown(shop: Shop) -> None:
     printed = shop.said.rpartition("Try it:\n")[2]
     assert "http://localhost:8000" in printed
-    # On a free port, because another program of this machine may have 8000.
+    # Use a free port, because another program may be using 8000.
     command = printed.splitlines()[1].partition("#")[0].replace(" 8000:", " :")
     environment = {"PATH": "/usr/bin:/bin"} | shop.shell.environment
     with subprocess.Popen(command.split(), env=environment, stdout=subprocess.PIPE, text=True) as forward:
@@ -237,6 +237,6 @@ def test_the_app_gets_redis_a_shared_folder_its_entrypoint_a_solo_worker_and_an_
     assert inside(shop, "shop-worker-default", "cat", "/srv/media/file") == "uploaded\n"
     assert inside(shop, "shop-web", "python", "-c", PING_REDIS).strip() == "+OK"
     assert "solo" in shop.log(shop.workers("default")[0])
-    # The lab has no ingress controller, so only the API server judges the object.
+    # The lab has no ingress controller, so only the API server validates the object.
     host = shop.shell.kubectl("get", "ingress", "shop-web", "-n=shop", "--output=jsonpath={.spec.tls[0].hosts[0]}")
     assert host == "shop.example"

@@ -19,7 +19,7 @@ LOOK = "kubectl -n shop logs deployment/orders-paid"
 
 @pytest.fixture
 def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Tool]:
-    """Its lab takes the place of the one that the other tests had."""
+    """Provides the installed package. Its lab replaces the lab of the other tests."""
     place = tmp_path_factory.mktemp("package")
     installed = Tool(place, built_wheel(place))
     installed.typed("eco2 down")

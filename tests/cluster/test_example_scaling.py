@@ -42,7 +42,7 @@ NetworkPolicy(
     opts=pulumi.ResourceOptions(parent=broker),
 )
 """
-"""Eco²'s stack lets its operators reach its own broker alone."""
+"""Eco²'s stack allows its operators to reach only its own broker."""
 OF_THE_LAB = (
     "rabbitmqImage",
     "redisImage",
@@ -52,9 +52,9 @@ OF_THE_LAB = (
     "kubernetesApiCidrs",
 )
 BACKLOG, BACKLOG_SECONDS = 24, 10
-"""One worker would need two minutes for it."""
+"""One worker would need two minutes for this backlog."""
 LAST_SECONDS = 50
-"""Long enough for the autoscaler to find out that there are too many workers."""
+"""Long enough for the autoscaler to notice that there are too many workers."""
 
 
 @pytest.fixture(scope="module")
@@ -63,7 +63,7 @@ def keda(shell: Shell) -> None:
 
 
 def image_on_the_nodes(folder: Path) -> str:
-    """Builds the project's Dockerfile, as ``eco2 up`` does for a lab of the project's own."""
+    """Builds the project's image and loads it onto the nodes, as ``eco2 up`` does in a project's own lab."""
     checkout = Checkout.here()
     with building_tools(checkout) as tools, building_images(checkout, tools, requested=[PROJECT_BASE]) as images:
         reference, archive = own_image(Checkout(ROOT, called_in=folder), images)
@@ -107,7 +107,7 @@ def workers(shop: Stack) -> Autoscaled:
 
 
 def value(shell: Shell, expression: str) -> list[object]:
-    """As a worker of the other queue computes it."""
+    """Evaluates an expression in a worker of the other queue."""
     program = f"from app.tasks import *; print(json.dumps({expression}))"
     return list(
         json.loads(shell.kubectl("exec", "-n=shop", "deploy/shop-worker-default", "--", "python", "-c", program))
@@ -164,7 +164,7 @@ def test_an_update_keeps_the_number_of_pods_that_keda_has_chosen(shop: Stack, wo
 
 
 def primary_of_results(shell: Shell) -> str:
-    """The name of its pod, which is that of the Service whose address the Sentinels give."""
+    """Returns the primary's pod name. The Sentinels report the address of the Service with the same name."""
     address, _ = value(shell, "app.backend.client.connection_pool.get_master_address()")
     [service] = (one for one in shell.get("services", namespace="shop")["items"] if one["spec"]["clusterIP"] == address)
     return str(service["metadata"]["name"])

@@ -1,4 +1,4 @@
-"""The gateway of a stack that has an issuer: each of its pods, with authz and the whole application behind them."""
+"""Tests each gateway pod of a stack that has a token issuer, with authz and the whole application behind it."""
 
 import json
 import ssl
@@ -24,7 +24,7 @@ from tests.common.rewards import CAN
 pytestmark = pytest.mark.prod
 
 ISSUER = "issuer"
-"""Namespace, pod and Service."""
+"""The name of the namespace, the pod and the Service."""
 PORT = 8000
 KEYS = f"http://{ISSUER}.{ISSUER}.svc:{PORT}/jwks.json"
 GATEWAY_PORT = 8080
@@ -32,12 +32,12 @@ TRIES = 15
 REFUSED_SECONDS = 0.1
 BLOCKED_SECONDS = 1.0
 UNUSED_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-"""Without one, httpx loads all public authorities for each request, and that would count as the gateway's time."""
+"""Without a context, httpx loads all public CAs for each request, which would count as gateway latency."""
 
 
 @pytest.fixture(scope="module")
 def issuer(shell: Shell) -> Iterator[Issuer]:
-    """Its keys are published in the cluster, where pods reach them."""
+    """Provides an issuer whose keys are served inside the cluster, where pods can reach them."""
     image = shell.get("deployments", "scan-api", namespace="scan")["spec"]["template"]["spec"]["containers"][0]["image"]
     shell.kubectl("create", "namespace", ISSUER)
     try:
@@ -61,7 +61,7 @@ def publish(shell: Shell, issuer: Issuer) -> None:
 
 @pytest.fixture(scope="module", autouse=True)
 def checked(stack: Stack, issuer: Issuer, lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """The stack with this issuer, until the tests of this module have run."""
+    """Configures the stack with this issuer for the tests in this module."""
     settings = {"authIssuer": issuer.url, "authAudience": AUDIENCE, "authJwksUri": KEYS}
     try:
         stack.with_settings(tmp_path_factory.mktemp("gateway") / "Pulumi.yaml", **settings).update()
@@ -74,14 +74,14 @@ def checked(stack: Stack, issuer: Issuer, lab: Lab, tmp_path_factory: pytest.Tem
 
 @pytest.fixture
 def gateways(shell: Shell) -> list[str]:
-    """The address of each pod."""
+    """Returns the address of each gateway pod."""
     pods = shell.ready_pods("scan", "gateway")
     assert len(pods) > 1
     return [f"http://{pod['status']['podIP']}:{GATEWAY_PORT}" for pod in pods]
 
 
 def post(gateway: str, token: str | None, **headers: str) -> httpx.Response:
-    """Over a new connection: authz is asked by each thread of the gateway in its turn."""
+    """Posts a scan over a new connection, so that the gateway's threads take turns calling authz."""
     authorization = {} if token is None else {"Authorization": f"Bearer {token}"}
     return httpx.post(
         f"{gateway}/classify/async",
@@ -93,7 +93,7 @@ def post(gateway: str, token: str | None, **headers: str) -> httpx.Response:
 
 
 def accepted(shell: Shell) -> float:
-    """Scans that all of the API's pods have accepted. Only from within: the network lets nobody else to them."""
+    """Sums the accepted scans of all API pods. It reads the metrics inside each pod, as network policies require."""
     read = "import urllib.request as r; print(r.urlopen('http://localhost:8000/metrics').read().decode())"
     names = [pod["metadata"]["name"] for pod in shell.ready_pods("scan", "scan-api")]
     pages = [shell.kubectl("exec", "--namespace=scan", name, "--", "python", "-c", read) for name in names]

@@ -1,4 +1,7 @@
-"""One broker becomes three on a live stack, and keeps what is queued. The first test of prod: it has one broker."""
+"""A running stack grows from one broker to three and keeps its queued messages.
+
+This is the first test of prod, which starts with one broker.
+"""
 
 import subprocess
 import sys
@@ -16,7 +19,7 @@ pytestmark = pytest.mark.prod
 
 MESSAGES = 500
 QUEUE = topology.ARCHIVES[0].name
-"""Nobody consumes it."""
+"""A queue without consumers."""
 GROUP_SIZE = 3
 
 
@@ -30,7 +33,7 @@ def test_a_broker_becomes_three_and_every_queued_message_is_still_there(
 
     subprocess.run([sys.executable, "-m", "lab", "up", "--stack=prod"], cwd=ROOT, check=True)
 
-    # Continuous membership reconciliation looks once a minute.
+    # Continuous membership reconciliation runs once a minute.
     lab.wait_until_well()
     for queue in broker.in_vhost("queues"):
         if queue["type"] == "quorum":
@@ -38,7 +41,7 @@ def test_a_broker_becomes_three_and_every_queued_message_is_still_there(
     assert {decoded(message) for message in broker.messages(QUEUE)} == bodies
     broker.purge(QUEUE)
 
-    # As docs/how-to/operations.md says: leaders stay where they were, until somebody asks for their balance.
+    # As docs/how-to/operations.md says, queue leaders do not move until they are rebalanced.
     reader("kubectl -n rabbitmq exec eco2-rabbitmq-server-0 -- rabbitmq-queues rebalance quorum")
     wait_for("leaders on every broker", lambda: len(leaders(broker)) == GROUP_SIZE, 30)
 

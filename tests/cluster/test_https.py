@@ -1,4 +1,4 @@
-"""HTTPS by a Secret in the gateway of a live stack, and the renewal of its certificate."""
+"""The gateway of a running stack serves HTTPS from a Secret, and picks up a renewed certificate."""
 
 import socket
 import ssl
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.long
 NAME = "scan-api.scan.svc"
 SECRET = "gateway-tls"
 RENEWAL_SECONDS = 180
-"""kubelet brings a changed Secret to a pod when it next looks at the pod, which it does every minute or so."""
+"""kubelet updates a mounted Secret at the pod's next sync, about once a minute."""
 
 
 @pytest.fixture
@@ -48,7 +48,7 @@ def store(shell: Shell, made: Certificate) -> None:
 
 
 def served(address: str, trust: ssl.SSLContext) -> bytes | None:
-    """The certificate of a new connection, which has to be valid for the name."""
+    """Returns the certificate of a new connection. It must be valid for the hostname."""
     with socket.create_connection((address, 443), 10) as plain, trust.wrap_socket(plain, server_hostname=NAME) as tls:
         return tls.getpeercert(binary_form=True)
 
@@ -85,7 +85,7 @@ def test_a_scan_goes_by_https_alone_and_a_renewed_certificate_is_served_without_
 
     assert_a_scan_completes()
     gateway, api = (shell.ready_pods("scan", pods)[0]["status"]["podIP"] for pods in ("gateway", "scan-api"))
-    # From a pod that is not the stack's: the lab's NetworkPolicies let this machine in everywhere.
+    # Connect from a pod outside the stack, because the lab's NetworkPolicies allow all traffic from this machine.
     [outsider] = running_pods(shell.get("pods", namespace="model")["items"])
     assert outsider.reaches([(address, 443), (gateway, 8443)]) == [True, True]
     assert outsider.reaches([(address, 80), (gateway, 8080), (api, 8000)]) == [False, False, False]

@@ -1,4 +1,4 @@
-"""Events by Kafka in the lab: none is lost and no reward given twice, though its parts and PostgreSQL's nodes die."""
+"""With Kafka, no event is lost and no reward is granted twice when its components or PostgreSQL's nodes fail."""
 
 import json
 import subprocess
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.long
 
 PRINTED = "python -m lab up --set eventBus=kafka"
 NAMESPACE_URN = "urn:pulumi:prod::eco2::eco2:namespaces:Namespaces$kubernetes:core/v1:Namespace::namespace-events"
-"""Prod protects it, as it does every namespace."""
+"""Prod protects this namespace, like all others."""
 SERVERS = "kafka.kafka.svc:9092"
 PARTS = {
     "kafka-connect": ("events", "app.kubernetes.io/component=kafka-connect"),
@@ -33,16 +33,16 @@ PARTS = {
     "postgres": ("postgres", "app.kubernetes.io/component=postgres"),
     "events-worker": ("events", "app.kubernetes.io/component=events-worker"),
 }
-"""Namespace and labels of each one's pod."""
+"""The namespace and labels of each component's pod."""
 SCANS, PER_SECOND = 500, 5
 FAILOVERS = 2
 AROUND_FAILOVER = 15
-"""Scans before each node's death, and as many after it."""
+"""The number of scans before each node failure, and again after it."""
 
 
 @pytest.fixture(scope="module")
 def by_kafka(lab: Lab, pytestconfig: pytest.Config) -> Iterator[None]:
-    """The lab's stack with Kafka, until the tests of this module have run."""
+    """Enables Kafka in the lab's stack for the tests in this module."""
     traced = [f"--set={key}={value}" for key, value in TRACING.items()]
     is_prod = pytestconfig.getoption("--high-availability")
     stack = ["--stack=prod", "--set=highAvailability=true"] if is_prod else traced
@@ -93,7 +93,7 @@ def test_no_event_is_lost_and_no_reward_given_twice_while_each_part_dies(
 
 @contextmanager
 def dead(node: str) -> Iterator[None]:
-    """Its cable is pulled first, so that nobody hears of its end."""
+    """Kills a node during the block. The node is disconnected first, so that its peers are not notified."""
     run_lab("node", "cut", node)
     try:
         run_lab("node", "kill", node)
@@ -104,7 +104,10 @@ def dead(node: str) -> Iterator[None]:
 
 
 def accepted(scans: Scans, user: str) -> str:
-    """Sends a scan again under the same key until it is accepted: the node may have had Redis' primary too."""
+    """Resends a scan with the same idempotency key until it is accepted.
+
+    The node may also have run the Redis primary.
+    """
     headers = {"X-User-ID": user, "Idempotency-Key": uuid.uuid4().hex}
 
     def task_id() -> str:

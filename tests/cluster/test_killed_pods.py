@@ -1,4 +1,4 @@
-"""kill -9 of every kind of pod in the middle of work: what was accepted completes, and is rewarded once."""
+"""Every kind of pod is killed with SIGKILL under load. Accepted scans complete and are rewarded once."""
 
 import itertools
 
@@ -38,11 +38,11 @@ PROGRAMS: dict[str, dict[Workload, str]] = {
     "scan-api": {("scan", "scan-api"): "python"},
     "scan-worker": {("scan", "scan-worker"): "python"},
 }
-"""Which programs are killed together, by the namespace and the component of their pods."""
+"""The programs that are killed together, by the namespace and component of their pods."""
 
 
 def kinds(shell: Shell) -> set[Workload]:
-    """Of the pods that stay: a Job's are gone when they are done."""
+    """Returns the kinds of long-running pods. Job pods are excluded, because they have finished."""
     pods = shell.get("pods")["items"]
     ours = [pod["metadata"] for pod in pods if pod["status"]["phase"] == "Running"]
     return {(pod["namespace"], pod["labels"][COMPONENT]) for pod in ours if pod["namespace"] in namespaces.ALL}
@@ -73,7 +73,8 @@ def test_pods_that_are_killed_in_the_middle_of_work_lose_and_double_nothing(
             tasks[name] += [insist(scans, rows.user(next(users))) for _ in range(SCANS)]
             assert {scans.finish(task, 120)["status"] for task in tasks[name]} == {"completed"}
     for name, killed in tasks.items():
-        # A reward's retry may be a minute away: all wait together, and live through the kills that follow theirs.
+        # A reward's retry can take a minute, so wait for all rewards at the end. They must also survive the later
+        # kills.
         with subtests.test(f"rewards: {name}"):
             assert_granted(scans, killed, 120)
     assert_all_granted_once(scans, rows, [task for killed in tasks.values() for task in killed], 120)

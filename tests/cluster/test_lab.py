@@ -1,4 +1,4 @@
-"""The lab itself: it leaves nothing behind. Last, because it takes the cluster down."""
+"""Removing the lab leaves nothing behind. This runs last, because it deletes the cluster."""
 
 import json
 import subprocess

@@ -1,4 +1,4 @@
-"""The commands of the pages, as they are printed. tests/common/manual.py finds them."""
+"""Runs the commands printed in the docs. tests/common/manual.py extracts them."""
 
 import json
 import os
@@ -29,15 +29,17 @@ QUEUE = topology.VISION.queue
 DEAD = topology.dead_letter_queue(QUEUE)
 ARCHIVE = topology.archive_queue(QUEUE)
 AT_ONCE = 6
-"""Most of their time these commands wait for each other's processes to start."""
+"""These commands spend most of their time waiting for processes to start."""
 
 
 @pytest.fixture(scope="module")
 def values(
     shell: Shell, scans: Scans, broker: Broker, model_client: Model, photos: list[Path]
 ) -> Iterator[dict[str, str]]:
-    """What a reader fills in while something is wrong: a key was refused, a scan has failed, a webhook makes no sense,
-    and dead messages of each kind are there."""
+    """Provides placeholder values while the stack has problems for the commands to find.
+
+    The model has rejected a key, a scan has failed, a webhook is malformed, and there are dead letters of each kind.
+    """
     with model_client.set(fault="error401"):
         waiting = scans.submit(photos[0])
         wait_for("the key to be refused", lambda: scans.status(waiting)["waiting"])
@@ -59,7 +61,7 @@ def values(
 
 @pytest.mark.every_stack
 def test_each_command_that_only_looks_finds_something(reader: Reader, values: dict[str, str]) -> None:
-    """Side by side, but for those that go through dead letters: whoever looks at these has them for that time."""
+    """Runs the commands in parallel. Dead-letter commands run in sequence, because reading a letter holds it."""
 
     def failures(commands: list[str]) -> list[str]:
         return [said for command in commands if (said := failure(reader, command, values))]
@@ -74,9 +76,10 @@ def test_each_command_that_only_looks_finds_something(reader: Reader, values: di
 
 
 def failure(reader: Reader, command: str, values: dict[str, str]) -> str:
-    """What a command says that fails, or that finds nothing: a list of nothing is a success to kubectl alone.
+    """Returns a command's output if it fails or finds nothing, and otherwise "".
 
-    The gateway logs failures alone, and there may be none.
+    kubectl exits with 0 for an empty list, but this test treats that as a failure. The gateway's log is an exception:
+    it contains only failures, and there may be none.
     """
     done = reader.run(command, **values)
     found = done.stdout.strip() or " > " in command or " logs deploy/gateway " in command
@@ -96,7 +99,7 @@ def test_a_forwarded_port_answers(reader: Reader, values: dict[str, str]) -> Non
 
 @contextmanager
 def running(reader: Reader, command: str, **values: str) -> Iterator[None]:
-    """Killed at the end of the block."""
+    """Runs a command in the background and kills it at the end of the block."""
     process = subprocess.Popen(
         reader.words(command, **values),
         cwd=reader.folder,
@@ -118,7 +121,7 @@ def test_a_query_of_the_runbooks_finds_something(prometheus: Prometheus) -> None
 
 
 def test_each_setting_that_is_set_exists(reader: Reader) -> None:
-    """In a state of its own: the stack goes on as it is."""
+    """Uses separate state, so the deployed stack does not change."""
     environment = {**reader.shell.environment, "PULUMI_BACKEND_URL": f"file://{reader.folder}"}
     del environment["PULUMI_STACK"]
     (reader.folder / "ca.crt").write_text("a certificate")
@@ -144,9 +147,9 @@ def test_a_failed_scan_goes_on_after_it_was_put_back(reader: Reader, values: dic
 
 @pytest.mark.long
 def test_an_update_goes_on_after_one_that_was_killed(reader: Reader, shell: Shell) -> None:
-    """An object is there that the state does not know, as if the update had been killed when it had just made it."""
+    """An object exists but is missing from the state, as if the update was killed just after creating it."""
     resources = json.loads(reader("pulumi stack export"))["deployment"]["resources"]
-    # Nothing depends on what was made last.
+    # Nothing depends on the most recently created resource.
     made = next(one["urn"] for one in reversed(resources) if one["type"].startswith("kubernetes:"))
     reader(f"pulumi state delete '{made}'")
     state = Path(shell.environment["PULUMI_BACKEND_URL"].removeprefix("file://"))
@@ -155,13 +158,13 @@ def test_an_update_goes_on_after_one_that_was_killed(reader: Reader, shell: Shel
 
     assert "pulumi cancel" in reader("pulumi up", check=False)
     reader("pulumi cancel")
-    # The lab's plugin needs no such permission. The released one does, as its SDK says of upsertExistingObjects.
+    # The lab's plugin does not need this variable. The released one does: see upsertExistingObjects in its SDK.
     reader("PULUMI_K8S_UPSERT_EXISTING_OBJECTS=true pulumi up")
 
 
 @pytest.mark.every_stack
 def test_what_is_restarted_or_taken_back_is_well_afterwards(reader: Reader, lab: Lab, broker: Broker) -> None:
-    """A queue was deleted on the brokers, and its binding with it: the operator's restart brings both back."""
+    """A queue and its binding are deleted on the brokers. Restarting the operator restores both."""
     broker.http.delete(f"/api/queues/{topology.VHOST}/{ARCHIVE}").raise_for_status()
     reader("kubectl -n rabbitmq-system rollout restart deploy/messaging-topology-operator")
     reader("kubectl -n NAMESPACE rollout restart deploy", NAMESPACE="auth")
@@ -177,7 +180,7 @@ def test_what_is_restarted_or_taken_back_is_well_afterwards(reader: Reader, lab:
 
 
 def test_restarted_brokers_are_well_afterwards(reader: Reader, lab: Lab) -> None:
-    """Of three, `make chaos` restarts one after the other."""
+    """`make chaos` covers the rolling restart of three brokers."""
     with lab.well_afterwards():
         reader("kubectl -n rabbitmq rollout restart statefulset/eco2-rabbitmq-server")
         lab.shell.kubectl("rollout", "status", f"statefulset/{BROKER_PODS}", "--namespace=rabbitmq", "--timeout=120s")

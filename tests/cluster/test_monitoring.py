@@ -1,4 +1,4 @@
-"""Monitoring in the lab: everything is asked, everything that is shown has data, and alerts tell of real faults."""
+"""Monitoring in the lab: all targets are scraped, all panels have data, and alerts fire for real faults."""
 
 import json
 import math
@@ -20,10 +20,10 @@ from tests.common.clients import Broker, Json, Model, Scans, wait_for
 from tests.common.rewards import assert_all_granted_once, submit
 
 SCRAPES_SECONDS = 60
-"""Two measurements, and the rules that are computed of them."""
+"""Enough time for two scrapes and the rules that are computed from them."""
 NO_TASK = "no task's message"
 OF_SETTINGS = re.compile(r"jwt_authn|ext_authz|kafka_consumer_lag|outbox_lag_bytes")
-"""Metrics that only a stack with an issuer has, or one with Kafka."""
+"""Metrics that exist only in a stack with an issuer or with Kafka."""
 
 
 def down(prometheus: Prometheus) -> list[str]:
@@ -83,8 +83,11 @@ def test_every_line_of_every_dashboard_has_data(
     }
 
     def all_have_data() -> bool:
-        """Those that have are not asked again. A scan each time, because a rate is seen where a count grows between two
-        measurements: of scans that are all over before the first there is none."""
+        """Retries the queries that have no data yet.
+
+        It submits a scan each time, because a rate needs a counter that grows between two scrapes. Scans that finish
+        before the first scrape produce no rate.
+        """
         scans.submit(photos[0])
         for query in list(queries):
             if not all(math.isnan(value) for value in prometheus.values(query)):
@@ -104,7 +107,7 @@ FAULTS = {"DeadLetters", "UnroutedMessages", "QueueWithoutConsumers", "DiskAlarm
 def test_alerts_fire_for_real_faults_which_only_delay_rewards(
     hurried: None, lab: Lab, scans: Scans, broker: Broker, model: Model, photo: Path, prometheus: Prometheus, rows: Rows
 ) -> None:
-    """All at once, because each alert waits for a minute or two before it fires: PostgreSQL is away for as long."""
+    """Causes all faults at once, because each alert takes a minute or two to fire. PostgreSQL is down throughout."""
     dead = topology.dead_letter_queue(topology.VISION.queue)
     tasks = submit(scans, rows, 20)
     stay = set(USERS_OF_POSTGRES) - {COPIES}

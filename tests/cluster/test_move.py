@@ -1,4 +1,4 @@
-"""A running stack with single stores gets highAvailability and keeps its data; wrong steps are refused."""
+"""Enabling highAvailability on a running stack with single stores keeps its data. Unsafe steps are rejected."""
 
 import subprocess
 import sys
@@ -27,7 +27,7 @@ HIGH = ("--set=highAvailability=true", "--set=backupUrl=s3://backups/eco2")
 PAUSE_SECONDS = 5
 UPDATE_SECONDS = 2400
 REWARD_SECONDS = 420
-"""The longest wait between two tries of a reward, and time to work."""
+"""The longest delay between two attempts of a reward, plus processing time."""
 
 
 def test_a_running_stack_is_moved_with_all_its_data(
@@ -40,7 +40,7 @@ def test_a_running_stack_is_moved_with_all_its_data(
     in_redis, single = write_before_move(shell), database.primary_pod(shell)
     locale = database.query(shell, LOCALE)
 
-    # The lab also gives the nodes the images, and the stack's file the settings, that highAvailability needs.
+    # The lab also loads the images and writes the stack settings that highAvailability needs.
     lab_up = [sys.executable, "-m", "lab", "up", f"--stack={stack.name}", *HIGH]
     refused = subprocess.run(lab_up, cwd=ROOT, capture_output=True, text=True, check=False)
     assert refused.returncode != 0
@@ -79,13 +79,13 @@ def test_a_running_stack_is_moved_with_all_its_data(
 
 
 def update(stack: Stack) -> None:
-    """The move starts an operator, nine instances of stores and every service anew, which is the longest update."""
+    """Runs the longest update, which starts an operator and nine store instances, and restarts every service."""
     up = ("pulumi", "up", "--yes", "--skip-preview", f"--stack={stack.name}", f"--config-file={stack.config_file}")
     stack.shell("env", "PULUMI_EXPERIMENTAL=true", "PULUMI_SKIP_CHECKPOINTS=true", *up, timeout_seconds=UPDATE_SECONDS)
 
 
 def scans_during_update(stack: Stack, scans: Scans, rows: Rows, first: int) -> Iterator[str]:
-    """Each is sent until it is accepted, because Redis restarts once."""
+    """Sends scans during the update. Each is retried until it is accepted, because Redis restarts once."""
     with ThreadPoolExecutor(1) as pool:
         running, position = pool.submit(update, stack), first
         while not running.done():

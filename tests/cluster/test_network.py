@@ -1,7 +1,10 @@
-"""The network is closed but for what this table says. It is typed here once more, so that no slip in the program's own
-table (infra/services/flows.py) can go unseen: a row that it lacks, or has too many, is named.
+"""The network allows only the connections in this table.
 
-Everything runs twice: some network plugins judge a client after a Service's address is translated, others before.
+The table deliberately duplicates the program's own (infra/services/flows.py), so that a missing or extra row there is
+reported.
+
+Every test runs twice, because some network plugins apply policies after a Service's address is translated, and others
+before.
 """
 
 import json
@@ -56,10 +59,13 @@ CLIENTS_OF = {
     ),
     ("model/model", 8000): "scan/scan-worker",
 }
-"""By server and port. Without an issuer of tokens the gateway and the API are open to all addresses, those of pods
-outside of the stack's namespaces included."""
+"""The allowed clients, by server and port.
+
+Without a token issuer, the gateway and the API are open to all addresses, including pods outside the stack's
+namespaces.
+"""
 OUTSIDE = {"model/model", "kube-system/kube-dns", "local-path-storage/local-path-provisioner"}
-"""Not the stack's: they may connect to whatever lets them in, and let everybody in who may go out."""
+"""Pods outside the stack. They have no policies of their own, so only the other side's policies apply."""
 DNS_ROW = ("kube-system/kube-dns", 53)
 API_SERVER = "10.96.0.1"
 USE_KUBERNETES = {
@@ -72,12 +78,12 @@ USE_KUBERNETES = {
 
 
 SERVICES = (("redis", "redis", 6379), ("postgres", "postgres", 5432), ("rabbitmq", "eco2-rabbitmq", 5672))
-"""Namespace, name and port. The pods behind each are called like their namespace."""
+"""Namespace, name and port. The pods behind each Service are named after their namespace."""
 
 
 @pytest.fixture(scope="module", params=["after", "before"], autouse=True)
 def translation(shell: Shell, request: pytest.FixtureRequest) -> Iterator[None]:
-    """When the lab judges a client: see lab/addons/netpol.yaml."""
+    """Selects whether the lab applies policies before or after address translation. See lab/addons/netpol.yaml."""
     if request.param == "after":
         yield
         return
@@ -134,7 +140,7 @@ def test_a_row_too_few_or_too_many_is_named(pods: list[Pod], shell: Shell) -> No
 
 @contextmanager
 def one_policy_more(shell: Shell, namespace: str, side: str) -> Iterator[None]:
-    """One that opens this side of all pods of a namespace within the block."""
+    """Adds a policy during the block that opens this direction for all pods in a namespace."""
     name = "a-row-too-many"
     policy = {
         "apiVersion": "networking.k8s.io/v1",

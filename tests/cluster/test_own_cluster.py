@@ -1,7 +1,7 @@
-"""From the installed package in an empty folder to an answered photo, by `eco2 init`, `eco2 setup` and `pulumi up`.
+"""From an empty folder to a completed scan with the installed package: `eco2 init`, `eco2 setup` and `pulumi up`.
 
-The lab is a cluster like any other here: it deploys nothing, and its nodes pull the stack's images from a registry. It
-has the nodes that prod needs. The tests up to the first that asks for ``deployed`` find it empty.
+Here the lab acts as an ordinary cluster with the nodes that prod needs. It deploys nothing itself, and its nodes pull
+the stack's images from a registry. The cluster is empty until the first test that uses ``deployed``.
 """
 
 import json
@@ -30,14 +30,14 @@ pytestmark = pytest.mark.long
 MODEL_KEY = "the-key-of-the-model"
 MODEL = "--model external --model-url http://model.model.svc.cluster.local:8000/v1 --model-key-file -"
 SETUP = f"echo {MODEL_KEY} | eco2 setup --yes {MODEL} --set prometheusVersion=2.53.3"
-"""That is the version of the lab's Prometheus."""
+"""2.53.3 is the version of the lab's Prometheus."""
 ONLY_IN_PROD = ("postgresOperator", "postgresCluster", "alertmanager")
 NOBODY = 65534
 
 
 @pytest.fixture(scope="module")
 def place() -> Iterator[Path]:
-    """Other users can read it, unlike the folders of pytest."""
+    """Provides a folder that other users can read, unlike pytest's temporary folders."""
     with tempfile.TemporaryDirectory(prefix="eco2-") as folder:
         Path(folder).chmod(0o755)
         yield Path(folder)
@@ -45,7 +45,7 @@ def place() -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def registry(place: Path) -> Iterator[Registry]:
-    """As the nodes see it. Their lab takes the place of the one that the other tests had."""
+    """Provides the registry that the nodes use. Their lab replaces the lab of the other tests."""
     lab("down")
     try:
         lab("up", "--no-deploy", "--stack=prod", "--set=highAvailability=true", "--set=alertmanagerImage=alertmanager")
@@ -72,7 +72,7 @@ def setup_of_dev(user: Newcomer) -> str:
 
 @pytest.fixture(scope="module")
 def said(user: Newcomer, empty_cluster: dict[str, Json]) -> str:
-    """By the first setup."""
+    """Returns the output of the first setup."""
     user.typed("eco2 init")
     done = user.typed(setup_of_dev(user))
     return done.stdout + done.stderr
@@ -112,7 +112,7 @@ def test_a_second_setup_changes_nothing(user: Newcomer, registry: Registry) -> N
 
 @pytest.mark.usefixtures("said")
 def test_setup_and_doctor_need_neither_root_nor_go(user: Newcomer, place: Path) -> None:
-    """Of all programs this user has Python, pulumi and kubectl. They are given the image that has been built."""
+    """This user has only Python, pulumi and kubectl, and is given the prebuilt image."""
     home, programs = place / "nobody", Path(user.shell.environment["KUBECONFIG"]).with_name("bin")
     home.mkdir(mode=0o700)
     for program in ("pulumi", "pulumi-language-python", "kubectl"):
@@ -239,7 +239,7 @@ def test_setup_of_another_project_finds_the_operators_and_refuses_the_namespaces
 
 
 def assert_doctor_names(user: Newcomer, *words: str, options: str = "--no-scan") -> None:
-    """In one line. What has only waited for a moment is no failure yet, so doctor may have to be asked again."""
+    """Asserts that doctor reports the problem in one line. It retries, because doctor tolerates brief waits."""
     deadline = time.monotonic() + 120
     while True:
         done = user.typed(f"eco2 doctor --stack dev {options}", check=False)
@@ -255,7 +255,7 @@ def wait_for_container(shell: Shell, namespace: str, component: str, reason: str
 
 @contextmanager
 def changed(shell: Shell, *how: str, until: str) -> Iterator[None]:
-    """The reward worker has a new pod, whose status has this in it."""
+    """Changes the reward worker during the block, which starts once the new pod's status contains ``until``."""
     namespace, name = REWARDS
     target = (f"deployment/{name}", f"--namespace={namespace}")
     shell.kubectl("set", how[0], *target, *how[1:])
@@ -282,7 +282,7 @@ def rabbitmqctl(shell: Shell, *words: str) -> str:
 
 
 def test_doctor_names_a_pending_volume(user: Newcomer, deployed: Shell) -> None:
-    """A second pod of PostgreSQL asks for one while the StorageClass is gone."""
+    """A second PostgreSQL pod claims a volume while the StorageClass is missing."""
     scale = ("scale", "statefulset/postgres", "--namespace=postgres")
     with deleted(deployed, "storageclass/gp3"):
         deployed.kubectl(*scale, "--replicas=2")
@@ -332,6 +332,6 @@ def test_doctor_names_a_broker_whose_disk_is_full(user: Newcomer, deployed: Shel
 
 @pytest.mark.usefixtures("deployed")
 def test_doctor_names_a_key_that_the_model_refuses(user: Newcomer, stand_in: Model) -> None:
-    """Only its scan can find that, and it sends none while one of the faults above is left."""
+    """Only doctor's test scan can detect this, and doctor skips the scan while any of the faults above remains."""
     with stand_in.set(fault="error401"):
         assert_doctor_names(user, "key is not valid", "eco2:modelApiKey", options="")

@@ -1,4 +1,4 @@
-"""The lab enforces NetworkPolicies: pods of a namespace of this test's own, on both nodes, closed before they start."""
+"""The lab enforces NetworkPolicies. The test pods run on both nodes, in a namespace that denies all traffic."""
 
 import json
 import time
@@ -72,7 +72,7 @@ class Space:
 
     @contextmanager
     def policies(self, *objects: Json) -> Iterator[None]:
-        """These, beside the one that denies everything, within the block."""
+        """Applies these policies during the block, in addition to the default-deny policy."""
         self.apply(*objects)
         try:
             yield
@@ -85,7 +85,7 @@ class Space:
         return self.shell.kubectl(*command).split("\n")[:-1]
 
     def connect(self, pod: str, *targets: str) -> list[str]:
-        """What becomes of a pod's connections, once the latest change has had its time."""
+        """Waits for the latest policy change to take effect, then tries the connections from the pod."""
         time.sleep(1)
         return self.run(pod, CONNECT, *targets)
 
@@ -108,7 +108,7 @@ def pod(name: str, node: str, image: str, command: list[str], **labels: str) -> 
         "kind": "Pod",
         "metadata": {"name": name, "labels": {"app": name, **labels}},
         "spec": {
-            # Past the scheduler, and so past the data node's taint.
+            # Bypass the scheduler, and with it the data node's taint.
             "nodeName": node,
             "terminationGracePeriodSeconds": 0,
             "automountServiceAccountToken": False,
@@ -143,7 +143,7 @@ SERVER_LETS_IN = policy(
 
 @pytest.fixture(scope="module")
 def space(shell: Shell) -> Iterator[Space]:
-    """A closed namespace with a server on the first node and, on each node, a friend and a stranger."""
+    """Creates a default-deny namespace with a server on the first node, and a friend and a stranger on each node."""
     image = shell.pods("scan", "scan-api")[0]["spec"]["containers"][0]["image"]
     space = Space(shell, f"policy-{uuid.uuid4().hex[:8]}")
     shell.kubectl("create", "namespace", space.name)
@@ -163,12 +163,12 @@ def space(shell: Shell) -> Iterator[Space]:
 
 @pytest.fixture(params=NODES)
 def node(request: pytest.FixtureRequest) -> str:
-    """Where the client runs: on the server's node, or on another one."""
+    """Selects the client's node: the server's node or a different one."""
     return str(request.param)
 
 
 def test_probes_reach_a_pod_that_nobody_else_may_reach(space: Space, node: str) -> None:
-    """The server became Ready in a closed namespace, or this would not run at all."""
+    """The fixture already requires the server to become Ready in a default-deny namespace."""
     assert space.connect(f"friend-{node}", f"{space.address(SERVER)}:{PORT}") == ["refused"]
 
 
@@ -220,7 +220,7 @@ def test_a_change_takes_effect_soon(space: Space, node: str) -> None:
 
 
 def test_a_pod_that_has_just_started_is_closed_and_then_gets_through_by_itself(space: Space, node: str) -> None:
-    """Its first packet may be older than the enforcer's knowledge of it."""
+    """The pod may send its first packet before the policy enforcer knows about it."""
     image = space.shell.get("pods", SERVER, namespace=space.name)["spec"]["containers"][0]["image"]
     connect = ["python", "-c", CONNECT.replace("timeout=2", "timeout=10"), f"{space.address(SERVER)}:{PORT}"]
     new = pod(f"new-{node}", node, image, connect, friend="yes")

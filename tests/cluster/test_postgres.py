@@ -1,4 +1,4 @@
-"""PostgreSQL as it is deployed: what it confirmed outlives its process, and nobody enters without the password."""
+"""The deployed PostgreSQL keeps committed data through a crash, and requires a password."""
 
 import os
 import subprocess
@@ -16,7 +16,7 @@ from tests.common.clients import Json, wait_for
 POD = "postgres-0"
 RESTART_SECONDS = 60
 GRACE_SECONDS = 60
-"""After which a server that still waits for its clients is killed."""
+"""After this time, a server that is still waiting for its clients is killed."""
 
 
 def pod(shell: Shell) -> Json:
@@ -24,13 +24,13 @@ def pod(shell: Shell) -> Json:
 
 
 def restarts(shell: Shell) -> int:
-    """Of the server's container; there is another one beside it."""
+    """Returns the restart count of the server's container, ignoring the sidecar."""
     statuses = {status["name"]: status for status in pod(shell)["status"]["containerStatuses"]}
     return int(statuses["postgres"]["restartCount"])
 
 
 def ready(shell: Shell) -> set[str]:
-    """UIDs of the pods that are ready: of the one, or of none."""
+    """Returns the UIDs of the ready pods. There is at most one."""
     return {item["metadata"]["uid"] for item in shell.ready_pods("postgres", "postgres")}
 
 

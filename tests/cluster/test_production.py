@@ -1,4 +1,4 @@
-"""Where the pods of prod are, and what holds them there."""
+"""Tests the placement of prod's pods, and the constraints that enforce it."""
 
 from collections import Counter
 

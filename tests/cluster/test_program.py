@@ -1,4 +1,4 @@
-"""The Pulumi program against a live cluster: it agrees with itself, changes what it should, and lets go."""
+"""The Pulumi program on a live cluster: it is idempotent, changes only what it should, and cleans up."""
 
 import json
 import re
@@ -17,13 +17,13 @@ from tests.common.clients import ROOT, Broker, Json, Scans, wait_for
 
 
 def planned(stack: Stack, *arguments: str) -> list[tuple[str, str]]:
-    """The steps of a preview that change something: (operation, URN's last part)."""
+    """Returns the preview's steps that change something, as (operation, last part of the URN)."""
     steps: list[Json] = json.loads(stack.pulumi("preview", "--json", *arguments).stdout)["steps"]
     return [(step["op"], step["urn"].rsplit("::", 1)[-1]) for step in steps if step["op"] not in ("same", "refresh")]
 
 
 def finished_jobs(shell: Shell) -> dict[str, str]:
-    """UIDs by name."""
+    """Returns the UIDs of the finished Jobs, by name."""
     items = shell.get("jobs", namespace="character")["items"]
     return {item["metadata"]["name"]: item["metadata"]["uid"] for item in items}
 
@@ -55,7 +55,7 @@ def test_an_update_puts_back_what_someone_changed_by_hand_if_it_is_told_to(
 
 @pytest.fixture
 def newer(stack: Stack, tmp_path: Path) -> Stack:
-    """The next release of the program: it has another TTL."""
+    """Simulates the program's next release, which has a different TTL."""
     for part in ("app", "infra", "stacks"):
         shutil.copytree(ROOT / part, tmp_path / part)
     shutil.copy(ROOT / "Pulumi.yaml", tmp_path)
@@ -77,7 +77,7 @@ def test_a_changed_ttl_changes_one_policy_and_no_queue(newer: Stack) -> None:
 def test_the_checkout_of_the_last_release_takes_back_what_a_newer_one_has_set(
     newer: Stack, broker: Broker, reader: Reader
 ) -> None:
-    """The checkout itself is the last release here."""
+    """This checkout plays the role of the last release."""
 
     def ttl() -> object:
         [policy] = [one for one in broker.in_vhost("policies") if one["name"] == topology.REWARD_TASK.queue]

@@ -1,4 +1,4 @@
-"""What holds data in prod is not deleted by a command that meant another stack."""
+"""Prod's stateful resources are protected from a command that was meant for another stack."""
 
 import pytest
 
@@ -19,7 +19,7 @@ SERVERS = (
 
 @pytest.mark.long
 def test_destroy_is_refused_and_deletes_nothing_that_holds_data(stack: Stack, shell: Shell) -> None:
-    """Late: pods that hold none may be gone by it, and `pulumi up` brings them back."""
+    """This runs late, because it may delete stateless pods, which `pulumi up` then restores."""
     before = shell.kubectl("get", HOLD_DATA, "--all-namespaces", "--output=name")
 
     done = stack.pulumi("destroy", "--yes", "--skip-preview", check=False)

@@ -1,4 +1,4 @@
-"""``up`` after what may happen to it. First, because the lab of all other tests is what it has recovered."""
+"""``up`` recovers from failures. This runs first, so all other tests use the recovered lab."""
 
 import signal
 import subprocess
@@ -13,7 +13,7 @@ from tests.common.processes import LAB as LAB_PROCESSES
 
 LAB = [sys.executable, "-m", "lab"]
 INTERRUPTIBLE = ["env", "--default-signal=INT"]
-"""What runs in a shell's background ignores Ctrl-C, and so would all that it starts."""
+"""A shell's background jobs ignore SIGINT, and their child processes would inherit that."""
 
 
 @pytest.mark.long
@@ -23,7 +23,7 @@ def test_up_recovers_after_an_interruption_and_after_everything_was_killed(
     subprocess.run([*LAB, "down"], cwd=ROOT, check=True)
     up, output = [*LAB, "up", "--stack=dev"], tmp_path / "output"
     with output.open("w") as file, subprocess.Popen([*INTERRUPTIBLE, *up], cwd=ROOT, stdout=file) as interrupted:
-        # Before that, tools and images are built that are missing.
+        # Missing tools and images are built first.
         wait_for("the middle of the deployment", lambda: "; waiting for " in output.read_text(), 1800, every_seconds=1)
         interrupted.send_signal(signal.SIGINT)
     assert interrupted.returncode != 0, "an interrupted up must not look like a finished one"

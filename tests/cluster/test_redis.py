@@ -1,4 +1,4 @@
-"""The library's ``Redis`` in a stack and a namespace of its own. Each test goes on from the state of the one before."""
+"""Tests the library's ``Redis`` in its own stack and namespace. Each test continues from the previous one's state."""
 
 import json
 import os
@@ -40,14 +40,14 @@ class Store:
     folder: Path
     password: str = field(default_factory=lambda: secrets.token_hex(16))
     confirmed: list[int] = field(default_factory=list)
-    """The numbers that a replica has confirmed to have in the set ``numbers``."""
+    """The members of the set ``numbers`` that a replica has confirmed."""
 
     @property
     def group(self) -> RedisGroup:
         return RedisGroup(self.shell, NAME)
 
     def pulumi(self, *words: str, **arguments: object) -> None:
-        """With the images and the StorageClass of Eco²'s Redis."""
+        """Runs Pulumi with the images and the StorageClass of Eco²'s Redis."""
         ours = self.shell.get("statefulsets", "redis", namespace="redis")["spec"]
         server, exporter = (one["image"] for one in ours["template"]["spec"]["containers"])
         arguments |= {
@@ -72,7 +72,7 @@ class Store:
 
     @contextmanager
     def written_to(self) -> Iterator[list[float]]:
-        """Twenty writes a second. The list has the times of those that a replica confirmed."""
+        """Writes 20 times per second during the block. Yields a list of the times of the replica-confirmed writes."""
         times, over = [time.monotonic()], threading.Event()
         writer = threading.Thread(target=self._write, args=(times, over))
         writer.start()
@@ -141,7 +141,7 @@ def test_a_primary_that_is_deleted_hands_over_before_the_sentinels_would_miss_it
 def test_all_pods_are_made_anew_while_the_primary_is_not_the_first(store: Store) -> None:
     primary = store.group.primary_name()
     assert primary != f"{NAME}-0"
-    # Without time for a handover.
+    # The grace period is too short for a handover.
     store.kubectl("delete", "pods", "--all", "--grace-period=1")
     store.assert_whole()
 
@@ -179,7 +179,7 @@ def test_the_way_back_keeps_the_data_and_old_volumes_do_not_come_back_to_life(st
 
 def test_no_sentinel_spins_on_a_connection_to_a_pod_that_was_made_anew(store: Store) -> None:
     def are_idle() -> bool:
-        """An idle one wakes some dozen times a second, and one that spins thousands of times."""
+        """An idle Sentinel wakes a few dozen times per second, and a spinning one thousands of times."""
         return all(one.info("stats")["instantaneous_eventloop_cycles_per_sec"] < 500 for one in store.group.sentinels())
 
     wait_for("idle Sentinels", are_idle, 30)

@@ -1,4 +1,4 @@
-"""The brokers are deleted, by somebody who meant something else, and come back with the messages that they had."""
+"""Brokers that are deleted by accident are restored with their messages."""
 
 from base64 import b64decode
 
@@ -13,7 +13,7 @@ from tests.cluster.reader import Reader
 
 MESSAGES = {f"message-{position}" for position in range(50)}
 QUEUE = topology.ARCHIVES[0].name
-"""Nobody consumes it."""
+"""A queue without consumers."""
 
 
 @pytest.mark.long

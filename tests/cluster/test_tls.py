@@ -1,6 +1,6 @@
-"""AMQP by TLS on a live stack: it goes over to it by its settings alone.
+"""A running stack switches to AMQP over TLS through its settings alone.
 
-Late: the brokers that test_restore.py lets come back, and all their clients with them, are back without it.
+This runs late: test_restore.py then restores the brokers, and with them all clients, without TLS.
 """
 
 from collections.abc import Iterator
@@ -25,17 +25,17 @@ BROKER_NAME = "eco2-rabbitmq.rabbitmq.svc"
 SECRET = "rabbitmq-tls"
 AMQP, AMQPS = 5672, 5671
 STATISTICS_SECONDS = 15
-"""The management API's lists are some seconds old."""
+"""The management API's lists are several seconds old."""
 SCRAPES_SECONDS = 45
 SELDOM_CONNECTED = {"celery-beat"}
-"""Opens a connection when it has something to send."""
+"""These connect only when they have something to send."""
 
 
 @pytest.fixture(scope="module")
 def secured(
     request: pytest.FixtureRequest, stack: Stack, shell: Shell, lab: Lab, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[None]:
-    """The stack with TLS, until the tests of this module have run."""
+    """Enables TLS in the stack for the tests in this module."""
     folder = tmp_path_factory.mktemp("tls")
     authority = Authority.create(folder / "ca")
     certificates = authority.certificate.read_text()
@@ -59,7 +59,7 @@ def create_secret(shell: Shell, made: Certificate) -> None:
 
 
 def take_back(shell: Shell) -> None:
-    """Follows docs/how-to/production.md. The operator also owns these fields, so Pulumi cannot remove them."""
+    """Disables TLS as in docs/how-to/production.md. The operator co-owns these fields, so Pulumi cannot remove them."""
     patch = (
         "kubectl -n rabbitmq patch rabbitmqcluster eco2-rabbitmq --type=json"
         """ -p '[{"op":"remove","path":"/spec/tls"},{"op":"remove","path":"/spec/override/service"}]'"""
@@ -69,7 +69,7 @@ def take_back(shell: Shell) -> None:
 
 @pytest.mark.usefixtures("secured")
 def test_a_scan_and_its_reward_go_all_the_way(scans: Scans, rows: Rows, model: Model) -> None:
-    """Through each of the clients: API, workers, Character and the two that write the rows."""
+    """Covers every AMQP client: the API, the workers, Character and the two batch workers."""
     assert_granted(scans, submit(scans, rows, 1), 60)
     wait_for("the rows of the reward", rows.are_whole, 30)
 

@@ -1,4 +1,7 @@
-"""Traces leave the cluster: all other tests of dev run without a collector. tests/containers has what they tell."""
+"""Traces are exported from the cluster.
+
+All other dev tests run without a collector. tests/containers checks the content of the traces.
+"""
 
 from lab.clients.rewards import Rows
 from tests.common.clients import Model, Scans, wait_for

@@ -1,6 +1,6 @@
-"""A live stack of a release is updated to today's code, with data and under load.
+"""A running stack of a release is upgraded to the current code, with data and under load.
 
-The release runs its own program, components and app image, on RabbitMQ of the series before today's.
+The release runs its own program, components and app image, on the previous RabbitMQ release series.
 """
 
 import json
@@ -40,18 +40,18 @@ pytestmark = [pytest.mark.long, pytest.mark.every_stack]
 
 RELEASE = RELEASES[1]
 USERS = 10
-"""They have a reward before the update, and scan the same thing again during it."""
+"""These users earn a reward before the update, and scan the same item again during it."""
 DEAD = topology.dead_letter_queue(topology.SCAN_TASKS[0].queue)
 KEPT = ("namespaces", "persistentvolumeclaims", "persistentvolumes", "statefulsets", "rabbitmqclusters", "queues")
 
 
 def command(*words: str, **environment: str) -> None:
-    """Of today's lab. Python finds it in the working directory, before anything on PYTHONPATH."""
+    """Runs a command of the current lab. Python searches the working directory before PYTHONPATH."""
     subprocess.run([sys.executable, "-m", "lab", *words], cwd=ROOT, env=os.environ | environment, check=True)
 
 
 def released_image(stack: str) -> str:
-    """Builds the release's app image, gives it to the nodes, and returns its reference."""
+    """Builds the release's app image, loads it onto the nodes, and returns its reference."""
     here = Checkout.here()
     with building_tools(here) as tools, building_images(Checkout(RELEASE.root), tools) as images:
         store = ImageStore(Cache(cache_root()), tools.programs["containerd"], tools.programs["ctr"])
@@ -62,7 +62,7 @@ def released_image(stack: str) -> str:
 
 @pytest.fixture
 def released(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> Iterator[Lab]:
-    """Its lab takes the place of the one that the other tests had."""
+    """Deploys the release in a new lab, which replaces the lab of the other tests."""
     stack = pytestconfig.getoption("--stack")
     folder = Path(shutil.copytree(RELEASE.root, tmp_path / "release"))
     (folder / ".venv").symlink_to(sys.prefix)
@@ -80,32 +80,32 @@ def released(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: pyte
 
 
 def update(stack: str) -> None:
-    """A folder without a project deploys today's program and stack file."""
+    """Upgrades the stack. A folder without a project deploys the current program and stack file."""
     (Checkout.here().folder / "Pulumi.yaml").unlink()
     command("up", f"--stack={stack}")
 
 
 def identities(shell: Shell) -> set[tuple[str, str, str]]:
-    """An object that is made anew has another uid."""
+    """Returns the objects' UIDs, which change if an object is recreated."""
     found = ((kind, one["metadata"]) for kind in KEPT for one in shell.get(kind)["items"])
     return {(kind, metadata["name"], metadata["uid"]) for kind, metadata in found}
 
 
 def versions(lab: Lab) -> set[str]:
-    """What runs: the API's image, and the broker's version."""
+    """Returns the running API image and broker version."""
     images = {pod["spec"]["containers"][0]["image"] for pod in lab.shell.pods("scan", API)}
     return images | {lab.broker.http.get("/api/overview").json()["rabbitmq_version"]}
 
 
 def disabled_feature_flags(shell: Shell) -> list[str]:
-    """Those that RabbitMQ wants enabled before its next series."""
+    """Returns the disabled flags that RabbitMQ requires before an upgrade to its next release series."""
     listing = ("rabbitmqctl", "--quiet", "list_feature_flags", "name", "state", "stability", "--formatter=json")
     flags = json.loads(shell.kubectl("exec", f"{BROKER_PODS}-0", "--namespace=rabbitmq", "--", *listing))
     return [flag["name"] for flag in flags if flag["state"] != "enabled" and flag["stability"] != "experimental"]
 
 
 def failed_scans(lab: Lab, count: int) -> list[str]:
-    """Each has left a dead letter."""
+    """Creates failed scans, each of which leaves a dead letter."""
     address = f"http://{lab.shell.cluster_ip('model', 'model')}:8000"
     with httpx.Client(base_url=address, timeout=30) as http, Model(http).set(vision_seconds=0.1, fault="error500"):
         tasks = [lab.scans.submit_url(CAN, user=f"unlucky-{position}") for position in range(count)]

@@ -31,7 +31,7 @@ def claims(pod: Json) -> list[str]:
 
 
 def pods_with_volumes(shell: Shell) -> list[Json]:
-    """Returns those of the stack, without the lab's S3."""
+    """Returns the stack's pods that have volumes, excluding the lab's S3."""
     pods = (pod for pod in shell.get("pods")["items"] if pod["metadata"]["namespace"] != "s3")
     return [pod for pod in pods if "volumes" in pod["spec"] and claims(pod)]
 
@@ -56,7 +56,7 @@ def test_a_volume_belongs_to_root_contains_lost_and_found_and_gets_the_pods_grou
 
 
 def replace_pods(lab: Lab) -> None:
-    """Replaces all at once. Kubelet makes every file group-writable, as some CSI drivers do whatever the pod asks."""
+    """Replaces all pods at once. Kubelet makes every file group-writable, as some CSI drivers always do."""
     shell = lab.shell
     pods = pods_with_volumes(shell)
     folders = [root for pod in pods for root in roots(shell, pod)]

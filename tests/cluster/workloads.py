@@ -1,4 +1,4 @@
-"""The Deployments of the application: how many pods they have, and what those say of themselves."""
+"""Helpers that scale the application's Deployments and read their metrics."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,7 +9,7 @@ from tests.cluster.clients import metrics
 from tests.common.clients import wait_for
 
 Workload = tuple[str, str]
-"""Namespace and Deployment; the component is named like it."""
+"""A namespace and a Deployment. The component label equals the Deployment's name."""
 
 CHARACTER = ("character", "character")
 OWNERSHIPS = ("character", "character-worker")
@@ -37,7 +37,7 @@ def without_postgres(shell: Shell) -> Iterator[None]:
 
 @contextmanager
 def scaled(shell: Shell, workload: Workload, replicas: int) -> Iterator[None]:
-    """So many pods of a Deployment within the block, all ready; as many as before after it."""
+    """Scales a Deployment to ``replicas`` ready pods during the block, and restores the count afterwards."""
     namespace, name = workload
     before = int(shell.get("deployments", name, namespace=namespace)["spec"]["replicas"])
     try:
@@ -63,7 +63,7 @@ def restarts(shell: Shell, *workloads: Workload) -> int:
 
 
 def metric(shell: Shell, workload: Workload, name: str, label: str = "") -> float:
-    """The sum of a metric's series, of those whose labels have ``label`` in them, in the component's one pod."""
+    """Sums a metric's series whose labels contain ``label``. The component must have a single pod."""
     [pod] = shell.pods(*workload)
     series = [line.rpartition(" ") for line in metrics(pod).splitlines() if line.startswith((f"{name}{{", f"{name} "))]
     values: list[Any] = [value for key, _, value in series if label in key]
@@ -74,7 +74,7 @@ Inserts = dict[Workload, tuple[float, float]]
 
 
 def inserts(shell: Shell) -> Inserts:
-    """How many INSERTs each batch worker has run so far, and of how many rows."""
+    """Returns the numbers of INSERTs and of inserted rows for each batch worker."""
     rows = "saver_insert_rows"
     savers = (OWNERSHIPS, COPIES)
     return {saver: (metric(shell, saver, f"{rows}_count"), metric(shell, saver, f"{rows}_sum")) for saver in savers}

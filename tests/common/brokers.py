@@ -1,4 +1,4 @@
-"""What tests see of the broker's queues, and how they hurry those of retries."""
+"""Helpers that inspect the broker's queues and shorten retry delays."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -9,7 +9,7 @@ from tests.common.clients import Broker
 
 @contextmanager
 def quick_retries(broker: Broker, seconds: float) -> Iterator[None]:
-    """Scans and rewards wait for each next try for so long only within the block: other policies stand above theirs."""
+    """Sets the retry delay of scans and rewards to ``seconds`` during the block, using higher-priority policies."""
     rungs = {queue.name for queue in topology.RETRY_QUEUES}
     policies = {f"quick.{policy.name}": policy for policy in topology.POLICIES if policy.name in rungs}
     path = f"/api/policies/{broker.vhost}"

@@ -1,4 +1,4 @@
-"""Thin clients for what runs in the lab and in containers alike: the API, the broker's management API, the model."""
+"""Thin clients for the API, the broker's management API and the model, both in the lab and in containers."""
 
 import json
 from base64 import b64encode
@@ -20,10 +20,10 @@ ROOT = Path(__file__).parents[2]
 
 @dataclass(frozen=True)
 class Broker(apis.Broker):
-    """Adds what only tests do with the management API."""
+    """Adds the management API operations that only tests need."""
 
     def publish(self, exchange: str, routing_key: str, body: str | bytes, **properties: Any) -> None:
-        """Publishes one message; ``properties`` are AMQP's, among them ``headers``. It must find a queue."""
+        """Publishes one message, which must be routable. ``properties`` are AMQP properties, including ``headers``."""
         payload = body if isinstance(body, bytes) else body.encode()
         answer = self.http.post(
             f"/api/exchanges/{self.vhost}/{exchange}/publish",
@@ -38,7 +38,7 @@ class Broker(apis.Broker):
         assert answer.json()["routed"], f"{exchange} has no queue for {routing_key}"
 
     def messages(self, queue: str) -> list[Json]:
-        """The first 1,000 messages of a queue, which stay there."""
+        """Returns the first 1,000 messages of a queue without removing them."""
         wish = {"count": 1000, "ackmode": "reject_requeue_true", "encoding": "base64"}
         answer = self.http.post(f"/api/queues/{self.vhost}/{queue}/get", json=wish)
         answer.raise_for_status()
@@ -50,7 +50,7 @@ class Broker(apis.Broker):
 
     @contextmanager
     def unbound(self, exchange: str, queue: str, key: str = "") -> Iterator[None]:
-        """Without this binding within the block."""
+        """Removes this binding during the block."""
         path = f"/api/bindings/{self.vhost}/e/{exchange}/q/{queue}"
         self.http.delete(f"{path}/{key or '~'}").raise_for_status()
         try:
@@ -67,7 +67,7 @@ class Broker(apis.Broker):
 
 @dataclass(frozen=True)
 class Event:
-    """One event of a stream; ``data`` is the status object, ``version`` the event's id."""
+    """One event of a stream. ``data`` is the status object, and ``version`` is the event's ID."""
 
     name: str
     version: int
@@ -76,7 +76,7 @@ class Event:
 
 @dataclass(frozen=True)
 class Scans:
-    """The public API, as a client sees it."""
+    """A client for the public API."""
 
     http: httpx.Client
 
@@ -106,7 +106,7 @@ class Scans:
         return found
 
     def history(self, task_id: str, timeout_seconds: float = 60) -> list[Json]:
-        """Polls until the scan has ended; every different state that was seen, in order."""
+        """Polls until the scan has ended, and returns the distinct states in order."""
         seen: list[Json] = []
 
         def ended() -> bool:
@@ -122,7 +122,7 @@ class Scans:
         return self.history(task_id, timeout_seconds)[-1]
 
     def settle(self, task_id: str, timeout_seconds: float = 60) -> Json:
-        """The status once nothing changes any more: the scan has ended, and its reward is decided."""
+        """Returns the final status, once the scan has ended and its reward is decided."""
 
         def settled() -> Json:
             state = self.status(task_id)
@@ -133,7 +133,7 @@ class Scans:
 
     @contextmanager
     def stream(self, task_id: str, **headers: str) -> Iterator[Iterator[Event]]:
-        """The scan's event stream, open as long as the block runs; it ends when the server ends it."""
+        """Opens the scan's event stream for the block. Iteration ends when the server closes the stream."""
         with self.http.stream("GET", f"/task/{task_id}/events", headers=headers, timeout=60) as answer:
             assert answer.status_code == 200, answer.read()
             assert answer.headers["content-type"].startswith("text/event-stream")

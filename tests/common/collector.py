@@ -1,4 +1,4 @@
-"""Where traces are sent while they are tested: a collector that is there when a test wants it."""
+"""A trace collector that tests start on demand."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -12,17 +12,17 @@ from app.tracing import names
 from tests.common.servers import LocalServer
 
 NAMES = frozenset(value for name, value in vars(names).items() if name.isupper())
-"""All that a span may say."""
+"""All attribute names that a span may have."""
 
 LAB = ("10.89.0.1", 4318)
-"""This machine's own address on the lab's bridge, for pods outside of the cluster, and a port there."""
+"""This machine's address on the lab's bridge, which pods can reach outside the cluster, and the collector's port."""
 SETTINGS = {"otlpEndpoint": "http://{}:{}".format(*LAB), "otlpCidrs": f"{LAB[0]}/32"}
-"""By which the lab's dev stack sends its traces there."""
+"""The settings that make the lab's dev stack send its traces to that address."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Span:
-    """A span as it has arrived. Ids are hexadecimal, and ``parent_id`` is empty at the root of a trace."""
+    """A received span. IDs are hexadecimal, and ``parent_id`` is empty for a root span."""
 
     service: str
     name: str
@@ -33,11 +33,11 @@ class Span:
     begun: int
     attributes: Mapping[str, str | int]
     links: frozenset[tuple[str, str]]
-    """Each a trace's id and a span's."""
+    """Pairs of a trace ID and a span ID."""
 
 
 class Collector(LocalServer):
-    """Takes OTLP over HTTP while the block runs. With another ``status`` than 200 it refuses what it is sent."""
+    """Receives OTLP over HTTP during the block. If ``status`` is not 200, it rejects all requests."""
 
     def __init__(self, host: str = "127.0.0.1", port: int = 0) -> None:
         self.bodies: list[bytes] = []
@@ -64,7 +64,7 @@ class Collector(LocalServer):
         return [span for body in list(self.bodies) for span in _spans(body)]
 
     def of_trace(self, trace_id: str) -> list[Span]:
-        """In the order of their beginnings."""
+        """Returns a trace's spans, sorted by start time."""
         return sorted((span for span in self.spans if span.trace_id == trace_id), key=lambda span: span.begun)
 
     def linked_to(self, trace_id: str, span_id: str) -> list[Span]:
@@ -72,7 +72,7 @@ class Collector(LocalServer):
 
 
 def _body(request: BaseHTTPRequestHandler) -> bytes:
-    """With a length, as the application's services send it, or in pieces, as Envoy does."""
+    """Reads a body with a Content-Length (the application's services) or with chunked encoding (Envoy)."""
     if length := request.headers["Content-Length"]:
         return request.rfile.read(int(length))
     pieces = []

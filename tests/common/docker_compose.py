@@ -1,4 +1,4 @@
-"""Docker's own client of compose files, which needs no engine to read them."""
+"""Finds Docker Compose, which can read compose files without an engine."""
 
 import platform
 import shutil
@@ -18,7 +18,7 @@ _PACKAGE = conda.Package(
 
 
 def pinned() -> str:
-    """The path of conda-forge's build, which is downloaded once."""
+    """Returns the path of conda-forge's build, which is downloaded once."""
     if (platform.system(), platform.machine()) != ("Linux", "x86_64"):
         pytest.skip("Docker Compose is pinned for Linux on x86-64 alone")
     return str(conda.installed(Cache(cache_root()), _PACKAGE) / "bin" / "docker-compose")
@@ -26,6 +26,6 @@ def pinned() -> str:
 
 @cache
 def command() -> tuple[str, ...]:
-    """This machine's, if it has one."""
+    """Returns this machine's Docker Compose if it is installed, and otherwise the pinned build."""
     docker = shutil.which("docker")
     return (docker, "compose") if docker and succeeds([docker, "compose", "version"]) else (pinned(),)

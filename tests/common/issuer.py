@@ -1,4 +1,4 @@
-"""An identity provider: it publishes keys while a test wants it, and signs tokens with them."""
+"""An identity provider for tests, which publishes keys and signs tokens with them."""
 
 import json
 import time
@@ -16,7 +16,7 @@ AUDIENCE = "eco2"
 
 
 class Key:
-    """A pair of keys. ``fields`` are for the public one; a field that is None is left out."""
+    """A key pair. ``fields`` are set on the public key, and fields that are None are omitted."""
 
     def __init__(self, **fields: str | None) -> None:
         self._fields = fields
@@ -30,7 +30,7 @@ class Key:
 
 
 class Issuer(LocalServer):
-    """``published`` are the keys that it shows; it signs with the last one."""
+    """An issuer that serves the keys in ``published`` and signs with the last one."""
 
     def __init__(self, host: str) -> None:
         self.published = [Key()]
@@ -56,7 +56,7 @@ class Issuer(LocalServer):
         return json.dumps({"keys": [key.public for key in self.published]})
 
     def token(self, subject: str = "minji", key: Key | None = None, **claims: Any) -> str:
-        """A token for an hour. A claim that is None is left out."""
+        """Returns a token that is valid for an hour. Claims that are None are omitted."""
         key = key or self.published[-1]
         usual = {"iss": self.url, "aud": AUDIENCE, "sub": subject, "exp": time.time() + 3600, "jti": uuid.uuid4().hex}
         payload = {name: value for name, value in (usual | claims).items() if value is not None}

@@ -1,6 +1,6 @@
-"""A small steady load of scans, for the tests and the bench: each begins at its time, whatever became of the others.
+"""A small open-loop load of scans for tests and benchmarks: each scan starts on schedule, regardless of the others.
 
-Nothing is tried again, so that what clients were told while something was broken can be looked at afterwards.
+Requests are not retried, so the responses that clients got during a fault can be inspected afterwards.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ _PATIENCE_SECONDS = 90
 
 
 async def at_rate(count: int, per_second: float, one: Callable[[int], Awaitable[T]]) -> list[T]:
-    """Runs ``one(0)``, ``one(1)``, … ``count`` times, begun at that rate; their results in this order."""
+    """Starts ``one(0)``, ``one(1)``, … ``count`` times at the given rate, and returns the results in order."""
 
     async def in_its_turn(position: int) -> T:
         await asyncio.sleep(position / per_second)
@@ -34,10 +34,10 @@ async def at_rate(count: int, per_second: float, one: Callable[[int], Awaitable[
 
 
 def many_connections(base_url: str, user: str, timeout_seconds: float) -> aiohttp.ClientSession:
-    """A client of hundreds of requests at once.
+    """Returns a client for hundreds of concurrent requests.
 
-    By aiohttp: httpx looks through all of its connections for each request, which took 20
-    times the CPU for 200 scans at once.
+    It uses aiohttp, because httpx searches all its connections on each request, which costs 20 times the CPU for 200
+    concurrent scans.
     """
     timeout = aiohttp.ClientTimeout(timeout_seconds)
     return aiohttp.ClientSession(
@@ -52,12 +52,12 @@ def percentile(values: Iterable[float], share: float) -> float:
 
 @dataclass(frozen=True)
 class Post:
-    """One POST as its client saw it. ``answer`` is None if there was none, and ``fault`` says why."""
+    """The outcome of one POST. If there was no response, ``answer`` is None and ``fault`` says why."""
 
     marker: str
     """A word in the scan's text, by which the model stand-in counts its calls."""
     at_seconds: float
-    """Its turn, counted from the load's begin."""
+    """The scheduled time, in seconds since the load started."""
     seconds: float
     answer: httpx.Response | None
     fault: str = ""
@@ -74,7 +74,7 @@ class Post:
 
     @property
     def says_when_to_come_back(self) -> bool:
-        """It is a problem document, 429 or 503, with Retry-After."""
+        """Whether the response is a problem document with status 429 or 503 and a Retry-After header."""
         return (
             self.answer is not None
             and self.status in (429, 503)
@@ -89,9 +89,10 @@ class Post:
 
 @dataclass
 class Load:
-    """Photos (or without one picture addresses) posted at a rate, from a thread, while the block runs.
+    """Posts scans at a fixed rate from a thread during the block.
 
-    The block's end waits for the last POST's answer, as ``wait`` does within it. ``end`` waits for the scans.
+    It posts image URLs if no photo is given. Leaving the block waits for the last POST's response, as ``wait`` does.
+    ``end`` waits for the scans.
     """
 
     scans: Scans
@@ -99,7 +100,7 @@ class Load:
     seconds: float
     photo: Path | None = None
     posts: list[Post] = field(default_factory=list)
-    """Those that were answered until now."""
+    """The POSTs that have finished so far."""
 
     def __enter__(self) -> Self:
         self._name = uuid.uuid4().hex[:12]
@@ -113,7 +114,7 @@ class Load:
         self.wait()
 
     def wait(self) -> None:
-        """Until the last POST is answered."""
+        """Waits for the response to the last POST."""
         self._thread.join(self.seconds + _PATIENCE_SECONDS)
         assert not self._thread.is_alive(), "a POST has no end"
 
@@ -126,7 +127,7 @@ class Load:
         return [post for post in self.posts if post.status != 202]
 
     def end(self, timeout_seconds: float) -> dict[str, Json]:
-        """The last status of each accepted scan, by task id, once all have ended or the time is up."""
+        """Waits until all accepted scans end or the timeout expires, and returns their last status by task ID."""
         last: dict[str, Json] = {post.task_id: {"status": "never seen"} for post in self.accepted}
         deadline = time.monotonic() + timeout_seconds
         while waiting := [task for task, state in last.items() if state["status"] not in ENDS]:
@@ -140,11 +141,11 @@ class Load:
         return last
 
     def not_completed(self, timeout_seconds: float) -> dict[str, Json]:
-        """Accepted scans that are anything but completed when the time is up."""
+        """Returns the accepted scans that have not completed within the timeout."""
         return {task: state for task, state in self.end(timeout_seconds).items() if state["status"] != "completed"}
 
     def model_calls(self, model: Model) -> list[dict[str, int]]:
-        """For each accepted scan how often the model was called for it, by the schema that was asked for."""
+        """Returns the number of model calls for each accepted scan, by requested schema."""
         counted = model.counters()["counters"]["markers"]
         return [counted.get(post.marker, {}) for post in self.accepted]
 

@@ -1,4 +1,4 @@
-"""The package as users install it: in an environment of their own, apart from this checkout."""
+"""Installs the package as users do: in a separate environment, outside this checkout."""
 
 import os
 import subprocess

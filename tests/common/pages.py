@@ -1,4 +1,4 @@
-"""The web page as a person sees it: a real browser, and the states that the page can be in."""
+"""Drives the web page through its states in a real browser."""
 
 import re
 import shutil
@@ -15,7 +15,7 @@ STATUS = re.compile("/task/[^/]+/status$")
 EVENTS = re.compile("/task/[^/]+/events$")
 PHONE = {"width": 390, "height": 844}
 
-# The browser talks to the lab alone: every service of its own that would call out is off.
+# Disable the browser's background services, so that it connects only to the lab.
 _QUIET = [
     "--no-sandbox",
     "--disable-gpu",
@@ -26,20 +26,20 @@ _QUIET = [
     "--disable-sync",
 ]
 _NETWORK_CHANGED = "net::ERR_NETWORK_CHANGED"
-"""Chromium ends its requests when this machine gains or loses an address, as it does with other tests' containers."""
+"""Chromium aborts requests when this machine's addresses change, which other tests' containers can cause."""
 _LOADS = 5
 _SCAN_MS = 60_000
 _ANSWERING = re.compile("^(66|100)$")
-"""The progress from the answer's step on."""
+"""The progress values from the answer step onwards."""
 
-# Two busy cores may need longer than Playwright's own five seconds to shrink a photo.
+# On two busy cores, resizing a photo can exceed Playwright's default timeout of five seconds.
 expect.set_options(timeout=60_000)
 
 
 @contextmanager
 def chromium() -> Iterator[Browser]:
-    """A browser without a window. While it runs, this thread can run no event loop of its own."""
-    # Without one on the PATH, Playwright takes its own, which `make browser` has installed.
+    """Runs a headless browser. While it runs, this thread cannot run another event loop."""
+    # If Chromium is not on the PATH, Playwright uses its own, which `make browser` installs.
     program = shutil.which("chromium")
     with sync_playwright() as playwright:
         started = playwright.chromium.launch(executable_path=program, args=_QUIET)
@@ -48,30 +48,30 @@ def chromium() -> Iterator[Browser]:
 
 
 def is_korean(text: str) -> bool:
-    """Whether most of a text's letters are Korean ones."""
+    """Whether most of a text's letters are Korean."""
     letters = [character for character in text if character.isalpha()]
     return sum("가" <= letter <= "힣" for letter in letters) > len(letters) / 2
 
 
 @dataclass(frozen=True)
 class Submission:
-    """A photo on its way to the API."""
+    """A photo upload to the API."""
 
     key: str
-    """Its Idempotency-Key."""
+    """The Idempotency-Key header."""
     form: bytes
-    """Its form without the boundary, which each request has another one of."""
+    """The form without its multipart boundary, which differs between requests."""
 
 
 @dataclass
 class ScanPage:
-    """One tab with the page. ``submissions`` grows with each photo that it sends."""
+    """One browser tab with the page. ``submissions`` records each photo that it sends."""
 
     tab: Page
     address: str
     submissions: list[Submission] = field(default_factory=list)
     troubles: list[str] = field(default_factory=list)
-    """What scripts and the content security policy complained of. A page that works has none."""
+    """Script errors and content security policy violations. A working page has none."""
     _network_changed: bool = False
 
     def __post_init__(self) -> None:
@@ -97,7 +97,7 @@ class ScanPage:
         return self.tab.locator(selector)
 
     def open(self, fragment: str = "") -> None:
-        """Loads the page, also where only the fragment is another one."""
+        """Loads the page, even if only the URL fragment has changed."""
         for _ in range(_LOADS):
             self._network_changed = False
             self.tab.goto("about:blank")
@@ -112,7 +112,7 @@ class ScanPage:
         raise AssertionError("this machine's network does not come to rest")
 
     def status(self) -> dict[str, Any]:
-        """The scan's status as the API has it, whatever the page's own requests meet."""
+        """Fetches the scan's status directly from the API, unaffected by faults in the page's requests."""
         scan = self.tab.url.partition("=")[2]
         return self.tab.request.get(f"{self.address}/task/{scan}/status").json()
 
@@ -126,7 +126,7 @@ class ScanPage:
         self.find("#submit").click()
 
     def press_until(self, selector: str, key: str = "Tab", most: int = 12) -> None:
-        """Moves the focus until it is where it shall be. Raises AssertionError if it never gets there."""
+        """Presses a key until the element has the focus. Raises AssertionError if it never does."""
         for _ in range(most):
             if self.find(selector).evaluate("element => element === document.activeElement"):
                 return
@@ -134,7 +134,7 @@ class ScanPage:
         raise AssertionError(f"{selector} cannot be reached with the keyboard")
 
     def expect_thing(self) -> None:
-        """Waits until it is shown what was recognised and the model's second call is under way."""
+        """Waits until the page shows the recognised object and the second model call is in progress."""
         expect(self.find("#thing")).not_to_be_empty(timeout=_SCAN_MS)
         expect(self.find("#bar")).to_have_attribute("aria-valuenow", _ANSWERING, timeout=_SCAN_MS)
 
@@ -144,7 +144,7 @@ class ScanPage:
         assert self.find("#how-steps li").count() >= 1, "the steps of disposal are not shown"
 
     def expect_failure(self, title: str, timeout_ms: float = _SCAN_MS) -> str:
-        """Waits for the failure view; gives the sentence below its title."""
+        """Waits for the failure view, and returns the sentence below its title."""
         expect(self.find("#failure-title")).to_have_text(title, timeout=timeout_ms)
         expect(self.find("#failure-title")).to_be_focused()
         reason = self.find("#failure-text").inner_text()
@@ -154,7 +154,7 @@ class ScanPage:
 
 @dataclass
 class Refusal:
-    """A route that refuses ``times`` requests with a status and lets the later ones through."""
+    """A route that rejects the first ``times`` requests with a status, and lets later ones through."""
 
     status: int
     headers: dict[str, str]

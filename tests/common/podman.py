@@ -1,4 +1,4 @@
-"""A Podman that builds the Dockerfiles as they are, on the lab's stand-ins for the public images of Python."""
+"""Configures Podman to build unmodified Dockerfiles on the lab's stand-ins for the public Python images."""
 
 from contextlib import closing
 from pathlib import Path
@@ -44,7 +44,10 @@ insecure = true
 
 
 def podman_environment(folder: Path, registry: str) -> dict[str, str]:
-    """With these variables it keeps its files in ``folder``, and may push to ``registry`` by plain HTTP. Needs root."""
+    """Returns variables that make Podman keep its files in ``folder`` and push to ``registry`` over HTTP.
+
+    Needs root.
+    """
     packages.install_missing(PACKAGES)
     folder.mkdir(parents=True)
     (folder / "pip.conf").write_text(pip_settings(machines_pip_settings()))

@@ -1,4 +1,4 @@
-"""The lab's processes as the machine sees them: all of them, or those of one pod."""
+"""Inspects and controls the lab's processes from the host."""
 
 import os
 import signal
@@ -9,12 +9,12 @@ from pathlib import Path
 from lab.kubernetes import cgroups
 
 LAB = "/eco2-lab/"
-"""Stands in the control group of every process of a node."""
+"""This appears in the cgroup path of every process on a node."""
 
 
 @contextmanager
 def frozen(pids: list[int]) -> Iterator[None]:
-    """Stopped within the block, as by a node that hangs: connections stay, nothing answers."""
+    """Suspends the processes during the block, like a hung node: connections stay open, but nothing responds."""
     try:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
@@ -27,9 +27,9 @@ def frozen(pids: list[int]) -> Iterator[None]:
 
 @contextmanager
 def memory_within(growth_bytes: int, pids: list[int]) -> Iterator[None]:
-    """None of these processes ends, or at any moment of the block takes so much more memory than at its start."""
+    """Asserts that none of these processes exits or grows by more than ``growth_bytes`` during the block."""
     for pid in pids:
-        Path(f"/proc/{pid}/clear_refs").write_text("5")  # the peak begins anew
+        Path(f"/proc/{pid}/clear_refs").write_text("5")  # reset the peak
     before = {pid: _peak_bytes(pid) for pid in pids}
     yield
     growth = {pid: _peak_bytes(pid) - before[pid] for pid in pids}
@@ -43,12 +43,12 @@ def _peak_bytes(pid: int) -> int:
 
 
 def pod_seconds() -> dict[str, float]:
-    """CPU that each pod of the lab has taken so far, by its UID. Kubelet tells the same, but only every ten seconds."""
+    """Returns the CPU seconds of each lab pod by UID. Kubelet reports the same, but only every ten seconds."""
     found = {}
     for hierarchy in cgroups.hierarchies(Path("/proc/mounts").read_text()):
         for group in (hierarchy / cgroups.GROUP).rglob("pod*"):
             uid = group.name.removeprefix("pod")
-            with suppress(OSError):  # it has ended meanwhile
+            with suppress(OSError):  # the pod may have terminated
                 if (usage := group / "cpuacct.usage").exists():
                     found[uid] = int(usage.read_text()) / 1e9
                 elif (group / "cgroup.controllers").exists():
@@ -57,7 +57,7 @@ def pod_seconds() -> dict[str, float]:
 
 
 def group_seconds(pid: int) -> float:
-    """CPU that the control group of a process has taken so far: its container's."""
+    """Returns the CPU seconds of a process's cgroup, which is its container."""
     groups = [line.split(":", 2)[2].lstrip("/") for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines()]
     for hierarchy in cgroups.hierarchies(Path("/proc/mounts").read_text()):
         for group in groups:
@@ -69,13 +69,13 @@ def group_seconds(pid: int) -> float:
 
 
 def machine_seconds() -> float:
-    """CPU that programs and interrupts have taken since the machine's start, all cores together."""
+    """Returns the CPU seconds used by programs and interrupts since boot, summed over all cores."""
     user, nice, system, _, _, *interrupts = _processor_seconds()[:7]
     return user + nice + system + sum(interrupts)
 
 
 def stolen_seconds() -> float:
-    """CPU that programs wanted and the machine's host gave to others, since its start, all cores together."""
+    """Returns the CPU steal in seconds since boot, summed over all cores."""
     return _processor_seconds()[7]
 
 

@@ -1,4 +1,4 @@
-"""Debian's docker-registry, a real registry of images, beside a test."""
+"""Runs a real image registry, Debian's docker-registry, for tests."""
 
 import base64
 import hashlib
@@ -23,7 +23,7 @@ from tests.certificates import Authority
 
 USER, PASSWORD = "tester", "a password: for tests"
 _BCRYPT = "$2b$04$lnSXQqsUp.IifO/FVYwkIODeuaqOlYLPYFxfCNBpAbdQlAqS7QbTy"
-"""Of that password. The registry takes no other kind of hash."""
+"""The password's bcrypt hash. The registry supports no other kind."""
 _PACKAGE = "docker-registry"
 _OCI = "application/vnd.oci.image."
 _START_SECONDS = 60
@@ -32,24 +32,24 @@ _START_SECONDS = 60
 @dataclass(frozen=True)
 class Registry:
     host: str
-    """With the port: what the names of its images begin with."""
+    """The host and port, which prefix the names of the registry's images."""
     client: httpx.Client
-    """Trusts it, and is logged in."""
+    """A client that trusts the registry and is logged in."""
     log: Path
-    """Has a line for each request."""
+    """The log file, with one line per request."""
 
     def tags(self, name: str) -> list[str]:
         return sorted(self.client.get(f"/v2/{name}/tags/list").json().get("tags") or [])
 
     def log_in(self, folder: Path, password: str = PASSWORD) -> Path:
-        """Writes what ``docker login`` writes into ``folder``, and returns that, for DOCKER_CONFIG."""
+        """Writes credentials to ``folder`` as ``docker login`` does, and returns the folder for DOCKER_CONFIG."""
         login = base64.b64encode(f"{USER}:{password}".encode()).decode()
         folder.mkdir(exist_ok=True)
         (folder / "config.json").write_text(json.dumps({"auths": {self.host: {"auth": login}}}))
         return folder
 
     def put(self, name: str, tag: str, *processors: str) -> str:
-        """Stores an image without files, for several processors with an index. Returns its digest."""
+        """Stores an empty image and returns its digest. For several architectures, it stores an index."""
         images = {processor: self._image(name, tag, processor) for processor in processors}
         if len(images) == 1:
             return str(self._manifest(name, images[processors[0]], tag)["digest"])
@@ -80,7 +80,10 @@ class Registry:
 def running_registry(
     folder: Path, address: str = "127.0.0.1", port: int = 0, *, authority: Authority | None = None, login: bool = False
 ) -> Iterator[Registry]:
-    """With its images in ``folder``. With an ``authority`` it speaks HTTPS; with ``login`` it wants ``USER``."""
+    """Runs a registry that stores images in ``folder``.
+
+    ``authority`` enables HTTPS, and ``login`` requires ``USER``.
+    """
     folder.mkdir(parents=True, exist_ok=True)
     host = f"{address}:{port or _free_port(address)}"
     settings: dict[str, Any] = {
@@ -103,7 +106,7 @@ def running_registry(
         trust_env=False,
     )
     command, log = [_program(), "serve", folder / "config.yml"], folder / "log"
-    # It would take Podman's REGISTRY_AUTH_FILE for a setting of its own.
+    # Clear the environment: the registry would read Podman's REGISTRY_AUTH_FILE as one of its own settings.
     with client, log.open("ab") as out, subprocess.Popen(command, stdout=out, stderr=out, env={}) as process:
         try:
             _await(client, process, log)
@@ -113,7 +116,7 @@ def running_registry(
 
 
 def _program() -> Path:
-    """Unpacked, not installed: the package would start a service that listens at all of the machine's addresses."""
+    """Unpacks the package. Installing it would start a service that listens on all of the machine's addresses."""
 
     def unpack(folder: Path) -> None:
         run([*APT, "update", "--quiet"])

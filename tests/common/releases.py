@@ -1,4 +1,4 @@
-"""The releases, as they are in git's history."""
+"""Reads the releases from the git history."""
 
 import os
 import subprocess
@@ -16,14 +16,14 @@ from tests.common.clients import ROOT
 class Release:
     commit: str
     keeps_functions: bool = True
-    """False: of its functions and constants, only those are promised that its program uses."""
+    """If False, only the functions and constants that the release's program uses must stay compatible."""
 
     def __str__(self) -> str:
         return self.commit[:7]
 
     @cached_property
     def root(self) -> Path:
-        """A folder with its files. Where the history lacks them, the test is skipped, or fails in CI."""
+        """Returns a folder with the release's files. If the commit is missing, the test is skipped, or fails in CI."""
         archive = subprocess.run(["git", "archive", self.commit], cwd=ROOT, capture_output=True, check=False)
         if archive.returncode != 0:
             (pytest.fail if os.environ.get("CI") else pytest.skip)(
@@ -35,7 +35,7 @@ class Release:
 
     @cached_property
     def _folder(self) -> TemporaryDirectory[str]:
-        """It is removed when the process ends."""
+        """Returns a temporary folder that is removed when the process exits."""
         return TemporaryDirectory(prefix=f"eco2-{self}-")
 
 

@@ -1,4 +1,4 @@
-"""What the tests of rewards have in common: scans that earn something, and the rows of it."""
+"""Helpers for the reward tests: scans that earn a character, and the resulting rows."""
 
 import json
 import threading
@@ -16,18 +16,18 @@ from lab.clients.rewards import Pair, Rows
 from tests.common.clients import Json, Scans, wait_for
 
 CAN = "https://photos.example.com/can.jpg"
-"""Earns a character."""
+"""An image URL that earns a character."""
 EVENT = {"content_type": CONTENT_TYPE, "content_encoding": "utf-8"}
 """The AMQP properties of an event."""
 CELERY = {"content_type": "application/json", "content_encoding": "utf-8"}
-"""Those of a task."""
+"""The AMQP properties of a task."""
 UNKNOWN = "https://photos.example.com/unknown.jpg"
-"""Nobody can tell what it is."""
+"""An image URL that the model cannot classify."""
 
 
 @dataclass
 class Arrivals:
-    """Watches from the start of the block to its end when the users' rows are in both tables."""
+    """Records when each user's rows appear in both tables during the block."""
 
     rows: Rows
     _seen: dict[str, datetime] = field(default_factory=dict)
@@ -43,14 +43,14 @@ class Arrivals:
         self._watching.join()
 
     def seconds_since(self, moments: Mapping[str, datetime]) -> list[float]:
-        """What passed for each of these users from their moment to both rows."""
+        """Returns, for each user, the seconds from the given time until both rows appeared."""
         return [(self._seen[user] - moment).total_seconds() for user, moment in moments.items()]
 
     def _watch(self) -> None:
         both = "SELECT user_id FROM character_ownerships JOIN user_characters USING (user_id, character_code)"
         is_over = False
         while not is_over:
-            is_over = self._done.wait(0.1)  # and a last look after it
+            is_over = self._done.wait(0.1)  # check once more after the end
             found = self.rows.query(f"{both} WHERE user_id LIKE '{self.rows.prefix}-%'")
             now = datetime.now(UTC)
             for (user,) in found:
@@ -58,9 +58,10 @@ class Arrivals:
 
 
 def assert_every_event_once(rows: Rows, tasks: list[str], published: Callable[[], Iterable[Pair]]) -> None:
-    """These are all the scans of the rows' users, each of which earns something. ``published`` reads the topics.
+    """Asserts that each event is stored exactly once.
 
-    A topic may have an event more than once, the store may not.
+    A topic may contain duplicates. ``tasks`` must be all scans of the rows' users, and each must earn a character.
+    ``published`` reads the topics.
     """
     events = {(kind, task) for kind in (ScanCompleted.type, RewardGranted.type) for task in tasks}
     stored = rows.query(f"SELECT type, id FROM events WHERE subject LIKE '{rows.prefix}-%'")
@@ -76,25 +77,25 @@ def reward_of(state: Json) -> Json:
 
 
 def event(user: str, **changes: Any) -> str:
-    """What reward-worker publishes when it has granted something, with other values for some of its fields."""
+    """Returns the event that reward-worker publishes for a grant, with optional field overrides."""
     character = Character(code="char-event", name="이벤트", type="이벤트", dialog="이벤트")
     granted = RewardGranted(task_id=str(uuid.uuid4()), user_id=user, character=character, granted_at=datetime.now(UTC))
     return json.dumps(json.loads(write_event(granted)) | changes)
 
 
 def celery_headers() -> Json:
-    """Of a message that asks for a reward."""
+    """Returns the headers of a reward task's message."""
     task_id = str(uuid.uuid4())
     return {"task": topology.REWARD_TASK.name, "id": task_id, "root_id": task_id, "lang": "py", "retries": 0}
 
 
 def task_body(argument: Any) -> str:
-    """Its body."""
+    """Returns the body of a task's message."""
     return json.dumps([[argument], {}, {"callbacks": None, "errbacks": None, "chain": None, "chord": None}])
 
 
 def submit(scans: Scans, rows: Rows, count: int, per_second: float = 20, first: int = 0) -> list[str]:
-    """Scans of as many users, each of which earns a character; users are numbered from ``first``."""
+    """Submits one scan per user, each of which earns a character. Users are numbered from ``first``."""
     begun, tasks = time.monotonic(), []
     for position in range(count):
         tasks.append(scans.submit_url(CAN, user=rows.user(first + position)))
@@ -108,13 +109,13 @@ def assert_granted(scans: Scans, tasks: list[str], timeout_seconds: float) -> No
 
 
 def assert_all_granted_once(scans: Scans, rows: Rows, tasks: list[str], timeout_seconds: float) -> None:
-    """These are all the scans of the rows' users, each of which earns its user something."""
+    """Asserts that each scan is rewarded exactly once. ``tasks`` must be all scans of the rows' users."""
     assert_granted(scans, tasks, timeout_seconds)
     wait_for("rows of all that was granted", lambda: rows.are_whole() and len(rows.granted) == len(tasks), 60)
 
 
 def insist(scans: Scans, user: str) -> str:
-    """Sends a scan as a good client does: again under the same key, until it is accepted."""
+    """Resends a scan with the same idempotency key until it is accepted, as a well-behaved client does."""
     headers = {"X-User-ID": user, "Idempotency-Key": uuid.uuid4().hex}
 
     def task_id() -> str:

@@ -1,4 +1,4 @@
-"""What the servers that tests run beside themselves have in common."""
+"""Small local HTTP servers for tests."""
 
 import json
 import threading
@@ -10,7 +10,7 @@ from typing import Self
 
 
 class LocalServer:
-    """Answers while the block runs."""
+    """Serves requests during the block."""
 
     server: ThreadingHTTPServer
 
@@ -24,7 +24,7 @@ class LocalServer:
 
 
 class Downloads(LocalServer):
-    """Serves the files of a folder at ``url``, and keeps what it was asked for. As a proxy it lets nothing through."""
+    """Serves a folder at ``url`` and records the requested paths. Used as a proxy, it forwards nothing."""
 
     def __init__(self, folder: Path) -> None:
         asked: list[str] = []

@@ -1,5 +1,7 @@
-"""The events of some users in Kafka's topics. It also runs in a pod, where alone the brokers can be reached:
-``python - SERVERS PREFIX``."""
+"""Reads the events of selected users from the Kafka topics.
+
+It also runs inside a pod, because the brokers are reachable only there: ``python - SERVERS PREFIX``.
+"""
 
 import json
 import sys
@@ -10,11 +12,11 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartiti
 from app import topology
 
 _SECONDS = 30
-"""For a broker that answers."""
+"""The timeout for a broker's response."""
 
 
 def published(servers: str, prefix: str) -> Iterator[tuple[str, str]]:
-    """Type and scan of each event that was ever published of users whose name begins with ``prefix``."""
+    """Returns the type and scan of every event published for users whose name starts with ``prefix``."""
     consumer = Consumer(
         {"bootstrap.servers": servers, "group.id": "test", "enable.auto.commit": False, "enable.partition.eof": True}
     )

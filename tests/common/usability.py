@@ -1,4 +1,4 @@
-"""Whether what a page shows can be read and used by everyone."""
+"""Accessibility checks for the web page."""
 
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import ViewportSize
@@ -8,7 +8,7 @@ from tests.common.pages import PHONE, ScanPage
 SMALL_PHONE: ViewportSize = {"width": 320, "height": 568}
 DESKTOP: ViewportSize = {"width": 1280, "height": 800}
 LEAST_TARGET = 44
-"""CSS pixels that a finger needs, each way."""
+"""The minimum width and height of a touch target, in CSS pixels."""
 
 _TOO_SMALL = """least => [...document.querySelectorAll("a, button, summary, input:not([type=file]), label[for]")]
     .filter(element => element.checkVisibility() && !element.matches(".field label"))
@@ -24,8 +24,8 @@ def axe_findings(page: ScanPage) -> str:
 
 
 def assert_usable_by_everyone(page: ScanPage) -> None:
-    """What is shown can be read and used, by day and by night, on each screen."""
-    # Colours that are just fading into one another are nobody's fault.
+    """Asserts that the current view is accessible in the light and dark themes, at each screen size."""
+    # Disable transitions, so that colours are not checked in the middle of a fade.
     page.tab.emulate_media(reduced_motion="reduce")
     for size in (PHONE, DESKTOP):
         page.tab.set_viewport_size(size)

@@ -1,4 +1,4 @@
-"""Clients that do not keep to the rules: bytes on a socket, and what came back."""
+"""A raw socket client for requests that violate the protocol."""
 
 import json
 import re
@@ -29,12 +29,12 @@ class Wire:
     socket: socket.socket
 
     def send(self, data: bytes) -> None:
-        """All of it, or as much as the other side takes before it closes."""
+        """Sends all data, or as much as the peer accepts before it closes the connection."""
         with suppress(ConnectionError):
             self.socket.sendall(data)
 
     def answer(self) -> Answer:
-        """The next answer, which has a JSON document and a length."""
+        """Reads the next response, which must have a JSON body and a Content-Length."""
         head, rest = self._until(b"\r\n\r\n", b"")
         length = _LENGTH.search(head + b"\r\n")
         assert length, f"no answer: {head!r}"
@@ -44,7 +44,7 @@ class Wire:
         return Answer(int(head.split()[1]), headers["content-type"], json.loads(rest[: int(length[1])]))
 
     def is_closed(self) -> bool:
-        """Waits for the other side to close."""
+        """Waits for the peer to close the connection."""
         with suppress(ConnectionError):
             while self.socket.recv(65536):
                 pass
@@ -64,7 +64,7 @@ class Wire:
 
 @contextmanager
 def wire(url: httpx.URL, *, receive_bytes: int | None = None) -> Iterator[Wire]:
-    """A connection. With ``receive_bytes`` the kernel keeps little of what is not read."""
+    """Opens a connection. ``receive_bytes`` limits the kernel's receive buffer."""
     with socket.socket() as opened:
         if receive_bytes is not None:
             opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_bytes)

@@ -1,4 +1,4 @@
-"""A visitor of the Django example's pages."""
+"""A client for the Django example's pages."""
 
 import re
 
@@ -10,13 +10,13 @@ RESULT_SECONDS = 180
 
 
 def visitor(url: str) -> httpx.Client:
-    """Opens a connection for each request, and repeats none. The example accepts the host ``localhost``."""
+    """Opens a new connection for each request and never retries. The example accepts the host ``localhost``."""
     limits = httpx.Limits(max_keepalive_connections=0)
     return httpx.Client(base_url=url, headers={"Host": "localhost"}, timeout=30, limits=limits, trust_env=False)
 
 
 def submit(http: httpx.Client, words: int) -> str:
-    """Fills in the form with a text of so many words, and returns the path of its report."""
+    """Submits the form with a text of ``words`` words, and returns the path of its report."""
     form = http.get("/").raise_for_status()
     [token] = re.findall(r'name="csrfmiddlewaretoken" value="(\w+)"', form.text)
     answer = http.post("/", data={"csrfmiddlewaretoken": token, "text": " ".join(["word"] * words)})

@@ -1,4 +1,4 @@
-"""The application in containers of its own, as `make run` starts it: how tests look into it, and break it."""
+"""Runs the application in containers as `make run` does, with helpers to inspect it and inject faults."""
 
 import json
 import os
@@ -52,13 +52,13 @@ OUTBOX = "outbox"
 EVENTS = "events-worker"
 
 OF_APP = ("character-migration", API, WORKER, REWARDS, BEAT, CHARACTER, OWNERSHIPS, COPIES)
-"""What every version of the application has."""
+"""The services that every version of the application has."""
 
 METRICS_PORT = 9000
 SECOND = {"authz-2": AUTHZ, "character-2": CHARACTER, "gateway-2": GATEWAY, "scan-api-2": API}
-"""Second containers of a service, by whose they are."""
+"""Maps each second container to the service that it duplicates."""
 ON_DEMAND = (AUTHZ, *SECOND)
-"""They run only where a test has started them."""
+"""These services run only when a test starts them."""
 PORTS = {
     API: [8000],
     "scan-api-2": [8000],
@@ -83,30 +83,30 @@ PORTS = {
     WORKER: [METRICS_PORT],
     COPIES: [METRICS_PORT],
 }
-"""What tests connect to. Each port is published on this machine's loopback address alone, at a number that was free."""
+"""The ports that tests connect to. Each is published on a free port of the loopback address only."""
 IN_COMPOSE_FILE = {(GATEWAY, 8080): "API_PORT", ("rabbitmq", 15672): "MANAGEMENT_PORT", (KAFKA, 19092): "KAFKA_PORT"}
-"""Ports that compose.yaml publishes by itself, at the number in a variable."""
+"""The ports that compose.yaml already publishes, and the variables that set their numbers."""
 WELL_SECONDS = 120
 HOST_NAME = "host.containers.internal"
-"""This machine, as the containers of tests call it. Podman gives them this name, and Docker is told to."""
+"""This machine's hostname inside the test containers. Podman provides it, and Docker is configured to."""
 _AUTHORITY = "/srv/authority.crt"
 
 WITH_FAULT_HOOKS = {
     API: {"command": ["python", "-m", "fault_hooks", "app.api"]},
     WORKER: {"command": ["python", "-m", "fault_hooks", "app.worker", "scan"]},
 }
-"""Tests order faults by the addresses of their pictures."""
+"""Tests request faults through the image URLs of their scans."""
 
 
 class Application:
-    """One instance, with containers, volumes, passwords and ports of its own."""
+    """One instance of the application, with its own containers, volumes, passwords and ports."""
 
     def __init__(
         self, name: str, folder: Path, event_bus: str = "rabbitmq", *, app_image: str = "", for_tests: bool = True
     ) -> None:
-        """``app_image`` is another one than this checkout's, which has the services ``OF_APP``.
+        """``app_image`` overrides this checkout's image for the services in ``OF_APP``.
 
-        ``for_tests``: faults can be ordered, and traces are sent.
+        ``for_tests`` enables fault injection and tracing.
         """
         self.name = name
         self._app_image = app_image
@@ -115,7 +115,7 @@ class Application:
         free = free_ports(name)
         self._ports = {(service, port): next(free) for service, ports in PORTS.items() for port in ports}
         self.collector_port = next(free)
-        """Where all services send their traces, on ``host``. Somebody listens there while a test wants it."""
+        """The port on ``host`` to which all services send traces. Tests start a collector there on demand."""
         collector = f"http://{HOST_NAME}:{self.collector_port}"
         self._environment = usual_environment(collector) if for_tests else {}
         # A copy, because the clone's umask may hide the original from the containers' user.
@@ -123,10 +123,10 @@ class Application:
         mount = {"volumes": [f"{hooks}:/srv/fault_hooks.py:ro,z"]}
         self._hooks = {name: service | mount for name, service in WITH_FAULT_HOOKS.items()} if for_tests else {}
         self.second_gateway = folder / "gateway"
-        """What the second gateway reads: a test writes ``envoy.json`` into it."""
+        """The second gateway's configuration folder. Tests write ``envoy.json`` into it."""
         self.second_gateway.mkdir(exist_ok=True)
         self.authority = Authority.create(folder / "authority")
-        """Whom webhook-worker trusts, in place of the internet's authorities."""
+        """The CA that webhook-worker trusts instead of the public ones."""
         self._beside: dict[str, Json] = {}
         self._override = folder / "override.yaml"
         engine = find_engine(replace(Checkout.here(), called_in=folder))
@@ -143,7 +143,7 @@ class Application:
         self._clients = ExitStack()
 
     def __enter__(self) -> Self:
-        """With nothing in it, whatever an earlier instance of this name has left."""
+        """Starts the application with no data, even if an earlier instance with this name left some."""
         end(self._compose.with_profiles("second"), delete_data=True)
         launch(self._compose)
         return self
@@ -169,7 +169,7 @@ class Application:
 
     @cached_property
     def _plain(self) -> httpx.Client:
-        """For pages of services that may be new each time. Each client that is made takes 0.2 s of work."""
+        """Returns a shared client without keep-alive, as services may restart. Creating a client costs 0.2 s of CPU."""
         return self._clients.enter_context(httpx.Client(timeout=5, limits=httpx.Limits(max_keepalive_connections=0)))
 
     def _http(self, service: str, port: int, **options: Any) -> httpx.Client:
@@ -180,11 +180,11 @@ class Application:
         return f"http://127.0.0.1:{self._ports[service, port]}"
 
     def port(self, service: str, port: int) -> int:
-        """The number on 127.0.0.1 by which a port of the service is reached."""
+        """Returns the port on 127.0.0.1 that maps to a port of the service."""
         return self._ports[service, port]
 
     def amqp(self) -> Connection:
-        """A connection to the broker with all rights, for many messages at a time. It opens when it is used."""
+        """Returns an administrator's broker connection for bulk messaging. It connects on first use."""
         return Connection(
             hostname="127.0.0.1",
             port=self.port("rabbitmq", 5672),
@@ -195,7 +195,7 @@ class Application:
 
     @cached_property
     def host(self) -> str:
-        """The address of ``HOST_NAME``, at which a test can listen to the containers."""
+        """Returns the address of ``HOST_NAME``, on which a test can accept connections from the containers."""
         address = self.exec(API, "getent", "ahostsv4", HOST_NAME).stdout.split()[0]
         with socket.socket() as probe:
             try:
@@ -205,7 +205,7 @@ class Application:
         return address
 
     def redis(self, *, binary: bool = False) -> redis.Redis:
-        """A client with all rights, for what only Redis itself can tell or set."""
+        """Returns a Redis client with full permissions, for direct inspection and configuration."""
         return redis.Redis(
             host="127.0.0.1",
             port=self.port("redis", 6379),
@@ -215,7 +215,7 @@ class Application:
         )
 
     def query(self, sql: str) -> list[tuple[Any, ...]]:
-        """Runs one statement in PostgreSQL, also while it is read-only for others; the rows of its answer."""
+        """Runs one PostgreSQL statement and returns its rows. This works while the database is read-only for others."""
         with psycopg.connect(
             host="127.0.0.1",
             port=self.port("postgres", 5432),
@@ -236,57 +236,57 @@ class Application:
         return self._plain.get(f"{self.url(service, port)}/{page}")
 
     def metrics(self, service: str) -> str:
-        """What a service tells Prometheus."""
+        """Returns a service's Prometheus metrics."""
         return self._page(service, "metrics").text
 
     def metric(self, service: str, name: str, label: str = "") -> float:
-        """The sum of a metric's series, of those whose labels have ``label`` in them."""
+        """Sums a metric's series whose labels contain ``label``."""
         lines = [line for line in self.metrics(service).splitlines() if line.startswith((f"{name}{{", f"{name} "))]
         series = [line.rpartition(" ") for line in lines]
         return sum(float(value) for key, _, value in series if label in key)
 
     @contextmanager
     def quick_retries(self, seconds: float = 0.05) -> Iterator[None]:
-        """Scans and rewards wait for their next try for a moment only within the block."""
+        """Shortens the retry delay of scans and rewards during the block."""
         with quick_retries(self.broker, seconds):
             yield
 
     # Containers.
 
     def container(self, service: str) -> str:
-        """Its id. Changes when it is made anew."""
+        """Returns the ID of the service's container, which changes when the container is recreated."""
         found = self._containers(service, "--all")
         assert len(found) == 1, f"{service} has {len(found)} containers"
         return found[0]
 
     def _containers(self, service: str, *options: str) -> list[str]:
-        """Those that run, unless ``options`` of the engine's list say more."""
+        """Returns the service's running containers. ``options`` are extra arguments for the engine's ``ps``."""
         label = "--filter=label=com.docker.compose"
         filters = (f"{label}.project={self.name}", f"{label}.service={service}")
         return self._engine("ps", "--quiet", "--no-trunc", *filters, *options).split()
 
     def processes(self, service: str, program: str = "") -> list[int]:
-        """As this machine numbers them: all, or those that run ``program``. It waits for a restart to end."""
+        """Returns the host PIDs of all processes, or of those that run ``program``. Waits for a restart to finish."""
         container = self.container(service)
         wait_for(f"{service} runs", lambda: self._has_started(container))
         return running_in(program, container) if program else in_control_group(container)
 
     def _has_started(self, container: str) -> bool:
-        """For a moment after a kill, the engine still takes the container for running."""
+        """For a moment after a kill, the engine still reports the container as running."""
         state = json.loads(self._engine("inspect", "--type=container", container))[0]["State"]
         return bool(state["Running"]) and state["Pid"] in in_control_group(container)
 
     def kill(self, *services: str) -> None:
-        """SIGKILL for every process of these services at once. The engine starts their containers again."""
+        """Sends SIGKILL to all processes of these services at once. The engine restarts their containers."""
         kill([process for service in services for process in self.processes(service)])
 
     def signal(self, name: str, *services: str) -> None:
-        """Has the engine send it to the first process of each."""
+        """Sends a signal to each service's main process through the engine."""
         self._engine("kill", f"--signal={name}", *map(self.container, services))
 
     @contextmanager
     def frozen(self, *services: str) -> Iterator[None]:
-        """Their first processes stand still within the block, and their connections stay open."""
+        """Suspends the services' main processes during the block. Their connections stay open."""
         containers = [self.container(service) for service in services]
         self._engine("kill", "--signal=STOP", *containers)
         try:
@@ -296,8 +296,8 @@ class Application:
 
     @contextmanager
     def memory_within(self, growth_bytes: int, service: str) -> Iterator[None]:
-        """Its first process does not end, or at any moment of the block take so much more memory than at its start."""
-        self.exec(service, "sh", "-c", "echo 5 >/proc/1/clear_refs")  # the peak begins anew
+        """Asserts that the main process neither exits nor grows by more than ``growth_bytes`` during the block."""
+        self.exec(service, "sh", "-c", "echo 5 >/proc/1/clear_refs")  # reset the peak
         started, before = self._inspect(service)["State"]["StartedAt"], self._peak_bytes(service)
         yield
         assert self._inspect(service)["State"]["StartedAt"] == started, f"{service} has ended"
@@ -307,7 +307,7 @@ class Application:
         return int(self.exec(service, "grep", "VmHWM", "/proc/1/status").stdout.split()[1]) * 1024
 
     def restarts(self, *services: str) -> int:
-        """How often the engine has started their containers again by itself."""
+        """Returns how often the engine has automatically restarted the services' containers."""
         return sum(int(self._inspect(service)["RestartCount"]) for service in services)
 
     def exec(self, service: str, *command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
@@ -325,14 +325,14 @@ class Application:
         return self.exec("rabbitmq", "rabbitmqctl", "--quiet", *words).stdout
 
     def cut_off(self, service: str) -> None:
-        """The broker closes all connections of a service; its messages in hand are delivered again."""
+        """Makes the broker close all connections of a service. Its unacknowledged messages are redelivered."""
         self.broker.http.delete(f"/api/connections/username/{service}").raise_for_status()
 
     @contextmanager
     def unreachable(self, port: int, *services: str, silently: bool = False) -> Iterator[None]:
-        """For these services nobody answers at this port within the block: they are refused, or all packets are lost.
+        """Blocks this port for these services during the block, by rejecting connections or dropping all packets.
 
-        Other services notice nothing, and nothing has to start again.
+        Other services are not affected, and nothing has to restart.
         """
         out = ("OUTPUT", "--protocol", "tcp", "--dport", str(port), "--jump")
         back = ("INPUT", "--protocol", "tcp", "--sport", str(port), "--jump")
@@ -346,24 +346,24 @@ class Application:
             yield
 
     def logs(self, service: str) -> str:
-        """What its container has said since it was made, on both streams."""
+        """Returns the stdout and stderr of the service's container since it was created."""
         words = (self._compose.engine, "logs", self.container(service))
         streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         return subprocess.run(words, env=self._compose.variables, text=True, check=True, **streams).stdout
 
     def stop(self, *services: str) -> None:
-        """Ends them at the same time, as an update would, and leaves them so."""
+        """Stops the services at the same time, as an update would, and leaves them stopped."""
         self._engine("stop", "--time=90", *map(self.container, services))
 
     def start(self, *services: str) -> None:
-        """Starts containers that were stopped, and makes those on demand."""
+        """Starts stopped containers. On-demand services are created first."""
         if on_demand := set(services) & set(ON_DEMAND):
             self._make(*on_demand)
         self._engine("start", *map(self.container, services))
 
     @contextmanager
     def without(self, *services: str) -> Iterator[None]:
-        """None of these runs within the block."""
+        """Stops these services during the block."""
         try:
             self.stop(*services)
             yield
@@ -372,9 +372,9 @@ class Application:
 
     @contextmanager
     def running(self, *services: str, **values: str) -> Iterator[None]:
-        """These, which others do without, run within the block, and are ready when it begins.
+        """Runs these optional services during the block, which starts once they are ready.
 
-        ``values`` are variables for them beside those of the service that they are second containers of.
+        ``values`` are environment variables, in addition to those inherited from the service that each one duplicates.
         """
         before = dict(self._environment)
         self._environment |= {service: before.get(service, {}) | values for service in services}
@@ -389,7 +389,7 @@ class Application:
 
     @contextmanager
     def beside(self, services: dict[str, Json]) -> Iterator[None]:
-        """These further services of Compose run within the block. They start in this order, and leave nothing."""
+        """Runs these extra Compose services during the block. They start in order and are removed afterwards."""
         self._beside = services
         self._write_override()
         try:
@@ -405,7 +405,7 @@ class Application:
 
     @contextmanager
     def env(self, *services: str, **values: str) -> Iterator[None]:
-        """These services run with other values of these variables within the block."""
+        """Overrides environment variables of these services during the block."""
         before = {service: dict(self._environment.get(service, {})) for service in services}
         try:
             self._set_env({service: had | values for service, had in before.items()})
@@ -415,7 +415,7 @@ class Application:
 
     @contextmanager
     def command(self, service: str, *words: str) -> Iterator[None]:
-        """The service runs this command in place of its own within the block."""
+        """Overrides the service's command during the block."""
         before = self._hooks
         try:
             self._hooks = before | {service: {"command": list(words)}}
@@ -426,11 +426,11 @@ class Application:
             self._set_env({service: self._environment.get(service, {})})
 
     def image(self, service: str) -> str:
-        """The name of the image that it runs, which depends on the engine."""
+        """Returns the name of the service's image, which depends on the engine."""
         return str(self._inspect(service)["Config"]["Image"])
 
     def exit_code(self, service: str) -> int:
-        """Of a container that has ended."""
+        """Returns the exit code of the service's stopped container."""
         return int(self._inspect(service)["State"]["ExitCode"])
 
     def _set_env(self, wanted: dict[str, dict[str, str]]) -> None:
@@ -441,7 +441,7 @@ class Application:
         self._wait_until_ready(*wanted)
 
     def _make(self, *services: str) -> None:
-        """Their containers, but for those that are as they should be."""
+        """Creates the services' containers, unless they are already up to date."""
         self._compose.with_profiles(variables.AUTHZ, "second").read("up", "--no-start", "--no-deps", *services)
 
     def _inspect(self, service: str) -> Json:
@@ -455,7 +455,7 @@ class Application:
         return done.stdout
 
     def _write_override(self) -> None:
-        """JSON is YAML as well."""
+        """Writes the Compose override file as JSON, which is valid YAML."""
         services: dict[str, Json] = {}
         for service, ports in PORTS.items():
             own = [port for port in ports if (service, port) not in IN_COMPOSE_FILE]
@@ -472,7 +472,7 @@ class Application:
                 services.setdefault(service, {})["image"] = self._app_image
         origin = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
         for second, first in SECOND.items():
-            # By "extends" the second one would have the first one's ports as well.
+            # With "extends", the second container would also inherit the first one's ports.
             environment = {**origin[first].get("environment", {}), **services[second]["environment"]}
             services[second] = {**origin[first], **services[second], "environment": environment, "profiles": ["second"]}
         services[WEBHOOKS]["volumes"] = [f"{self.authority.certificate}:{_AUTHORITY}:ro,z"]
@@ -489,14 +489,14 @@ class Application:
             wait_for(f"{service} to be ready", lambda one=service: self.is_ready(one), WELL_SECONDS)
 
     def wait_until_well(self) -> None:
-        """Until the stores answer, every service is ready, and whoever consumes or listens does so."""
+        """Waits until the stores respond, every service is ready, and all consumers and listeners are connected."""
         self._wait_until_ready(API, WORKER, REWARDS, WEBHOOKS, BEAT, CHARACTER, OWNERSHIPS, COPIES)
         wait_for("consumers on every queue", self._is_consumed, WELL_SECONDS)
         wait_for("a queue for each listener", self._is_listened_to, WELL_SECONDS)
 
     @contextmanager
     def well_afterwards(self) -> Iterator[None]:
-        """Whatever the block does, later tests find an application that works."""
+        """Restores the application after the block, so that later tests find it healthy."""
         try:
             yield
         finally:
@@ -515,7 +515,7 @@ class Application:
 
 
 def usual_environment(collector: str) -> dict[str, dict[str, str]]:
-    """The variables of each service that differ from compose.yaml's."""
+    """Returns each service's variables that differ from compose.yaml."""
     traces = {"OTEL_EXPORTER_OTLP_ENDPOINT": collector, "OTEL_BSP_SCHEDULE_DELAY": "500", "no_proxy": HOST_NAME}
     soon = {"BATCH_SECONDS": "1"}
     # This machine's addresses on the containers' networks.
@@ -532,13 +532,15 @@ def usual_environment(collector: str) -> dict[str, dict[str, str]]:
 
 
 def instance_name(purpose: str) -> str:
-    """Another one for each checkout and each process of pytest."""
+    """Returns a name that is unique to this checkout and pytest process."""
     return f"eco2-{purpose}-{zlib.crc32(bytes(ROOT)):08x}-{os.environ.get('PYTEST_XDIST_WORKER', 'gw0')}"
 
 
 def free_ports(name: str) -> Iterator[int]:
-    """Of a range of the instance's own, and below those that this machine gives to connections that go out: some of the
-    containers start later."""
+    """Yields free ports from the instance's own range.
+
+    The range is below the ephemeral ports, so outgoing connections cannot take a port before its container starts.
+    """
     first = 20_000 + zlib.crc32(name.encode()) % 100 * 100
     for port in range(first, first + 100):
         with socket.socket() as probe, suppress(OSError):

@@ -1,4 +1,4 @@
-"""An ordinary Celery app on a real broker, with the vhost, rights, settings and commands of ``CeleryApp``."""
+"""An ordinary Celery app on a real broker, with the vhost, permissions, settings and commands of ``CeleryApp``."""
 
 import json
 import os
@@ -33,7 +33,7 @@ RESULTS_DATABASE = 9
 
 
 class Running:
-    """A worker or beat, with the pages that kubelet would ask."""
+    """A running worker or beat, with its probe endpoints."""
 
     def __init__(self, command: list[str], env: dict[str, str], log: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -89,12 +89,12 @@ def hooked(folder: Path) -> dict[str, str]:
 
 
 class Shop:
-    """The app of tests/data/celery, in a vhost of its own. It does by the management API what the operator does."""
+    """The app in tests/data/celery, in its own vhost. The management API takes the place of the operator."""
 
     FOLDER = ROOT / "tests" / "data" / "celery"
 
     def __init__(self, application: Application, folder: Path, celery: str = "") -> None:
-        """``celery`` is an older series than the project's own, such as "5.6"."""
+        """``celery`` selects an older release series than the project's own, such as "5.6"."""
         self._path = before_the_path(installed(celery, folder)) if celery else os.environ.get("PYTHONPATH", "")
         self.broker = Broker(application.broker.http, VHOST)
         self.port = application.port("rabbitmq", 5672)
@@ -159,13 +159,13 @@ class Shop:
             started.kill()
 
     def publish(self, statement: str, *, control: bool = False, **env: str) -> Any:
-        """Runs it in a publisher's process; what it leaves in ``answer``. Raises with what the process said."""
+        """Runs a statement in a publisher process and returns its ``answer``. On failure, raises with the output."""
         own = self.login(_vhost.publisher_rights(f"shop-web-{control}", "shop", control=control))
         program = f"from celery import *; from shop import *; answer = None\n{statement}\nprint(json.dumps(answer))"
         return json.loads(self._run(["-c", program], own | {"SHOP_IS_PUBLISHER": "1"} | env))
 
     def web(self, program: str, *, hook: bool = True, control: bool = False, **env: str) -> Any:
-        """Runs a whole program as a publisher, and returns what it leaves in ``answer``."""
+        """Runs a whole program as a publisher, and returns its ``answer`` variable."""
         own = self.login(_vhost.publisher_rights(f"shop-web-{control}", "shop", control=control))
         if hook:
             own |= {**hooked(self._folder), "ECO2_BROKER_URL": own["CELERY_BROKER_URL"]}
@@ -173,7 +173,7 @@ class Shop:
         return json.loads(self._run(["-c", "\n".join(lines)], own | env))
 
     def module(self, name: str, text: str) -> dict[str, str]:
-        """Writes an app that extends the shop, and returns the variables by which a worker runs it."""
+        """Writes an app that extends the shop, and returns the variables that make a worker run it."""
         (self._folder / f"{name}.py").write_text(f"from shop import *\n{text}")
         return {"CELERY_APP": f"{name}:app", "PYTHONPATH": os.pathsep.join((str(self._folder), self._path))}
 
@@ -188,7 +188,7 @@ class Shop:
         return int(self.redis.get(name) or 0)
 
     def launcher(self, *words: str) -> str:
-        """A command in a pod of the default workers."""
+        """Runs the launcher with the environment of a default worker's pod."""
         return self._run([str(mounted_launcher(self._folder)), *words], self.env(DEFAULT))
 
     def celery(self, *words: str) -> str:

@@ -1,4 +1,4 @@
-"""Copies of this checkout, in which tests type what users type."""
+"""Copies of this checkout, in which tests run the commands that users run."""
 
 import os
 import shutil
@@ -9,23 +9,23 @@ from pathlib import Path
 from tests.common.clients import ROOT
 
 NO_PROXY_THERE = "http://127.0.0.1:9"
-"""A proxy at which nobody listens, so that each call through it fails."""
+"""A proxy address with no listener, so that every request through it fails."""
 
 
 def clone(folder: Path) -> Path:
-    """Without what was made in this one."""
+    """Copies this checkout without its generated files."""
     shutil.copytree(ROOT, folder, ignore=shutil.ignore_patterns(".*", "__pycache__"))
-    # Without it the image would be another one, and be built again.
+    # Without this file, the image would differ and be rebuilt.
     shutil.copy(ROOT / "app" / ".dockerignore", folder / "app")
     return folder
 
 
 def typed(command: str, folder: Path, variables: Mapping[str, str], *, fails: bool = False) -> str:
-    """What a command says, on both streams."""
+    """Runs a command and returns its stdout and stderr."""
     done = subprocess.run(
         ["bash", "-c", command],
         cwd=folder,
-        # As in a shell of its own, also where `make` runs these tests.
+        # Behave like a fresh shell, even when `make` runs these tests.
         env={**os.environ, **variables, "MAKELEVEL": "0", "MAKEFLAGS": ""},
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,

@@ -1,4 +1,4 @@
-"""The application that these tests run in: one for each process of pytest, so that several can run side by side."""
+"""Fixtures for the container tests. Each pytest process has its own application, so several can run in parallel."""
 
 import os
 import uuid
@@ -22,13 +22,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure() -> None:
-    """Containers that do not run as root read files that these tests write."""
+    """Non-root containers must be able to read the files that these tests write."""
     os.umask(0o022)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Some tests need root, and some are about the queues in which events wait."""
+    """Marks the tests that need root. With Kafka, deselects the tests of the RabbitMQ event queues."""
     for item in items:
         if item.path.parent == Path(__file__).parent and needs_root(item):
             item.add_marker(pytest.mark.privileged)
@@ -40,14 +40,14 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 @pytest.fixture(autouse=True)
 def root_on_demand(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What would fail for other users fails for root too."""
+    """Fails an unmarked test that needs root, even when the tests run as root."""
     if not request.node.get_closest_marker("privileged"):
         monkeypatch.setattr(Application, "processes", lambda *_: pytest.fail("mark this test `privileged`"))
 
 
 @pytest.fixture(scope="session")
 def application(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Application]:
-    """Its start is shown: the first one builds images."""
+    """Starts the application and shows the progress, because the first start builds images."""
     name = instance_name("test")
     capture = pytestconfig.pluginmanager.getplugin("capturemanager")
     with ExitStack() as stack:
@@ -75,7 +75,7 @@ def model_client(application: Application) -> Model:
 
 @pytest.fixture
 def no_letters_left(broker: Broker) -> Iterator[None]:
-    """What a test makes die is not left to others."""
+    """Removes a test's dead letters, so that they do not affect other tests."""
     yield
     for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES):
         broker.purge(queue.name)
@@ -83,20 +83,20 @@ def no_letters_left(broker: Broker) -> Iterator[None]:
 
 @pytest.fixture
 def rows(application: Application) -> Rows:
-    """Of users of the test's own."""
+    """Gives access to the rows of users that are unique to this test."""
     return Rows(application.query, f"test-{uuid.uuid4().hex[:12]}")
 
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    """For one module only: others may want to run an event loop."""
+    """Provides a browser for one module only, because other modules may need to run an event loop."""
     with chromium() as started:
         yield started
 
 
 @pytest.fixture
 def page(browser: Browser, scans: Scans) -> Iterator[ScanPage]:
-    """The page on a phone, just opened, with nothing remembered."""
+    """Opens the page on a phone-sized screen, with empty storage."""
     context = browser.new_context(locale="ko-KR", viewport=PHONE)
     opened = ScanPage(context.new_page(), str(scans.http.base_url).rstrip("/"))
     opened.open()

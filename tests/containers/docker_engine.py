@@ -27,7 +27,7 @@ from tests.common import docker_compose
 from tests.common.clients import ROOT, wait_for
 
 USER = 65534
-"""nobody"""
+"""The UID of the user nobody."""
 SOCKET_GROUP = 65533
 APP_IMAGE = "eco2-app:prebuilt"
 
@@ -44,7 +44,7 @@ _NEEDED = (
 )
 _COMMAND_SECONDS = 900
 _INSIDE = Path("/run/test")
-"""Where the engine's folder is mounted in its namespace. The user cannot enter the folders that really contain it."""
+"""The mount point of the engine's folder in its namespace. The user cannot enter the real parent folders."""
 _VARIABLES = {
     "PATH": "/run/programs/usr/bin:/run/programs/usr/sbin:/usr/bin:/usr/sbin:/bin:/sbin",
     "DOCKER_HOST": f"unix://{_INSIDE}/socket",
@@ -106,7 +106,7 @@ class Docker:
 
 @contextmanager
 def running_docker() -> Iterator[Docker]:
-    """An engine that has Compose, and the images of compose.yaml."""
+    """Runs an engine that has Compose and the images of compose.yaml."""
     with empty_docker() as docker:
         plugins = docker.home / ".docker" / "cli-plugins"
         plugins.mkdir(parents=True)
@@ -118,7 +118,7 @@ def running_docker() -> Iterator[Docker]:
 
 @contextmanager
 def empty_docker() -> Iterator[Docker]:
-    """Leaves no process, mount, cgroup or data behind."""
+    """Runs an engine without images. It leaves no process, mount, cgroup or data behind."""
     packages.install_missing(_NEEDED)
     cache, cgroup = Cache(cache_root()), f"eco2-docker-{os.getpid()}"
     programs = _unpacked(cache)
@@ -196,7 +196,7 @@ def _load_images(docker: Docker) -> None:
 
 
 def _build_postgres(docker: Docker, tag: str) -> None:
-    """The official image creates its database by itself. This one has the start that debian.yaml adds built in."""
+    """Builds an image with debian.yaml's startup command built in, so it creates its database like the official one."""
     services = yaml.safe_load((ROOT / "lab" / "containers" / "debian.yaml").read_text().replace("$$", "$"))["services"]
     postgres, mounts = services["postgres"], (mount.split(":") for mount in services["definitions"]["volumes"])
     lines = [

@@ -1,7 +1,7 @@
-"""Runs a program of the app with faults at exact points of a scan: ``python -m fault_hooks app.worker scan``.
+"""Runs an app program with faults injected at exact points of a scan: ``python -m fault_hooks app.worker scan``.
 
-For the containers of tests, which have this file mounted. The address of a scan's picture says what is to happen:
-``?fault=<point>&action=<action>&times=<n>``. ``fault-seen:<scan>:<point>`` in Redis counts how often it came there.
+The test containers mount this file. A scan's image URL selects the fault: ``?fault=<point>&action=<action>&times=<n>``.
+The Redis key ``fault-seen:<scan>:<point>`` counts how often the scan reached that point.
 """
 
 import os
@@ -26,7 +26,7 @@ from app.steps.chain import Answer, Rule, Vision
 from app.worker import tasks
 
 KILLED = 128 + 9
-"""The exit code of a container that SIGKILL has ended."""
+"""The exit code of a container that was killed by SIGKILL."""
 
 _CONNECTIONS = 64
 _PAUSE_SECONDS_MAX = 120
@@ -34,27 +34,27 @@ _SOON_SECONDS = 0.5
 
 
 class Point(StrEnum):
-    """Where a process can be struck. Points of a step are written ``<step>.<point>``."""
+    """A point at which a fault can be injected. Points within a step are written ``<step>.<point>``."""
 
     RELAYED = "relayed"
-    """The API: the scan is published, and its entry still in the outbox."""
+    """The API has published the scan, but its entry is still in the outbox."""
     BEGUN = "begun"
-    """A step has its lease and begins."""
+    """A step has acquired its lease and is starting."""
     ANSWERED = "answered"
-    """A step has its output, which is not stored."""
+    """A step has its output, but has not stored it yet."""
     STORED = "stored"
-    """The output is stored, and the next task not published."""
+    """The output is stored, but the next task is not yet published."""
     RELEASED = "released"
-    """A step has failed, and its retry is not published."""
+    """A step has failed, but its retry is not yet published."""
     PUBLISHED = "published"
-    """The next task, or the retry, is published, and the message not acknowledged."""
+    """The next task or the retry is published, but the message is not yet acknowledged."""
 
 
 class Action(StrEnum):
     KILL = "kill"
-    """The process ends as if by SIGKILL, which a container's first process does not hear from within."""
+    """Exits as if killed. A container's PID 1 cannot receive SIGKILL from inside the container."""
     PAUSE = "pause"
-    """Waits until the key ``fault-go:<scan>`` exists, two minutes at most."""
+    """Waits up to two minutes for the key ``fault-go:<scan>`` to exist."""
 
 
 @cache
@@ -64,13 +64,13 @@ def redis() -> Redis:
 
 @cache
 def order(scan_id: str) -> dict[str, list[str]]:
-    """Asked for once: a test may have Redis freeze while a step runs."""
+    """Returns the scan's fault parameters. They are cached, because a test may freeze Redis during a step."""
     address = redis().hget(task_key(scan_id), "image_url")
     return parse_qs(urlsplit(address.decode() if isinstance(address, bytes) else "").query)
 
 
 def is_ordered(scan_id: str, point: str) -> bool:
-    """Not while Redis is away. An error from here would dead-letter a message that the worker has rightly put off."""
+    """Returns False while Redis is down. Raising would dead-letter a message that the worker correctly deferred."""
     try:
         return order(scan_id).get("fault") == [point]
     except RedisError:
@@ -78,7 +78,7 @@ def is_ordered(scan_id: str, point: str) -> bool:
 
 
 def reach(scan_id: str, point: str) -> None:
-    """Does what is ordered for a scan that comes to ``point``."""
+    """Injects the requested fault when a scan reaches ``point``."""
     if not is_ordered(scan_id, point):
         return
     seen = int(redis().incr(f"fault-seen:{scan_id}:{point}"))
@@ -92,7 +92,10 @@ def reach(scan_id: str, point: str) -> None:
 
 
 def with_points(method: Callable[..., Any], *, before: Point | None = None, after: Point | None = None) -> Any:
-    """A method of a step, of the steps' store or of the relay. The first argument is the scan's id, or a lease."""
+    """Adds fault points to a method of a step, the step store or the relay.
+
+    Its first argument is a scan ID or a lease.
+    """
 
     def struck(self: Any, scan: Any, *args: Any, **kwargs: Any) -> Any:
         scan_id = getattr(scan, "task_id", scan)
@@ -109,7 +112,7 @@ def with_points(method: Callable[..., Any], *, before: Point | None = None, afte
 
 
 def then_published(carry_out: Callable[..., None]) -> Any:
-    """The worker's method that publishes what a step has decided."""
+    """Adds a fault point after the worker method that publishes a step's decision."""
 
     def struck(self: Any, decision: Any, message: TaskMessage) -> None:
         carry_out(self, decision, message)

@@ -1,4 +1,4 @@
-"""Scans that are struck at exact points, as the addresses of their pictures say (fault_hooks.py)."""
+"""Submits scans whose image URLs request faults at exact points (see fault_hooks.py)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -13,23 +13,23 @@ CAN = "https://photos.example.com/can.jpg"
 
 
 def struck(point: str, action: Action, times: int = 1) -> str:
-    """The address of a picture whose scan is struck at ``point``, the first ``times`` that it comes there."""
+    """Returns an image URL that injects a fault the first ``times`` times that its scan reaches ``point``."""
     return f"{CAN}?{urlencode({'fault': point, 'action': action, 'times': times})}"
 
 
 @dataclass(frozen=True)
 class Faults:
-    """What became of the orders, and how scans that wait go on."""
+    """Tracks injected faults and resumes paused scans."""
 
     scans: Scans
     state: redis.Redis
 
     def times_seen(self, task_id: str, point: str) -> int:
-        """How often a scan came to the point at which it was to be struck."""
+        """Returns how often a scan reached its fault point."""
         return int(self.state.get(f"fault-seen:{task_id}:{point}") or 0)
 
     def stop_at(self, *points: str) -> list[str]:
-        """A scan for each point, all of which have come there and wait to be told to go on."""
+        """Submits a scan for each point, and waits until all are paused there."""
         tasks = {point: self.scans.submit_url(struck(point, Action.PAUSE)) for point in points}
         for point, task_id in tasks.items():
             wait_for(point, lambda task=task_id, at=point: self.times_seen(task, at))

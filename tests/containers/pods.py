@@ -1,6 +1,6 @@
 """Runs the pods of a recorded stack with Podman: their commands, variables, mounts, user and read-only root.
 
-RabbitMQ and PostgreSQL get what their operators would make of the stack's objects. NetworkPolicies are not applied.
+RabbitMQ and PostgreSQL are configured as their operators would configure them. NetworkPolicies are not applied.
 """
 
 import base64
@@ -66,7 +66,7 @@ class Pods:
             if self.podman("image", "exists", reference, check=False).returncode:
                 self.podman("load", "--quiet", f"--input={archive}")
                 if name == "project":
-                    # By its ID, which is its tag: the archive gives it a second name.
+                    # Remove the image by its ID, which is also its tag, because the archive gives it a second name.
                     self._cleanup.callback(self.podman, "rmi", "--force", reference.rpartition(":")[2])
             self._images[name] = reference
 
@@ -84,7 +84,7 @@ class Pods:
         self.wait_for_log("broker", "Server startup complete")
 
     def start_database(self) -> None:
-        """The owner is no superuser, as with CloudNativePG."""
+        """Starts PostgreSQL. As with CloudNativePG, the database owner is not a superuser."""
         [cluster] = self._stack.of_kind("Cluster")
         wanted = cluster.spec["bootstrap"]["initdb"]
         password = self.secret(wanted["secret"]["name"])["password"]
@@ -115,11 +115,11 @@ class Pods:
         )
 
     def finish(self, name: str) -> int:
-        """Waits for the pod's end, and returns its exit code."""
+        """Waits for the pod to exit, and returns its exit code."""
         return int(self.podman("wait", self.container(name)).stdout)
 
     def wait_until_ready(self, name: str) -> None:
-        """Asks like the readiness probe. A TCP probe needs an HTTP answer here, because Podman itself accepts."""
+        """Polls like the readiness probe. A TCP probe needs an HTTP response here, as Podman accepts any connection."""
         page = self._pod(name)["containers"][0]["readinessProbe"].get("httpGet", {})
         headers = {one["name"]: one["value"] for one in page.get("httpHeaders", ())}
 
@@ -215,7 +215,7 @@ class Pods:
 
 @contextmanager
 def pods_of(stack: Recording, project: Path, folder: Path) -> Iterator[Pods]:
-    """The broker and the database run, and the image of the project's Dockerfile is built. Needs root."""
+    """Starts the broker and the database, and builds the image from the project's Dockerfile. Needs root."""
     with ExitStack() as cleanup:
         pods = Pods(stack, folder, cleanup)
         pods.load_images(project)

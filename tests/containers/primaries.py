@@ -1,4 +1,4 @@
-"""What a failover does to the clients of PostgreSQL, with the one server that the containers have."""
+"""Simulates the effects of a PostgreSQL failover on clients, using the single server in the containers."""
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -18,9 +18,9 @@ _DIRECTIONS = (("OUTPUT", "--sport", "--dport"), ("INPUT", "--dport", "--sport")
 
 @contextmanager
 def severed(application: Application, service: str) -> Iterator[None]:
-    """The connections that the service has to PostgreSQL lose all packets, as when the node at the other end dies.
+    """Drops all packets on the service's existing PostgreSQL connections, as if the server's node had died.
 
-    New ones work, as when the address leads to another server.
+    New connections work, as if the address now led to another server.
     """
     process = application.processes(service)[0]
     tables = "".join(Path(f"/proc/{process}/net/{table}").read_text() for table in ("tcp", "tcp6"))
@@ -37,10 +37,10 @@ def severed(application: Application, service: str) -> Iterator[None]:
 
 
 def promote(application: Application) -> None:
-    """The server crashes, recovers as a standby and is promoted, so that it is on a new timeline."""
+    """Crashes the server, recovers it as a standby and promotes it, which starts a new timeline."""
     [(folder,)] = application.query("SHOW data_directory")
     [(process,)] = application.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
-    # When one of its processes dies, it ends all others and recovers as after a crash.
+    # When one of its processes dies, PostgreSQL terminates the others and runs crash recovery.
     application.exec("postgres", "sh", "-c", f"touch {folder}/standby.signal && kill -KILL {process}")
 
     def is_promoted() -> bool:

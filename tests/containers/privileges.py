@@ -1,4 +1,4 @@
-"""Finds the tests that need root, because they reach the containers' processes or networks from outside."""
+"""Finds the tests that need root, because they access the containers' processes or networks from the host."""
 
 import inspect
 from collections.abc import Iterator
@@ -7,11 +7,14 @@ from types import CodeType
 import pytest
 
 METHODS = frozenset({"processes", "kill", "unreachable", "severed"})
-"""Of ``Application``, and of primaries.py. The others ask the engine, which anybody may who can run `make run`."""
+"""The functions of ``Application`` and primaries.py that need root.
+
+The others use the container engine, which is available to anyone who can run `make run`.
+"""
 
 
 def needs_root(test: pytest.Function) -> bool:
-    """Whether it names one of ``METHODS``, itself or in the fixtures and functions of its module that it uses."""
+    """Whether the test uses one of ``METHODS``, directly or through fixtures and functions in its module."""
     own = vars(test.module)
     names: set[str] = set()
     new = {test.originalname, *test.fixturenames}

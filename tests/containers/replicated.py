@@ -1,6 +1,6 @@
-"""Redis as three servers and three Sentinels beside the application, started by the scripts that run on Kubernetes.
+"""Runs three Redis servers and three Sentinels next to the application, using the Kubernetes startup scripts.
 
-All six share the network of the single Redis' container, so their addresses are stable with every engine.
+All six share the network of the single Redis container, so their addresses are stable with every engine.
 """
 
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ from tests.containers.application import API, REWARDS, WELL_SECONDS, WORKER, App
 
 SERVERS = {f"server-{place}": 7000 + place for place in range(3)}
 SENTINELS = {f"sentinel-{place}": 27000 + place for place in range(3)}
-"""Their ports, by the names of their services."""
+"""The ports, by service name."""
 
 _NAME = "scans"
 _FOLDER = "/etc/redis"
@@ -25,12 +25,12 @@ class Group:
     application: Application
 
     def ask(self, service: str, *command: str) -> str:
-        """Empty if it does not answer."""
+        """Runs a Redis command and returns its output, which is empty if the service does not respond."""
         client = f'REDISCLI_AUTH=$REDIS_PASSWORD timeout 10 redis-cli -p {(SERVERS | SENTINELS)[service]} "$@"'
         return self.application.exec("redis", "sh", "-c", client, "-", *command, check=False).stdout.strip()
 
     def primary(self) -> str:
-        """As the last Sentinel knows it, which no test harms."""
+        """Returns the primary according to the last Sentinel, which no test disrupts."""
         port = self.ask("sentinel-2", "sentinel", "get-master-addr-by-name", _NAME).split()[-1]
         return next(server for server, its in SERVERS.items() if str(its) == port)
 
@@ -39,19 +39,19 @@ class Group:
         return self.primary()
 
     def wait_for_promotion(self, replicas: list[str]) -> None:
-        """Returns at the moment in which one of them is a primary, before the Sentinels have told the other."""
+        """Returns as soon as one replica becomes the primary, before the Sentinels reconfigure the other."""
         roles = "; ".join(f"redis-cli -p {SERVERS[one]} role" for one in replicas)
         loop = f"export REDISCLI_AUTH=$REDIS_PASSWORD; until {{ {roles}; }} | grep -qx master; do sleep 0.02; done"
         self.application.exec("redis", "timeout", str(WELL_SECONDS), "sh", "-c", loop)
 
     def hand_over(self, primary: str) -> None:
-        """What a pod does before it ends."""
+        """Hands over the primary role, as a pod does before it terminates."""
         self.application.exec(primary, "sh", f"{_FOLDER}/server.sh", "stop")
 
     def wait_until_well(self) -> None:
-        """Until each Sentinel knows two replicas that it may promote."""
+        """Waits until each Sentinel knows two replicas that it can promote."""
         for sentinel in SENTINELS:
-            # They would look at the servers only every ten seconds.
+            # By default, Sentinels poll the servers only every ten seconds.
             wait_for(sentinel, lambda one=sentinel: self.ask(one, "sentinel", "debug", "info-period", "500") == "OK")
         for sentinel in SENTINELS:
             wait_for(f"{sentinel} to know the replicas", lambda one=sentinel: self._candidates(one) == 2, WELL_SECONDS)
@@ -88,7 +88,7 @@ def _service(name: str, image: str, folder: Path) -> Json:
 
 @contextmanager
 def replicated(application: Application, folder: Path, **variables: str) -> Iterator[Group]:
-    """Within the block the application keeps its scans there. ``variables`` are further ones for its services."""
+    """Switches the application to the replicated Redis during the block. ``variables`` are added to its services."""
     folder.mkdir()
     folder.chmod(0o755)
     password = application.redis().get_connection_kwargs()["password"]

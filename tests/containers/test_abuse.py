@@ -1,4 +1,4 @@
-"""Clients that ask too much, or never listen: they get what they asked for, and others do not feel them."""
+"""Clients that send too many requests, or never read, get their responses without affecting other clients."""
 
 import asyncio
 import io
@@ -39,7 +39,7 @@ def memory_stays_bounded(application: Application) -> Iterator[None]:
 
 
 async def poll(url: httpx.URL, path: str, times: int) -> list[bytes]:
-    """The first lines of the answers to as many polls over one connection."""
+    """Polls ``times`` times over one connection, and returns the status lines."""
     reader, writer = await asyncio.open_connection(url.host, url.port)
     lines = []
     for _ in range(times):
@@ -102,7 +102,7 @@ def test_streams_that_nobody_reads_cost_little_and_hold_nobody_up(
 
 async def post_at_once(scans: Scans, body: Json, headers: dict[str, str]) -> list[httpx.Response]:
     async with httpx.AsyncClient(base_url=scans.http.base_url, timeout=30) as http:
-        # Connected before, so that all arrive together.
+        # Connect first, so that all requests arrive together.
         await asyncio.gather(*(http.get("/livez") for _ in range(AT_ONCE)))
         posts = (http.post("/classify/async", json=body, headers=headers) for _ in range(AT_ONCE))
         return await asyncio.gather(*posts)
@@ -125,7 +125,7 @@ def test_a_key_that_is_used_many_times_at_the_same_instant_starts_one_scan(scans
 
 
 def test_a_newer_request_with_a_key_wins_while_the_older_one_hangs(scans: Scans, model: Model) -> None:
-    """As a phone sends it that changes from one network to another in the middle of an upload."""
+    """This happens when a phone switches networks during an upload."""
     marker = f"marker-{uuid.uuid4().hex}"
     document = {"image_url": "https://photos.example.com/can.jpg", "user_input": marker}
     body = json.dumps(document).encode()

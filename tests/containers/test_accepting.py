@@ -1,7 +1,7 @@
-"""What Redis decides when it takes a scan in: the limits of a user, and whether the scan is on its disk.
+"""The checks in Redis when a scan is accepted: per-user limits, and whether the scan is persisted to disk.
 
-Most tests use the API's store in a database of their own, where no worker sees their scans. Each call has a connection
-of its own, as calls from different pods have.
+Most tests use the API's store in a separate database, where no worker sees their scans. Each call has its own
+connection, like calls from different pods.
 """
 
 import asyncio
@@ -73,7 +73,7 @@ class Pods:
         return str(self.call("accept", task_id or str(uuid.uuid4()), scan, key))
 
     def refuses(self, refusal: type[Exception]) -> None:
-        """Both before and after the photo is read."""
+        """Asserts that the scan is rejected both before and after the photo is read."""
         with pytest.raises(refusal):
             self.call("check_limits", USER, "a-new-key")
         with pytest.raises(refusal):
@@ -131,7 +131,7 @@ def test_a_refused_request_does_not_count(pods: Pods) -> None:
 
 
 def in_a_worker(pods: Pods, task_id: str, end: Callable[[StepStore, Lease], object]) -> None:
-    """Workers know nothing of the limits, so those of an earlier release end scans in the same way."""
+    """Ends a scan as a worker does. Workers ignore the limits, so those of an earlier release behave the same."""
     steps = StepStore(pods.redis, owner="worker", ttl_seconds=600)
     with steps.lease(task_id, Step.ANSWER, 66) as lease:
         assert isinstance(lease, Lease)
@@ -216,7 +216,7 @@ def test_counts_are_kept_only_for_limits_for_a_day_and_without_the_users_id(pods
 
 @pytest.fixture
 def disk_lags(pods: Pods) -> Iterator[None]:
-    """Redis brings nothing to its disk for certain."""
+    """Disables fsync, so that Redis cannot confirm that a write is on disk."""
     pods.waits_for_disk = True
     before = pods.redis.config_get("appendfsync")["appendfsync"]
     pods.redis.config_set("appendfsync", "no")

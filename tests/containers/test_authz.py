@@ -1,4 +1,4 @@
-"""The authorisation service in two containers, asked as Envoy would ask it."""
+"""Runs the authorisation service in two containers, and calls it as Envoy does."""
 
 import json
 import time
@@ -25,7 +25,7 @@ BROKER_PORT = 5672
 REDIS_PORT = 6379
 ANSWER_SECONDS = 30
 OLD = f"token-{uuid.uuid4()}"
-"""Blocked before the containers began."""
+"""A token that is blocked before the containers start."""
 
 
 class Authz:
@@ -55,7 +55,7 @@ def _encoded(document: Any) -> str:
 
 
 def change(application: Application, *words: str, check: bool = True) -> tuple[int, str]:
-    """Runs the block list's command line in the first container; its exit code, and what it said."""
+    """Runs the block list CLI in the first container, and returns its exit code and output."""
     done = application.exec(AUTHZ, "python", "-m", "app.authz", *words, check=check)
     return done.returncode, done.stdout + done.stderr
 
@@ -99,7 +99,7 @@ def test_a_block_ends_with_its_token(application: Application, broker: Broker, b
 def test_a_token_that_is_blocked_is_refused_by_every_container_at_once(
     application: Application, both: list[Authz], jti: str
 ) -> None:
-    """The second container cannot look into Redis, as each does once a minute: it knows by the messages alone."""
+    """The second container's once-a-minute reload from Redis is blocked, so it relies on the messages alone."""
     assert not any(one.refuses(jti) for one in both)
     with application.unreachable(REDIS_PORT, BOTH[1]):
         change(application, "block", jti, "--until", in_an_hour())
@@ -118,7 +118,7 @@ def test_without_redis_it_goes_on(application: Application, both: list[Authz], j
 def test_a_change_while_the_broker_was_away_is_there_after_it(
     application: Application, both: list[Authz], jti: str
 ) -> None:
-    """Meanwhile the service goes on and says how stale it is; then it hears of changes again."""
+    """During the outage, the service keeps serving and reports its staleness. Afterwards, it receives changes again."""
 
     def stale_seconds() -> list[float]:
         return [application.metric(name, "authz_blocklist_stale_seconds") for name in BOTH]

@@ -1,4 +1,4 @@
-"""What no client should send, by mistake or by intent: a problem document with a sentence that helps, and no scan."""
+"""Invalid or malicious input gets a problem document with a helpful message, and creates no scan."""
 
 import runpy
 import time
@@ -19,7 +19,7 @@ USER = {"X-User-ID": "tester"}
 ADDRESS = "https://x.example.com/a.jpg"
 MIB = 1024 * 1024
 ELEVEN_MEGABYTES = runpy.run_path(str(ROOT / "tests" / "data" / "spoil.py"))["oversized_jpeg"]()
-"""A good photo but for its size: refused for that alone."""
+"""A photo that is valid except for its size."""
 GOOD_PHOTO = (ROOT / "tests" / "data" / "can.jpg").read_bytes()
 
 

@@ -1,4 +1,4 @@
-"""A broker with messages in its quorum queues goes from the series before to today's, as `make run` takes it there."""
+"""`make run` upgrades a broker with messages in its quorum queues from the previous release series."""
 
 import os
 from collections.abc import Iterator
@@ -21,15 +21,15 @@ from tests.containers.application import Application
 pytestmark = pytest.mark.long
 
 KEPT = (topology.dead_letter_queue(topology.VISION.queue), topology.archive_queue(topology.RULE.queue))
-"""Nobody takes messages from these."""
+"""Queues without consumers."""
 BODIES = [f"message {number}" for number in range(500)]
 
 
 class Updated(Application):
-    """Its broker can have another image than the checkout's."""
+    """An application whose broker image can be overridden."""
 
     def broker_from(self, image: str, **environment: str) -> None:
-        """From the next start on. Without an image it is the checkout's."""
+        """Sets the broker's image for the next start. An empty string selects the checkout's image."""
         self._hooks = {**self._hooks, "rabbitmq": {"image": image} if image else {}}
         self._environment["rabbitmq"] = environment
         self._write_override()
@@ -46,7 +46,7 @@ class Updated(Application):
 
 @pytest.fixture
 def old(tmp_path: Path) -> Iterator[tuple[Updated, str]]:
-    """An application whose broker is of the series before, and that broker's image."""
+    """Provides an application whose broker runs the previous release series, and that broker's image."""
     application = Updated(f"eco2-update-{os.environ.get('PYTEST_XDIST_WORKER', 'gw0')}", tmp_path)
     compose = application._compose
     with building_application(Checkout.here(), with_old_broker=True) as images:
@@ -79,7 +79,7 @@ def test_messages_outlive_the_update_and_no_step_is_taken_that_rabbitmq_forbids(
     fill(application)
     assert not {"rabbitmq_4.2.0", "khepri_db"} & application.flags()
 
-    # No image of 4.3 can be built here, and the check goes by what an image says of itself.
+    # No 4.3 image can be built here, so override the version that the image reports, which the check relies on.
     broker = application.container("rabbitmq")
     application.broker_from("", RABBITMQ_VERSION="4.3.6")
     with pytest.raises(LabError, match=r"from 4\.1 to 4\.3 in one step\. Update to the newest 4\.2\.x first"):

@@ -45,7 +45,7 @@ def test_idle_cores_give_the_same_vector(file, monkeypatch):
 def test_it_recognises_the_drawn_things(file):
     recognise = Recogniser(file)
     labels = json.loads((DATA / "photos.json").read_text())
-    del labels["pet-bottle.jpg"]  # The drawing is not transparent, and is taken for other plastic.
+    del labels["pet-bottle.jpg"]  # The drawing is opaque, so it is classified as other plastic.
     seen = {name: recognise((DATA / name).read_bytes()).rule for name in labels}
     assert seen == {name: rules.rule_name(rules.RECYCLABLE, label) for name, label in labels.items()}
 

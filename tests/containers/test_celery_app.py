@@ -1,6 +1,6 @@
-"""An ordinary Celery app runs on a real broker with the vhost, rights, settings and commands of ``CeleryApp``.
+"""An ordinary Celery app runs on a real broker with the vhost, permissions, settings and commands of ``CeleryApp``.
 
-Its workers and beat are processes of this machine. tests/cluster has the same in pods.
+Its workers and beat are local processes. tests/cluster tests the same in pods.
 """
 
 import importlib.util
@@ -77,22 +77,22 @@ def test_a_worker_that_is_told_to_end_finishes_its_tasks_and_takes_no_more(shop:
 
 @pytest.mark.parametrize(("pool", "tasks"), [("prefork", 4), ("threads", 80)])
 def test_tasks_that_a_worker_finishes_while_it_ends_do_not_run_again(shop: Shop, pool: Any, tasks: int) -> None:
-    """They take longer than the broker waits for a heartbeat, and end together just before the connection does."""
+    """The tasks outlast the broker's heartbeat timeout, and all finish just before the connection closes."""
     worker, name = Worker(pool=pool, concurrency=tasks), f"ending-{pool}"
-    # With 2, the broker sends a frame every second, and Celery's mingle ends only after a second without one.
+    # With heartbeat=2, the broker sends a frame every second, but Celery's mingle needs a silent second to finish.
     with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=3") as old:
         shop.publish(f"[slow.delay('{name}', 15) for _ in range({tasks})]")
         wait_for("all tasks run", lambda: shop.starts(name) == tasks)
         old.process.terminate()
         assert old.process.wait(30) == 0
     with shop.running(DEFAULT):
-        # What the broker has got back comes before this task.
+        # Any requeued tasks run before this one.
         assert shop.publish("answer = add.delay(1, 2).get(60)") == 3
     assert shop.starts(name) == tasks, old.log.read_text()
 
 
 def test_a_worker_that_is_told_to_end_while_it_imports_its_app_handles_the_signal(shop: Shop, tmp_path: Path) -> None:
-    """As a container's first process it would otherwise go on, and take tasks until it is killed."""
+    """As PID 1 in a container, it would otherwise ignore the signal and take tasks until it is killed."""
     (tmp_path / "told.py").write_text("import signal; signal.raise_signal(signal.SIGTERM)")
     env = shop.env(DEFAULT) | {"CELERY_APP": "told"}
     done = subprocess.run([sys.executable, mounted_launcher(tmp_path), "worker"], cwd=tmp_path, env=env, check=False)
@@ -236,7 +236,7 @@ def test_users_may_do_their_own_work_only(shop: Shop) -> None:
 
 
 def test_an_app_with_settings_of_its_own_keeps_all_but_its_queues(shop: Shop, tmp_path: Path) -> None:
-    """As Django gives them: with a prefix."""
+    """The settings have a prefix, as in Django."""
     (tmp_path / "own.py").write_text(
         "from celery import Celery\n"
         "from kombu import Queue\n"
@@ -258,7 +258,7 @@ def test_an_app_with_settings_of_its_own_keeps_all_but_its_queues(shop: Shop, tm
 
 @contextmanager
 def behind_tls(port: int, certificate: Certificate) -> Iterator[int]:
-    """Another port that takes TLS, and leads to this one."""
+    """Runs a TLS proxy to ``port`` on another port."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate.certificate, certificate.key)
 

@@ -1,4 +1,4 @@
-"""The real ``celery`` command, in the application's image and against its broker."""
+"""Runs the real ``celery`` command in the application's image, against its broker."""
 
 import json
 

@@ -1,6 +1,6 @@
-"""Whatever an app's settings say, a send is stored or raises, and a worker works or says why not.
+"""With any app settings, a publish is either stored or raises, and a worker either runs or reports why not.
 
-Each test runs on the project's own Celery. Its runs on the older supported series are ``long``.
+Each test runs on the project's own Celery. Its runs on the older supported release series are marked ``long``.
 """
 
 import json
@@ -262,7 +262,7 @@ def test_retries_stay_in_their_queue_however_many_and_short_they_are(shop: Shop)
 
 
 def test_a_worker_reports_each_setting_that_cannot_work_and_runs_the_rest(shop: Shop) -> None:
-    """It also has settings that the broker would refuse, and a group without a name, as in most images."""
+    """The app also has settings that the broker would reject, and runs with an unnamed group, as in most images."""
     app = """
 from celery import signals
 app.conf.update(
@@ -334,7 +334,7 @@ def test_a_worker_that_the_broker_refuses_is_not_alive(shop: Shop) -> None:
 
 @pytest.mark.long
 def test_the_pool_solo_is_probed_and_runs_a_long_task_once(shop: Shop) -> None:
-    """The task takes longer than the probe's patience, and than the broker would wait for the app's heartbeat."""
+    """The task outlasts both the probe's timeout and the broker's timeout for the app's heartbeat."""
     seconds, env = 2 * PATIENCE_SECONDS, shop.module("beating", "app.conf.broker_heartbeat = 3")
     worker = Worker(concurrency=1, longest_task=f"{seconds + 4}s")
     with shop.running(worker, "--pool=solo", **env, **IMPATIENT) as solo:

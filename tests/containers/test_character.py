@@ -1,4 +1,4 @@
-"""The Character service in two containers: decisions that are made once and kept, by a catalogue that both know."""
+"""The Character service in two containers, which share a catalogue. Each decision is made once and stored."""
 
 import json
 import time
@@ -26,14 +26,14 @@ POSTGRES_PORT = 5432
 PAPER = Classification(major_category=RECYCLABLE, middle_category="종이")
 ANSWER_SECONDS = 20
 DEADLINE_SECONDS = 2
-"""As reward-worker has it."""
+"""The same deadline as reward-worker uses."""
 ROOM_SECONDS = 10
-"""What a busy machine may add."""
+"""A margin for busy machines."""
 
 
 @pytest.fixture(scope="module")
 def clients(application: Application) -> Iterator[list[CharacterClient]]:
-    """One for each container."""
+    """Provides one client per container."""
     with application.running(BOTH[1], DRAIN_SECONDS="0.1"):
         found = [client_of(application, name) for name in BOTH]
         yield found
@@ -52,7 +52,7 @@ def client(clients: list[CharacterClient]) -> CharacterClient:
 
 @pytest.fixture(scope="module")
 def paper(application: Application) -> Iterator[str]:
-    """The code of the character that paper earns; what tests make of it is undone in the end."""
+    """Provides the code of the character that paper earns, and undoes changes to it afterwards."""
     [before] = [row for row in catalogue(application, "list") if row["match_label"] == PAPER.middle_category]
     yield before["code"]
     catalogue(application, "change", before["code"], "--dialog", before["dialog"])
@@ -63,15 +63,15 @@ def new_id() -> str:
 
 
 def ask(client: CharacterClient, task_id: str, user_id: str) -> Reward:
-    """Asks for a clean thing of paper."""
+    """Requests the reward for a clean paper item."""
     request = RewardRequest(task_id=task_id, user_id=user_id, classification=PAPER, has_rules=True, insufficient=False)
     return client.grant_reward(request)
 
 
 def decided(client: CharacterClient, task_id: str | None = None, user_id: str | None = None) -> Reward:
-    """The decision, of a new task and a new user unless told otherwise.
+    """Returns the decision, by default for a new task and a new user.
 
-    Asked for until there is one, as reward-worker does: on a busy machine the database may be late.
+    Like reward-worker, it retries until it gets one, because the database may be slow on a busy machine.
     """
     task_id, user_id = task_id or new_id(), user_id or f"user-{new_id()}"
 
@@ -84,7 +84,7 @@ def decided(client: CharacterClient, task_id: str | None = None, user_id: str | 
 
 
 def catalogue(application: Application, *words: str) -> list[Json]:
-    """Runs the catalogue's command line in the first container; the rows that it has shown."""
+    """Runs the catalogue CLI in the first container, and returns the rows that it prints."""
     rows: list[Json] = json.loads(
         application.exec(CHARACTER, "python", "-m", "app.character.catalogue", *words, "--json").stdout
     )
@@ -130,7 +130,7 @@ def test_who_owned_it_before_there_were_decisions_is_granted_nothing(
 def test_a_grant_that_was_saved_and_then_lost_with_its_primary_is_granted_again(
     client: CharacterClient, application: Application
 ) -> None:
-    """Debezium reads a commit before a standby has it."""
+    """Debezium can read a commit before a standby has received it."""
     task, user = new_id(), f"user-{new_id()}"
     application.query(
         "INSERT INTO character_ownerships (id, user_id, character_code, source, task_id, granted_at) "
@@ -156,9 +156,9 @@ def test_a_repeated_task_gets_its_first_answer_whatever_the_catalogue_says_now(
 def test_a_change_reaches_every_container_at_once(
     clients: list[CharacterClient], application: Application, broker: Broker, paper: str
 ) -> None:
-    """Also when the broker has closed their connections before.
+    """This also holds after the broker has closed their connections.
 
-    The second container cannot look into the database, as each does once a minute: it knows by the message alone.
+    The second container's once-a-minute reload from the database is blocked, so it relies on the message alone.
     """
 
     def queues() -> set[str]:
@@ -181,7 +181,7 @@ def is_synced(application: Application, name: str) -> bool:
 def test_a_change_while_a_container_was_cut_off_is_there_after_the_cut(
     clients: list[CharacterClient], application: Application, paper: str
 ) -> None:
-    """Packets are lost: at first both it and the broker believe in their connection."""
+    """Packets are dropped, so at first both the container and the broker consider the connection alive."""
     near, far = BOTH
     with application.unreachable(BROKER_PORT, far, silently=True):
         [changed] = catalogue(application, "change", paper, "--dialog", "끊긴 동안의 대사")
@@ -219,7 +219,7 @@ def test_while_the_database_is_away_it_is_said_and_nothing_is_decided(
 
 @contextmanager
 def read_only(application: Application) -> Iterator[None]:
-    """No new transaction may write within the block."""
+    """Makes new transactions read-only during the block."""
     try:
         application.query("ALTER SYSTEM SET default_transaction_read_only = on")
         application.query("SELECT pg_reload_conf()")
@@ -243,13 +243,13 @@ def test_a_read_only_database_still_tells_what_was_decided(client: CharacterClie
 def test_a_database_that_takes_no_changes_is_asked_over_new_connections(
     client: CharacterClient, application: Application
 ) -> None:
-    """After a failover the new primary is found at the same address."""
+    """After a failover, the new primary has the same address."""
     address = application.exec(
         CHARACTER, "python", "-c", "import socket; print(socket.gethostbyname(socket.gethostname()))"
     ).stdout.strip()
 
     def used() -> set[int]:
-        """Connections that were used a moment ago. The database is asked once a second whether it takes decisions."""
+        """Returns the recently used connections. The service checks once a second that the database is writable."""
         recent = "state_change > now() - interval '3 seconds'"
         rows = application.query(f"SELECT pid FROM pg_stat_activity WHERE client_addr = '{address}' AND {recent}")
         return {pid for (pid,) in rows}
@@ -309,7 +309,7 @@ print([migration.exitcode for migration in migrations])
 
 
 def test_the_database_is_what_the_tables_say(application: Application) -> None:
-    """Also a new one, on which three migrations begin at once."""
+    """This also holds for a new database on which three migrations start at once."""
     new = f"new_{uuid.uuid4().hex[:12]}"
     application.query(f"CREATE DATABASE {new}")
     try:
@@ -322,7 +322,7 @@ def test_the_database_is_what_the_tables_say(application: Application) -> None:
 
 
 def test_a_release_goes_on_with_the_schema_of_a_later_one(application: Application) -> None:
-    """As after going back: the service waits for the migration to succeed."""
+    """This happens after a rollback. The migration must succeed, because the service waits for it."""
     [(known,)] = application.query("SELECT version_num FROM alembic_version")
     application.query("UPDATE alembic_version SET version_num = 'later'")
     try:

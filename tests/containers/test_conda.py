@@ -1,4 +1,4 @@
-"""Packages of conda-forge are installed by their pins."""
+"""Pinned conda-forge packages are installed."""
 
 from dataclasses import replace
 

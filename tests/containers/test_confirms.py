@@ -1,4 +1,4 @@
-"""Many threads share a connection to the broker, and each is told the truth about its own message."""
+"""Many threads share one broker connection, and each gets the correct confirm for its own message."""
 
 import uuid
 from collections.abc import Iterator

@@ -33,7 +33,7 @@ def faults(scans: Scans, state: redis.Redis) -> Faults:
 
 
 def follow(scans: Scans, task_id: str) -> list[Event]:
-    """All events until the end, over as many connections as it takes."""
+    """Returns all events until the scan ends, reconnecting as needed."""
     events: list[Event] = []
     deadline = time.monotonic() + PATIENCE_SECONDS
     while time.monotonic() < deadline:
@@ -45,7 +45,7 @@ def follow(scans: Scans, task_id: str) -> list[Event]:
 
 
 def assert_whole(scans: Scans, state: redis.Redis, task_ids: Iterable[str]) -> None:
-    """Each scan has completed, its stream never went back, and each of its steps has stored one output."""
+    """Asserts that each scan completed, its stream never went backwards, and each step stored one output."""
     for task_id in task_ids:
         events = follow(scans, task_id)
         assert events[-1].data["status"] == "completed"
@@ -61,13 +61,13 @@ def assert_whole(scans: Scans, state: redis.Redis, task_ids: Iterable[str]) -> N
 
 
 def calls_for(marker: str, model: Model) -> dict[str, int]:
-    """How often the model was called with this word, by the form that was asked for."""
+    """Counts the model calls that contain ``marker``, by requested schema."""
     found: dict[str, int] = model.counters()["counters"]["markers"].get(marker, {})
     return found
 
 
 def submit_and_wait_for_call(form: str, marker: str, scans: Scans, model: Model) -> str:
-    """A scan with this word in its text, whose call of the model for ``form`` will never be answered."""
+    """Submits a scan with ``marker`` in its text, and waits for its model call for ``form``, which never returns."""
     with model.set(fault="hang", fault_calls=1, fault_marker=marker, fault_schema=form):
         accepted = scans.post_url(CAN, user_input=marker)
         wait_for("the model call", lambda: form in calls_for(marker, model))
@@ -77,7 +77,7 @@ def submit_and_wait_for_call(form: str, marker: str, scans: Scans, model: Model)
 def test_a_worker_that_dies_at_any_point_of_a_step_only_delays_it(
     scans: Scans, model: Model, application: Application, state: redis.Redis, faults: Faults
 ) -> None:
-    """One death for all: a scan waits at each point of each step, and two wait for the model."""
+    """One kill covers all cases: a scan is paused at each point of each step, and two wait for the model."""
     called = {form: f"marker-{uuid4().hex}" for form in (CLASSIFICATION_FORM, ANSWER_FORM)}
     with application.well_afterwards():
         tasks = faults.stop_at(*(f"{step}.{point}" for step in WORKED_STEPS for point in OF_EACH_STEP))
@@ -89,16 +89,16 @@ def test_a_worker_that_dies_at_any_point_of_a_step_only_delays_it(
 
 
 def stop_before_publishing(faults: Faults, model: Model) -> list[str]:
-    """Scans that wait to be told to go on: between a failure and its retry, and between a result and the next link."""
+    """Pauses scans between a failure and its retry, and between a result and the next step's message."""
     with model.set(fault="error500", fault_calls=1):
         failed = faults.stop_at(f"{Step.VISION}.{Point.RELEASED}")
     return [*failed, *faults.stop_at(f"{Step.VISION}.{Point.STORED}")]
 
 
 def raise_disk_alarm(application: Application, seconds: float) -> None:
-    """The broker takes no message for so long: it believes that its disk is nearly full.
+    """Raises the broker's disk alarm for ``seconds``, which blocks publishers.
 
-    It ends the alarm by itself, for a call of rabbitmqctl takes seconds.
+    The broker clears the alarm itself, because a second rabbitmqctl call would take seconds.
     """
     monitor, milliseconds = "rabbit_disk_monitor", int(seconds * 1000)
     application.rabbitmqctl(
@@ -155,7 +155,7 @@ def test_a_message_delivered_again_while_its_first_copy_still_runs_gives_one_res
 def test_a_scan_that_kills_every_worker_fails_and_takes_no_innocent_along(
     scans: Scans, model: Model, application: Application, state: redis.Redis, faults: Faults, broker: Broker
 ) -> None:
-    """Each scan is said to have lost nearly as many workers as it may: one that dies takes seconds to start again."""
+    """Each scan's count of lost workers starts near the limit, because a worker takes seconds to restart."""
     deaths, begun = 2, f"{Step.VISION}.{Point.BEGUN}"
     with application.well_afterwards(), application.quick_retries(0.25), model.set(vision_seconds=0.2):
         with frozen(application.processes(WORKER)):

@@ -1,4 +1,4 @@
-"""Whatever way a scan's message dies, the scan fails with a reason within 10 s, and the message lies in its queue."""
+"""However a scan's message is dead-lettered, the scan fails with a reason within 10 s and the message is kept."""
 
 import json
 import uuid
@@ -32,7 +32,7 @@ def store(application: Application) -> redis.Redis:
 
 
 def test_a_lost_process_is_noticed_by_its_heartbeats(broker: Broker) -> None:
-    """Else the broker keeps up to 100 letters for a node that has gone without a word."""
+    """Without heartbeats, the broker would hold up to 100 letters for a node that failed silently."""
     consumers = broker.http.get(f"/api/consumers/{topology.VHOST}").json()
     [name] = {
         one["channel_details"]["connection_name"] for one in consumers if one["queue"]["name"] == topology.DEAD_SCANS
@@ -42,13 +42,13 @@ def test_a_lost_process_is_noticed_by_its_heartbeats(broker: Broker) -> None:
 
 @dataclass(frozen=True)
 class Lone:
-    """A scan of which no message is under way, as if its own had been replaced by the one that a test publishes."""
+    """A scan with no message in flight, so that a test can publish its own message for it."""
 
     task_id: str
 
     @property
     def headers(self) -> dict[str, Any]:
-        """Celery's, of the first message of the scan's chain."""
+        """Returns the Celery headers of the first message in the scan's chain."""
         return {"task": topology.VISION.name, "id": self.task_id, "root_id": self.task_id, "lang": "py", "retries": 0}
 
     @property
@@ -66,7 +66,7 @@ def lone_scan(store: redis.Redis) -> Lone:
 
 @contextmanager
 def fails_soon(scans: Scans, task_id: str, what: str = "the scan") -> Iterator[None]:
-    """The scan fails within the promised time after the block; its event stream, opened before, ends with that."""
+    """Asserts that the scan fails within the promised time after the block, and that this ends its open stream."""
     with scans.stream(task_id) as events:
         yield
         wait_for(f"{what} to fail", lambda: scans.status(task_id)["status"] == "failed", PROMISED_SECONDS)
@@ -81,7 +81,7 @@ def assert_failed(state: Json) -> None:
 
 
 def deaths(broker: Broker, *scans: Lone) -> list[tuple[str, str]]:
-    """Where and why the messages of these scans have died, as those who look at the dead letters see it."""
+    """Returns where and why these scans' messages were dead-lettered, from their latest x-death entry."""
 
     def theirs() -> list[Json]:
         told = [(item, f"{item['properties']} {b64decode(item['payload'])!r}") for item in broker.messages(DEAD_VISION)]
@@ -126,7 +126,7 @@ def test_a_message_that_dies_before_a_worker_has_it_fails_its_scan(
     scans: Scans, broker: Broker, store: redis.Redis, application: Application
 ) -> None:
     def give_back() -> bool:
-        """The management API takes the message and gives it back, as a worker does that dies."""
+        """Fetches and requeues the message through the management API, as if a worker had died."""
         wish = {"count": 1, "ackmode": "reject_requeue_true", "encoding": "auto"}
         return bool(broker.http.post(f"/api/queues/{broker.vhost}/{VISION}/get", json=wish).json())
 
@@ -159,7 +159,7 @@ def test_a_message_that_finds_no_queue_fails_its_scan(
 
 
 def unrouted(broker: Broker, task_id: str) -> Json:
-    """The scan's message among those that found no queue."""
+    """Returns the scan's message from the queue of unroutable messages."""
 
     def found() -> Json:
         letters = broker.messages(topology.UNROUTED_QUEUE)
@@ -175,7 +175,7 @@ def assert_kept(letter: Json) -> None:
 def test_a_retry_that_finds_no_queue_fails_its_scan_and_is_kept_for_people(
     scans: Scans, broker: Broker, model: Model, application: Application
 ) -> None:
-    """A retry expires within seconds where it should wait. The commands are the runbook's of ``UnroutedMessages``."""
+    """The retry expires within seconds instead of waiting. The commands are from the ``UnroutedMessages`` runbook."""
     rung = topology.SCAN_LADDER[0].name
     with model.set(vision_seconds=0.1, fault="error500"), broker.unbound(rung, rung):
         task_id = scans.submit_url(CAN)
@@ -212,7 +212,7 @@ def test_no_alternate_exchange_lets_a_message_keep_its_own_expiration(broker: Br
 def test_a_scan_waits_for_a_topology_that_is_not_there_yet(
     scans: Scans, broker: Broker, model: Model, application: Application
 ) -> None:
-    """The broker confirms what neither a binding nor an alternate exchange takes: it would be lost."""
+    """The broker confirms a message even if no binding or alternate exchange routes it, so it would be lost."""
 
     def refusals() -> int:
         return application.logs(API).count("scans wait in the outbox: the broker is not accepting messages")
@@ -230,7 +230,7 @@ def test_a_scan_waits_for_a_topology_that_is_not_there_yet(
 def test_a_dead_letter_that_no_scan_waits_for_changes_nothing(
     scans: Scans, broker: Broker, model: Model, application: Application
 ) -> None:
-    """It names no scan, or one that has ended, or one of which another copy of the message is being worked on."""
+    """The letter refers to no scan, to a finished scan, or to a scan that another copy of the message is running."""
 
     def seen(fate: str = "") -> float:
         return application.metric(API, "scan_dead_letters_total", fate)

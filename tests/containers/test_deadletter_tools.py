@@ -1,4 +1,4 @@
-"""What is done about dead letters: the timer's replay, and the command line in the reward-worker's container."""
+"""Dead-letter handling: the scheduled replay, and the CLI in the reward-worker container."""
 
 import json
 import uuid
@@ -35,7 +35,7 @@ DONE, NOTHING, REFUSED = 0, 1, 2
 
 
 class Tools:
-    """The command line, in the container where people run it."""
+    """Runs the CLI in the container where operators run it."""
 
     def __init__(self, application: Application) -> None:
         self._application = application
@@ -61,7 +61,7 @@ def store(application: Application) -> redis.Redis:
 
 
 def bury(application: Application, users: list[str], **headers: Any) -> list[str]:
-    """Puts an order of a reward for each user among the dead letters as if it had been rejected there."""
+    """Adds a reward task for each user to the dead-letter queue, as if it had been rejected."""
     task_ids = [str(uuid.uuid4()) for _ in users]
     with application.amqp() as connection:
         taken = ConfirmingPublisher(connection).publish(
@@ -86,19 +86,19 @@ def order(task_id: str, user: str, headers: Json) -> Publication:
 
 
 def scans_of(letters: list[Json]) -> set[str]:
-    """The scans that dead messages of Celery's were for."""
+    """Returns the scans that these dead Celery messages belong to."""
     return {letter["properties"]["headers"]["root_id"] for letter in letters}
 
 
 def replay(broker: Broker) -> None:
-    """Asks for a run as the timer does."""
+    """Triggers a replay, as the scheduler does."""
     headers = {"task": topology.REPLAY_TASK.name, "id": str(uuid.uuid4()), "lang": "py"}
     body = json.dumps([[], {}, {"callbacks": None, "errbacks": None, "chain": None, "chord": None}])
     broker.publish(topology.CELERY.name, topology.DEFAULT_QUEUE, body, **JSON, headers=headers)
 
 
 def replay_until_granted(broker: Broker, rows: Rows, users: list[str]) -> None:
-    """Each run may find that another one has not ended, or that something is not well yet."""
+    """Repeats the replay, because a run may be skipped while another is active or a dependency is unhealthy."""
 
     def are_granted() -> bool:
         replay(broker)
@@ -161,7 +161,7 @@ def test_many_letters_are_looked_through_and_one_of_them_is_shown(
     broker: Broker, tools: Tools, store: redis.Redis, rows: Rows, application: Application
 ) -> None:
     count = 300
-    # No replay takes letters away meanwhile, be it the timer's or one that a test before this has asked for.
+    # Hold the lock, so that no replay (scheduled, or triggered by an earlier test) removes letters meanwhile.
     with store.lock(LOCK, timeout=120, blocking_timeout=60):
         task_ids = bury(application, [rows.user(position) for position in range(count)])
         listed = tools.list("--queue", REWARD)
@@ -169,7 +169,7 @@ def test_many_letters_are_looked_through_and_one_of_them_is_shown(
         assert len(broker.messages(DEAD_REWARD)) == count, "to look was to take"
     assert [letter["task_id"] for letter in listed] == task_ids
     assert code == DONE
-    # A slow machine is told of the progress as well, after the answer.
+    # On a slow machine, progress messages follow the JSON output.
     shown, _ = json.JSONDecoder().raw_decode(said)
     assert (shown["task_id"], shown["queue"], shown["body"][0][0]["task_id"]) == (task_ids[-1], REWARD, task_ids[-1])
 
@@ -213,7 +213,7 @@ def test_a_worker_that_is_killed_in_the_middle_of_a_replay_loses_nothing(
         wait_for("the first rewards", lambda: rows.granted, every_seconds=0.01)
         kill(processes)
     assert broker.messages(DEAD_REWARD), "the run was over before its worker died"
-    store.delete(LOCK)  # as its time would do
+    store.delete(LOCK)  # simulate the lock's expiry
     replay_until_granted(broker, rows, users)
     wait_for("the dead letters to be gone", lambda: not broker.messages(DEAD_REWARD))
     assert not broker.messages(ARCHIVED_REWARD)

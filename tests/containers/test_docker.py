@@ -34,7 +34,7 @@ def docker() -> Iterator[Docker]:
 
 @pytest.fixture
 def shell(docker: Docker) -> Iterator[Shell]:
-    """Runs a command line in a fresh clone."""
+    """Provides a function that runs a command line in a fresh clone."""
     docker.typed("git clone --config core.autocrlf=true origin clone")
     yield lambda command, **options: docker.typed(f"cd clone; export MODEL=stand-in; {command}", **options)
     docker.typed("make -C clone stop DATA=delete; rm -rf clone")

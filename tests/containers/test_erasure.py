@@ -1,4 +1,4 @@
-"""An erased user is in no store, and nothing that comes late brings them back."""
+"""An erased user is removed from every store, and late messages do not restore their data."""
 
 import subprocess
 import sys
@@ -57,7 +57,7 @@ def postgres(application: Application) -> PostgresSettings:
 
 @pytest.fixture
 def database(postgres: PostgresSettings) -> Iterator[Engine]:
-    """For what savers and replays write."""
+    """Provides a database engine for writing rows as the batch workers and replays do."""
     engine = create_database(postgres, connections=1)
     yield engine
     engine.dispose()
@@ -68,7 +68,7 @@ def erase(scans: Scans, user: str) -> httpx.Response:
 
 
 def rows_with(application: Application, text: str) -> dict[str, list[str]]:
-    """The rows of all tables that have the text in any column."""
+    """Returns the rows of all tables that contain the text in any column."""
     tables = application.query("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")
     each = (f"SELECT '{table}' AS name, t::text AS line FROM {table} t" for (table,) in tables)
     having = f"FROM ({' UNION ALL '.join(each)}) lines WHERE strpos(line, '{text}') > 0"
@@ -76,7 +76,7 @@ def rows_with(application: Application, text: str) -> dict[str, list[str]]:
 
 
 def keys_with(application: Application, *texts: str) -> set[str]:
-    """The kinds of the keys in Redis that have one of the texts in their name or value."""
+    """Returns the kinds of Redis keys whose name or value contains one of the texts."""
     with application.redis(binary=True) as redis:
         readers = {b"string": redis.get, b"hash": redis.hgetall, b"stream": redis.xrange}
         contents = {key: repr((key, readers.get(redis.type(key), redis.dump)(key))) for key in redis.scan_iter()}
@@ -84,7 +84,7 @@ def keys_with(application: Application, *texts: str) -> set[str]:
 
 
 def earn(application: Application, user: str) -> str:
-    """A scan that is granted a character, once all tables have it."""
+    """Submits a scan that earns a character, and waits until it is in all tables."""
     scans = application.scans
     task = scans.submit_url(CAN, user=user)
     assert reward_of(scans.settle(task))["status"] == "granted"
@@ -98,7 +98,7 @@ def events_of(application: Application, user: str) -> list[Event]:
 
 
 def paper(user: str, completed_at: datetime | None) -> RewardRequest:
-    """A scan that earns another character than a can does."""
+    """Returns a reward request for paper, which earns a different character than a can does."""
     return RewardRequest(
         task_id=str(uuid.uuid4()),
         user_id=user,
@@ -161,7 +161,7 @@ def test_a_scan_under_way_ends_quietly(
 
 
 def test_webhooks_that_wait_for_the_broker_leave_redis(application: Application, scans: Scans, rows: Rows) -> None:
-    """They are another relay's, so that this API does not hand them on."""
+    """The entries are pending for another relay, so this API does not publish them."""
     user, other = rows.user(0), rows.user(1)
     with application.redis() as redis:
         waiting = redis.pipeline()
@@ -208,7 +208,7 @@ def test_late_messages_and_replays_bring_nothing_back(
     wait_for("the savers", lambda: all(now > was for now, was in zip(saved(), saved_before, strict=True)))
     assert dead_letters(broker, *queues) == dead
 
-    # As from the topics, or by a replay that has read them before the erasure.
+    # Simulate events from the topics, or from a replay that read them before the erasure.
     with database.begin() as connection:
         assert project(connection, old) == 0
         send_again(connection, old)
@@ -326,7 +326,7 @@ for scan in map(RewardRequest.model_validate_json, sys.argv[1:]):
     for save in (save_ownerships, save_user_characters):
         save(database)([granted])
 """
-"""What Character, reward-worker and the savers do with scans that earn something."""
+"""A program that handles rewarded scans as Character, reward-worker and the batch workers do."""
 
 
 @pytest.mark.long
@@ -358,7 +358,7 @@ def test_a_release_keeps_its_data_and_brings_nobody_back(
         assert {table for table, _ in kept} == TABLES
         migrate(database)
         with database.begin() as connection:
-            # As the restore of an older dump leaves it.
+            # This is the state after restoring an older dump.
             connection.exec_driver_sql("UPDATE alembic_version SET version_num = '0002'")
         migrate(database)
         for user in ("gone", "back"):

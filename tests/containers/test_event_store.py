@@ -1,4 +1,4 @@
-"""The event store: each event once, whatever is delivered twice or dies in between, and what users see of them."""
+"""The event store keeps each event once despite redeliveries and crashes. Also tests what users see of the events."""
 
 import uuid
 from collections import Counter
@@ -29,7 +29,7 @@ def quick_model(model_client: Model) -> Iterator[None]:
 
 
 def stored(rows: Rows) -> Counter[str]:
-    """How many events of each type there are of the test's users."""
+    """Counts the events of the test's users by type."""
     return Counter(kind for (kind,) in rows.query(f"SELECT type FROM events WHERE subject LIKE '{rows.prefix}-%'"))
 
 
@@ -104,7 +104,7 @@ def test_users_see_what_they_have_scanned_and_earned(application: Application, s
 
 
 def replay(application: Application, *, since: datetime) -> str:
-    """What the command has said in the end."""
+    """Runs the replay command and returns its final output."""
     words = ("replay", f"--from={since.isoformat()}", "--consumer=my")
     return application.exec(CHARACTER, "python", "-m", "app.events", *words).stdout.splitlines()[-1]
 
@@ -126,7 +126,7 @@ def test_a_replay_makes_good_what_is_missing_and_changes_nothing_else(
 
 
 def test_a_replay_says_what_it_has_left_out(application: Application, scans: Scans, rows: Rows) -> None:
-    """As after going back to the last release."""
+    """This happens after a rollback to the last release."""
     begun = datetime.now(UTC)
     scans.settle(scans.submit_url(UNKNOWN, user=rows.user(0)))
     rows.query(f"UPDATE events SET event = replace(event, '{COMPLETED}', 'later') WHERE subject = '{rows.user(0)}'")
@@ -151,7 +151,7 @@ def test_old_events_leave_the_store_where_that_is_wanted(application: Applicatio
 
 
 def test_with_kafka_events_pass_through_an_outbox_that_stays_empty(application: Application, rows: Rows) -> None:
-    """Debezium reads PostgreSQL's log. The projection is the topics' consumers' work."""
+    """Debezium reads PostgreSQL's WAL. The topics' consumers update the projection."""
 
     def passed() -> list[tuple[int, int]]:
         return rows.query("SELECT n_tup_ins, n_tup_del FROM pg_stat_user_tables WHERE relname = 'outbox'")

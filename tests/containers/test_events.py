@@ -1,4 +1,4 @@
-"""Server-sent events: the present state if it is newer, then each change, then the end."""
+"""Server-sent events: a stream sends the current state if it is newer, then each change, and then ends."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""PostgreSQL's clients when their primary changes, and PostgreSQL when a client's node dies."""
+"""Tests PostgreSQL's clients when the primary changes, and PostgreSQL when a client's node dies."""
 
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -17,7 +17,7 @@ from tests.containers.primaries import PORT, severed
 
 CLIENTS = (CHARACTER, OWNERSHIPS, COPIES)
 SOON_SECONDS = 60
-"""Without time limits of their own, both ends of a connection wait for a quarter of an hour or longer."""
+"""Without their own timeouts, both ends of a connection wait for 15 minutes or longer."""
 
 
 @pytest.mark.long
@@ -42,7 +42,7 @@ def test_rewards_go_on_when_connections_fall_silent_and_the_server_ends_their_se
 def test_a_commit_whose_answer_is_lost_grants_once(
     application: Application, scans: Scans, model: Model, rows: Rows
 ) -> None:
-    """It is in the log and waits for a standby when its connection ends."""
+    """The commit is in the WAL and waiting for a standby when its connection is terminated."""
 
     def wait_for_standby(name: str) -> None:
         application.query(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
@@ -62,7 +62,7 @@ def test_a_commit_whose_answer_is_lost_grants_once(
 
 @pytest.fixture
 def database(application: Application) -> Iterator[Engine]:
-    """With two tables of the test's own in place of the application's."""
+    """Provides a database with two test tables instead of the application's."""
     settings = PostgresSettings(
         postgres_host="127.0.0.1",
         postgres_port=application.port("postgres", PORT),

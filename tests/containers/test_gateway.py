@@ -1,4 +1,4 @@
-"""The gateway that checks tokens: whom it lets in, under which name, and what it does while others are away."""
+"""The gateway's token checks: whom it admits, under which user ID, and how it handles unavailable dependencies."""
 
 import json
 import os
@@ -27,7 +27,7 @@ from tests.common.wire import wire
 from tests.containers.application import API, AUTHZ, GATEWAY, WORKER, Application
 
 CHECKING = "gateway-2"
-"""Beside the usual one, which believes X-User-ID."""
+"""The gateway that checks tokens. It runs next to the default one, which trusts X-User-ID."""
 HTTP_PORT, API_PORT, AUTHZ_PORT, HEALTH_PORT = 8080, 8000, 50052, 9001
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 CALLERS_SPAN = "00f067aa0ba902b7"
@@ -52,7 +52,7 @@ BAD_TOKENS: dict[str, Callable[[Issuer], str]] = {
 
 
 def configuration(**settings: str) -> str:
-    """What `make run` would have the gateway read."""
+    """Returns the gateway configuration that `make run` would generate."""
     done = subprocess.run(
         [sys.executable, "-m", "app.gateway"], cwd=ROOT, env=os.environ | settings, capture_output=True, check=True
     )
@@ -131,7 +131,7 @@ def test_a_scan_belongs_to_whom_its_token_names(
 @pytest.mark.usefixtures("nothing_is_accepted")
 @pytest.mark.parametrize("scheme", ["Bearer", "bearer", "BEARER"])
 def test_a_good_token_does_not_cover_for_another_one(gateway: httpx.Client, issuer: Issuer, scheme: str) -> None:
-    """The one that names the user has to be the one whose signature was checked."""
+    """The token that identifies the user must be the one whose signature was verified."""
     good, forged = issuer.token("minji"), BAD_TOKENS["not signed"](issuer)
     forms = [
         (f"/classify/async?access_token={good}", [forged]),
@@ -242,7 +242,7 @@ def test_a_post_that_the_api_does_not_get_to_is_refused_before_its_client_gives_
 
 def test_no_good_token_is_refused_when_the_issuer_changes_its_keys(gateway: httpx.Client, issuer: Issuer) -> None:
     old = issuer.token()
-    time.sleep(1)  # for so long the keys are kept that a bad token had fetched
+    time.sleep(1)  # keys fetched because of a bad token are cached for this long
     issuer.published.append(Key())
     new = issuer.token()
     assert [post(gateway, token).status_code for token in (new, old) * 5] == [202] * 10
@@ -254,7 +254,7 @@ def test_known_keys_are_good_while_the_issuer_is_away(
     known = issuer.token(key=issuer.published[0])
     with application.unreachable(issuer.port, CHECKING):
         assert post(gateway, known).status_code == 202
-        time.sleep(1)  # for so long the keys are kept that a bad token had fetched
+        time.sleep(1)  # keys fetched because of a bad token are cached for this long
         assert_refused(post(gateway, issuer.token(key=Key())), 503, "keys-unavailable")
 
 
@@ -389,7 +389,7 @@ def test_it_measures_what_matters_and_logs_failures_alone(
     assert all(set(line) == {"time", "level", "logger", "message"} for line in lines)
     assert [line for line in lines if line["message"].startswith("POST /classify/async: 503 ")]
     assert not [secret for secret in (token, query, "minji-of-the-log") if secret in logs]
-    # No collector takes spans, but in one test.
+    # Only one test runs a trace collector, so exporting spans usually fails.
     of_spans = [line for line in lines if line["logger"] == "tracing"]
     assert len(of_spans) < application.metric(CHECKING, "envoy_server_uptime") / 5
 
@@ -412,7 +412,7 @@ def test_envoy_takes_every_configuration(
 
 
 def test_no_answer_depends_on_the_host_that_the_api_is_called_by(gateway: httpx.Client, issuer: Issuer) -> None:
-    """The gateway calls it by a name that no client can reach."""
+    """The gateway calls the API by a hostname that clients cannot reach."""
     answers = [post(gateway, issuer.token()), *map(gateway.get, ("/", "/docs", "/docs/", "/openapi.json", "/web"))]
     assert answers[0].headers["location"].startswith("/task/")
     assert not [answer.url for answer in answers if f"{API}:8000" in f"{answer.headers.raw}{answer.text}"]
@@ -421,7 +421,7 @@ def test_no_answer_depends_on_the_host_that_the_api_is_called_by(gateway: httpx.
 def test_a_gateway_that_goes_down_sends_its_clients_elsewhere_and_waits_for_uploads(
     gateway: httpx.Client, issuer: Issuer, application: Application, model: Model
 ) -> None:
-    """The last test of this gateway: it stays so."""
+    """This must be the last test of this gateway, because it stays shut down."""
 
     def says_farewell() -> bool:
         answer = gateway.get("/")

@@ -1,4 +1,4 @@
-"""The gateway as it is set up for the internet: identity providers, TLS, other origins, pods that have gone."""
+"""The gateway in internet-facing setups: identity providers, TLS, CORS and terminated pods."""
 
 import json
 import re
@@ -30,7 +30,7 @@ from tests.containers.application import API, AUTHZ, Application
 
 SECOND = "gateway-2"
 FOLDER = "/gateway"
-"""Where its container has ``application.second_gateway``."""
+"""The mount point of ``application.second_gateway`` in the container."""
 THIS_MACHINE = "host.containers.internal"
 
 Serve = Callable[[Json], AbstractContextManager[httpx.Client]]
@@ -99,11 +99,11 @@ ACCESS_TOKENS: dict[str, Json] = {
         "typ": "Bearer",
     },
 }
-"""The claims that each provider documents, with the names that the manual has for one's own values."""
+"""The claims that each provider documents, with the placeholders that our docs use for the user's own values."""
 
 
 def settings_in_manual(provider: str) -> list[str]:
-    """Issuer, address of the keys, audience, and its claim."""
+    """Reads a provider's issuer, JWKS URL, audience and audience claim from the docs."""
     page = (ROOT / "docs" / "how-to" / "authentication.md").read_text()
     [row] = re.findall(rf"(?m)^ *\| {provider} \| (`.*)$", page)
     return re.findall(r"`([^`]+)`", row)
@@ -115,7 +115,7 @@ def test_a_providers_tokens_are_taken_with_the_settings_of_the_manual(
 ) -> None:
     name, _, audience, claim = settings_in_manual(provider)
     claims = ACCESS_TOKENS[provider]
-    # Entra ID's keys name no algorithm, and Keycloak publishes one for encryption as well.
+    # Entra ID's keys specify no algorithm, and Keycloak also publishes an encryption key.
     issuer.published = [Key(use="enc", alg="RSA-OAEP"), Key(use="sig", alg=None if "Entra" in provider else "RS256")]
     tokens = Tokens(issuer=name, audience=audience, audience_claim=claim, jwks_uri=issuer.url)
     with serve(configuration(tokens=tokens)) as gateway:
@@ -157,7 +157,7 @@ def test_without_keys_it_answers_503_and_says_why_until_it_reaches_an_issuer_of_
 
 
 def mount(folder: Path, authority: Authority, name: str) -> None:
-    """As kubelet writes a Secret: the files are links through ``..data``, which is replaced in one step."""
+    """Writes a Secret as kubelet does: the files are symlinks through ``..data``, which is replaced atomically."""
     issued, version = authority.issue(name, "localhost"), folder / f"..{name}"
     version.mkdir(parents=True)
     for file, source in {"tls.crt": issued.certificate, "tls.key": issued.key}.items():
@@ -201,12 +201,12 @@ def test_it_serves_https_and_takes_a_renewed_certificate_without_a_restart(
         assert status.extensions["network_stream"] is accepted.extensions["network_stream"], "connections stay open"
 
 
-# Pods that have gone.
+# Terminated pods.
 
 
 @contextmanager
 def silent_port(host: str) -> Iterator[int]:
-    """Its queue of connections is full, so the kernel drops the packets of further ones."""
+    """Opens a port whose accept queue is full, so the kernel drops the packets of new connections."""
     with socket.create_server((host, 0), backlog=0) as server, socket.create_connection(server.getsockname()):
         yield server.getsockname()[1]
 
@@ -220,7 +220,7 @@ def test_no_request_fails_when_one_address_of_the_api_is_silent(serve: Serve, ap
         with serve(told) as gateway:
 
             def burst() -> set[int]:
-                """The connections are open before, so that all requests are under way at once on a busy machine too."""
+                """Opens the connections first, so that all requests are in flight at once even on a busy machine."""
                 clients = [HTTPConnection(gateway.base_url.host, gateway.base_url.port, timeout=30) for _ in range(60)]
                 with ExitStack() as opened:
                     for client in clients:
@@ -233,14 +233,14 @@ def test_no_request_fails_when_one_address_of_the_api_is_silent(serve: Serve, ap
                 return application.metric(SECOND, "envoy_cluster_upstream_cx_connect_timeout", '"api"')
 
             assert burst() == {200}
-            time.sleep(1)  # the last connections to it are given up
+            time.sleep(1)  # let the last connection attempts time out
             before = timeouts()
             assert before > 3, "more retries at a time than Envoy allows by default"
             assert burst() == {200}
             assert timeouts() == before, "the silent address is left out"
 
 
-# Other origins.
+# Cross-origin requests.
 
 FETCH = """([url, options]) => fetch(url, options).then(
   async answer => ({status: answer.status, headers: Object.fromEntries(answer.headers), body: await answer.json()}),
@@ -254,7 +254,7 @@ LISTEN = """url => new Promise(resolve => {
 
 
 class FrontEnd(LocalServer):
-    """An empty page, at a port of its own."""
+    """Serves an empty page on its own port."""
 
     def __init__(self, folder: Path) -> None:
         (folder / "index.html").write_text("<!doctype html><title>Front end</title>")
@@ -288,7 +288,7 @@ def test_a_page_of_a_listed_origin_uses_the_api_and_no_other_does(
         assert fetch("/me", {}, method="DELETE")["status"] == 401
         assert fetch("/me", {"Authorization": f"Bearer {'x' * 33_000}"})["status"] == 431
         issuer.published = []
-        time.sleep(1)  # for so long the keys are kept that a bad token had fetched
+        time.sleep(1)  # keys fetched because of a bad token are cached for this long
         without_keys = fetch("/me", {"Authorization": f"Bearer {issuer.token(key=Key())}"})
         assert (without_keys["status"], without_keys["headers"]["retry-after"]) == (503, "2")
 

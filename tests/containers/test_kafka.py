@@ -1,4 +1,4 @@
-"""Events by Kafka: they reach the topics and those who work on them once, whichever part dies on the way."""
+"""With Kafka, events reach the topics and are applied once, whichever component fails."""
 
 import os
 import uuid
@@ -31,12 +31,12 @@ SUCCESSORS = {
     ],
     "a copy of the tables alone": [_NO_SLOT, "DROP PUBLICATION outbox", "DROP OWNED BY debezium", "DROP ROLE debezium"],
 }
-"""What a new primary may be, and the statements that make such a one of a promoted server."""
+"""The kinds of new primary, and the statements that turn a promoted server into each kind."""
 
 
 @pytest.fixture(scope="module")
 def application(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Application]:
-    """An instance of its own. Its start is shown: the first one builds Kafka's image."""
+    """Starts a separate instance and shows the progress, because the first start builds the Kafka image."""
     name = f"eco2-test-{os.environ.get('PYTEST_XDIST_WORKER', 'gw0')}-kafka"
     capture = pytestconfig.pluginmanager.getplugin("capturemanager")
     with ExitStack() as stack:
@@ -52,7 +52,7 @@ def rows(application: Application) -> Rows:
 
 
 Ids = Counter[tuple[str, str]]
-"""How often there is an event of this type and scan."""
+"""The number of events, by type and scan."""
 
 
 def in_store(rows: Rows) -> Ids:
@@ -60,12 +60,12 @@ def in_store(rows: Rows) -> Ids:
 
 
 def in_topics(application: Application, rows: Rows) -> Ids:
-    """As another program reads them."""
+    """Reads the events from the topics, as an external consumer would."""
     return Counter(published(f"127.0.0.1:{application.port(KAFKA, 19092)}", rows.prefix))
 
 
 def seen(application: Application, user: str) -> int:
-    """Scans that the user sees."""
+    """Returns the scans that the user sees."""
     answer = application.scans.http.get("/me", headers={"X-User-ID": user})
     return sum(category["count"] for category in answer.json().get("scans", []))
 
@@ -100,7 +100,7 @@ def test_events_that_wait_in_the_topics_bring_no_erased_user_back(application: A
         application.exec("character", *REPLAY)
         wait_for("each event twice", lambda: in_topics(application, rows) == stored + stored)
         assert scans.http.delete("/me", headers={"X-User-ID": user}).status_code == 204
-    # It follows the old events in the user's partitions.
+    # This scan's events follow the old ones in the user's partitions.
     tasks = [scans.submit_url(CAN, user=user)]
     assert_all_granted_once(scans, rows, tasks, 120)
     wait_for("the user's own page", lambda: seen(application, user) > 0)
@@ -167,7 +167,7 @@ def test_no_event_is_lost_and_none_applied_twice_in_failovers_in_a_row(applicati
                         application.query(change)
             tasks += submit(application.scans, rows, 3, first=len(tasks))
             assert_all_granted_once(application.scans, rows, tasks, 120)
-            # It begins anew twice if a task that was slow to stop writes its offset after that was deleted.
+            # Debezium starts over twice if a slowly stopping task writes its offset after the offset was deleted.
             assert application.metric(OUTBOX, LOST) > before
     assert_every_event_once(rows, tasks, lambda: in_topics(application, rows))
     assert application.metric(OUTBOX, "outbox_replay_pending") == 0
@@ -177,7 +177,7 @@ def test_no_event_is_lost_and_none_applied_twice_in_failovers_in_a_row(applicati
 def test_an_offset_from_the_log_of_another_server_makes_debezium_skip_nothing(
     application: Application, rows: Rows
 ) -> None:
-    """As after the way back from CloudNativePG: the single server has its slot still, and a shorter log."""
+    """This happens after moving back from CloudNativePG: the single server still has its slot, and a shorter WAL."""
     connector = f"{application.url(CONNECT, 8083)}/connectors/outbox"
     ahead = {"offsets": [{"partition": {"server": "eco2"}, "offset": {"lsn": 2**40, "txId": 1, "ts_usec": 1}}]}
     with application.without(OUTBOX):
@@ -189,7 +189,7 @@ def test_an_offset_from_the_log_of_another_server_makes_debezium_skip_nothing(
 
 
 def wait_until_delivered(application: Application, rows: Rows) -> None:
-    """Debezium confirms once a minute, and only up to an event: so others follow."""
+    """Keeps submitting other scans, because Debezium confirms only once a minute, and only up to an event."""
     others = Rows(rows.query, f"other-{rows.prefix}")
     last = f"SELECT max(position) FROM events WHERE subject LIKE '{rows.prefix}-%'"
 

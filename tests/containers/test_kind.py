@@ -1,7 +1,7 @@
-"""Setup's builds with the real kind and Docker.
+"""Tests setup's image builds with the real kind and Docker.
 
-kind's node image cannot be pulled here. Each node is a container that has kind's labels and runs containerd, which is
-all that `kind load` uses. It runs no Kubernetes, so the Node objects are described.
+kind's node image cannot be pulled here. Instead, each node is a container that has kind's labels and runs containerd,
+which is all that `kind load` uses. It does not run Kubernetes, so the tests supply the Node objects.
 """
 
 import os
@@ -35,7 +35,7 @@ CTR = ("ctr", "--namespace=k8s.io")
 
 @pytest.fixture(scope="module")
 def docker() -> Iterator[Docker]:
-    """While it is in use, `docker` is this engine's client."""
+    """Provides an engine, and points the `docker` command at it."""
     kind = conda.installed(Cache(cache_root()), KIND)
     with empty_docker() as engine, pytest.MonkeyPatch.context() as patch:
         patch.setenv("PATH", f"{engine.programs}/usr/bin:{kind}/bin:{os.environ['PATH']}")
@@ -47,7 +47,7 @@ def docker() -> Iterator[Docker]:
 
 
 def _create_node_image(archive: Path) -> None:
-    """It contains only links into /usr, which the nodes mount from this machine."""
+    """Creates an image that contains only symlinks into /usr, which the nodes mount from this machine."""
     with tarfile.open(archive, "w") as files:
         for link in filter(Path.is_symlink, map(Path, ("/bin", "/lib", "/lib64"))):
             files.add(link)

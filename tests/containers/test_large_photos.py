@@ -1,4 +1,4 @@
-"""The largest photos that are taken, at the same time: the API stays within its pod's memory, and answers others."""
+"""Under concurrent maximum-size uploads, the API stays within its pod's memory limit and serves other clients."""
 
 import io
 import time
@@ -12,10 +12,10 @@ from tests.containers.application import API, Application
 
 MIB = 1024 * 1024
 DECODING_BYTES = 650 * MIB
-"""What the API's memory limit of 1 GiB leaves for photos."""
+"""The part of the API's 1 GiB memory limit that is available for photos."""
 PROBE_SECONDS = 5
 TRIES = 10
-"""They are decoded one after the other, and who would wait too long is told to come back."""
+"""Photos are decoded one at a time, and a client that would wait too long is told to retry."""
 
 
 def photo(mode: str, width: int, height: int, format: str, **options: object) -> bytes:

@@ -1,4 +1,4 @@
-"""The commands for the application in containers, as the pages print them, in a checkout of their own."""
+"""Runs the documented commands for the containerised application in a separate checkout."""
 
 import json
 import re
@@ -25,7 +25,7 @@ Run = Callable[[str], str]
 DATA = ROOT / "tests" / "data"
 IMPORT = "rabbitmqctl import_definitions definitions.json"
 HALF_A_DAY = "43200000"
-"""Milliseconds, as a policy has them."""
+"""In milliseconds, as in a policy."""
 NEWER_MIGRATION = """
 import sqlalchemy as sa
 from alembic import op
@@ -52,7 +52,7 @@ def ports() -> dict[str, str]:
 
 @pytest.fixture(scope="module")
 def run(checkout: Path, ports: dict[str, str]) -> Iterator[Run]:
-    """Runs a command; what it says."""
+    """Provides a function that runs a command and returns its output."""
     yield lambda command: typed(command, checkout, {**ports, "LANGUAGE": "en"})
     typed("make stop DATA=delete", checkout, ports)
 
@@ -175,7 +175,7 @@ def test_a_backup_is_restored_into_a_new_instance(run: Run) -> None:
 
 @pytest.mark.long
 def test_the_last_release_runs_with_what_a_newer_one_has_left(run: Run, checkout: Path) -> None:
-    """The newer one has another column and another policy."""
+    """The newer release has an extra column and a different policy."""
     commit = "git add . && git -c user.name=test -c user.email=test@example.com commit --quiet --message=release"
     run(f"git init --quiet && {commit} && git tag last")
     versions = checkout / "app" / "db" / "migrations" / "versions"
@@ -206,7 +206,7 @@ def test_it_stops_and_keeps_what_it_has(run: Run, checkout: Path) -> None:
 def test_data_of_a_release_that_wrote_no_name_stay_with_their_checkout(
     run: Run, checkout: Path, tmp_path: Path
 ) -> None:
-    """Two checkouts are made to look like that, with this test's project in place of the one that all had."""
+    """Two checkouts simulate that release. This test's project name replaces the name that all checkouts shared."""
     file, compose = checkout / variables.NAME, checkout / "compose.yaml"
     name = variables.read(file)[project.NAME]
     compose.write_text(compose.read_text().replace("name: eco2\n", f"name: {name}\n"))

@@ -1,7 +1,7 @@
-"""A model that behaves as providers do at their worst.
+"""Tests the worst behaviour of model providers.
 
-What may pass is tried again after the ladder's delays without holding a worker, and then fails the scan. A scan that is
-told to wait waits, and so do all while the model is misconfigured.
+Transient errors are retried after the retry ladder's delays without occupying a worker, and finally fail the scan. A
+scan waits if the provider tells it to, and all scans wait while the model is misconfigured.
 """
 
 import time
@@ -27,24 +27,24 @@ SLOTS = 4
 
 @pytest.fixture(scope="module")
 def impatient_worker(application: Application) -> Iterator[None]:
-    """It waits for the model for a second, not for a minute, and holds few scans, so that held slots are felt."""
+    """Gives the worker a one-second model timeout instead of a minute, and few slots, so that occupied slots show."""
     with application.env(WORKER, MODEL_TIMEOUT_SECONDS="1", WORKER_CONCURRENCY=str(SLOTS)):
         yield
 
 
 def submit(scans: Scans, name: str) -> tuple[str, str]:
-    """A scan and the word by which the model stand-in knows its first step."""
+    """Submits a scan, and returns it with the marker that identifies its first step to the model stand-in."""
     marker = f"marker-{name}-{uuid4().hex}"
     return scans.submit_url(f"{CAN}?{marker}"), marker
 
 
 def calls(model: Model, marker: str) -> int:
-    """How often the model was asked by a scan's first step."""
+    """Counts the model calls of a scan's first step."""
     return int(model.counters()["counters"]["markers"].get(marker, {}).get("waste_classification", 0))
 
 
 def headers_of_dead(broker: Broker, task_id: str) -> Json:
-    """Of the scan's message among the dead letters, where it comes some time after its scan has failed."""
+    """Waits for the headers of the scan's dead letter, which arrives some time after the scan fails."""
 
     def found() -> list[Json]:
         dead = [item["properties"]["headers"] for item in broker.messages(DEAD_VISION)]
@@ -144,7 +144,7 @@ def test_a_model_fault_is_tried_again_by_the_ladder_and_then_fails_the_scan(
     assert calls(model, marker) == TRIES
     dead = headers_of_dead(broker, task_id)
     assert dead["retries"] == len(topology.SCAN_LADDER)
-    # Each retry is a message of its own, so the broker's history begins with the last one.
+    # Each retry is a new message, so the broker's x-death history starts with the last one.
     assert [(death["queue"], death["reason"]) for death in dead["x-death"]] == [
         (topology.VISION.queue, "rejected"),
         (topology.SCAN_LADDER[-1].name, "expired"),
@@ -160,7 +160,7 @@ def test_scans_that_wait_for_their_retry_hold_up_no_other(scans: Scans, model: M
         began = time.monotonic()
         waiting = [submit(scans, "wait")[0] for _ in range(count)]
         others = [scans.submit_url(CAN) for _ in range(10)]
-        all_slots_held_seconds = count / SLOTS * DELAYS_SECONDS[-1]  # if each wait took one
+        all_slots_held_seconds = count / SLOTS * DELAYS_SECONDS[-1]  # if each wait occupied a slot
         ends = [scans.finish(task_id, timeout_seconds=0.75 * all_slots_held_seconds) for task_id in others]
         assert {end["status"] for end in ends} == {"completed"}
         assert {scans.finish(task_id)["status"] for task_id in waiting} == {"completed"}

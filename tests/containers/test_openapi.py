@@ -1,4 +1,4 @@
-"""Every call of the OpenAPI document, with data that fits it and with other data: nothing comes that is not in it."""
+"""Calls every OpenAPI operation with valid and invalid data. All responses must match the document."""
 
 import subprocess
 import sys
@@ -10,15 +10,15 @@ from tests.common.clients import Model, Scans
 
 SCHEMATHESIS = Path(sys.executable).with_name("st")
 CASES = 60
-"""At most, for each call; as many again for calls that follow from another one's answer."""
+"""The maximum per operation. The same number applies to calls that are linked to another call's response."""
 
 UNFIT = (
-    # What a photo is, which addresses are public and whether a key was used before is in no schema.
+    # No schema can express what a valid photo is, which addresses are public, or whether a key was used before.
     "positive_data_acceptance",
 )
 
 METHODS = ["DELETE", "GET", "OPTIONS", "PATCH", "POST", "PUT", "TRACE"]
-"""Without QUERY, which is new: to the gateway that is no HTTP."""
+"""QUERY is omitted: it is a new method, which the gateway rejects as invalid HTTP."""
 
 
 def test_every_answer_is_in_the_document(scans: Scans, model: Model, tmp_path: Path) -> None:
@@ -43,7 +43,7 @@ def test_every_answer_is_in_the_document(scans: Scans, model: Model, tmp_path: P
 
 
 def test_the_data_of_an_event_is_a_status_of_the_document(scans: Scans, model: Model, photo: Path) -> None:
-    """Schemathesis sees that it is a text, and no more."""
+    """Schemathesis checks only that the data is a string."""
     document = scans.http.get("/openapi.json").json()
     status = {"$ref": "#/components/schemas/TaskStatus", "components": document["components"]}
     events = scans.events(scans.submit(photo))

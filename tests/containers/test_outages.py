@@ -1,4 +1,4 @@
-"""The broker goes away under load: what was answered 202 is only late, and no message is lost or worked on twice."""
+"""The broker fails under load: accepted scans are only delayed, and no message is lost or processed twice."""
 
 import time
 from collections import Counter
@@ -33,16 +33,16 @@ PER_SECOND = 4
 ONCE_PER_STEP = {CLASSIFICATION_FORM: 1, ANSWER_FORM: 1}
 SECOND_API = "scan-api-2"
 OUTBOX_MAX_ENTRIES = 20
-"""Of the second API."""
+"""The outbox limit of the second API."""
 
 EXPIRING = 1000
 EXPIRE_SECONDS = 5
-"""Long enough to publish all of them before the first expires, also on a slow machine: it takes some 0.3 s."""
+"""Long enough to publish all messages (about 0.3 s) before the first expires, even on a slow machine."""
 FORWARD_AGAIN_SECONDS = 180
-"""A broker that starts may look for the dead-letter exchange too soon, and tries again after this time."""
+"""A starting broker may look for the dead-letter exchange too early, and retries after this time."""
 RUNG = topology.REWARD_LADDER[0]
 TARGET = topology.archive_queue(topology.DEFAULT_QUEUE)
-"""A queue that nobody consumes. A retry queue hands its messages to the queue that their routing key names."""
+"""A queue without consumers. A retry queue forwards each message to the queue named by its routing key."""
 
 
 def outbox_entries(application: Application) -> float:
@@ -65,7 +65,7 @@ def assert_not_felt(load: Load) -> None:
 
 
 class Expiring:
-    """Messages with ids of their own that a retry queue hands on to the target when they expire, all at one moment."""
+    """Messages with unique IDs that all expire at once in a retry queue, which forwards them to the target."""
 
     def __init__(self, application: Application, connection: Connection) -> None:
         self.ids = {f"{uuid4().hex}-{number}" for number in range(EXPIRING)}
@@ -77,14 +77,14 @@ class Expiring:
         assert time.time() < self._moment, "the first messages expire before the last is there"
 
     def wait_until_some_have_arrived(self) -> int:
-        """Their number, at the first look that finds any."""
+        """Returns the number of messages at the first poll that finds any."""
         time.sleep(max(0.0, self._moment - time.time()))
         while (arrived := self._count() - self._before) == 0:
             pass
         return arrived
 
     def wait_until_all_have_arrived(self) -> None:
-        """Takes them out of the target. Others go back when the connection ends."""
+        """Consumes the messages from the target. Unrelated messages are requeued when the connection closes."""
         found: set[str] = set()
 
         def are_all_there() -> bool:
@@ -118,13 +118,13 @@ def opened(application: Application) -> Iterator[Connection]:
     try:
         yield connection
     finally:
-        connection.collect()  # without a farewell: the broker may be dead
+        connection.collect()  # skip the close handshake: the broker may be dead
 
 
 def test_a_killed_broker_only_delays_scans_and_rewards_and_loses_no_message_that_expires(
     application: Application, scans: Scans, photo: Path, model: Model, rows: Rows
 ) -> None:
-    """It is killed while it dead-letters messages, and is away for as long as its start takes."""
+    """The broker is killed while it dead-letters messages, and is unavailable until it has restarted."""
     restarts, some = application.restarts("rabbitmq"), 10
     with application.well_afterwards(), opened(application) as connection:
         expiring = Expiring(application, connection)
@@ -156,7 +156,7 @@ def test_a_frozen_broker_only_delays(application: Application, scans: Scans, pho
 
 @pytest.fixture(scope="module")
 def second(application: Application) -> Iterator[Scans]:
-    """Another API beside the first, whose outbox has a low bound."""
+    """Runs a second API with a low outbox limit."""
     with (
         application.running(SECOND_API, OUTBOX_MAX_ENTRIES=str(OUTBOX_MAX_ENTRIES)),
         httpx.Client(base_url=application.url(SECOND_API, 8000), timeout=30) as http,
@@ -179,12 +179,12 @@ def test_the_outbox_is_bounded(application: Application, second: Scans, photo: P
 def test_what_a_killed_relay_held_is_handed_on_by_another(
     application: Application, scans: Scans, second: Scans, model: Model
 ) -> None:
-    """Some of it was published, but not acknowledged: it is published twice, and nothing is done twice."""
+    """Some entries were published but not acknowledged. They are published again, but processed only once."""
     threads = ApiSettings.model_fields["publisher_threads"].default
     before = Counter(model.counters()["counters"]["calls"])
     with application.well_afterwards(), application.redis() as state:
         faults = Faults(scans, state)
-        # A relay waits with the first scan, so that the other one takes the second, and both leave the rest alone.
+        # One relay pauses on the first scan and the other on the second, so neither takes the remaining scans.
         occupying = [faults.stop_at(Point.RELAYED)[0] for _ in range(2)]
         held = [scans.submit_url(struck(Point.RELAYED, Action.PAUSE)) for _ in range(threads + 4)]
         faults.go_on(occupying[:1])
@@ -197,14 +197,14 @@ def test_what_a_killed_relay_held_is_handed_on_by_another(
         [service] = [one for one in (API, SECOND_API) if application.container(one).startswith(dead.partition(":")[0])]
         application.kill(service)
         entries = [one["message_id"] for one in state.xpending_range(OUTBOX, "relay", "-", "+", 100, dead)]
-        # Else it takes 20 s until nobody can think that it still lives.
+        # Otherwise it takes 20 s until the relay is considered dead.
         state.xclaim(OUTBOX, "relay", dead, 0, entries, idle=60_000, justid=True)
         twice = published()
         faults.go_on([*occupying, *held])
         survivor = scans if service == SECOND_API else second
         assert {survivor.finish(task_id)["status"] for task_id in (*occupying, *held)} == {"completed"}
         wait_for("an empty outbox", lambda: state.xlen(OUTBOX) == 0)
-        # A container that is told to end while its program starts does not hear it.
+        # A container ignores the stop signal while its program is starting.
         wait_for("both to be ready", lambda: application.is_ready(service))
         assert {task_id: faults.times_seen(task_id, Point.RELAYED) for task_id in held} == {
             task_id: 2 if task_id in twice else 1 for task_id in held

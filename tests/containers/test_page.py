@@ -21,7 +21,7 @@ _RECORD_BAR = """() => {
     };
     document.getElementById("submit").addEventListener("click", () => setTimeout(look));
 }"""
-"""Notes at each frame what the bar tells (per cent) and shows (a share of its width)."""
+"""Records, for each frame, the bar's reported percentage and its visible fraction of the width."""
 
 _LISTEN = """path => new Promise((resolve) => {
     const told = [];
@@ -29,11 +29,11 @@ _LISTEN = """path => new Promise((resolve) => {
     source.addEventListener("progress", (event) => told.push(JSON.parse(event.data)));
     source.addEventListener("error", () => source.readyState === EventSource.CLOSED && resolve(told));
 })"""
-"""All that a browser hears by itself, until it comes back no more."""
+"""Collects all events that a browser receives, until it stops reconnecting."""
 
 
 def slowly(route: Route) -> None:
-    """As from a phone in a cellar."""
+    """Delays the request, like a phone with poor reception."""
     time.sleep(1.5)
     route.continue_()
 
@@ -77,7 +77,7 @@ def test_a_photo_that_the_browser_cannot_decode_is_sent_as_it_is(page: ScanPage,
     with Image.open(photo) as picture:
         picture.save(heic, "HEIF")
     page.choose(heic)
-    expect(page.find("#preview-image")).to_be_hidden()  # the browser has no picture of it
+    expect(page.find("#preview-image")).to_be_hidden()  # the browser cannot display it
     page.find("#submit").click()
     page.expect_answer()
 

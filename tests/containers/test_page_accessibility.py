@@ -1,4 +1,4 @@
-"""The page without a mouse, without eyes, on a small phone, by day and by night; in every state that it can be in."""
+"""The page is accessible in every state: by keyboard, with a screen reader, on a small phone, and in both themes."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -11,7 +11,7 @@ from tests.common.pages import EVENTS, STATUS, ScanPage
 from tests.common.usability import DESKTOP, assert_usable_by_everyone
 
 STEPS = ["사진을 보내고 있어요", "사진 속 물건을 확인하고 있어요", "버리는 방법을 정리하고 있어요"]
-"""Those that take long enough to be heard."""
+"""The steps that last long enough for a screen reader to announce them."""
 _HAS_RING = """() => [...document.querySelectorAll("*")].some(element => {
     const style = getComputedStyle(element);
     return style.outlineStyle === "solid" && parseFloat(style.outlineWidth) >= 2 && element.checkVisibility();
@@ -69,7 +69,7 @@ def start(page: ScanPage, photo: Path) -> None:
 
 STATES = [start, chosen, refused_file, under_way, offline, answered, failed, timed_out, expired]
 LASTING = {under_way, offline, timed_out}
-"""States of a scan that must not end while it is looked at."""
+"""The states whose scan must not finish during the check."""
 
 
 @pytest.mark.parametrize("state", STATES, ids=lambda state: state.__name__)
@@ -92,7 +92,7 @@ def test_a_person_gets_the_answer_with_the_keyboard_alone(page: ScanPage, photo:
 
     keyboard.press("Shift+Tab")
     with page.tab.expect_file_chooser() as opened:
-        # Keys overtake the order to catch the chooser, questions to the page do not: an answer means that it holds.
+        # A key press can overtake the file chooser's interception. A query cannot, so it proves that it is active.
         expect(page.find("#photo")).to_be_focused()
         keyboard.press("Space")
     opened.value.set_files(photo)

@@ -26,7 +26,7 @@ def opened(browser: Browser, scans: Scans, locale: str) -> Iterator[ScanPage]:
 
 
 def amend_result(page: ScanPage, **fields: object) -> None:
-    """Adds what only the built-in model reports to the stand-in's result."""
+    """Adds the fields that only the built-in model reports to the stand-in's result."""
 
     def amended(route: Route) -> None:
         status = route.fetch().json()

@@ -1,4 +1,4 @@
-"""What the page shows of the user: their scans and characters, also when there are none, many, or no answer."""
+"""The page shows the user's scans and characters, and handles none, many, and an API that does not respond."""
 
 import re
 from pathlib import Path
@@ -21,7 +21,7 @@ def character(name: str) -> dict[str, str]:
 
 
 def user(*names: str) -> dict[str, Any]:
-    """An answer of ``GET /me``."""
+    """Returns a response body for ``GET /me``."""
     scans = [
         {"major_category": "재활용폐기물", "middle_category": "금속류", "count": 7},
         {"major_category": "대형폐기물", "middle_category": None, "count": 1},

@@ -1,4 +1,4 @@
-"""The page when something goes wrong: it says so in Korean, keeps the photo, and goes on by itself where it can."""
+"""When something fails, the page explains it in Korean, keeps the photo, and recovers automatically if it can."""
 
 from itertools import count
 from pathlib import Path
@@ -16,7 +16,7 @@ REFUSED = {
     "error": {"code": "model_rejected", "message": "이 사진은 분석할 수 없어요."},
 }
 NOTICE_MS = 5_000
-"""A person should not wonder for longer whether the page still lives."""
+"""The longest time that the page may leave the user without feedback."""
 
 
 def test_a_failed_scan_shows_the_reason_and_is_tried_again_with_the_same_photo(
@@ -54,7 +54,7 @@ def test_a_page_that_lacks_a_script_says_so_and_can_be_loaded_again(page: ScanPa
 
 
 def test_a_photo_that_cannot_be_prepared_is_not_passed_over_in_silence(page: ScanPage, photo: Path) -> None:
-    # What a browser answers that has no memory left for another canvas.
+    # A browser returns null when it has no memory for another canvas.
     page.tab.evaluate("() => { HTMLCanvasElement.prototype.getContext = () => null; }")
     page.tab.set_input_files("#photo", photo)
     expect(page.find("#photo-error")).to_contain_text("준비하지 못했어요")
@@ -155,11 +155,11 @@ def test_an_end_that_was_missed_is_shown_when_the_server_is_back(page: ScanPage,
     with model.set(answer_seconds=10.0):
         page.ask(photo)
         page.expect_thing()
-        # The stream stays open and mute, as behind a proxy that has lost its server.
+        # The stream stays open but silent, as behind a proxy that has lost its upstream.
         page.tab.route(STATUS, lambda route: route.abort("connectionrefused"))
         expect(page.find("#notice")).to_contain_text("연결이 끊겼어요", timeout=NOTICE_MS)
         page.tab.route(EVENTS, lambda route: route.abort("connectionrefused"))
-        page.tab.reload()  # the stream that is open would still tell
+        page.tab.reload()  # the open stream would still deliver events
         wait_for("the scan's end", lambda: page.status()["status"] == "completed")
         assert page.find("#answer").is_hidden(), "the end was not missed"
         page.tab.unroute(STATUS)
@@ -185,7 +185,7 @@ def test_a_stream_that_breaks_is_opened_again(page: ScanPage, photo: Path, model
 
 def test_without_any_stream_the_status_is_asked(page: ScanPage, photo: Path, model: Model) -> None:
     page.tab.route(EVENTS, Refusal(503, {"retry-after": "2"}, times=100))
-    # Longer than the page goes on trying to open a stream.
+    # The answer takes longer than the page keeps trying to open a stream.
     with model.set(answer_seconds=4.5):
         page.ask(photo)
         page.expect_answer()

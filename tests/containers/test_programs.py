@@ -1,4 +1,4 @@
-"""Real programs ask for scans, without any setting of their own."""
+"""Real client programs submit scans with their default settings."""
 
 import shutil
 import subprocess
@@ -63,7 +63,7 @@ def test_a_program_is_answered_twice(scans: Scans, model: Model, tmp_path: Path,
 
 @pytest.mark.parametrize("protocol", ["TLS/1.2", "websocket"])
 def test_another_protocol_that_is_offered_is_not_taken(scans: Scans, protocol: str) -> None:
-    """Apache's HttpClient, which Spring uses, offers TLS with each request."""
+    """Apache HttpClient, which Spring uses, offers a TLS upgrade with each request."""
     with wire(scans.http.base_url) as opened:
         opened.send(f"GET /livez HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n\r\n".encode())
         assert opened.answer().status == 200

@@ -1,4 +1,4 @@
-"""A project's Dockerfile, built by the real buildah."""
+"""Builds a project's Dockerfile with the real buildah."""
 
 import json
 import tarfile
@@ -28,7 +28,7 @@ def folder(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def build(tmp_path: Path, folder: Path) -> Build:
-    """On a base of one file, which is enough for what runs no command."""
+    """Builds on a base image with a single file, which is enough for a Dockerfile that runs no commands."""
     packages.install_missing(packages.FOR_IMAGES)
     write_layer({"/base": folder / "tasks.py"}, tmp_path / "layer")
     write_archive(tmp_path / "layer", ImageConfig(), "localhost/base:1", tmp_path / "base.tar")

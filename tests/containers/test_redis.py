@@ -1,4 +1,4 @@
-"""Redis away, full or frozen: clients are told so and when to come back, and no scan that was answered 202 is lost."""
+"""When Redis is down, full or frozen, clients are told when to retry, and no accepted scan is lost."""
 
 import asyncio
 import json
@@ -22,7 +22,7 @@ from tests.common.processes import frozen
 from tests.containers.application import WORKER, Application
 
 ANSWER_SECONDS = 6.0
-"""A client has to be told that Redis is away while it still listens: after one wait for it, not after two."""
+"""A client must learn that Redis is unavailable before it gives up: after one Redis timeout, not two."""
 
 PATIENCE_SECONDS = 90
 
@@ -35,7 +35,7 @@ def told_to_come_back(answer: httpx.Response, status: int) -> None:
 
 
 async def follow(base_url: httpx.URL, task_id: str) -> list[Json]:
-    """What a client is told until the scan's end that comes back whenever its stream is refused or ends."""
+    """Returns the states that a client receives until the scan ends. It reconnects if the stream is refused or ends."""
     states: list[Json] = []
     seen = "0"
     try:
@@ -56,7 +56,7 @@ async def follow(base_url: httpx.URL, task_id: str) -> list[Json]:
 
 @contextmanager
 def scans_under_way(scans: Scans, photo: Path, model: Model) -> Iterator[list[str]]:
-    """Scans whose first model call runs when the block begins. They and their streams must reach their end after it."""
+    """Starts scans that are in their first model call when the block begins. They and their streams must finish."""
     with ThreadPoolExecutor() as pool:
         with model.set(vision_seconds=3.0):
             under_way = [scans.submit(photo) for _ in range(4)]
@@ -71,14 +71,14 @@ def scans_under_way(scans: Scans, photo: Path, model: Model) -> Iterator[list[st
 
 
 def wait_until_answered(model: Model) -> None:
-    """Until the model has nothing left to answer."""
+    """Waits until the model has no pending requests."""
     wait_for("the model's answers", lambda: model.counters()["counters"]["in_flight"] == 0, PATIENCE_SECONDS)
 
 
 def kill_redis(application: Application) -> None:
-    """Once its file has all that it has answered: with a slow disk, two seconds of it are in its memory alone.
+    """Kills Redis once all acknowledged writes are in its file.
 
-    docs/reference/limits.md describes that limit.
+    With a slow disk, up to two seconds of writes are only in memory. docs/reference/limits.md describes that limit.
     """
     processes = application.processes("redis")
     with application.redis() as store:
@@ -125,7 +125,7 @@ def test_redis_starts_when_the_end_of_its_file_is_damaged_and_keeps_that_end(
 ) -> None:
     task_id = scans.submit(photo)
     scans.finish(task_id)
-    # Only a container that runs can be entered. Redis writes nothing behind the damage while its clients are paused.
+    # exec needs a running container. While clients are paused, Redis appends nothing after the corrupted data.
     damage = """
         REDISCLI_AUTH=$REDIS_PASSWORD redis-cli client pause 60000 write
         sleep 1
@@ -161,10 +161,10 @@ def test_a_frozen_redis_makes_nobody_wait_for_long_and_no_model_answer_twice(
         told_to_come_back(scans.post(photo), 503)
         told_to_come_back(scans.http.get(f"/task/{under_way[0]}/status"), 503)
         wait_until_answered(model)
-        time.sleep(4)  # The first attempt to store what the model has said is given up meanwhile.
+        time.sleep(4)  # The first attempt to store the model's response times out meanwhile.
 
     def as_many_answers_as_classifications() -> bool:
-        """Redis stood still while the model classified. A scan that was refused may have been taken all the same."""
+        """Redis was frozen during classification, so a scan that got an error response may have been stored anyway."""
         calls = Counter(model.counters()["counters"]["calls"]) - before
         return calls[CLASSIFICATION_FORM] == calls[ANSWER_FORM] >= len(under_way)
 
@@ -173,7 +173,7 @@ def test_a_frozen_redis_makes_nobody_wait_for_long_and_no_model_answer_twice(
 
 @contextmanager
 def room_for(application: Application) -> Iterator[Callable[[float], None]]:
-    """Within the block Redis' bound can be set so low that what it holds is a share of it. Above 1: out of memory."""
+    """Yields a function that sets maxmemory so that Redis uses a given fraction of it. Above 1, Redis is full."""
     with application.redis() as store:
         before = store.config_get("maxmemory")["maxmemory"]
         try:

@@ -1,4 +1,4 @@
-"""Redis with replicas and Sentinels: whatever becomes of the primary, no accepted scan is lost or stuck."""
+"""With Redis replicas and Sentinels, no accepted scan is lost or stuck when the primary fails."""
 
 import sys
 import time
@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("no_letters_left")]
 PATIENCE_SECONDS = 90
 
 FILL_THE_LINKS = "return redis.call('SET', 'filler', string.rep('x', 3e7))"
-"""More than the sockets to a frozen replica hold. What is written after it stays in the primary's memory."""
+"""Writes more than the socket buffers to a frozen replica can hold, so later writes stay in the primary's memory."""
 
 
 @pytest.fixture
@@ -48,7 +48,7 @@ def hand_over_under_load(group: Group, scans: Scans) -> None:
 
 
 def assert_unconfirmed(scans: Scans, photo: Path) -> None:
-    """Two requests with one key. The later one finds the scan there, and has nothing to write."""
+    """Asserts that two requests with one key both get 503, although the second finds the scan and writes nothing."""
     with ThreadPoolExecutor() as threads:
         answers = list(threads.map(lambda _: scans.post(photo, **{"Idempotency-Key": "twice"}), range(2)))
     for answer in answers:
@@ -57,7 +57,7 @@ def assert_unconfirmed(scans: Scans, photo: Path) -> None:
 
 
 def assert_streams_go_on(scans: Scans, photo: Path, model: Model) -> None:
-    """A stream ends early when the API subscribes anew, so it may take more than one."""
+    """A stream ends early when the API resubscribes, so the client may have to reconnect."""
 
     def is_told_to_its_end() -> bool:
         events = scans.events(scans.submit(photo))
@@ -92,7 +92,7 @@ def test_a_handover_refuses_no_scan_and_a_crash_takes_back_only_what_nobody_reli
 def test_all_follow_the_sentinels_when_the_primary_and_one_of_them_fall_silent(
     group: Group, scans: Scans, photo: Path, model: Model, rows: Rows, application: Application
 ) -> None:
-    # Many connections, which then lie idle in their pools.
+    # Open many connections, which then stay idle in their pools.
     assert_granted(scans, submit(scans, rows, 20, per_second=1000), PATIENCE_SECONDS)
     primary = group.primary()
     with Load(scans, per_second=4, seconds=30) as load:

@@ -1,4 +1,4 @@
-"""Whatever is lost or restarted, no Redis server that is empty or behind takes the place of one that has the data."""
+"""After any failure or restart, an empty or stale Redis server never replaces one that has the data."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -154,7 +154,7 @@ def test_a_single_redis_starts_only_on_the_volume_of_the_last_primary(pods: Pods
 
 
 def test_with_a_new_password_they_are_replaced_one_by_one(pods: Pods, folder: Path) -> None:
-    """``ask`` goes on with the old password, as clients do."""
+    """``ask`` keeps using the old password, as clients do."""
     pods.form_group()
     old = (folder / "password").read_text()
     (folder / "password").write_text("another-password-of-redis")

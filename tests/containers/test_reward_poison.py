@@ -1,4 +1,7 @@
-"""Poison in the queues of rewards: it dies at once and alone. The replay is seen to leave it in test_rewards.py."""
+"""Poison messages in the reward queues are dead-lettered at once, without affecting other messages.
+
+test_rewards.py checks that the replay skips them.
+"""
 
 import uuid
 from collections.abc import Mapping
@@ -17,7 +20,7 @@ pytestmark = pytest.mark.usefixtures("no_letters_left")
 CONSUMERS = (REWARDS, OWNERSHIPS, COPIES)
 MEGABYTE = "x" * 1024 * 1024
 Message = tuple[str | bytes, dict[str, Any]]
-"""A body, and AMQP's properties."""
+"""A body and its AMQP properties."""
 
 
 def order() -> dict[str, Any]:
@@ -51,7 +54,7 @@ BAD_EVENTS: dict[str, Message] = {
 
 
 def assert_all_died_at_once(broker: Broker, queue: str, poison: Mapping[str, Message]) -> None:
-    """Each of them is among the queue's dead letters, and was rejected where it was read first."""
+    """Asserts that each message is in the dead-letter queue, and was rejected on its first delivery."""
     dead = topology.dead_letter_queue(queue)
 
     def faults() -> list[str]:

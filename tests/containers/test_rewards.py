@@ -1,4 +1,4 @@
-"""Rewards: decided beside the answer, kept once, and never lost, whichever neighbour is away."""
+"""Rewards are decided separately from the answer, stored once, and never lost when a dependency is unavailable."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -16,12 +16,12 @@ from tests.containers.application import BEAT, CHARACTER, COPIES, OWNERSHIPS, RE
 SAVERS = (OWNERSHIPS, COPIES)
 DEAD = topology.dead_letter_queue(topology.REWARD_TASK.queue)
 SOME = 12
-"""More than the replay takes at a time."""
+"""More than one replay batch."""
 
 
 @pytest.fixture(scope="module")
 def replaying(application: Application, broker: Broker) -> Iterator[None]:
-    """Retries come at once, and dead letters are tried again every second. There are none yet."""
+    """Empties the dead-letter queues, shortens the retry delays, and replays dead letters every second."""
     for queue in QUEUES:
         broker.purge(topology.dead_letter_queue(queue))
     with application.quick_retries(), application.env(BEAT, DEADLETTER_REPLAY_SECONDS="1"):
@@ -59,7 +59,7 @@ def test_rewards_reach_their_rows_in_time_and_in_batches(
     application: Application, scans: Scans, model: Model, rows: Rows
 ) -> None:
     def inserts(saver: str) -> tuple[float, float]:
-        """How many it has run so far, and of how many rows."""
+        """Returns the batch worker's numbers of INSERTs and of inserted rows."""
         count, written = (application.metric(saver, f"saver_insert_rows_{what}") for what in ("count", "sum"))
         return count, written
 
@@ -74,7 +74,7 @@ def test_rewards_reach_their_rows_in_time_and_in_batches(
 
 
 def wait_for_replays(application: Application) -> None:
-    """Until more replays than a letter has tries have found that Character does not serve."""
+    """Waits until more replays than a letter's replay limit have found Character unavailable."""
 
     def held_back() -> float:
         metric = "deadletters_replay_stopped_total"
@@ -88,9 +88,9 @@ def test_rewards_wait_for_character_and_are_then_granted_once_without_a_hand(
     replaying: None, application: Application, scans: Scans, model: Model, broker: Broker, rows: Rows
 ) -> None:
     def all_are_dead() -> bool:
-        """Not all are seen while a replay holds some, to look whether Character is back.
+        """Some letters are invisible while a replay holds them to check whether Character is back.
 
-        The scan that earns nothing is among them: its event is still to be written.
+        The count includes the scan that earns nothing, because its event still has to be written.
         """
         return len(broker.messages(DEAD)) == len(tasks) + 1
 
@@ -110,7 +110,7 @@ def test_rewards_wait_for_character_and_are_then_granted_once_without_a_hand(
 
 @contextmanager
 def read_only_postgres(query: Callable[[str], object]) -> Iterator[None]:
-    # Connections keep what they were opened with.
+    # Existing connections keep the settings that they were opened with.
     new_connections = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'eco2'"
     try:
         query("ALTER DATABASE character SET default_transaction_read_only = on")
@@ -146,7 +146,7 @@ def test_poison_is_left_alone_by_the_replay(replaying: None, application: Applic
     }
 
     def looks() -> list[int]:
-        """How many replays have left the one letter of each queue where it was."""
+        """Counts, for each queue, the replays that left its letter in place."""
         said = application.logs(REWARDS)
         return [said.count(f"{queue}: 0 letters replayed, 0 archived") for queue in poison]
 

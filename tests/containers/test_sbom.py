@@ -1,4 +1,4 @@
-"""The bill of materials of the very image that the pods run."""
+"""Tests the software bill of materials of the image that the pods run."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""The main job: a photo goes through."""
+"""The main use case: a photo is scanned from end to end."""
 
 import uuid
 from pathlib import Path

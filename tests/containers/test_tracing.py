@@ -1,4 +1,4 @@
-"""Traces of a live application: one scan is one trace, its retry included."""
+"""Traces of a running application: each scan is one trace, including its retry."""
 
 from collections.abc import Iterator
 
@@ -39,7 +39,7 @@ scan-api: POST /classify/async, accepted
 
 
 def tree(spans: list[Span], parent: str, depth: int = 0) -> Iterator[str]:
-    """A line for each span below ``parent``, with what has come out of it."""
+    """Returns one line for each descendant span of ``parent``."""
     for span in spans:
         if span.parent_id == parent:
             told = span.attributes

@@ -1,4 +1,4 @@
-"""Webhooks, as a receiver on this machine gets them."""
+"""Tests webhooks with a receiver on this machine."""
 
 import ssl
 import threading
@@ -30,14 +30,14 @@ class Server(ThreadingHTTPServer):
 
 
 class Receiver(LocalServer):
-    """A server with a certificate of the test's authority. It answers with each of ``answers`` once, then with 204."""
+    """An HTTPS server with a certificate from the test's CA. It returns each of ``answers`` once, and then 204."""
 
     def __init__(self, application: Application) -> None:
         self.calls: list[tuple[str, dict[str, str], bytes]] = []
-        """Path, headers and body of each."""
+        """The path, headers and body of each request."""
         self.answers: list[int] = []
         self.wakes = threading.Event()
-        """Calls of the path ``SILENT`` get no answer until then."""
+        """Requests to the path ``SILENT`` get no response until this is set."""
         receiver = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -62,7 +62,7 @@ class Receiver(LocalServer):
         self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
 
     def of(self, task_id: str) -> list[dict[str, str]]:
-        """The headers of what has come about a scan."""
+        """Returns the headers of the requests received for a scan."""
         return [headers for _, headers, body in self.calls if task_id.encode() in body]
 
 
@@ -79,7 +79,7 @@ def submit(scans: Scans, **fields: str) -> str:
 
 
 def verified(scans: Scans, call: tuple[str, dict[str, str], bytes]) -> Json:
-    """What a call says, if its signature is good."""
+    """Verifies a call's signature and returns its payload."""
     secret = scans.http.get("/me/webhook-secret", headers={"X-User-ID": USER}).json()["secret"]
     _, headers, body = call
     document: Json = Webhook(secret).verify(body, headers)
@@ -133,7 +133,7 @@ def test_a_receiver_that_never_answers_delays_no_other_and_loses_nothing_by_wait
     receiver: Receiver, application: Application
 ) -> None:
     def end_scans(user: str, path: str, count: int) -> None:
-        """As the script that ends a scan does."""
+        """Simulates the Redis script that ends a scan."""
         with application.redis() as store:
             for number in range(count):
                 names = {"id": f"{user}-{number}", "task_id": "-", "user_id": user}

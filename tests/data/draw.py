@@ -1,6 +1,7 @@
-"""Draws the good test photos: ``python tests/data/draw.py`` writes them beside itself, the same picture every time.
+"""Draws the valid test photos: ``python tests/data/draw.py`` writes them to this folder, deterministically.
 
-``*.jpg`` are photos of recyclable things, ``other/`` has good ones in other formats. ``spoil.py`` makes the bad ones.
+``*.jpg`` show recyclable objects, and ``other/`` has valid photos in other formats. ``spoil.py`` creates the invalid
+ones.
 """
 
 import math
@@ -19,12 +20,12 @@ Stops = Sequence[tuple[float, Colour]]
 Point = tuple[float, float]
 
 _FINE = 2
-"""Things are drawn at this multiple of their size and shrunk, which smooths their edges."""
+"""Objects are drawn at this multiple of their size and scaled down, which smooths their edges."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Scene:
-    """A table top seen from above in soft light: its colour, the grain's strength, and the photo's size in pixels."""
+    """A softly lit table top seen from above: its colour, its grain strength, and the photo's size in pixels."""
 
     size: tuple[int, int]
     table: Colour
@@ -32,7 +33,7 @@ class Scene:
     seed: int
 
     def with_thing(self, thing: Image.Image) -> Image.Image:
-        """The photo of ``thing``, an RGBA layer of this scene's size at ``_FINE``, with its shadow."""
+        """Returns a photo of ``thing`` with its shadow. ``thing`` is an RGBA layer of the scene's size at ``_FINE``."""
         thing = thing.resize(self.size, Image.Resampling.LANCZOS)
         photo = self._table()
         shadow = ImageChops.offset(thing.getchannel("A").filter(ImageFilter.GaussianBlur(18)), 14, 18)
@@ -50,7 +51,7 @@ class Scene:
         return Image.composite(plain, dark, streaks)
 
     def _lit(self, photo: Image.Image) -> Image.Image:
-        """Light from the upper left, and a little darkness in the corners."""
+        """Adds light from the upper left and a slight vignette."""
         vignette = Image.radial_gradient("L").resize(self.size).point(lambda step: 255 - int(step * 0.16))
         slope = Image.linear_gradient("L").rotate(35, expand=True).crop((90, 90, 270, 270)).resize(self.size)
         slope = slope.point(lambda step: 255 - int(step * 0.10))
@@ -65,15 +66,15 @@ class Scene:
 
 
 def blank(size: tuple[int, int]) -> Image.Image:
-    """An empty layer for a scene of this size."""
+    """Returns an empty layer for a scene of this size."""
     return Image.new("RGBA", (size[0] * _FINE, size[1] * _FINE))
 
 
 def turned(size: tuple[int, int], profile: Sequence[Point], stops: Stops) -> Image.Image:
-    """A round thing, upright in the middle of its layer, as if made on a lathe.
+    """Draws a solid of revolution, upright in the middle of its layer.
 
-    ``profile`` gives half widths at heights, both as shares of the layer's height, from the top down; ``stops`` the
-    colours from its left edge to its right one.
+    ``profile`` gives half-widths at heights from top to bottom, both as fractions of the layer's height. ``stops``
+    gives the colours from the left edge to the right edge.
     """
     layer = blank(size)
     strip = _strip(stops)
@@ -85,7 +86,7 @@ def turned(size: tuple[int, int], profile: Sequence[Point], stops: Stops) -> Ima
 
 
 def shape(layer: Image.Image, corners: Sequence[Point], stops: Stops) -> None:
-    """Paints a polygon, its corners as shares of the layer's width and height, shaded from left to right."""
+    """Paints a polygon, shaded from left to right. Its corners are fractions of the layer's width and height."""
     points = [(x * layer.width, y * layer.height) for x, y in corners]
     mask = Image.new("L", layer.size)
     ImageDraw.Draw(mask).polygon(points, fill=255)
@@ -110,7 +111,7 @@ def _alpha(colour: Colour) -> Colour:
 
 
 def _between(points: Sequence[Point], x: float, smooth: bool = False) -> float:
-    """The value at ``x`` on the line through ``points``; ``smooth`` rounds its corners."""
+    """Interpolates the value at ``x`` between ``points``. ``smooth`` rounds the corners."""
     for (x0, y0), (x1, y1) in pairwise(points):
         if x0 <= x <= x1:
             share = (x - x0) / (x1 - x0)
@@ -252,11 +253,11 @@ GOOD: dict[str, Callable[[], Image.Image]] = {
     "other/shirt.webp": shirt,
     "other/light-bulb.png": light_bulb,
 }
-"""Each good photo and who draws it; ``photos.json`` says what is on it."""
+"""Each valid photo and the function that draws it. ``photos.json`` describes their contents."""
 
 
 def _location_exif() -> Image.Exif:
-    """A camera's notes: the picture has to be turned by 90 degrees, and where it was taken."""
+    """Returns EXIF data with a 90-degree rotation and a GPS location."""
     exif = Image.Exif()
     exif[ExifTags.Base.Orientation] = 6
     place = exif.get_ifd(ExifTags.IFD.GPSInfo)

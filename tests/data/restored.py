@@ -1,4 +1,4 @@
-"""A stack of nothing but a database, which starts from the backups that Eco²'s settings name."""
+"""A stack with only a database, which is restored from the backups named in Eco²'s settings."""
 
 from infra import PostgreSQL, Resources, cluster_from_config
 from infra.config import settings

@@ -1,4 +1,4 @@
-"""Makes the bad test photos: ``python tests/data/spoil.py`` writes ``bad/`` beside itself. Each must be refused."""
+"""Creates the invalid test photos, which must all be rejected: ``python tests/data/spoil.py`` writes ``bad/``."""
 
 import io
 import struct
@@ -16,14 +16,14 @@ _LONGEST_SEGMENT = 0xFFFF
 
 
 def oversized_jpeg(size: int = 11 * 1024 * 1024) -> bytes:
-    """A valid JPEG of at least ``size`` bytes: a good photo, padded with comments. Too large to be kept as a file."""
+    """Returns a valid JPEG, padded with comments to at least ``size`` bytes. It is too large to keep as a file."""
     photo = (HERE / "can.jpg").read_bytes()
     comment = _JPEG_COMMENT + struct.pack(">H", _LONGEST_SEGMENT) + bytes(_LONGEST_SEGMENT - 2)
     return photo[:2] + comment * (max(0, size - len(photo)) // len(comment) + 1) + photo[2:]
 
 
 def png(width: int, height: int, rows: bytes) -> bytes:
-    """A black and white PNG with these dimensions in its header; ``rows`` are compressed as they are."""
+    """Returns a black-and-white PNG with these dimensions in its header. ``rows`` are compressed unchanged."""
     header = struct.pack(">IIBBBBB", width, height, 1, 0, 0, 0, 0)
     return _PNG_SIGNATURE + _chunk(b"IHDR", header) + _chunk(b"IDAT", zlib.compress(rows, 9)) + _chunk(b"IEND", b"")
 
@@ -33,7 +33,7 @@ def _chunk(kind: bytes, data: bytes) -> bytes:
 
 
 def _avif_that_hides_its_pixels() -> bytes:
-    """It says that it has 64 by 64. To draw it takes 2 GB of memory, and so would decoding it."""
+    """Returns an AVIF whose header claims 64 by 64 pixels. Creating or decoding it takes 2 GB of memory."""
     side = 16_000
     file = io.BytesIO()
     Image.new("RGB", (side, side)).save(file, "AVIF", speed=10, subsampling="4:4:4")

@@ -1,7 +1,7 @@
-"""A plugin in the place of AWS's, which keeps node groups as files in the folder ``NODE_GROUPS``.
+"""A stand-in for Pulumi's AWS plugin, which stores node groups as files in the folder ``NODE_GROUPS``.
 
-It answers the engine as the real one does by its source: these inputs replace a group, one whose name the program
-chooses is deleted first, and EKS has one group of each name. Every other resource is changed in place.
+It follows the real plugin's source: these inputs replace a group, an explicitly named group is deleted before its
+replacement is created, and group names are unique in EKS. Every other resource is updated in place.
 """
 
 import os
@@ -18,13 +18,13 @@ from lab.pulumi.aws import Previews
 from lab.pulumi.plugin import end_with_engine
 
 NODE_GROUP = "aws:eks/nodeGroup:NodeGroup"
-"""The type of a request begins with those of the parents."""
+"""In a request, the type is prefixed with the types of the resource's parents."""
 REPLACING = ("clusterName", "nodeGroupName", "nodeRoleArn", "subnetIds", "amiType", "capacityType")
 COMPUTED = {"arn": PropertyValue("arn"), "name": PropertyValue("name"), "latestVersion": PropertyValue(1.0)}
 
 
 def file_of(group_id: str) -> Path:
-    """It holds a text that no other group of the same name has had."""
+    """Returns a group's file. Its content differs from that of any earlier group with the same name."""
     return Path(os.environ["NODE_GROUPS"]) / group_id
 
 

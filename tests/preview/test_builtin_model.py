@@ -1,4 +1,4 @@
-"""What the real engine says of a stack without a key for a model. `make preview` would make one up."""
+"""Previews a stack without a model API key on the real engine. `make preview` would supply a placeholder key."""
 
 import pytest
 import yaml

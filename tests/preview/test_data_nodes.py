@@ -1,4 +1,4 @@
-"""No setting takes the brokers' nodes away at once: updates by the real engine, with a stand-in for AWS's plugin."""
+"""No setting removes all broker nodes at once. The updates use the real engine and a stand-in for the AWS plugin."""
 
 import json
 import os
@@ -35,14 +35,14 @@ if os.environ.get("AS_RELEASED"):
     pulumi.runtime.register_stack_transformation(without_guards)
 cloud(settings.load())
 """
-"""The stack's part of AWS. With ``AS_RELEASED`` it leaves the state that earlier releases have left."""
+"""The AWS part of the stack. With ``AS_RELEASED``, it produces the same state as earlier releases."""
 
 NODES_ALONE = {"awsEbsCsi": False, "awsRepository": "", "protectData": False}
 OTHER_SUBNETS = {"awsSubnetIds": "subnet-0000001a,subnet-0000001b,subnet-0000001c"}
 OTHER_IMAGE = {"awsDataAmiType": "AL2023_ARM_64_STANDARD"}
 OTHER_DOMAIN = {"rabbitmqNodeDomain": "brokers"}
 UP = "pulumi up --skip-preview"
-"""A preview would stop at the same errors, and hide what an update does before it meets them."""
+"""A preview would stop at the same errors, and hide what an update does before it reaches them."""
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ class Stack:
 
 @pytest.fixture
 def stack(tmp_path: Path) -> Iterator[Stack]:
-    """Not yet deployed."""
+    """Provides a stack that is not yet deployed."""
     plugin, project, groups = tmp_path / "plugin", tmp_path / "project", tmp_path / "groups"
     plugin.write_text("#!/usr/bin/env python3\nfrom tests.preview.node_groups import main\nmain()\n")
     plugin.chmod(0o755)
@@ -124,7 +124,7 @@ def test_the_first_update_of_a_released_stack_keeps_its_group(stack: Stack) -> N
 
 
 def test_a_group_that_was_emptied_and_deleted_is_made_anew_and_a_stack_can_be_destroyed(stack: Stack) -> None:
-    """As docs/how-to/aws.md says."""
+    """Follows docs/how-to/aws.md."""
     stack.run(UP)
     (name,) = stack.groups()
     (stack.folder_of_groups / name).unlink()

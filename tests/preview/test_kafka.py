@@ -1,4 +1,4 @@
-"""The plan of a stack whose events go by Kafka."""
+"""Previews a stack that sends its events through Kafka."""
 
 import pytest
 

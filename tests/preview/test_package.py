@@ -89,7 +89,7 @@ def planned_by_pulumi(package: Package, colleague: str, project: Path, downloads
 
 
 def freshly_installed(programs: Path, downloads: Path) -> None:
-    """The lab's engine laid out as Pulumi's installer does, a Go that fails, and what Pulumi's users can download."""
+    """Lays out the lab's engine as Pulumi's installer does, with a failing Go and the downloads that Pulumi offers."""
     checkout = Checkout(ROOT)
     built = built_pulumi(checkout)
     programs.mkdir()
@@ -167,7 +167,7 @@ def assert_passes_the_policies(plan: str) -> None:
 
 @pytest.fixture
 def empty_cluster(package: Package, colleague: str, tmp_path: Path) -> Iterator[str]:
-    """The colleague's shell, with kubectl and a server that answers 404 to everything."""
+    """Provides the colleague's shell, with kubectl and a server that answers every request with 404."""
     (tmp_path / "bin" / "kubectl").symlink_to(built_kubectl(Checkout(ROOT)))
     with Downloads(tmp_path / "downloads") as server:
         shell = f"{colleague} KUBECONFIG={tmp_path}/kubeconfig"
@@ -222,7 +222,7 @@ def test_pulumi_install_restores_a_checkout(package: Package, colleague: str, tm
 def test_a_project_of_the_last_release_is_planned_before_and_after_its_update(
     package: Package, repository: Path, tmp_path: Path
 ) -> None:
-    """It names no toolchain, and lies below another project's lock files."""
+    """The project specifies no toolchain, and is in a folder below another project's lock files."""
     folder = cloned(package, repository, tmp_path / "clone")
     Package(tmp_path, RELEASES[-1].root).typed("eco2 init released --example celery", str(folder))
     project = str(folder / "released")
@@ -303,7 +303,7 @@ def test_the_wheel_has_the_sample_photos_and_no_tests(wheel: Path) -> None:
 
 
 def test_every_command_finds_all_that_it_imports(package: Package, python: Path) -> None:
-    """Commands import their modules only when they run, and most need a lab or a cluster for that."""
+    """Commands import their modules only when they run, and most need a lab or a cluster to run."""
     sources = "".join(file.read_text() for file in ROOT.glob("infra/_cli/commands/*.py"))
     modules = {name.replace("..", "infra._cli.") for name in re.findall(r"(?m)^ +from (\S+) import", sources)}
     assert {"lab.chaos.command", "infra._cli.doctor.command"} <= modules

@@ -1,4 +1,4 @@
-"""The policy pack in the engine: a change that breaks a rule ends the preview."""
+"""Runs the policy pack in the engine: a change that violates a rule fails the preview."""
 
 import subprocess
 

@@ -1,4 +1,4 @@
-"""`make preview` for both stacks, by the real engine and without any cluster; needs the engine, but no lab."""
+"""Runs `make preview` for both stacks. This needs the real engine, but no cluster or lab."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""The plan with stores of AWS, and what comes of an update without an account."""
+"""Previews a stack with AWS data stores, and tests an update without an AWS account."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""The checkers of manifests, as programs: what each finds in a tree that was rendered, one line a finding."""
+"""Runs manifest linters on a rendered tree. Each returns one line per finding."""
 
 import json
 import os
@@ -17,7 +17,7 @@ from lab.layout import cache_root
 
 ROOT = Path(__file__).parents[2]
 CHECKOV = ROOT / ".venv-checkov" / "bin" / "checkov"
-"""In an environment of its own (`make checkov`): it asks for other versions of what the project uses as well."""
+"""checkov has its own environment (`make checkov`), because its dependencies conflict with the project's."""
 
 
 def files(tree: Path) -> list[Path]:
@@ -30,7 +30,7 @@ def objects(tree: Path) -> Iterator[dict[str, Any]]:
 
 
 def kubeconform(tree: Path, schemas: str) -> list[str]:
-    """What does not satisfy its schema; an object without one is a finding as well."""
+    """Returns the schema violations. An object without a schema is also a finding."""
     command = [programs()["kubeconform"], "-output=json", "-summary", f"-schema-location={schemas}", *files(tree)]
     report = json.loads(_run(command))
     found = [f"{one['filename']}: {one['msg']}" for one in report.get("resources") or []]
@@ -40,7 +40,7 @@ def kubeconform(tree: Path, schemas: str) -> list[str]:
 
 
 def kube_score(tree: Path, disabled: Iterable[str]) -> list[str]:
-    """What is critical. Objects are judged together: a Service by its pods, a pod by its NetworkPolicies."""
+    """Returns the critical findings. Objects are checked together, such as a Service with its pods."""
     ignored = [f"--ignore-test={check}" for check in disabled]
     output = _run([programs()["kube-score"], "score", "--output-format=ci", *ignored, *files(tree)])
     lines = output.splitlines()
@@ -49,7 +49,7 @@ def kube_score(tree: Path, disabled: Iterable[str]) -> list[str]:
 
 
 def checkov(tree: Path, disabled: Iterable[str]) -> list[str]:
-    """What fails. Without a network: it is asked about these files alone, and tells nobody about them."""
+    """Returns the failed checks. checkov runs offline: it reads only these files and uploads nothing."""
     if not CHECKOV.exists():
         raise RuntimeError("checkov is missing, install it: make checkov")
     options = ["--framework=kubernetes", "--skip-download", "--quiet", "--compact", "--output=json"]
@@ -61,7 +61,7 @@ def checkov(tree: Path, disabled: Iterable[str]) -> list[str]:
 
 
 def _run(command: list[str | Path]) -> str:
-    """A checker's report; its exit code says no more than that."""
+    """Returns a linter's report. Its exit code is ignored, because it adds no information."""
     environment = {**os.environ, "LOG_LEVEL": "ERROR"}
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     assert done.stdout, f"{command[0]} printed nothing: {done.stderr[-2000:]}"
@@ -70,7 +70,7 @@ def _run(command: list[str | Path]) -> str:
 
 @cache
 def programs() -> dict[str, Path]:
-    """Built from their Go modules like the lab's tools, and kept with them."""
+    """Builds the linters from their Go modules, and caches them with the lab's tools."""
     store = Cache(cache_root())
     with (
         store.locked(),

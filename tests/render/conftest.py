@@ -1,4 +1,4 @@
-"""Both stacks as `make render` writes them; needs the engine, but no lab."""
+"""Renders both stacks as `make render` does. This needs the engine, but no lab."""
 
 import subprocess
 from pathlib import Path
@@ -17,7 +17,7 @@ def render(stack: str, out: Path, *settings: str) -> subprocess.CompletedProcess
 
 @pytest.fixture(scope="session")
 def trees(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
-    """The directories by stack."""
+    """Returns the rendered directories by stack."""
     found = {stack: tmp_path_factory.mktemp("rendered") / stack for stack in STACKS}
     for stack, out in found.items():
         done = render(stack, out)
@@ -27,5 +27,5 @@ def trees(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
 
 @pytest.fixture(params=STACKS)
 def tree(request: pytest.FixtureRequest, trees: dict[str, Path]) -> Path:
-    """Each of them in turn."""
+    """Provides each stack's directory in turn."""
     return trees[request.param]

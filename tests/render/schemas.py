@@ -1,4 +1,4 @@
-"""JSON schemas by which kubeconform judges: of the lab's own Kubernetes version, and of the definitions in a tree."""
+"""JSON schemas for kubeconform, from the lab's Kubernetes version and from the CRDs in a rendered tree."""
 
 import json
 import subprocess
@@ -9,11 +9,11 @@ from typing import Any
 from tests.render.checkers import ROOT, objects
 
 LOCATION = "{{.Group}}_{{.ResourceAPIVersion}}_{{.ResourceKind}}.json"
-"""kubeconform's names. The group without a name is called like its version there."""
+"""kubeconform's file name template. For the core group, which has no name, it uses the version as the group."""
 
 
 def write_schemas(tree: Path, directory: Path) -> None:
-    """A schema for each kind that the API server knows, and for each that the tree defines."""
+    """Writes a schema for each built-in kind, and for each kind that the tree defines."""
     for document in _openapi():
         for name, schema in document["components"]["schemas"].items():
             for kind in schema.get("x-kubernetes-group-version-kind", []):
@@ -34,7 +34,7 @@ def _write(directory: Path, group: str, version: str, kind: str, schema: Mapping
 
 
 def _openapi() -> Iterator[dict[str, Any]]:
-    """What the lab's API server serves below /openapi/v3, out of its sources."""
+    """Reads the documents that the lab's API server serves at /openapi/v3 from its source code."""
     module = ROOT / "lab" / "tools"
     command = ["go", "mod", "download", "-json", "k8s.io/kubernetes"]
     found = json.loads(subprocess.run(command, cwd=module, capture_output=True, text=True, check=True).stdout)
@@ -46,14 +46,14 @@ def _openapi() -> Iterator[dict[str, Any]]:
 
 
 def _of_object(schema: dict[str, Any]) -> dict[str, Any]:
-    """A definition's schema leaves out what every object has."""
+    """Adds apiVersion, kind and metadata, which a CRD's schema omits."""
     text = {"type": "string"}
     common = {"apiVersion": text, "kind": text, "metadata": {"type": "object", "additionalProperties": True}}
     return {**schema, "properties": {**schema["properties"], **common}}
 
 
 def _strict(schema: Any) -> Any:
-    """The API server drops what no schema names: here that is an error."""
+    """Makes unknown fields an error. The API server would silently drop them."""
     if isinstance(schema, list):
         return [_strict(item) for item in schema]
     if not isinstance(schema, dict):

@@ -1,4 +1,4 @@
-"""What the public checkers of manifests say about both stacks: nothing."""
+"""The public manifest linters report no findings for either stack."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The prod stack with high availability, backups and a receiver of alerts, rendered by the real engine."""
+"""Renders the prod stack with high availability, backups and an alert receiver, using the real engine."""
 
 import subprocess
 import sys
@@ -27,7 +27,7 @@ SELECT_NO_TEMPLATE = {
     *(f"{name}-{place}/redis v1/Service" for name in ("redis", "redis-sentinel") for place in range(3)),
     "redis/redis v1/Service",
 }
-"""They select CloudNativePG's pods, or one pod of a StatefulSet by its name. kube-score knows pod templates alone."""
+"""These select CloudNativePG's pods, or one StatefulSet pod by name. kube-score only knows pod templates."""
 
 
 @pytest.fixture(scope="module")

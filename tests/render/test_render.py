@@ -1,4 +1,4 @@
-"""`make render` for both stacks, by the real engine and without any cluster."""
+"""Runs `make render` for both stacks, with the real engine and without a cluster."""
 
 import re
 from pathlib import Path

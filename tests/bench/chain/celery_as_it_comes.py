@@ -1,4 +1,4 @@
-"""Celery with its defaults: a pool of processes, one a core. What durability asks for is switched on, and no more."""
+"""Celery with its defaults (one pool process per core), plus only the settings that durability requires."""
 
 from celery import Celery, chain
 

@@ -1,11 +1,11 @@
-"""What all contenders of the chain have in common: three steps, of which two may take time, as asking a model does.
+"""Code shared by the contenders of the chain benchmark: three steps, two of which may sleep like a model call.
 
-Each contender is a program with two roles: ``work`` consumes until SIGTERM, ``drive COUNT RATE`` publishes the first
-links. A chain's message is the list of its moments so far (seconds since the epoch): when it was sent, and the start of
-each step. The last step adds the end, and writes them all as one line. Every hop is a persistent message to a quorum
-queue, is confirmed by the broker, and is acknowledged after its step.
+Each contender is a program with two roles: ``work`` consumes until SIGTERM, and ``drive COUNT RATE`` publishes the
+first message of each chain. A message is a list of Unix timestamps: the send time and the start of each step so far.
+The last step adds the end time and writes the list as one line. Every hop is a persistent message to a quorum queue,
+confirmed by the broker and acknowledged after its step.
 
-Only the standard library: rivals have environments of their own.
+This module uses only the standard library, because the other frameworks have their own environments.
 """
 
 import argparse
@@ -20,9 +20,9 @@ from urllib.parse import quote
 
 STEPS = ("vision", "rule", "answer")
 SHARES = (1 / 3, 0.0, 2 / 3)
-"""Of the model's time, by step."""
+"""Each step's share of the model's time."""
 PUBLISHERS = 8
-"""Threads that publish the first links, as in each process of the product's API."""
+"""The number of threads that publish first messages, as in each process of the product's API."""
 PREFETCH = 1200
 
 Moments = list[float]
@@ -30,7 +30,7 @@ Moments = list[float]
 
 @dataclass(frozen=True)
 class Place:
-    """Where the contender runs, from its environment."""
+    """The contender's settings, read from environment variables."""
 
     host: str
     user: str
@@ -38,7 +38,7 @@ class Place:
     vhost: str
     model_seconds: float
     last: int
-    """The chain's last step: 2, or 0 where one hop is measured."""
+    """The chain's last step: 2, or 0 to measure a single hop."""
     output: str
 
     @classmethod
@@ -57,7 +57,7 @@ class Place:
         return self.model_seconds * SHARES[step]
 
     def do(self, step: int, moments: Moments) -> Moments:
-        """A step as a Celery task does it: the chain's moments with its own start, for the next one."""
+        """Runs a step as a Celery task would, and returns the timestamps with this step's start time appended."""
         begun = time.time()
         if seconds := self.seconds(step):
             time.sleep(seconds)
@@ -66,7 +66,7 @@ class Place:
         return [*moments, begun]
 
     def write(self, moments: Moments) -> None:
-        """From any process or thread: a short line is appended as a whole."""
+        """Appends one line. This is safe from any process or thread, because short appends are atomic."""
         file = os.open(self.output, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
         try:
             os.write(file, json.dumps(moments).encode() + b"\n")
@@ -75,7 +75,7 @@ class Place:
 
 
 def turns(count: int, per_second: float, publish: Callable[[float], object]) -> None:
-    """Calls ``publish`` with the moment of each chain's turn, in ``PUBLISHERS`` threads."""
+    """Calls ``publish`` with each chain's scheduled time, from ``PUBLISHERS`` threads."""
     begun = time.monotonic()
     with ThreadPoolExecutor(PUBLISHERS) as threads:
         calls = []
@@ -97,6 +97,6 @@ def main(work: Callable[[], object], drive: Callable[[int, float], object]) -> N
     if arguments.role == "work":
         work()
     else:
-        # The CPU time of its imports, which is no chain's.
+        # Report the CPU time of the imports, so that it is not attributed to the chains.
         sys.stdout.write(f"{time.process_time()}\n")
         drive(arguments.count, arguments.per_second)

@@ -1,4 +1,4 @@
-"""The product's own Celery: its configuration, pool, consumer and confirmed publishes. Its steps do nothing."""
+"""The product's Celery setup (configuration, pool, consumer and confirmed publishes) with empty steps."""
 
 import uuid
 from dataclasses import replace
@@ -18,7 +18,7 @@ TASKS = topology.SCAN_TASKS
 
 
 class Settings(BrokerSettings):
-    """What a worker is run with; numbers as in production."""
+    """The worker's settings, with production values."""
 
     log_level: str = "WARNING"
     metrics_port: int = 9900
@@ -49,7 +49,7 @@ def drive(count: int, per_second: float) -> None:
 
     def publish(sent: float) -> None:
         scan = TaskMessage.of_scan(str(uuid.uuid4()))
-        # Without the reward, and perhaps without other steps: the next one stands last.
+        # Drop the reward and any unused steps. The next step is at the end of the list.
         celery.publish(replace(scan, argument=[sent], following=scan.following[len(TASKS) - place.last :]))
 
     turns(count, per_second, publish)

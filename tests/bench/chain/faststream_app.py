@@ -1,4 +1,4 @@
-"""The same chain on FastStream: asyncio, one process, publishes that wait for their confirm."""
+"""The same chain on FastStream: asyncio, one process, and publishes that wait for their confirms."""
 
 import asyncio
 import time

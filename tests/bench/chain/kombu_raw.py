@@ -1,4 +1,4 @@
-"""The floor: kombu alone, one thread that takes a message, publishes the next and acknowledges. Steps take no time."""
+"""The baseline: plain kombu, with one thread that consumes, publishes and acknowledges. Steps take no time."""
 
 import signal
 import time
@@ -25,7 +25,7 @@ def publish(producer: Producer, moments: Moments, step: int) -> None:
 def work() -> None:
     place = Place.of_environment()
     signal.signal(signal.SIGTERM, lambda *_: exit(0))
-    # A connection of its own to publish: while it waits for a confirm, nothing is delivered on it that waits in turn.
+    # Publish on a separate connection, so that no delivery starts a nested wait while a confirm is pending.
     with connection(place) as opened, connection(place) as publishing:
         producer, channel = Producer(publishing.channel()), opened.channel()
 

@@ -1,4 +1,4 @@
-"""An ordinary Celery app. Only as a publisher does it use the lines from docs/how-to/celery.md."""
+"""An ordinary Celery app. As a publisher, it applies the settings itself, as docs/how-to/celery.md describes."""
 
 import json
 import os
@@ -58,5 +58,5 @@ def deadly(name):
     return name
 
 
-# Asking for its name gives this task its settings already while the module is imported.
+# Reading the name binds the task to its settings while the module is still being imported.
 app.conf.beat_schedule = {"often": {"task": slow.name, "schedule": 1.0, "args": ("beats", 0)}}
