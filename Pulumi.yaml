@@ -529,7 +529,7 @@ config:
     default: false
     description: >-
       Answer 202 only after Redis has written the scan to disk. This costs one fsync per scan. If false, a power failure
-      on the Redis node can lose the last second of scans.
+      on the Redis node can lose up to two seconds of scans.
 
   # PostgreSQL
   postgresHost:
