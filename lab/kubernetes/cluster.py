@@ -195,7 +195,8 @@ class Cluster:
         wait_until(self._check_stack, _READY_SECONDS, "the stack's pods are ready", every_seconds=0.4)
 
     def _apply(self, objects: list[addons.Object]) -> None:
-        self.kubectl.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+        # Not a List: kubectl validates that itself, and the download of the schema times out on a busy machine.
+        self.kubectl.apply("\n".join(map(json.dumps, objects)))
 
     def _autoscalers(self) -> list[addons.Object]:
         wanted = [name for name, image in addons.AUTOSCALERS.items() if image in self.images]
