@@ -1,4 +1,4 @@
-# Required checks for pull requests. Pull requests from forks run with read-only access and without secrets.
+# Required checks for pull requests. Pull requests from forks run with read-only access and get no credentials.
 name: Pull request
 on: pull_request
 

@@ -142,7 +142,7 @@ def test_an_object_has_the_last_word_on_cpu_and_memory_and_the_flat_keys_say_wha
     ("given", "message"),
     [
         ({"cpuRequst": "1"}, r"apiResources\.cpuRequst is not a setting\. Use cpuRequest, cpuLimit, memoryRequest"),
-        ({"memoryLimit": "1 GB"}, r"apiResources\.memoryLimit: '1 GB' is not a Kubernetes quantity\. Write .*512Mi"),
+        ({"memoryLimit": "1 GB"}, r"apiResources\.memoryLimit: '1 GB' is not a Kubernetes quantity\. Use .*512Mi"),
         ({"memoryLimit": "512m"}, r"apiResources\.memoryLimit must be a quantity, .* 1Gi for memory \(got '512m'\)"),
         ({"cpuLimit": True}, r"apiResources\.cpuLimit must be a quantity, such as 500m for CPU"),
         ({"cpuLimit": None}, r"apiResources\.cpuLimit must be a quantity.*got None"),

@@ -80,5 +80,5 @@ def test_a_preview_knows_what_the_program_said_and_makes_up_nothing(plugin):
     ],
 )
 def test_what_an_account_is_needed_for_is_refused_with_the_reason(plugin, method, request_, what):
-    with pytest.raises(grpc.RpcError, match=rf"{what}.*docs/aws"):
+    with pytest.raises(grpc.RpcError, match=rf"{what}.*docs/how-to/aws"):
         getattr(plugin, method)(request_)
