@@ -100,7 +100,7 @@ MOVED = {
         **_moved("own_cluster.images", "infra._cli.images", "building checks logins registry sources"),
         **_moved("own_cluster.subjects", "infra._cli.subjects", "eks network nodes operators settings tools"),
         **dict.fromkeys(("own_cluster", "own_cluster.doctor", "own_cluster.images", "own_cluster.subjects"), ""),
-        "accuracy.client": "scan.client",
+        "accuracy.client": "_scan.client",
         "own_cluster.setup": "infra._cli.setup.command",
         "project": "infra._cli.project",
         "pulumi.policy_pack": "pulumi.plugin",

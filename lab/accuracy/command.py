@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from pathlib import Path
 
+from lab._scan.client import Client, DailyLimitReached, ScanFailed, connect
 from lab.accuracy.labels import NO_WASTE, category, read_labels
 from lab.console import say
 from lab.layout import Checkout
-from lab.scan.client import Client, DailyLimitReached, ScanFailed, connect
 
 _VERDICTS = ("right", "wrong", "unsure", "failed")
 _NO_WASTE_TAG = "쓰레기_아님"

@@ -21,7 +21,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:
-    from lab.scan.command import scan
+    from lab._scan.command import scan
 
     return scan(
         checkout,

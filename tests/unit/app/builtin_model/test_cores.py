@@ -1,6 +1,6 @@
 import pytest
 
-from app.builtin_model import cores
+from app.builtin_model import _cores as cores
 
 
 @pytest.mark.parametrize(

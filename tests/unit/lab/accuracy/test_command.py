@@ -2,10 +2,10 @@
 
 import pytest
 
+from lab._scan import client
 from lab.accuracy.command import measure
 from lab.errors import LabError
 from lab.layout import Checkout
-from lab.scan import client
 from tests.common.servers import ScriptedApi
 
 ACCEPTED = (202, {"status_url": "/status"})

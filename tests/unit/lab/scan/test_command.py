@@ -9,9 +9,9 @@ import pytest
 
 from app.rules.advice import advice_for_item
 from infra._cli.main import parser
+from lab._scan import client, text
 from lab.errors import LabError
 from lab.layout import Checkout
-from lab.scan import client, text
 from tests.common.clients import ROOT
 from tests.common.servers import ScriptedApi
 

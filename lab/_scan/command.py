@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from lab._scan import text
+from lab._scan.client import Client, ScanFailed, Status, connect
 from lab.console import say
 from lab.errors import LabError
 from lab.layout import Checkout
-from lab.scan import text
-from lab.scan.client import Client, ScanFailed, Status, connect
 
 
 class _Progress:

@@ -5,7 +5,7 @@ import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from lab.scan.client import Status
+from lab._scan.client import Status
 
 _WORDS = {
     "en": {
