@@ -27,6 +27,7 @@ _QUIET = [
 ]
 _NETWORK_CHANGED = "net::ERR_NETWORK_CHANGED"
 """Chromium aborts requests when this machine's addresses change, which other tests' containers can cause."""
+_UNSTABLE = "this machine's network addresses keep changing"
 _LOADS = 5
 _SCAN_MS = 60_000
 _ANSWERING = re.compile("^(66|100)$")
@@ -109,7 +110,17 @@ class ScanPage:
             else:
                 if not self._network_changed:
                     return
-        raise AssertionError("this machine's network does not come to rest")
+        raise AssertionError(_UNSTABLE)
+
+    def retry(self, button: str, url: re.Pattern[str]) -> Request:
+        """Activates a retry button by keyboard, and returns its request. Repeats if a network change aborts it."""
+        for _ in range(_LOADS):
+            self.press_until(button)
+            with self.tab.expect_request(url) as sent:
+                self.tab.keyboard.press("Enter")
+            if sent.value.response() or sent.value.failure != _NETWORK_CHANGED:
+                return sent.value
+        raise AssertionError(_UNSTABLE)
 
     def status(self) -> dict[str, Any]:
         """Fetches the scan's status directly from the API, unaffected by faults in the page's requests."""

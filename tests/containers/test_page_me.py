@@ -91,10 +91,7 @@ def test_whoever_gets_no_answer_is_told_why_and_asks_again(page: ScanPage, statu
     assert_usable_by_everyone(page)
     page.context.set_offline(False)
     page.tab.evaluate("sessionStorage.setItem('eco2.token', 'a.b.c')")
-    page.press_until("#me-retry")
-    with page.tab.expect_request(ME) as sent:
-        page.tab.keyboard.press("Enter")
-    assert sent.value.headers["authorization"] == "Bearer a.b.c"
+    assert page.retry("#me-retry", ME).headers["authorization"] == "Bearer a.b.c"
     expect(page.find("#me-summary")).to_contain_text("아직 기록이 없어요")
     expect(page.find("#me-retry")).to_be_hidden()
     expect(page.find("#me-title")).to_be_focused()

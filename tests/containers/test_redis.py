@@ -102,7 +102,7 @@ def test_a_redis_that_goes_away_or_dies_loses_no_scan_and_clients_are_told(
                 told_to_come_back(scans.http.get(f"/task/{under_way[0]}/status"), 503)
                 unready = scans.http.get("/readyz")
                 told_to_come_back(unready, 503)
-                assert "redis" in unready.json()["detail"]
+                assert "Redis" in unready.json()["detail"]
                 assert scans.http.get("/livez").status_code == 200, "clients would be refused instead of told"
             wait_for("Redis to be back", lambda: scans.http.get("/readyz").status_code == 200)
             just_taken = [scans.submit(photo) for _ in range(4)]
