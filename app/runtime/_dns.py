@@ -1,6 +1,6 @@
-"""Keeps ``socket.getaddrinfo`` working while a DNS server is dead.
+"""Keeps ``socket.getaddrinfo`` working while a DNS server is unavailable.
 
-After a node's death, Kubernetes sends a share of all new UDP flows to its DNS pod for about a minute. The C library
+After a node fails, Kubernetes keeps sending some new UDP flows to that node's DNS pod for about a minute. The C library
 retries from the same port, so its retries go to the same pod. This module retries from new ports, and meanwhile returns
 the host's last known addresses.
 
@@ -38,7 +38,7 @@ addresses are more likely to have changed, so it takes the long wait."""
 
 _SHORTEST_TIMEOUT_SECONDS = 0.9
 """Just below the shortest timeout that resolv.conf can set. After a timeout, glibc skips the remaining search domains,
-asks for the bare name, and reports that it does not exist. A slower denial may therefore be false."""
+asks for the bare name, and reports that it does not exist. A slower "no such name" may therefore be false."""
 
 _KNOWN_MAX = 1024
 _NO_SUCH_NAME = (socket.EAI_NONAME, socket.EAI_NODATA)
@@ -122,14 +122,14 @@ class Resolver:
         return list(lookup.outcome)
 
     def _join(self, query: tuple[Any, ...]) -> tuple[_Lookup, _Known | None]:
-        """Returns the query's lookup in progress, which it starts if there is none, and the known addresses."""
+        """Returns the query's running lookup and its known addresses. Starts a lookup if none is running."""
         new = _Lookup()
         try:
             with self._lock:
                 lookup, known = self._lookups.setdefault(query, new), self._known.get(query)
             if lookup is new:
                 _start(self._look_up, query, new)
-        except BaseException:  # Also a task's soft time limit. Later callers must not wait for a thread that never ran.
+        except BaseException:  # Includes a task's soft time limit. Callers must not wait for a thread that never ran.
             self._end(query, new)
             raise
         return lookup, known
@@ -171,7 +171,7 @@ def _wait_seconds(host: str, known: _Known) -> float:
 
 
 def _first_answer(ask: Callable[[], list[Any]]) -> list[Any] | Exception:
-    """Returns the first reliable outcome of overlapping attempts. A slow denial counts only if all attempts agree."""
+    """Returns the first reliable outcome of overlapping attempts. A slow "no such name" counts only if all agree."""
     outcomes: queue.Queue[tuple[list[Any] | Exception, float]] = queue.Queue()
     failures: list[Exception] = []
     started = 0

@@ -43,7 +43,7 @@ class Wheel:
 
     @cached_property
     def version(self) -> str:
-        """The version ends with a checksum of the content, because pip does not reinstall an equal version."""
+        """The version ends with a checksum of the content, because pip skips a version that is already installed."""
         content = _record({**self.files, "METADATA": self.info["METADATA"].encode()})
         [public] = re.findall(r"(?m)^Version: (\S+)", self.info["METADATA"])
         return f"{public}+sha{hashlib.sha256(content.encode()).hexdigest()[:12]}"

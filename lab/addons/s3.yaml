@@ -1,4 +1,4 @@
-# SeaweedFS as S3, for stacks that have backups. It is no part of a stack, so its data outlive the stack.
+# SeaweedFS provides S3 storage for backups. It is not part of any stack, so its data outlives the stack.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -54,7 +54,7 @@ spec:
           args:
             - server
             - -dir=/data
-            # Master, volume server and filer ask for no key, so only the S3 gateway listens outside of the pod.
+            # The master, volume server and filer have no authentication, so only the S3 gateway is exposed.
             - -ip=127.0.0.1
             - -s3
             - -s3.ip.bind=0.0.0.0

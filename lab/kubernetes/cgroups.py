@@ -1,4 +1,4 @@
-"""One control group a node, in every hierarchy that the machine has; the kubelet makes the pods' groups below it."""
+"""Manages one cgroup per node in each of the machine's hierarchies. The kubelet creates the pods' cgroups below it."""
 
 import os
 import signal
@@ -12,32 +12,32 @@ from lab.errors import LabError
 GROUP = "eco2-lab"
 _DAEMONS = "daemons"
 _INHERITED_BY_HAND = ("cpuset.cpus", "cpuset.mems")
-"""Files that a new v1 group has empty, so that no process can join it."""
+"""These files are empty in a new v1 cgroup, and no process can join it until they are set."""
 _DAEMONS_WEIGHT = {"cpu.shares": "10240", "cpu.weight": "1000"}
-"""Ten times the usual, for control groups of version 1 and 2. With the usual weight, pods that took all of the machine
-let the kubelet wait for up to 6 s: its probes ran out, pods in good health were ended, and the node was given up."""
+"""Ten times the default CPU weight, for cgroup v1 and v2. With the default, pods that saturate the machine can starve
+the kubelet for up to 6 s. Its probes then time out, healthy pods are killed, and the node is considered lost."""
 _REMOVAL_SECONDS = 20
 _END_SECONDS = 30
 _MOUNTS = Path("/proc/mounts")
 
 
 def hierarchies(mounts: str) -> list[Path]:
-    """Mount points of the control group hierarchies with controllers, by the lines of ``/proc/mounts``."""
+    """Return the mount points of the cgroup hierarchies with controllers. ``mounts`` is the text of /proc/mounts."""
     return _mounted(mounts, "cgroup") or _mounted(mounts, "cgroup2")
 
 
 def all_hierarchies(mounts: str) -> list[Path]:
-    """Mount points of all control group hierarchies. Kubelet and runc make groups in every one."""
+    """Return the mount points of all cgroup hierarchies. The kubelet and runc create cgroups in each of them."""
     return _mounted(mounts, "cgroup") + _mounted(mounts, "cgroup2")
 
 
 def kubelet_root(node: str) -> str:
-    """The group that the kubelet gets, as it writes it."""
+    """Return the node's cgroup in the format of the kubelet's ``cgroupRoot`` setting."""
     return f"/{GROUP}/{node}"
 
 
 def create(node: str) -> None:
-    """Make a node's groups: one for the kubelet's pods, and below it one for the node's own daemons."""
+    """Create a node's cgroup, which the kubelet uses for pods, and a child cgroup for the node's daemons."""
     for hierarchy in hierarchies(_MOUNTS.read_text()):
         path = hierarchy
         for name in (GROUP, node, _DAEMONS):
@@ -54,13 +54,13 @@ def create(node: str) -> None:
 
 
 def join(node: str) -> None:
-    """Move the calling process, with all that it will start, into the node's group."""
+    """Move the calling process into the cgroup for the node's daemons. Its future children inherit that cgroup."""
     for hierarchy in hierarchies(_MOUNTS.read_text()):
         (hierarchy / GROUP / node / _DAEMONS / "cgroup.procs").write_text("0")
 
 
 def processes() -> set[int]:
-    """Every process in the lab's groups."""
+    """Return the PIDs of all processes in the lab's cgroups."""
     found: set[int] = set()
     for root in _roots():
         for file in root.rglob("cgroup.procs"):
@@ -72,7 +72,7 @@ def processes() -> set[int]:
 
 
 def remove() -> None:
-    """Remove all groups of the lab; each must be empty or empty soon."""
+    """Remove all of the lab's cgroups. Raises ``LabError`` if one does not become empty in time."""
     deadline = time.monotonic() + _REMOVAL_SECONDS
     while left := _roots():
         for path in left:
@@ -83,32 +83,32 @@ def remove() -> None:
 
 
 def remove_pods(node: str) -> None:
-    """Remove the groups that the pods of a dead node have left. Its next kubelet would spend 3 s on each container."""
+    """Remove a dead node's leftover pod cgroups. Otherwise, its next kubelet would spend 3 s on each container."""
     for root in _roots():
         for pod in list((root / node).glob("kubepods/**/pod*")):
             _remove_tree(pod)
 
 
 def end(first: Iterable[int], left: Callable[[], set[int]], whose: str) -> None:
-    """Kill processes, and then whatever ``left`` still finds, until there is nothing."""
+    """Kill the processes in ``first``, then those that ``left`` returns until none remain. Raises ``LabError``."""
     kill(first)
     deadline = time.monotonic() + _END_SECONDS
     while found := left():
         if time.monotonic() > deadline:
-            raise LabError(f"these processes of {whose} do not end after {_END_SECONDS} s: {sorted(found)}")
+            raise LabError(f"these processes of {whose} are still running after {_END_SECONDS} s: {sorted(found)}")
         kill(found)
         time.sleep(0.05)
 
 
 def kill(pids: Iterable[int]) -> None:
-    """Kill processes; those that have just ended are no error."""
+    """Kill processes, ignoring those that have already exited."""
     for pid in pids:
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
 
 def _roots() -> list[Path]:
-    """The lab's own group in each hierarchy that has one."""
+    """Return the lab's top-level cgroup in each hierarchy where it exists."""
     roots = [hierarchy / GROUP for hierarchy in all_hierarchies(_MOUNTS.read_text())]
     return [root for root in roots if root.exists()]
 
@@ -119,14 +119,14 @@ def _mounted(mounts: str, kind: str) -> list[Path]:
 
 
 def _delegate(path: Path) -> None:
-    """Version 2 only: let groups below have the same controllers."""
+    """Enable all of a cgroup's controllers for its children. This applies only to cgroup v2."""
     available = path / "cgroup.controllers"
     if available.exists():
         (path / "cgroup.subtree_control").write_text(" ".join(f"+{name}" for name in available.read_text().split()))
 
 
 def _remove_tree(path: Path) -> None:
-    """Remove a group with all below it, but for those that are not empty yet."""
+    """Remove a cgroup and its descendants, skipping those that are not empty yet."""
     below = sorted((entry for entry in path.rglob("*") if entry.is_dir()), reverse=True)
     for directory in (*below, path):
         with suppress(OSError):

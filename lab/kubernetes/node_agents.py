@@ -50,7 +50,7 @@ class Agents:
     pause_image: str
 
     def processes(self, api_ready: str) -> list[Process]:
-        """Return the processes. Those of Kubernetes wait until ``api_ready`` answers."""
+        """Return the node's processes. All except containerd wait until ``api_ready`` responds."""
         containerd_ready = f"unix:{CONTAINERD_SOCKET}"
         return [
             Process(

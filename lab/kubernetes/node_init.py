@@ -1,9 +1,9 @@
-"""The first process of a node: starts the node's programs, starts again what dies, reaps orphans.
+"""A node's init process. It starts the node's programs, restarts those that exit, and reaps orphans.
 
-It is process 1 of the node's own process namespace. When it ends, however it ends, the kernel ends everything that
-runs in the node, containers and their shims included: nothing has to be stopped one by one, and nothing can be left.
+It is PID 1 in the node's PID namespace. When it exits for any reason, the kernel kills every process in the node,
+including containers and their shims. No process has to be stopped individually, and none can be left behind.
 
-Run as ``python -m lab.kubernetes.node_init SPEC``, see ``node.py``.
+Run it as ``python -m lab.kubernetes.node_init SPEC``. See ``node.py``.
 """
 
 import os
@@ -20,20 +20,20 @@ from lab.kubernetes.process import ExitedError, NotReadyError, RunningProcess
 
 _START_SECONDS = 90
 _TRIES = 5
-"""So often is a program started before its end is a failure. A kubelet ends when containerd listens but has not yet
-read its containers, as for a moment after a node's death."""
+"""The maximum number of attempts to start a program while the node boots. The kubelet exits if containerd is listening
+but has not loaded its containers yet, which happens briefly when a killed node restarts."""
 _RESTART_DELAY_SECONDS = 1.0
 _POLL_SECONDS = 0.05
 _NETWORK_SETTINGS = {
     "ipv4/ip_forward": "1",
     "bridge/bridge-nf-call-iptables": "1",
-    # Every pod that NetworkPolicies refuse something is told so, not only the first few times in a second.
+    # Send an ICMP error for every connection that a NetworkPolicy rejects, not only for the first few per second.
     "ipv4/icmp_ratelimit": "0",
 }
 
 
 class Supervisor:
-    """Runs the programs of one node for ever."""
+    """Starts the programs of one node and keeps them running."""
 
     def __init__(self, spec: NodeSpec) -> None:
         self._spec = spec
@@ -43,7 +43,10 @@ class Supervisor:
         ]
 
     def start(self) -> None:
-        """Start everything. Raises the first failure that lasts; whatever was started ends with this process."""
+        """Start all programs and wait until they are ready. Raises ``ExitedError`` or ``NotReadyError``.
+
+        A failure needs no cleanup, because the programs are killed when this process exits.
+        """
         deadline = time.monotonic() + _START_SECONDS
         while waiting := [one for one in self._running if not one.ready]:
             if time.monotonic() > deadline:
@@ -58,7 +61,7 @@ class Supervisor:
             time.sleep(_POLL_SECONDS)
 
     def keep(self) -> None:
-        """Start again what ends. Never returns."""
+        """Restart programs that exit. Never returns."""
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
         while True:
             signal.sigtimedwait([signal.SIGCHLD], _RESTART_DELAY_SECONDS)
@@ -87,7 +90,7 @@ class Supervisor:
 
 
 def prepare(spec: NodeSpec) -> None:
-    """Make this process's surroundings the node's: control group, directories, kernel settings of its network."""
+    """Join the node's cgroup, mount its private directories, and apply its network sysctls."""
     cgroups.join(spec.name)
     for target, source in spec.private_directories.items():
         run(["mount", "--bind", source, target])
@@ -96,7 +99,7 @@ def prepare(spec: NodeSpec) -> None:
 
 
 def main(spec_file: str) -> int:
-    """Be the node. Returns only when it could not start."""
+    """Run the node. Returns only if the node fails to start."""
     spec = NodeSpec.read(Path(spec_file))
     try:
         prepare(spec)

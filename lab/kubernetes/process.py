@@ -1,4 +1,4 @@
-"""One long-running program of a node: how it is started, when it counts as ready, and how its failure is told."""
+"""Starts a node's long-running programs, checks their readiness, and reports their failures."""
 
 import os
 import signal
@@ -13,28 +13,28 @@ from lab.kubernetes.probes import NotReady, probe
 
 
 class ExitedError(LabError):
-    """A program ended although it should run for ever."""
+    """A long-running program exited unexpectedly."""
 
 
 class NotReadyError(LabError):
-    """A program runs but was not ready in time, or waits in vain for another one."""
+    """A program, or one that it depends on, did not become ready in time."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Process:
-    """What to run. ``needs`` and ``ready`` are addresses as ``probe`` takes them."""
+    """Describes a program to run. ``needs`` and ``ready`` hold addresses in the format that ``probe`` accepts."""
 
     name: str
     command: tuple[str, ...]
     needs: tuple[str, ...] = ()
-    """It is not started before all of these are ready."""
+    """The program starts only after all of these addresses are ready."""
     ready: str = ""
-    """Its own address; empty when running is all that can be asked."""
+    """The address of the program's readiness probe. If it is empty, the program is ready as soon as it has started."""
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
 class RunningProcess:
-    """A process's life in one node: waiting, running, ready, and started again each time it ends."""
+    """Tracks a program's state on one node: waiting, running or ready. After an exit, it is waiting again."""
 
     def __init__(self, process: Process, log: Path, authority: Path) -> None:
         self.process = process
@@ -45,7 +45,7 @@ class RunningProcess:
         self._last_seen = "nothing yet"
 
     def advance(self) -> None:
-        """Start it if its needs are met; if it runs, see whether it is ready."""
+        """Start the program if its dependencies are ready. If it is running, check its readiness."""
         try:
             if self.pid is None:
                 for address in self.process.needs:
@@ -75,14 +75,14 @@ class RunningProcess:
         )
 
     def ended(self, status: int) -> ExitedError:
-        """Take note that it ended (``status`` as from waitpid); it may be started again by ``advance``."""
+        """Record an exit with the ``status`` from waitpid, and return the error. ``advance`` restarts the program."""
         self.pid, self.ready = None, False
         code = os.waitstatus_to_exitcode(status)
         how = f"was ended by signal {-code}" if code < 0 else f"exited with code {code}"
         return ExitedError(f"{self.process.name} {how}:\n{self._tail()}")
 
     def late(self, seconds: float) -> NotReadyError:
-        """The error for one that is not ready after ``seconds``."""
+        """Return the error for a program that is not ready after ``seconds``."""
         awaited = self.process.ready if self.pid else ", ".join(self.process.needs)
         state = "not ready" if self.pid else "not started"
         text = f"{self.process.name} is {state} after {seconds:.0f} s; awaited {awaited}, last seen: {self._last_seen}"
@@ -90,11 +90,11 @@ class RunningProcess:
 
     def _tail(self) -> str:
         text = self._log.read_text(errors="replace") if self._log.exists() else ""
-        return f"{last_lines(text) or '    (it wrote nothing)'}\n    the whole log is in {self._log}"
+        return f"{last_lines(text) or '    (no output)'}\n    the full log is in {self._log}"
 
 
 def wait_until(check: Callable[[], None], seconds: float, awaited: str, every_seconds: float = 0.1) -> None:
-    """Call ``check`` until it returns without ``NotReady``. Raises ``NotReadyError`` after ``seconds``."""
+    """Call ``check`` until it stops raising ``NotReady``. Raises ``NotReadyError`` after ``seconds``."""
     deadline = time.monotonic() + seconds
     while True:
         try:
@@ -102,5 +102,5 @@ def wait_until(check: Callable[[], None], seconds: float, awaited: str, every_se
             return
         except NotReady as seen:
             if time.monotonic() > deadline:
-                raise NotReadyError(f"{awaited}: not so after {seconds:.0f} s, last seen: {seen}") from None
+                raise NotReadyError(f"{awaited}: timed out after {seconds:.0f} s, last seen: {seen}") from None
         time.sleep(every_seconds)

@@ -1,7 +1,7 @@
 """Enforces NetworkPolicies on one node: ``python -m lab.netpol``, run in the node's network namespace.
 
-Until the first list of everything has come, a node without rules blocks nothing. From then on it fails closed: rules
-stay in the kernel when this program or the API server ends, and pods that are not known yet are cut off.
+A node without rules blocks nothing until all watched resources have been listed once. After that it fails closed: the
+rules stay in the kernel if this program or the API server stops, and they block pods that are not known yet.
 """
 
 import argparse
@@ -32,7 +32,7 @@ _LOOK_SECONDS = 0.01
 
 
 class Enforcer:
-    """Loads a node's rules whenever what they follow from has changed."""
+    """Updates a node's rules whenever a pod, namespace, NetworkPolicy or Service changes."""
 
     def __init__(self, node: Node, connect: Connect) -> None:
         self._node, self._connect = node, connect
@@ -46,7 +46,7 @@ class Enforcer:
         return bool(self._loaded)
 
     def run(self) -> None:
-        """Enforce for ever."""
+        """Start the watchers and keep the rules up to date. Never returns."""
         for watcher in self._watchers:
             watcher.start()
         while True:
@@ -58,17 +58,17 @@ class Enforcer:
                 self._load()
                 time.sleep(_LOAD_EVERY_SECONDS)
             except CommandError as error:
-                say(f"the rules could not be loaded, the former ones stay for now: {error}")
+                say(f"could not load the rules; keeping the previous ones and retrying: {error}")
                 time.sleep(_RETRY_SECONDS)
                 self._changed.set()
 
     def admit(self, namespace: str, name: str, uid: str, address: str) -> bool:
-        """Say a new pod's address to all nodes; whether the rules of this one have it by now."""
+        """Publish a new pod's address in an annotation. Return whether this node's rules include it in time."""
         metadata = {"uid": uid, "annotations": {ADDRESS: address}}
         try:
             patch(self._connect, f"/api/v1/namespaces/{namespace}/pods/{name}", {"metadata": metadata})
         except (Refused, OSError, HTTPException) as error:
-            say(f"{namespace}/{name}: its address could not be said early: {error}")
+            say(f"{namespace}/{name}: could not annotate the pod with its address: {error}")
             return False
         deadline = time.monotonic() + _ADMIT_SECONDS
         while f"{uid} {address}" not in self._known and time.monotonic() < deadline:
@@ -85,10 +85,10 @@ class Enforcer:
 
 
 def page(enforcer: Enforcer, port: int) -> ThreadingHTTPServer:
-    """The enforcer's server, on this node alone.
+    """Return the enforcer's HTTP server, which listens only on the node's loopback address.
 
-    GET answers 200 once it is ready, and 503 before. POST of a new pod (``/pods/NAMESPACE/NAME/UID/ADDRESS``) answers
-    200 when the pod is under the rules, and 503 when that could not be had in time.
+    GET returns 200 once the enforcer is ready, and 503 before that. ``POST /pods/NAMESPACE/NAME/UID/ADDRESS`` announces
+    a new pod. It returns 200 once the rules include the pod, and 503 on a failure or timeout.
     """
 
     class Page(BaseHTTPRequestHandler):
@@ -104,13 +104,13 @@ def page(enforcer: Enforcer, port: int) -> ThreadingHTTPServer:
             self.end_headers()
 
         def log_message(self, format: str, *arguments: object) -> None:
-            """Nothing: it is asked many times."""
+            """Disable the access log, because requests are frequent."""
 
     return ThreadingHTTPServer(("127.0.0.1", port), Page)
 
 
 def connector(pki: Pki) -> Connect:
-    """Makes connections to the API server, as the user of the enforcers' certificate."""
+    """Return a factory for API server connections that authenticate with the enforcers' client certificate."""
     context = ssl.create_default_context(cafile=pki.certificate("ca"))
     context.load_cert_chain(pki.certificate("netpol"), pki.key("netpol"))
     address = urlsplit(pki.server).netloc
@@ -118,7 +118,7 @@ def connector(pki: Pki) -> Connect:
 
 
 def main() -> None:
-    """Be the enforcer of one node. Never returns."""
+    """Run the enforcer for one node. Never returns."""
     parser = argparse.ArgumentParser(prog="python -m lab.netpol")
     parser.add_argument("--node-name", required=True)
     parser.add_argument("--node-index", required=True, type=int, help="its place in the table of nodes")

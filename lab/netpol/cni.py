@@ -1,6 +1,6 @@
-"""The last CNI plugin of a pod: its programs start only when the node's enforcer has loaded the rules for it.
+"""The last CNI plugin in the chain. It delays a pod's start until the node's enforcer has loaded the pod's rules.
 
-Run as a program. Only what starts quickly is imported: every start of a pod waits for it.
+This file runs as a script on every pod start, so it imports only modules that load quickly.
 """
 
 import json
@@ -11,12 +11,12 @@ from collections.abc import Mapping
 from typing import Any
 
 PORT_KEY = "enforcerPort"
-"""Key of its configuration: where the enforcer listens on this node."""
+"""The key in the plugin's configuration that holds the enforcer's port on this node."""
 _WAIT_SECONDS = 5.0
 
 
 def request(configuration: Mapping[str, Any], arguments: str) -> bytes:
-    """What the enforcer is told of a pod. ``arguments`` is CNI_ARGS."""
+    """Return the HTTP request that announces a pod to the enforcer. ``arguments`` is the value of CNI_ARGS."""
     pod = dict(pair.split("=", 1) for pair in arguments.split(";"))
     address, _, _ = configuration["prevResult"]["ips"][0]["address"].partition("/")
     words = (pod["K8S_POD_NAMESPACE"], pod["K8S_POD_NAME"], pod["K8S_POD_UID"], address)
@@ -24,20 +24,20 @@ def request(configuration: Mapping[str, Any], arguments: str) -> bytes:
 
 
 def announce(port: int, message: bytes) -> None:
-    """Tell the enforcer and wait for its answer.
+    """Send the request to the enforcer and wait for its response.
 
-    Without one the pod starts all the same: its packets are dropped until its address is known from its status.
+    If there is no response, the pod starts anyway. Its packets are dropped until its status reports its address.
     """
     try:
         with socket.create_connection(("127.0.0.1", port), timeout=_WAIT_SECONDS) as enforcer:
             enforcer.sendall(message)
             enforcer.recv(1)
     except OSError as error:
-        sys.stderr.write(f"the enforcer of NetworkPolicies does not answer: {error}\n")
+        sys.stderr.write(f"the NetworkPolicy enforcer does not answer: {error}\n")
 
 
 def main() -> None:
-    """Answer one call of the container runtime, see the CNI specification."""
+    """Handle one call from the container runtime, as defined by the CNI specification."""
     match os.environ["CNI_COMMAND"]:
         case "VERSION":
             json.dump({"cniVersion": "1.0.0", "supportedVersions": ["1.0.0"]}, sys.stdout)

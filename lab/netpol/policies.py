@@ -1,4 +1,4 @@
-"""What NetworkPolicies (networking.k8s.io/v1) mean for one pod: pure functions over the API's objects."""
+"""Evaluates NetworkPolicies (networking.k8s.io/v1) for one pod, using pure functions over API objects."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -7,23 +7,23 @@ from ipaddress import IPv4Address, IPv4Network, collapse_addresses, ip_network
 from typing import Any
 
 Object = Mapping[str, Any]
-"""An object of the API as JSON has it."""
+"""A Kubernetes API object, decoded from JSON."""
 Labels = Mapping[str, str]
 Networks = tuple[IPv4Network, ...]
 
 ADDRESS = "eco2-lab/address"
-"""The annotation that says a pod's address before its status does, which is up to a second later."""
+"""The annotation that publishes a pod's address early. The pod's status reports it up to a second later."""
 
 EGRESS = "eco2-lab/egress"
 BEFORE_TRANSLATION = "before-translation"
-"""The label of the namespace ``kube-system``, and its value, by which egress is judged before a Service's address is
-translated to a pod's, as EKS does it. Without the label it is judged after that."""
+"""If the ``kube-system`` namespace has this label and value, egress is evaluated before a Service's address is
+translated to a pod's (DNAT), as on EKS. Otherwise, it is evaluated after the translation."""
 
 _FINISHED = ("Succeeded", "Failed")
 
 
 class Direction(StrEnum):
-    """Which way a policy restricts a pod, by the key of its rules."""
+    """The direction of traffic that a policy restricts. Each value is the key of those rules in the policy's spec."""
 
     INGRESS = "ingress"
     EGRESS = "egress"
@@ -40,13 +40,13 @@ class Pod:
     address: IPv4Address
     labels: Labels
     ports: Mapping[tuple[str, str], int]
-    """Number of each named port, by protocol and name."""
+    """The number of each named port, keyed by protocol and name."""
     created: str
-    """Time as the API writes it: it sorts like text."""
+    """The creation timestamp in the API's format, which sorts chronologically as a string."""
 
     @classmethod
     def of(cls, pod: Object) -> "Pod | None":
-        """None for one without an address, with its node's own, or with one that it no longer uses."""
+        """Convert an API object. Return None if the pod has no address, uses the host network, or has finished."""
         metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status", {})
         address = status.get("podIP") or (metadata.get("annotations") or {}).get(ADDRESS)
         if not address or spec.get("hostNetwork") or status.get("phase") in _FINISHED:
@@ -68,14 +68,14 @@ class Pod:
 
 @dataclass(frozen=True, kw_only=True)
 class Cluster:
-    """All that policies speak of."""
+    """A snapshot of the policies and of the objects that they can refer to."""
 
     pods: tuple[Pod, ...]
-    """One for each address, sorted by it."""
+    """One pod per address, sorted by address."""
     namespaces: Mapping[str, Labels]
     policies: tuple[Object, ...]
     services: tuple[Object, ...]
-    """Those with an address of their own."""
+    """Only the Services that have a cluster IP."""
 
     @classmethod
     def of(
@@ -85,7 +85,7 @@ class Cluster:
         policies: Iterable[Object],
         services: Iterable[Object] = (),
     ) -> "Cluster":
-        """The cluster of these objects. Of two pods with one address the newest has it."""
+        """Build a snapshot from API objects. If several pods have the same address, keep the newest."""
         known = sorted(filter(None, map(Pod.of, pods)), key=lambda pod: pod.created)
         by_address = {pod.address: pod for pod in known}
         return cls(
@@ -97,7 +97,7 @@ class Cluster:
 
     @property
     def judges_before_translation(self) -> bool:
-        """Whether a client's policies see the address of the Service that it calls, and not that of a pod."""
+        """Whether egress policies see the address of the Service that a client calls, instead of a pod's address."""
         return self.namespaces.get("kube-system", {}).get(EGRESS) == BEFORE_TRANSLATION
 
 
@@ -106,15 +106,15 @@ class Allowance:
     """Connections that a policy allows to or from a pod."""
 
     peers: Networks | None
-    """The other side's addresses; None for everyone's."""
+    """The peers' addresses, or None for any address."""
     protocol: str | None = None
-    """``TCP``, ``UDP`` or ``SCTP``; None for everything, ICMP included."""
+    """``TCP``, ``UDP`` or ``SCTP``, or None for any protocol, including ICMP."""
     ports: tuple[int, int] | None = None
-    """First and last port of the server; None for all."""
+    """The first and last destination port, or None for any port."""
 
 
 def allowances(pod: Pod, direction: Direction, cluster: Cluster) -> list[Allowance] | None:
-    """The union of what the pod's policies allow; None when none selects it, and so everything is allowed."""
+    """Return the union of what the pod's policies allow, or None if no policy restricts it in this direction."""
     specs = [
         policy["spec"]
         for policy in cluster.policies
@@ -136,13 +136,13 @@ def allowances(pod: Pod, direction: Direction, cluster: Cluster) -> list[Allowan
 
 
 def policy_types(spec: Object) -> Sequence[str]:
-    """The directions that a policy is about, by the API's own default when it does not say."""
+    """Return the policy's ``policyTypes``, or the API's default if it has none."""
     default = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
     return spec.get("policyTypes") or default
 
 
 def selects(selector: Object, labels: Labels) -> bool:
-    """Whether a label selector matches. The empty one matches everything."""
+    """Whether a label selector matches. An empty selector matches everything."""
     wanted: Labels = selector.get("matchLabels") or {}
     return all(labels.get(key) == value for key, value in wanted.items()) and all(
         _holds(expression, labels) for expression in selector.get("matchExpressions") or ()
@@ -173,9 +173,9 @@ def _peers(peers: Sequence[Object], namespace: str, cluster: Cluster) -> Network
 
 
 def _is_peer(its_namespace: str, its_labels: Labels, peer: Object, namespace: str, cluster: Cluster) -> bool:
-    """Whether a pod or a Service is meant by a peer in a policy of ``namespace``."""
+    """Whether a peer of a policy in ``namespace`` selects a pod or Service with the given namespace and labels."""
     if "namespaceSelector" in peer:
-        # A pod may be seen before its namespace.
+        # The watch can deliver a pod before its namespace.
         labels = cluster.namespaces.get(its_namespace)
         near = labels is not None and selects(peer["namespaceSelector"], labels)
     else:
@@ -184,7 +184,7 @@ def _is_peer(its_namespace: str, its_labels: Labels, peer: Object, namespace: st
 
 
 def without(cidr: str, holes: Sequence[str]) -> list[IPv4Network]:
-    """A block without parts of it. Nothing for IPv6, which pods here do not have."""
+    """Return the networks in ``cidr`` outside ``holes``. An IPv6 block gives none, because the lab is IPv4-only."""
     block = ip_network(cidr, strict=False)
     if not isinstance(block, IPv4Network):
         return []
@@ -204,7 +204,7 @@ def _minus(network: IPv4Network, hole: IPv4Network) -> Iterable[IPv4Network]:
 def _on_port(
     port: Object | None, peers: Networks | None, pod: Pod, direction: Direction, cluster: Cluster
 ) -> list[Allowance]:
-    """What one port of a rule allows; ``port`` is None for a rule without ports."""
+    """Return what one port of a rule allows. ``port`` is None for a rule without ports."""
     if peers == ():
         return []
     if port is None:
@@ -217,7 +217,7 @@ def _on_port(
     if direction is Direction.INGRESS:
         named = pod.ports.get((protocol, number))
         return [] if named is None else [Allowance(peers, protocol, (named, named))]
-    # Each server's own port of that name.
+    # For egress, a named port can have a different number on each destination pod.
     servers = [one for one in cluster.pods if peers is None or any(one.address in network for network in peers)]
     by_number: dict[int, list[IPv4Network]] = {}
     for server in servers:
@@ -227,9 +227,9 @@ def _on_port(
 
 
 def _on_services(port: Object | None, peers: Sequence[Object], namespace: str, cluster: Cluster) -> Iterable[Allowance]:
-    """What one port of an egress rule allows of the addresses of Services: those ports that lead to it.
+    """Yield the Service addresses and ports that forward to one port of an egress rule.
 
-    Of a Service a policy knows nothing but its selector.
+    The rule's peers are matched against the Service's selector, as if it were a pod's labels.
     """
     for service in cluster.services:
         home, spec = service["metadata"]["namespace"], service["spec"]
@@ -247,7 +247,7 @@ def _on_services(port: Object | None, peers: Sequence[Object], namespace: str, c
 
 
 def _leads_to(own: Object, port: Object, pod: Pod) -> bool:
-    """Whether a Service's port is translated to a rule's port of this pod."""
+    """Whether the Service port ``own`` forwards to a port on this pod that matches the rule's ``port``."""
     protocol = port.get("protocol") or "TCP"
     if protocol != (own.get("protocol") or "TCP"):
         return False

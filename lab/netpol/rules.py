@@ -1,12 +1,12 @@
-"""A node's rules in nft's language: one table, replaced in one transaction.
+"""Generates a node's nftables rules as one table, which is replaced in one transaction.
 
-A connection between pods is looked at where it is forwarded, after a Service's address has been turned to a pod's:
-first what the client's policies say of it, on the client's node, then the server's, on the server's node. What a pod
-sends to its own node, such as to the API server, comes to the node's input instead. What the node itself sends to its
-pods, such as a kubelet's probes, passes neither.
+Connections between pods are filtered in the forward hook, after DNAT has translated a Service's address to a pod's.
+The client's node applies the client's egress policies. Then the server's node applies the server's ingress policies.
+Traffic from a pod to its own node, for example to the API server, is filtered in the input hook instead. Traffic from a
+node to its own pods, such as kubelet probes, passes through neither hook.
 
-Where the cluster judges before the translation, the rules are in the same place, and those of the client ask the
-kernel's record of the connection for the address and the port that were called.
+If the cluster evaluates egress before DNAT, the rules stay in the same hooks, but the egress rules match the original
+destination address and port from conntrack.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,13 +19,13 @@ from lab.netpol.policies import Allowance, Cluster, Direction, Pod, allowances
 TABLE = "eco2-netpol"
 
 _PRIORITY = "filter + 10"
-"""After kube-proxy's own filters. Its address translation is long done then."""
+"""The chains run after kube-proxy's filter rules, and therefore also after its DNAT."""
 _COMMENT_BYTES = 128
 
 
 @dataclass(frozen=True)
 class _Words:
-    """What a rule calls the other side's address and the server's port."""
+    """The nftables expressions for the peer's address and the destination port."""
 
     address: str
     port: str
@@ -37,7 +37,7 @@ _CALLED = _Words("ct original ip daddr", "meta l4proto {protocol} ct original pr
 
 
 def ruleset(node: Node, cluster: Cluster) -> str:
-    """The rules of one node, in place of those that it has."""
+    """Return an nft script that replaces the node's current rules."""
     local = [pod for pod in cluster.pods if pod.node == node.name]
     called = _CALLED if cluster.judges_before_translation else _SERVER
     egress, to_egress = _chains(local, Direction.EGRESS, cluster, called)
@@ -58,8 +58,8 @@ def ruleset(node: Node, cluster: Cluster) -> str:
     return f"table inet {TABLE} {{}}\ndelete table inet {TABLE}\ntable inet {TABLE} {{\n{body}\n}}\n"
 
 
-# Clients see "connection refused" at once, not a time-out. A reset to what came over a bridge is sent past the address
-# translation, so the client of a Service would not take it for its own; an ICMP message is translated.
+# Reject, so that clients get "connection refused" immediately instead of a timeout. A TCP reset for a bridged packet
+# bypasses NAT, so a Service's client would not recognize it. Those clients get an ICMP error, which is translated.
 _REFUSE = (
     "chain refuse {",
     "  meta l4proto tcp ct status & dnat != dnat reject with tcp reset",
@@ -68,7 +68,7 @@ _REFUSE = (
 )
 _REFUSE_CLIENT = (
     "chain refuse-client {",
-    # A client that has just started: it tries again by itself, and is known by then.
+    # Drop packets from a client pod that has just started. It retransmits, and is known by then.
     f"  ip saddr {POD_RANGE} ip saddr != @pods drop",
     "  goto refuse",
     "}",
@@ -76,17 +76,17 @@ _REFUSE_CLIENT = (
 
 
 def _hooks(node: Node, to_egress: Sequence[str], to_ingress: Sequence[str]) -> list[str]:
-    # Answers, and errors about them, belong to connections that were allowed.
+    # Replies and related ICMP errors belong to connections that were already allowed.
     known = "ct state vmap { established : accept, related : accept, invalid : drop }"
-    # Until a pod's labels are known, so are not its policies.
+    # A pod's policies cannot be determined until its labels are known.
     unknown = f"ip saddr {node.pods} ip saddr != @pods drop"
     return [
         "chain forward {",
         f"  type filter hook forward priority {_PRIORITY}; policy accept;",
-        # The lab has no IPv6, but pods of one node have link-local addresses.
+        # The lab has no IPv6, but pods on the same node could connect through their link-local addresses.
         "  meta nfproto ipv6 drop",
         f"  {known}",
-        # Probes, and the host: it reaches Services through nodes which put their own address in place of its.
+        # Allow probes and the host. The host reaches Services through nodes, which masquerade its address.
         f"  ip saddr {NODE_RANGE} accept",
         f"  {unknown}",
         f"  ip daddr {node.pods} ip daddr != @pods reject with icmp host-unreachable",
@@ -103,7 +103,7 @@ def _hooks(node: Node, to_egress: Sequence[str], to_ingress: Sequence[str]) -> l
 
 
 def _chains(pods: Iterable[Pod], direction: Direction, cluster: Cluster, words: _Words) -> tuple[list[str], list[str]]:
-    """A chain for each pod that policies restrict, and the rule that leads to them."""
+    """Return a chain for each pod that policies restrict, and the rule that jumps to those chains."""
     side, last = ("saddr", "refuse") if direction is Direction.EGRESS else ("daddr", "refuse-client")
     chains, jumps = [], []
     for pod in pods:
@@ -114,7 +114,7 @@ def _chains(pods: Iterable[Pod], direction: Direction, cluster: Cluster, words: 
         chains += [
             f"chain {direction}-{pod.address} {{",
             f'  comment "{str(pod).encode()[:_COMMENT_BYTES].decode()}"',
-            # Through its own Service: no policy comes between a pod and itself.
+            # A pod can reach itself through its own Service. Policies never block that traffic.
             f"  {words.address} {pod.address} return",
             *(f"  {_match(one, words)}return" for one in allowed),
             f"  goto {last}",
@@ -124,7 +124,7 @@ def _chains(pods: Iterable[Pod], direction: Direction, cluster: Cluster, words: 
 
 
 def _match(allowed: Allowance, words: _Words) -> str:
-    """The words before a verdict; "" for everything."""
+    """Return the match expressions that precede a rule's verdict, or "" to match all traffic."""
     match = ""
     if allowed.peers is not None:
         peers = (str(peer).removesuffix("/32") for peer in allowed.peers)

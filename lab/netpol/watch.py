@@ -1,7 +1,7 @@
-"""The API's objects of one kind, kept current by list and watch. Standard library only.
+"""Caches the API objects of one kind with list and watch. It uses only the standard library.
 
-A watch is renewed every few seconds: a connection that has died in silence, as when a node's network is cut, is
-noticed no later than that.
+Each watch is renewed after ``_WATCH_SECONDS``. A slightly longer read timeout can therefore detect a connection that
+has died silently, for example because the node's network was cut.
 """
 
 import json
@@ -17,7 +17,7 @@ from lab.console import say
 
 Object = Mapping[str, Any]
 Connect = Callable[[float], HTTPConnection]
-"""Gives a connection on which no silence is longer than its argument, in seconds."""
+"""Returns a connection. The argument is the socket timeout in seconds."""
 
 _WATCH_SECONDS = 20
 _SILENCE_SECONDS = _WATCH_SECONDS + 5
@@ -27,31 +27,31 @@ _SHOWN_BYTES = 300
 
 
 class Expired(Exception):
-    """The server no longer knows the version from which a watch was to go on: everything must be listed anew."""
+    """The resource version from which the watch resumes has expired, so the objects must be listed again."""
 
 
 class Refused(Exception):
-    """The server answered with an error, for instance because the roles are not there yet."""
+    """The server returned an error, for example because the RBAC roles do not exist yet."""
 
 
 class Watcher:
-    """Keeps ``objects`` current in a thread of its own, through restarts of the server."""
+    """Keeps ``objects`` up to date in a background thread, across restarts of the API server."""
 
     def __init__(self, path: str, connect: Connect, changed: Callable[[], None]) -> None:
-        """``changed`` is called after each change, from the thread."""
+        """The background thread calls ``changed`` after each change."""
         self.objects: dict[tuple[str, str], Object] = {}
-        """By namespace and name."""
+        """The objects, keyed by namespace and name."""
         self.version = ""
-        """From where a watch goes on; "" when everything must be listed."""
+        """The resource version from which the watch resumes, or "" if the objects must be listed first."""
         self._path, self._connect, self._changed = path, connect, changed
         self._said = ""
 
     def start(self) -> None:
-        """Begin, for as long as this process lives."""
+        """Start the background thread, which runs until the process exits."""
         threading.Thread(target=self.run, name=self._path, daemon=True).start()
 
     def run(self) -> None:
-        """Follow for ever, whatever goes wrong with the server."""
+        """List and watch forever, retrying after server and connection errors."""
         while True:
             try:
                 self.follow()
@@ -63,7 +63,7 @@ class Watcher:
                 time.sleep(_RETRY_SECONDS)
 
     def follow(self) -> None:
-        """List if that is needed, then watch until the server ends it. Raises what went wrong."""
+        """List the objects if necessary, then watch until the server closes the stream. Errors propagate."""
         with closing(self._connect(_SILENCE_SECONDS)) as connection:
             if not self.version:
                 listed = json.load(_get(connection, self._path))
@@ -76,7 +76,7 @@ class Watcher:
                 self._apply(json.loads(line))
 
     def _apply(self, event: Object) -> None:
-        """Take over one event of a watch. Raises ``Expired``, also for unknown errors."""
+        """Apply one watch event. Raises ``Expired`` for every error event, whatever its cause."""
         kind, found = event["type"], event["object"]
         if kind == "ERROR":
             raise Expired(found.get("message", str(found)))
@@ -96,7 +96,7 @@ class Watcher:
 
 
 def patch(connect: Connect, path: str, changes: Object) -> None:
-    """Merge changes into one object. Raises ``Refused``, ``OSError`` or ``HTTPException``."""
+    """Apply a JSON merge patch to one object. Raises ``Refused``, ``OSError`` or ``HTTPException``."""
     with closing(connect(_REQUEST_SECONDS)) as connection:
         headers = {"Content-Type": "application/merge-patch+json"}
         connection.request("PATCH", path, body=json.dumps(changes), headers=headers)

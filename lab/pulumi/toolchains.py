@@ -1,6 +1,6 @@
-"""Chooses and fills a project's Python environment by the rules of Pulumi's official language host.
+"""Selects a project's Python environment and installs its packages, as Pulumi's official language host does.
 
-The rules are those of ``sdk/python/toolchain`` in Pulumi 3.250. Unlike the official host, this one does not convert a
+The logic follows ``sdk/python/toolchain`` in Pulumi 3.250. Unlike the official host, this one does not convert a
 ``requirements.txt`` for uv or Poetry.
 """
 
@@ -19,7 +19,7 @@ from lab.commands import run
 from lab.errors import LabError
 
 NO_GUESSING = "ECO2_LAB_IGNORE_LOCK_FILES"
-"""If this variable is set, lock files do not decide the toolchain of a project that names none."""
+"""If this variable is set, a project that specifies no toolchain uses pip, regardless of lock files."""
 
 
 @dataclass(frozen=True)
@@ -84,7 +84,7 @@ class Pip(Toolchain):
             list(self.install())
 
     def packages(self) -> list[metadata.Distribution]:
-        """The official host runs ``pip list``. This is faster, and needs pip too."""
+        """Read the metadata directly, for speed. Still require pip, because the official host runs ``pip list``."""
         packages = super().packages()
         if not any(one.name == "pip" for one in packages):
             raise LabError(f"{self._python()} has no pip, which the toolchain pip needs to list packages. Install pip")
@@ -141,7 +141,7 @@ def resolve(root: Path, folder: Path, options: Mapping[str, Any], *, is_plugin: 
 
 
 def _guessed(folder: Path) -> str:
-    """A lock file in any parent folder counts, even if it belongs to another project."""
+    """Infer the toolchain from a lock file in this folder or any parent, even if it belongs to another project."""
     locked = (name for name in ("uv", "poetry") if _folder_with(f"{name}.lock", folder))
     return "pip" if os.environ.get(NO_GUESSING) else next(locked, "pip")
 

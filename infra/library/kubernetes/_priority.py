@@ -1,7 +1,7 @@
 """The PriorityClass of pods whose volumes tie them to a zone.
 
 After a drain, stateless pods can fill the only node of that zone. Without a priority, the store would stay Pending, and
-its disruption budget would block the next drain. With one, the scheduler moves stateless pods out of its way.
+its disruption budget would block the next drain. With one, the scheduler preempts stateless pods to make room.
 """
 
 from dataclasses import replace

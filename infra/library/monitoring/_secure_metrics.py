@@ -1,4 +1,4 @@
-"""Scraping an operator whose metrics require HTTPS and a Kubernetes token."""
+"""Lets Prometheus scrape an operator whose metrics require HTTPS and a Kubernetes token."""
 
 from typing import Any
 
@@ -37,7 +37,7 @@ def declare_reader(job: str, namespace: str, opts: pulumi.ResourceOptions) -> Se
 
 
 def endpoint_settings(job: str, certificate: Certificate | None) -> dict[str, Any]:
-    """Returns what a ServiceMonitor's endpoint needs. Without cert-manager, no CA exists to verify the operator by."""
+    """Returns a ServiceMonitor endpoint's settings. Without cert-manager there is no CA, so TLS is not verified."""
     tls: dict[str, Any] = {"insecureSkipVerify": True}
     if certificate:
         tls = {"ca": {"secret": {"name": certificate.secret, "key": "ca.crt"}}, "serverName": certificate.hostname}

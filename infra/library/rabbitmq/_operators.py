@@ -1,4 +1,4 @@
-"""What the other components need to know about the releases of RabbitMQ's two operators."""
+"""Describes the releases of RabbitMQ's two operators for the components that depend on them."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -56,5 +56,5 @@ class Reference(dict[str, str]):
 
 
 def topology_version_of(reference: Mapping[str, Any]) -> Version:
-    """The version is unknown for a plain mapping."""
+    """Returns the topology operator's version, or ``()`` for a plain mapping, whose version is unknown."""
     return reference.topology_version if isinstance(reference, Reference) else ()
