@@ -96,7 +96,7 @@ COMMA := ,
 images: preflight
 	@$(PYTHON) -m lab images
 
-environment: $(VENV)/installed browser
+environment: $(VENV)/installed browser ## Install the test tools into .venv, without running tests
 
 # Builds the images in advance for Podman. Docker builds and pulls them on demand.
 application: python

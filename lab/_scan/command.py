@@ -76,7 +76,8 @@ def _photos(name: str) -> list[Path]:
             found = words if any(words.values()) else found
     for word, paths in found.items():
         if not paths:
-            raise LabError(f"there is no file {word!r} (the current folder is {Path.cwd()})")
+            nor = ", nor one for any of its words" if word == name and " " in word else ""
+            raise LabError(f"there is no file {word!r}{nor} (the current folder is {Path.cwd()})")
         if folder := next(filter(Path.is_dir, paths), None):
             raise LabError(f"{folder} is a folder. Name the photos in it, for example {folder / '*.jpg'}")
     return [path for paths in found.values() for path in paths]

@@ -21,7 +21,7 @@ _WORDS = {
         "guesses": "It could also be: ",
         "reward granted": "Reward: you earned {name}! “{dialog}”",
         "reward owned": "Reward: {name}, whom you already have.",
-        "reward none": "Reward: none for this scan.",
+        "reward none": "Reward: none. Characters are earned with recyclables that are ready for the bin.",
         "reward pending": "Reward: not decided yet. It will appear in your history.",
     },
     "ko": {
@@ -37,7 +37,7 @@ _WORDS = {
         "guesses": "다른 후보: ",
         "reward granted": "보상: 새 캐릭터 {name}! “{dialog}”",
         "reward owned": "보상: 이미 가지고 있는 캐릭터 {name}",
-        "reward none": "보상: 이번에는 없어요.",
+        "reward none": "보상: 이번에는 없어요. 캐릭터는 바로 배출할 수 있는 재활용품으로 얻어요.",
         "reward pending": "보상: 아직 정해지지 않았어요. 정해지면 내 기록에 나타나요.",
     },
 }

@@ -54,6 +54,7 @@ def stop(checkout: Checkout, *, delete_data: bool) -> None:
     """Stops this folder's application. Raises ``LabError``."""
     if _has_run(checkout):
         end(_own_project(checkout), delete_data=delete_data)
+        say(f"stopped the containers and {'deleted' if delete_data else 'kept'} their data")
     else:
         say(f"nothing to stop: {_never_ran(checkout)}")
 
@@ -130,7 +131,8 @@ def _wait_until_ready(compose: Compose, watch: Watch) -> None:
 
 def _print_next_steps(checkout: Checkout, ports: Mapping[str, int]) -> None:
     """Prints the addresses, and as the last line a command that scans a sample photo."""
-    say(f"queues http://localhost:{ports['MANAGEMENT_PORT']} (user administrator, password in {variables.NAME})")
+    login = f"user: administrator, password: see {variables.NAME}"
+    say(f"RabbitMQ management UI http://localhost:{ports['MANAGEMENT_PORT']} ({login})")
     say(f"API http://localhost:{ports['API_PORT']}")
     photo = checkout.root / "examples" / "photos" / "pan.jpg"
     words = [str(photo)] if checkout.called_in else [f"PHOTO={photo.relative_to(checkout.root)}"]

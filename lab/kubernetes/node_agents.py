@@ -187,7 +187,7 @@ version = 3
 [plugins.'io.containerd.cri.v1.runtime']
   # Without CAP_SYS_RESOURCE a score below the daemon's own cannot be set, and containers would not start.
   restrict_oom_score_adj = true
-  # Each look at a container wakes a process of its own, and nobody here asks how much CPU one takes at the moment.
+  # Collecting statistics wakes a process for each container, and the lab does not need current CPU figures.
   stats_collect_period = "1m"
   netns_mounts_under_state_dir = true
 

@@ -121,10 +121,10 @@ def main() -> None:
     """Run the enforcer for one node. Never returns."""
     parser = argparse.ArgumentParser(prog="python -m lab.netpol")
     parser.add_argument("--node-name", required=True)
-    parser.add_argument("--node-index", required=True, type=int, help="its place in the table of nodes")
+    parser.add_argument("--node-index", required=True, type=int, help="this node's index in the table of nodes")
     parser.add_argument("--server", required=True, help="the API server's URL")
     parser.add_argument("--pki", required=True, type=Path, help="folder of the cluster's certificates")
-    parser.add_argument("--port", required=True, type=int, help="where it listens, on this node alone")
+    parser.add_argument("--port", required=True, type=int, help="the port to listen on, reachable only from this node")
     given = parser.parse_args()
     node = Node(name=given.node_name, index=given.node_index)
     enforcer = Enforcer(node, connector(Pki(given.pki, given.server)))

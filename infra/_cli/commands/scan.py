@@ -16,7 +16,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("photos", nargs="+", metavar="PHOTO", help="a JPEG, PNG, WebP, HEIC, AVIF, GIF, TIFF or BMP of up to 10 MB")
     add("--json", action="store_true", help="print each scan's final status as one line of JSON")
     add("--language", choices=("en", "ko"), help="the answer's language (default: ko in a Korean locale, otherwise en)")
-    add("--url", help="the API's address (default: that of `run`); set TOKEN to send an access token")
+    add("--url", help="the API's address (default: the one that `run` printed); set TOKEN to send an access token")
     add("--user", default="me", help="the user who earns the rewards, unless TOKEN is set (default: me)")
 
 

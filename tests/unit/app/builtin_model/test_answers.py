@@ -94,7 +94,7 @@ def test_everyday_waste_wins_against_an_equally_similar_item(between):
 
 def test_it_says_what_it_has_not_judged_or_read():
     assert answers.classification(Recognition(METAL, "beer-can"))["situation_tags"] == []
-    assert "only one thing, and not its dirt" in told(METAL, language="en")["user_answer"]
+    assert "did not check it for dirt" in told(METAL, language="en")["user_answer"]
     assert "언어 모델" not in told(METAL)["user_answer"]
     assert "언어 모델" in told(METAL, user_input="뚜껑은요?")["user_answer"]
 

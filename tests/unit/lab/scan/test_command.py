@@ -116,6 +116,7 @@ def test_the_language_comes_from_the_option_or_the_locale(scan, monkeypatch, cap
     [
         (["a.jpg", "my photo.jpg"], [], "there is no file 'my photo.jpg'"),
         (["a.jpg c.jpg"], [], "there is no file 'c.jpg'"),
+        (["c.jpg d.jpg"], [], "there is no file 'c.jpg d.jpg', nor one for any of its words"),
         (["."], [], "is a folder"),
         (["a.jpg", "--url=localhost:8000"], [], "--url must be an address"),
         (["a.jpg"], [(200, "<html>")], "is not the Eco² API"),
