@@ -134,7 +134,7 @@ def check_called_services(stack: Stack, cluster: Cluster) -> Iterator[Finding]:
             yield failed(key, f"The value is not a valid URL: {error}.")
             continue
         host = SERVICE_HOST.fullmatch(url.hostname or "")
-        if host is None or (key == "modelBaseUrl" and stack.get("model") == "builtin"):
+        if host is None or (key == "modelBaseUrl" and (not stack.is_eco2 or stack.get("model") == "builtin")):
             continue
         name, namespace = host[0].partition(".")[0], host["namespace"]
         if (service := cluster.get("services", name, namespace)) is None:

@@ -1,4 +1,5 @@
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -6,7 +7,7 @@ import pytest
 from infra._cli.findings import State, failed
 from infra._cli.manifests import check_manifests, installs
 from infra._cli.setup.plan import SHIPPED_AWS, SHIPPED_NODES
-from infra._cli.subjects import settings, tools
+from infra._cli.subjects import network, settings, tools
 from tests.unit.infra.cli import clusters
 from tests.unit.infra.cli.checked import Stacks, troubles, written
 from tests.unit.infra.cli.clusters import Described, daemon_set, data_nodes, in_state, node, thing
@@ -230,6 +231,13 @@ def test_keda_and_the_pods_of_a_model_are_found(stack: Stacks) -> None:
     cluster.with_operator("scaledobjects.keda.sh", "keda-operator", "scaling", version="2.17.2")
     values = written(stack(workerScaling="keda", modelBaseUrl="http://vllm.ai.svc/v1"), cluster)
     assert values == {**ON_KIND, "kedaNamespace": "scaling", "modelPodPort": "8000"}
+
+
+@pytest.mark.parametrize("is_eco2", [True, False])
+def test_only_the_application_needs_the_models_service(stack: Stacks, is_eco2: bool) -> None:
+    chosen = replace(stack(modelBaseUrl="http://vllm.ai.svc/v1"), is_eco2=is_eco2)
+    subjects = [one.subject for one in network.check_called_services(chosen, clusters.kind())]
+    assert subjects == ["modelBaseUrl"] * is_eco2
 
 
 def test_what_may_not_be_read_does_not_stop_the_other_checks(stack: Stacks) -> None:
