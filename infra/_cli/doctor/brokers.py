@@ -95,7 +95,7 @@ class Brokers:
         elif unready:
             yield warning("topology", f"The operator is still declaring {len(unready)} of {len(objects)} objects.")
         elif objects:
-            yield ok("topology", f"All {len(objects)} objects are ready.")
+            yield ok("topology", f"All {len(objects)} RabbitMQ objects are ready.")
 
     def _queues(self, broker: str, pod: Object, vhost: str) -> Iterator[Finding]:
         listing = self._ask(pod, "rabbitmqctl", "list_queues", f"--vhost={vhost}", "name", "messages", "consumers")
