@@ -1,4 +1,5 @@
-# A small stack for one machine: one broker, one API pod and two workers. Use kind, or label a node domain=data.
+# A small stack for one machine: one broker, one API pod and two workers.
+# The broker needs a node with the label domain=data. If there is none, setup proposes to drop that requirement.
 # `eco2 setup --stack dev` adds images, secrets, checksums and cluster-specific settings (docs/how-to/production.md).
 config:
   eco2:rabbitmqReplicas: 1

@@ -38,5 +38,5 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
     sys.stderr.write(
         f"\nNext{there}:\n"
         "  eco2 setup --stack dev && pulumi up     deploy to the cluster of the current kube context\n"
-        "  eco2 up                                 deploy to the lab, a Kubernetes cluster on this machine\n"
+        "  eco2 up                                 create a separate test cluster (needs root on Debian) and deploy\n"
     )
