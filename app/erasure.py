@@ -44,7 +44,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except grpc.aio.AioRpcError as error:
         trouble = f"Character: {error.details()}"
     else:
-        sys.stdout.write("done: no data remains under this id\n")
+        sys.stdout.write("done: the user is erased\n")
         return 0
     sys.stderr.write(f"the erasure is incomplete; run the command again. {trouble}\n")
     return 1
