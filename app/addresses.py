@@ -33,7 +33,7 @@ def check_url(url: str, private: Collection[Network] = ()) -> HttpUrl:
     If any ``private`` ranges are allowed, every hostname passes. Its addresses are checked when it is resolved.
     """
     if _FORBIDDEN.search(url):
-        raise AddressRefused("holds spaces, control characters or backslashes")
+        raise AddressRefused("contains spaces, control characters or backslashes")
     if not _HTTPS.match(url):
         raise AddressRefused("does not begin with https:// and a host")
     try:
@@ -62,7 +62,7 @@ def check_receiver(url: str, private: Collection[Network]) -> str:
     """Returns the normalised URL of a webhook receiver. Raises ``AddressRefused`` if it is not allowed."""
     judged = check_url(url, private)
     if judged.port != WEBHOOK_PORT:
-        raise AddressRefused(f"has another port than {WEBHOOK_PORT}")
+        raise AddressRefused(f"uses a port other than {WEBHOOK_PORT}")
     return str(judged)
 
 

@@ -66,8 +66,8 @@ class Sync:
         if self._is_going_down:
             return "going down"
         if not self._blocked.is_loaded:
-            return "the block list is not loaded: it takes the broker and Redis"
-        return "the listener to the block list's changes stands still"
+            return "the block list is not loaded: it needs the broker and Redis"
+        return "the listener for block list changes is stuck"
 
     def start(self) -> None:
         self._listener.start()

@@ -177,7 +177,7 @@ def read_reward(answer: character_pb2.GrantRewardResponse) -> Reward:
     try:
         status = RewardStatus[character_pb2.RewardStatus.Name(answer.status)]
     except (KeyError, ValueError):
-        raise CharacterUnavailable(f"an answer of a newer service: status {answer.status}") from None
+        raise CharacterUnavailable(f"the Character service returned the unknown status {answer.status}") from None
     return Reward(
         status=status,
         character=None if status is RewardStatus.NONE else read_character(answer.character),

@@ -136,7 +136,7 @@ class Decisions:
                 return self._unless_dropped(_read(made, request, is_repeated=False), request)
             if kept := self._kept(request):
                 return kept
-        raise AssertionError("nothing but its own task can stand in the way of a decision that grants nothing")
+        raise AssertionError("a decision that grants nothing can conflict only with its own task")
 
     def _unless_dropped(self, made: Decision, request: RewardRequest) -> Decision:
         """Withdraws a grant that PostgreSQL has silently dropped because the scan predates the user's erasure."""

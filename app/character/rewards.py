@@ -23,7 +23,7 @@ class RewardStatus(StrEnum):
 
 def _uuid(text: str) -> str:
     if str(UUID(text)) != text:
-        raise ValueError("not a UUID in its usual form")
+        raise ValueError("not a UUID in canonical form")
     return text
 
 

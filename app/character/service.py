@@ -122,13 +122,13 @@ def _refusal(error: Exception) -> Refused:
             return Refused(grpc.StatusCode.INVALID_ARGUMENT, "the task has been decided for another user")
         case DataError() | IntegrityError():
             # A retry will not fix this, although the caller may still retry.
-            logger.error("a decision cannot be kept", exc_info=error)
-            return Refused(grpc.StatusCode.INTERNAL, "the decision cannot be kept")
+            logger.error("a decision cannot be stored", exc_info=error)
+            return Refused(grpc.StatusCode.INTERNAL, "the decision cannot be stored")
         case _:
             # Log the driver's message, because SQLAlchemy's contains the statement and its values.
             cause = getattr(error, "orig", None) or type(error).__name__
-            logger.warning("a call has to wait, the database does not take it: %s", cause)
-            return Refused(grpc.StatusCode.UNAVAILABLE, "the database does not take decisions")
+            logger.warning("a call must be retried because the database is unavailable: %s", cause)
+            return Refused(grpc.StatusCode.UNAVAILABLE, "the database does not accept writes")
 
 
 def _scan(request: character_pb2.GrantRewardRequest, traced: Span) -> RewardRequest:

@@ -105,7 +105,7 @@ def _unavailable(complaint: str) -> Iterator[None]:
     try:
         yield
     except AccessRefused as error:
-        raise NotAllowed(f"the broker refuses, check the user's password and permissions: {error}") from error
+        raise NotAllowed(f"the broker refused access; check the user's password and permissions: {error}") from error
     except (OperationalError, AMQPError, OSError) as error:
         raise BrokerUnavailable(f"{complaint}: {error!r}") from error
 

@@ -6,7 +6,7 @@ from .fields import Json, answered
 
 MEDIA_TYPE = "application/problem+json"
 _RETRY_SECONDS = 2
-PHOTO_TOO_LARGE = "The photo is too large: 10 MB is the most that is taken."
+PHOTO_TOO_LARGE = "The photo is too large. The limit is 10 MB."
 JWT_FAILURE = "failure"
 """The metadata key under which the JWT filter records why it rejected a token."""
 ASKS_FOR_SCAN: Json = {"name": ":method", "string_match": {"exact": "POST"}}
@@ -16,12 +16,12 @@ _NO_HEAD: Json = {"header_filter": {"header": {"name": ":method", "present_match
 _HEAD_TOO_LARGE = (
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
     "head-too-large",
-    "The address and the headers are too large.",
+    "The URL and the headers are too large.",
 )
-_UNAVAILABLE = (HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", "The service does not answer. Try again in a moment.")
+_UNAVAILABLE = (HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", "The service is unavailable. Try again in a moment.")
 _PROBLEMS = (
-    (HTTPStatus.BAD_REQUEST, "no-http-request", "What was sent is no HTTP request."),
-    (HTTPStatus.UNAUTHORIZED, "unauthorized", "The header Authorization has no good token: %LOCAL_REPLY_BODY%."),
+    (HTTPStatus.BAD_REQUEST, "no-http-request", "The request is not valid HTTP."),
+    (HTTPStatus.UNAUTHORIZED, "unauthorized", "The Authorization header has no valid token: %LOCAL_REPLY_BODY%."),
     (HTTPStatus.FORBIDDEN, "forbidden", "The token is meant for another service."),
     (HTTPStatus.REQUEST_TIMEOUT, "head-too-slow", "The headers of the request took too long to arrive.", _NO_HEAD),
     (HTTPStatus.REQUEST_TIMEOUT, "too-slow", "The request took too long to arrive."),

@@ -190,7 +190,7 @@ def _first_choice(body: bytes) -> _Choice:
     try:
         return _Completion.model_validate_json(body).choices[0]
     except ValidationError:
-        raise ModelUnavailable("its answer is no chat completion") from None
+        raise ModelUnavailable("its answer is not a chat completion") from None
 
 
 @cache

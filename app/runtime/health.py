@@ -53,7 +53,7 @@ class LoopHealth:
 
     @property
     def complaint(self) -> str:
-        return "the loop stands still"
+        return "the main loop is stuck"
 
 
 class ConsumerHealth(LoopHealth):

@@ -155,7 +155,7 @@ def _without_lease(beginning: Beginning, step: ScanStep, task_id: str, store: St
         case Beginning.BUSY:
             return Defer("another copy of the message runs the step")
         case Beginning.SUSPECT:
-            return Defer("workers were lost with this step: it waits for its turn", _OUTAGE_SECONDS)
+            return Defer("this step is delayed because workers died while running it", _OUTAGE_SECONDS)
         case Beginning.FAILED:
             return Reject("the scan has failed")
         case _:

@@ -46,11 +46,11 @@ def spread_replicas(pods: Pods) -> Violations:
         yield from pods.part("affinity").must_have(APART)
     elif kind in MONITORING:
         if not any(spreads(one, pods) for one in pods.each(ANTI_AFFINITY)):
-            yield pods.violation(ANTI_AFFINITY, f"a term by {HOSTNAME} for the {pods.replicas} pods' own labels")
+            yield pods.violation(ANTI_AFFINITY, f"a term that spreads the {pods.replicas} pods by {HOSTNAME}")
     elif kind in SERVERS and not any(
         one.get("whenUnsatisfiable") == "DoNotSchedule" and spreads(one, pods) for one in constraints
     ):
-        yield pods.violation("topologySpreadConstraints", f"one by {HOSTNAME} for the {pods.replicas} pods' own labels")
+        yield pods.violation("topologySpreadConstraints", f"one that spreads the {pods.replicas} pods by {HOSTNAME}")
 
 
 def has_sentinels(workload: Resource) -> bool:
@@ -113,7 +113,7 @@ def require_disruption_budgets(stack: Stack) -> Violations:
     }
     for budget, own in selected.items():
         if not own:
-            yield budget.violation("spec.selector", "the labels of the pods that it is for", "that of no pods")
+            yield budget.violation("spec.selector", "the labels of the pods to protect", "a selector without pods")
             continue
         yield from budget.must_be("spec.maxUnavailable", 1)
         if any(pods.replicas == 1 for pods in own):

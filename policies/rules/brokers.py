@@ -26,7 +26,7 @@ def spread_brokers(cluster: Resource) -> Violations:
     replicas, terms = cluster.get("spec.replicas", 1), f"spec.affinity.podAntiAffinity.{REQUIRED}"
     is_spread = any(spreads(term, Pods(cluster)) for term in cluster.each(terms))
     if isinstance(replicas, int) and replicas > 1 and not is_spread:
-        yield cluster.violation(terms, f"a term by {HOSTNAME} for the brokers' own labels")
+        yield cluster.violation(terms, f"a term that spreads the brokers by {HOSTNAME}")
 
 
 @rule(

@@ -41,8 +41,8 @@ def require_default_deny(stack: Stack) -> Violations:
         name = namespace.object_name
         policies = [policy for policy in stack.of("NetworkPolicy") if policy.namespace == name]
         if BOTH - {way for policy in policies for way in closed_by(policy)}:
-            wanted = "a NetworkPolicy for all pods, both ways, without rules"
-            yield namespace.violation("metadata.name", wanted, f"{name} without a policy that closes it")
+            wanted = "a NetworkPolicy that denies all ingress and egress for all pods"
+            yield namespace.violation("metadata.name", wanted, f"{name} without a default-deny policy")
 
 
 def policies_for(stack: Stack, pods: Pods) -> list[Resource]:
@@ -137,9 +137,9 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
             may_be_open = is_named(policy.full_name, named[direction]) or is_egress_of_app(policy, one)
             may_be_open |= is_for_postgres(policy) if direction == "egress" else is_for_hostname_of_app(policy)
             if is_open(one, peers) and not may_be_open:
-                yield one.violation(peers, "peers that are named", one.get(peers) or "everybody")
+                yield one.violation(peers, "a list of specific peers", one.get(peers) or "everybody")
             elif not one.get("ports"):
-                yield one.violation("ports", "ports that are named")
+                yield one.violation("ports", "a list of specific ports")
 
 
 @rule(
@@ -252,7 +252,7 @@ def require_tokens(stack: Stack, services: list[str]) -> Violations:
             continue
         for pods, port in (end for entry in service.each("spec.ports") for end in served(stack, service, entry)):
             if lets_anybody_in(stack, service, pods, port) and not checks_tokens(stack, pods, port):
-                found = f"{service.get('spec.type', 'ClusterIP')}, and {pods.resource.title} asks nobody for a token"
+                found = f"{service.get('spec.type', 'ClusterIP')}, and {pods.resource.title} does not check tokens"
                 yield service.violation("spec.type", "ClusterIP, or pods that check tokens", found)
 
 
@@ -310,6 +310,6 @@ def _missing(stack: Stack, client: Pods, service_name: str, port: int) -> Iterat
         yield f"a Service {service_name} with the port {port}"
     for server, target in ends:
         if not lets_out(stack, client, server, target):
-            yield f"a NetworkPolicy that lets these pods out to {target} of {server.resource.title}"
+            yield f"a NetworkPolicy that allows egress from these pods to {target} of {server.resource.title}"
         if not lets_in(stack, client, server, target):
-            yield f"a NetworkPolicy that lets these pods in to {target} of {server.resource.title}"
+            yield f"a NetworkPolicy that allows ingress from these pods to {target} of {server.resource.title}"

@@ -65,7 +65,7 @@ def require_non_root(pods: Pods) -> Violations:
         name = container.get("name")
         yield from decided_by(pods, container, root).must_be(root, True, wanted=f"true, for the container {name}")
         if (decided := decided_by(pods, container, user)).get(user) == 0:
-            yield decided.violation(user, f"another user than root, for the container {name}")
+            yield decided.violation(user, f"a non-root user for the container {name}")
 
 
 @pod_rule(remedy=SECURITY)

@@ -101,7 +101,9 @@ def forbid_queue_arguments(queue: Resource) -> Violations:
 def require_exact_policy_patterns(policy: Resource) -> Violations:
     """Every RabbitMQ policy matches exactly one name. A wider pattern would also match the dead-letter queue."""
     if not EXACT.fullmatch(str(policy.get("spec.pattern", ""))):
-        yield policy.violation("spec.pattern", "one name, anchored by ^ and $, with its dots and other signs escaped")
+        yield policy.violation(
+            "spec.pattern", "one name, anchored by ^ and $, with its dots and other special characters escaped"
+        )
 
 
 @rule(remedy=TOPOLOGY)

@@ -102,7 +102,7 @@ def require_targets_of_autoscalers(stack: Stack) -> Violations:
             yield target.violation("name", f"a {kind} of the namespace {scaler.namespace}")
             continue
         if workload in taken:
-            yield target.violation("name", f"another target than that of {taken[workload]}, which scales it already")
+            yield target.violation("name", f"a target other than that of {taken[workload]}, which scales it already")
         taken[workload] = scaler.title
         yield from _counted(stack, scaler, workload)
 

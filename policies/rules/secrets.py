@@ -61,4 +61,4 @@ def keep_secrets_encrypted(secret: Resource) -> Violations:
                 found = "kept in plain text in Pulumi's state"
                 yield secret.violation(f"{field}.{key}", "a secret output", found)
     if secret.get("stringData"):
-        yield secret.violation("stringData", "data: the API server never gives stringData back", "set")
+        yield secret.violation("stringData", "data: the API server never returns stringData", "set")

@@ -209,7 +209,7 @@ def test_while_the_database_is_away_it_is_said_and_nothing_is_decided(
     task, user = new_id(), f"user-{new_id()}"
     assert decided(client, user_id=user).status is RewardStatus.GRANTED
     with application.unreachable(POSTGRES_PORT, CHARACTER):
-        with pytest.raises(CharacterUnavailable, match="the database does not take decisions"):
+        with pytest.raises(CharacterUnavailable, match="the database does not accept writes"):
             ask(client, task, user)
         wait_for("the health service to say so", lambda: not client.is_serving())
         assert application.is_ready(CHARACTER), "callers would find nobody to ask"
@@ -235,7 +235,7 @@ def test_a_read_only_database_still_tells_what_was_decided(client: CharacterClie
     with read_only(application):
         wait_for("the health service to say so", lambda: not client.is_serving())
         assert decided(client, task, user) == kept
-        with pytest.raises(CharacterUnavailable, match="the database does not take decisions"):
+        with pytest.raises(CharacterUnavailable, match="the database does not accept writes"):
             ask(client, new_id(), user)
     wait_for("decisions again", client.is_serving)
 

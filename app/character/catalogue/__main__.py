@@ -72,7 +72,7 @@ def run(args: argparse.Namespace, database: Engine, publish: Callable[[dict[str,
         publish(change_message(row))
     except NotPublished as error:
         raise NotPublished(
-            f"{row.code} is committed as version {row.version}, but the pods were not told: {error}. "
+            f"{row.code} is committed as version {row.version}, but the pods were not notified: {error}. "
             "They will load it within a minute, or you can run reload."
         ) from error
     return [row]

@@ -55,7 +55,7 @@ class Plan:
         check_name("namespace", self.namespace)
         _checks.kind("broker", self.broker, RabbitMQ)
         if self.create_namespace and self.namespace == self.broker.namespace:
-            raise SettingsError(f"The app {self.name} needs another namespace than its broker's, {self.namespace}.")
+            raise SettingsError(f"The app {self.name} needs a namespace other than its broker's, {self.namespace}.")
         self._check_program()
         self._check_workers()
         _checks.kind("beat", self.beat, Beat, None)
@@ -92,7 +92,7 @@ class Plan:
                     "of another server into secret_env, and its address into egress."
                 )
         if self.create_namespace and any(store.namespace == self.namespace for store in self.stores):
-            raise SettingsError(f"The stores in uses need another namespace than the app's, {self.namespace}.")
+            raise SettingsError(f"The stores in uses need a namespace other than the app's, {self.namespace}.")
 
     def _check_shared(self) -> None:
         _checks.kind("shared", self.shared, SharedVolume, None)

@@ -244,7 +244,7 @@ class CeleryApp(pulumi.ComponentResource):
         if name in self._publishers:
             raise SettingsError(f"The app {self.name} has a publisher {name!r} already.")
         if namespace == self.namespace and not labels:
-            raise SettingsError(f"The publisher {name!r} needs its pods' labels, or another namespace than the app's.")
+            raise SettingsError(f"The publisher {name!r} needs its pods' labels, or a namespace other than the app's.")
         self._publishers.add(name)
         _checks.distinct_parts(self._publishers)
 

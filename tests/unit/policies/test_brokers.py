@@ -118,7 +118,7 @@ CASES = [
     Case("require-disruption-budgets", (CLUSTER, budget()), (CLUSTER,), "spec.replicas is 3 without"),
     Case("require-disruption-budgets", (CLUSTER, budget()), (CLUSTER, budget(maxUnavailable=2)), "is 2, wanted 1"),
     Case("require-disruption-budgets", (SINGLE,), (SINGLE, budget()), "of a single pod"),
-    Case("require-disruption-budgets", (CLUSTER, budget()), (budget(),), "spec.selector is that of no pods"),
+    Case("require-disruption-budgets", (CLUSTER, budget()), (budget(),), "spec.selector is a selector without pods"),
 ]
 
 

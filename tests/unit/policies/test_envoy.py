@@ -93,7 +93,7 @@ def test_a_gateway_that_only_names_the_filter_is_stopped(name: str) -> None:
     BELIEVES[name](whole)
     assert JWT in json.dumps(whole)
     [message] = against({"envoy.json": json.dumps(whole)})
-    assert "Deployment scan/gateway asks nobody for a token" in message
+    assert "Deployment scan/gateway does not check tokens" in message
 
 
 @pytest.mark.parametrize("write", [json.dumps, yaml.safe_dump])

@@ -86,7 +86,7 @@ def annotated(annotations: dict[str, str]) -> Resource:
 
 
 CASES = [
-    Case("require-default-deny", (NAMESPACE, CLOSED), (NAMESPACE,), "scan without a policy that closes it"),
+    Case("require-default-deny", (NAMESPACE, CLOSED), (NAMESPACE,), "scan without a default-deny policy"),
     *(
         Case("require-default-deny", (NAMESPACE, CLOSED), (NAMESPACE, changed(CLOSED, path, value)), "metadata.name")
         for path, value in (
@@ -120,7 +120,7 @@ CASES = [
     ),
     Case("forbid-public-services", (SERVICE,), (changed(SERVICE, "spec.externalIPs", ["1.2.3.4"]),), "externalIPs"),
     *(
-        Case("require-tokens", (FOR_AN_OFFICE, SERVER, FOR_ANYBODY), (bad, SERVER, FOR_THE_NODES), "server asks nobody")
+        Case("require-tokens", (FOR_AN_OFFICE, SERVER, FOR_ANYBODY), (bad, SERVER, FOR_THE_NODES), "server does not")
         for bad in (
             PUBLIC,
             changed(PUBLIC, "spec.externalTrafficPolicy", "Local"),
@@ -187,14 +187,14 @@ CASES = [
         "require-ways-to-services",
         (*CALLED, WAY_OUT, OWN),
         (*CALLED, OWN),
-        "server.scan.svc:80, wanted a NetworkPolicy that lets these pods out to 9000 of Deployment scan/server",
+        "scan.svc:80, wanted a NetworkPolicy that allows egress from these pods to 9000 of Deployment scan/server",
     ),
-    Case("require-ways-to-services", (*CALLED, WAY_OUT, OWN), (*CALLED, WAY_OUT), "lets these pods in to 9000"),
+    Case("require-ways-to-services", (*CALLED, WAY_OUT, OWN), (*CALLED, WAY_OUT), "ingress from these pods to 9000"),
     Case(
         "require-ways-to-services",
         (*CALLED, WAY_OUT, OWN),
         (*CALLED, changed(WAY_OUT, "spec.egress.0.ports.0.port", 80), OWN),
-        "lets these pods out to 9000",
+        "egress from these pods to 9000",
     ),
 ]
 

@@ -98,7 +98,7 @@ CASES = [
         "require-targets-of-autoscalers",
         (scaler(), SERVER),
         (scaler(), SERVER, scaler(name="other")),
-        "another target than that of HorizontalPodAutoscaler scan/server",
+        "a target other than that of HorizontalPodAutoscaler scan/server",
     ),
     *(
         Case(

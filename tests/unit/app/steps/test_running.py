@@ -74,7 +74,7 @@ def test_a_copy_that_comes_after_its_output_has_expired_is_rejected() -> None:
     [
         (Beginning.DONE, Succeeded(is_news=False, argument="id")),
         (Beginning.BUSY, Defer("another copy of the message runs the step")),
-        (Beginning.SUSPECT, Defer("workers were lost with this step: it waits for its turn", 4)),
+        (Beginning.SUSPECT, Defer("this step is delayed because workers died while running it", 4)),
         (Beginning.FAILED, Reject("the scan has failed")),
         (Beginning.GONE, Reject("the scan's state has expired")),
     ],

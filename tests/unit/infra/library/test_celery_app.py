@@ -300,7 +300,7 @@ def twice() -> None:
 WRONG: dict[str, Callable[[], object]] = {
     "name must be at most 26": lambda: app("Shop"),
     "broker must be RabbitMQ": lambda: app(broker="amqp://user:hush@host"),
-    "another namespace than its broker's": lambda: app("mq"),
+    "a namespace other than its broker's": lambda: app("mq"),
     "needs a tag other than latest": lambda: app(image="shop"),
     "image must be a name": lambda: app(image=None),
     "what celery --app takes": lambda: app(app="shop/tasks.py"),

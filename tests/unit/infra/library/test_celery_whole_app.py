@@ -335,7 +335,7 @@ WRONG: dict[str, Callable[[], object]] = {
     "unknown field {name}": lambda: database().format("{name}"),
     "other braces doubled": lambda: database().format("hush}"),
     "no single URL": lambda: app(uses={"REDIS_URL": Redis("cache", high_availability=True)}),
-    "another namespace than the app's": lambda: app(uses={"REDIS_URL": Redis("shop")}),
+    "a namespace other than the app's": lambda: app(uses={"REDIS_URL": Redis("shop")}),
     "Set URL in only one of": lambda: app(uses={"URL": database()}, secret_env={"URL": "hush"}),
     "cannot set CELERY_RESULT_BACKEND": lambda: app(uses={"CELERY_RESULT_BACKEND": database()}, results=RedisResults()),
     "generated_secrets must be a list": lambda: app(generated_secrets="KEY"),
