@@ -10,6 +10,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from itertools import repeat
 
 import httpx
 import jwt
@@ -296,30 +297,39 @@ def test_items_need_no_token_and_follow_the_language(gateway: httpx.Client) -> N
 
 
 def test_slow_huge_and_endless_requests_hold_nobody_up(gateway: httpx.Client, issuer: Issuer) -> None:
+    # The gateway has cached the first key. It would fetch a newer one every second from this busy process.
+    token = issuer.token(key=issuer.published[0])
+    # Send in chunks, because httpx copies a single large body repeatedly, which blocks this process's other threads.
+    chunk, huge_bytes = bytes(64 * 1024), 50 * 2**20
     is_over = time.monotonic() + 5
 
-    def slow() -> Iterator[bytes]:
+    def until_over(piece: bytes, pause_seconds: float) -> Iterator[bytes]:
         while time.monotonic() < is_over:
-            yield b" "
-            time.sleep(0.1)
+            yield piece
+            time.sleep(pause_seconds)
 
-    def endless() -> Iterator[bytes]:
-        while time.monotonic() < is_over:
-            yield bytes(64 * 1024)
-
-    def send(content: Iterator[bytes] | bytes) -> int | None:
-        headers = {"Authorization": f"Bearer {issuer.token()}", "Content-Type": "application/json"}
+    def send(content: Iterator[bytes], **headers: str) -> int | None:
+        headers |= {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         with suppress(httpx.TransportError):
-            return httpx.post(gateway.base_url.join("/classify/async"), content=content, headers=headers).status_code
+            return others.post("/classify/async", content=content, headers=headers).status_code
         return None
 
-    with ThreadPoolExecutor(9) as pool:
-        sending = [pool.submit(send, content) for _ in range(3) for content in (slow(), bytes(50 * 2**20), endless())]
+    def slow() -> int | None:
+        return send(until_over(b" ", 0.1))
+
+    def huge() -> int | None:
+        return send(repeat(chunk, huge_bytes // len(chunk)), **{"Content-Length": str(huge_bytes)})
+
+    def endless() -> int | None:
+        return send(until_over(chunk, 0))
+
+    with httpx.Client(base_url=gateway.base_url) as others, ThreadPoolExecutor(9) as pool:
+        sending = [pool.submit(request) for request in (slow, huge, endless) * 3]
         seconds = []
         while time.monotonic() < is_over:
-            began = time.monotonic()
-            assert post(gateway, issuer.token()).status_code == 202
-            seconds.append(time.monotonic() - began)
+            answer = post(gateway, token)
+            assert answer.status_code == 202, answer.text
+            seconds.append(answer.elapsed.total_seconds())
             time.sleep(0.1)
     assert max(seconds) < HELD_UP_SECONDS
     assert 202 not in [one.result() for one in sending]
