@@ -32,7 +32,7 @@ _PASSPHRASE = "PULUMI_CONFIG_PASSPHRASE"
 _ABOUT_PASSPHRASE = (
     "\nPulumi encrypts the stack's secrets with a passphrase, which you choose when you create the stack. Keep it: the "
     "secrets cannot be read without it.\n"
-    f"Setup and `pulumi up` ask for it each time, unless you set {_PASSPHRASE}, or put it into a file and set "
+    f"Setup and Pulumi ask for it each time, unless you set {_PASSPHRASE}, or put it into a file and set "
     f"{_PASSPHRASE}_FILE to that file's path."
 )
 
@@ -64,7 +64,8 @@ def run(stack: Stack, options: Options, asker: Asker) -> int:
     for build in builds:
         plan.values.pop(build.key, None)
     findings, awaited = _remaining(plan.stack, cluster, builds)
-    say("\n".join(["", *(finding.line(stack.name) for finding in findings), ""]))
+    say("\nThese checks include the changes that setup proposes:")
+    say("\n".join([*(finding.line(stack.name) for finding in findings), ""]))
     policies.follow(plan, cluster, [build.reference for build in builds])
     steps = _steps(plan, policies, builds)
     say("\n".join(steps) if steps else f"No changes are needed in {stack.file.name}.")

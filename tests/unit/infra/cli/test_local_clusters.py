@@ -320,7 +320,7 @@ def test_a_missing_login_and_a_missing_passphrase_are_explained(
     user.monkeypatch.delenv("PULUMI_CONFIG_PASSPHRASE")
     with pytest.raises(LabError, match="PULUMI_CONFIG_PASSPHRASE"):
         user.setup("--yes")
-    assert "Setup and `pulumi up` ask for it each time" in capsys.readouterr().out
+    assert "Setup and Pulumi ask for it each time" in capsys.readouterr().out
     assert not pulumi.stacks
 
 
