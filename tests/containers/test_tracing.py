@@ -58,8 +58,14 @@ def collector(application: Application) -> Iterator[Collector]:
 def test_a_scan_is_one_trace_from_its_post_to_its_rows(
     collector: Collector, scans: Scans, rows: Rows, model: Model
 ) -> None:
-    with model.set(fault="error500", fault_calls=1):
-        accepted = scans.post(CAN, user=rows.user(1), traceparent=CALLER)
+    # Without the marker, an unfinished scan of an earlier test could receive the fault.
+    with model.set(fault="error500", fault_calls=1, fault_marker="marker-traced"):
+        accepted = scans.http.post(
+            "/classify/async",
+            files={"image": CAN.read_bytes()},
+            data={"user_input": "marker-traced"},
+            headers={"X-User-ID": rows.user(1), "traceparent": CALLER},
+        )
         assert accepted.status_code == 202, accepted.text
         task_id = accepted.json()["task_id"]
         assert_granted(scans, [task_id], 60)
