@@ -524,6 +524,8 @@ def usual_environment(collector: str) -> dict[str, dict[str, str]]:
         API: traces | receivers,
         WORKER: traces,
         REWARDS: traces,
+        # A replay would take dead letters from whichever test is running. Tests that need replays request them.
+        BEAT: {"DEADLETTER_REPLAY_SECONDS": "86400"},
         CHARACTER: traces | {"DRAIN_SECONDS": "0.1"},
         OWNERSHIPS: traces | soon,
         COPIES: traces | soon,

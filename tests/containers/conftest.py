@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser
 
-from app import topology
 from lab.clients.rewards import Rows
 from tests.common.clients import Broker, Model, Scans
 from tests.common.pages import PHONE, ScanPage, chromium
 from tests.containers.application import Application, instance_name
+from tests.containers.leftovers import remove_leftovers
 from tests.containers.privileges import needs_root
 
 
@@ -46,7 +46,7 @@ def root_on_demand(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPat
 
 
 @pytest.fixture(scope="session")
-def application(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Application]:
+def shared_application(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Application]:
     """Starts the application and shows the progress, because the first start builds images."""
     name = instance_name("test")
     capture = pytestconfig.pluginmanager.getplugin("capturemanager")
@@ -58,27 +58,33 @@ def application(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.C
         yield running
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
+def application(shared_application: Application) -> Iterator[Application]:
+    """Gives each file an idle application, because the order of the files in a process differs between runs."""
+    yield shared_application
+    remove_leftovers(shared_application)
+
+
+@pytest.fixture(scope="module")
 def scans(application: Application) -> Scans:
     return application.scans
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def broker(application: Application) -> Broker:
     return application.broker
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def model_client(application: Application) -> Model:
     return application.model
 
 
 @pytest.fixture
-def no_letters_left(broker: Broker) -> Iterator[None]:
-    """Removes a test's dead letters, so that they do not affect other tests."""
+def no_letters_left(application: Application) -> Iterator[None]:
+    """Removes a test's leftovers, so that they do not affect the other tests of its file."""
     yield
-    for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES):
-        broker.purge(queue.name)
+    remove_leftovers(application)
 
 
 @pytest.fixture

@@ -170,6 +170,5 @@ def test_a_scan_that_kills_every_worker_fails_and_takes_no_innocent_along(
     assert end["error"]["code"] == "workers_lost"
     assert faults.times_seen(killer, begun) == deaths
     assert [one["status"] for one in ends] == ["completed"] * len(innocents), "the killer took innocents along"
-    dead = broker.messages(topology.dead_letter_queue(topology.VISION.queue))
+    dead = wait_for("the dead letter", lambda: broker.messages(topology.dead_letter_queue(topology.VISION.queue)))
     assert killer in [item["properties"]["headers"]["root_id"] for item in dead]
-    broker.purge(topology.dead_letter_queue(topology.VISION.queue))

@@ -20,6 +20,7 @@ from lab.clients.rewards import Rows
 from tests.common.clients import Broker, Json, Model, Scans, wait_for
 from tests.common.rewards import CAN
 from tests.containers.application import REWARDS, Application
+from tests.containers.leftovers import no_replay
 
 pytestmark = pytest.mark.usefixtures("no_letters_left")
 
@@ -158,15 +159,13 @@ def test_letters_are_archived_restored_and_deleted(broker: Broker, tools: Tools)
 
 
 def test_many_letters_are_looked_through_and_one_of_them_is_shown(
-    broker: Broker, tools: Tools, store: redis.Redis, rows: Rows, application: Application
+    broker: Broker, tools: Tools, rows: Rows, application: Application
 ) -> None:
     count = 300
-    # Hold the lock, so that no replay (scheduled, or triggered by an earlier test) removes letters meanwhile.
-    with store.lock(LOCK, timeout=120, blocking_timeout=60):
-        task_ids = bury(application, [rows.user(position) for position in range(count)])
-        listed = tools.list("--queue", REWARD)
-        code, said = tools("show", "--task-id", task_ids[-1])
-        assert len(broker.messages(DEAD_REWARD)) == count, "to look was to take"
+    task_ids = bury(application, [rows.user(position) for position in range(count)])
+    listed = tools.list("--queue", REWARD)
+    code, said = tools("show", "--task-id", task_ids[-1])
+    assert len(broker.messages(DEAD_REWARD)) == count, "to look was to take"
     assert [letter["task_id"] for letter in listed] == task_ids
     assert code == DONE
     # On a slow machine, progress messages follow the JSON output.
@@ -183,7 +182,8 @@ def test_rewards_are_replayed_and_what_has_used_up_its_tries_is_archived(
     bury(application, waiting)
     replay_until_granted(broker, rows, waiting)
     assert len(broker.messages(ARCHIVED_REWARD)) == 1
-    [unreadable] = wait_for("the end of the replay", lambda: broker.messages(DEAD_REWARD))
+    with no_replay(application):
+        [unreadable] = broker.messages(DEAD_REWARD)
     assert not unreadable["properties"].get("headers", {}).get(REPLAYS)
 
 
@@ -197,7 +197,8 @@ def test_an_outage_of_character_uses_up_no_try(broker: Broker, rows: Rows, appli
         before = stopped_runs()
         replay(broker)
         wait_for("a run that stops", lambda: stopped_runs() > before)
-        letters = wait_for("the letters to be back", lambda: broker.messages(DEAD_REWARD))
+        with no_replay(application):
+            letters = broker.messages(DEAD_REWARD)
         assert [letter["properties"]["headers"].get(REPLAYS) for letter in letters] == [None] * len(users)
     replay_until_granted(broker, rows, users)
 

@@ -6,12 +6,13 @@ from contextlib import contextmanager
 import pytest
 
 from app import topology
-from app.deadletters.replay import MAX_REPLAYS, QUEUES
+from app.deadletters.replay import MAX_REPLAYS
 from lab.clients.rewards import FLUSH_SECONDS, Rows
 from tests.common.clients import Broker, Model, Scans, wait_for
 from tests.common.load import percentile
 from tests.common.rewards import CAN, EVENT, UNKNOWN, Arrivals, assert_all_granted_once, event, reward_of, submit
 from tests.containers.application import BEAT, CHARACTER, COPIES, OWNERSHIPS, REWARDS, Application
+from tests.containers.leftovers import no_replay
 
 SAVERS = (OWNERSHIPS, COPIES)
 DEAD = topology.dead_letter_queue(topology.REWARD_TASK.queue)
@@ -20,10 +21,8 @@ SOME = 12
 
 
 @pytest.fixture(scope="module")
-def replaying(application: Application, broker: Broker) -> Iterator[None]:
-    """Empties the dead-letter queues, shortens the retry delays, and replays dead letters every second."""
-    for queue in QUEUES:
-        broker.purge(topology.dead_letter_queue(queue))
+def replaying(application: Application) -> Iterator[None]:
+    """Shortens the retry delays, and replays dead letters every second."""
     with application.quick_retries(), application.env(BEAT, DEADLETTER_REPLAY_SECONDS="1"):
         yield
 
@@ -151,16 +150,13 @@ def test_poison_is_left_alone_by_the_replay(replaying: None, application: Applic
         return [said.count(f"{queue}: 0 letters replayed, 0 archived") for queue in poison]
 
     before = looks()
-    try:
-        for queue, (exchange, body) in poison.items():
-            broker.publish(exchange, queue, body, **EVENT)
-        wait_for(
-            "more replays than a letter has tries",
-            lambda: all(now > then + MAX_REPLAYS for now, then in zip(looks(), before, strict=True)),
-        )
+    for queue, (exchange, body) in poison.items():
+        broker.publish(exchange, queue, body, **EVENT)
+    wait_for(
+        "more replays than a letter has tries",
+        lambda: all(now > then + MAX_REPLAYS for now, then in zip(looks(), before, strict=True)),
+    )
+    with no_replay(application):
         for queue in poison:
             assert len(broker.messages(topology.dead_letter_queue(queue))) == 1, "it would die for ever"
             assert not broker.messages(topology.archive_queue(queue))
-    finally:
-        for queue in poison:
-            broker.purge(topology.dead_letter_queue(queue))

@@ -58,7 +58,6 @@ def collector(application: Application) -> Iterator[Collector]:
 def test_a_scan_is_one_trace_from_its_post_to_its_rows(
     collector: Collector, scans: Scans, rows: Rows, model: Model
 ) -> None:
-    # Without the marker, an unfinished scan of an earlier test could receive the fault.
     with model.set(fault="error500", fault_calls=1, fault_marker="marker-traced"):
         accepted = scans.http.post(
             "/classify/async",
