@@ -22,8 +22,8 @@ IMAGE = "image"
 """The project's setting that names the image of its Dockerfile."""
 
 _DOCKERFILE = "Dockerfile"
-_IGNORED = (".env", ".lab/")
-"""The passwords and the lab's data must stay out of Git."""
+_IGNORED = (".env", ".lab/", "*.dump")
+"""The passwords, the lab's data and database dumps must stay out of Git."""
 
 
 def init(checkout: Checkout, into: Path, example: str) -> list[Path]:
