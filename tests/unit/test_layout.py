@@ -32,6 +32,7 @@ SUPPORT = {
     "fault_hooks.py",
     "faults.py",
     "issuer.py",
+    "leftovers.py",
     "load.py",
     "monitoring.py",
     "newcomer.py",
