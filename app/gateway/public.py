@@ -231,10 +231,13 @@ def _audience_in_claim(tokens: Tokens) -> Json:
 
 def _ext_authz(authz: Address) -> Json:
     """Returns the ext_authz filter's configuration. If authz does not respond, the request is rejected."""
+    timeout = f"{_AUTHZ_SECONDS}s"
+    # Envoy also uses max_interval as the timeout of each try. Its default is only ten times base_interval.
+    back_off = {"base_interval": "0.01s", "max_interval": timeout}
     service = {
         "envoy_grpc": {"cluster_name": "authz", "authority": authz.authority},
-        "timeout": f"{_AUTHZ_SECONDS}s",
-        "retry_policy": _RETRIES | {"num_retries": 5, "retry_back_off": {"base_interval": "0.01s"}},
+        "timeout": timeout,
+        "retry_policy": _RETRIES | {"num_retries": 5, "retry_back_off": back_off},
     }
     return typed(
         "extensions.filters.http.ext_authz.v3.ExtAuthz",

@@ -196,6 +196,13 @@ def test_a_token_may_be_as_large_as_the_headers(
     assert_refused(post(gateway, token, **too_much), 431, "head-too-large")
 
 
+def test_a_slow_authz_gets_half_a_second(gateway: httpx.Client, issuer: Issuer, application: Application) -> None:
+    with application.frozen(AUTHZ):
+        answer = post(gateway, issuer.token())
+    assert_refused(answer, 503, "unavailable")
+    assert answer.elapsed.total_seconds() > 0.45, "the gateway gave up before its timeout"
+
+
 @pytest.mark.usefixtures("nothing_is_accepted")
 @pytest.mark.parametrize("silently", [False, True], ids=["refuses", "is mute"])
 def test_nobody_is_let_in_while_authz_is_away(
