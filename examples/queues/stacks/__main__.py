@@ -35,7 +35,7 @@ from eco2.infra.library.kubernetes.network import Network, NetworkArgs
 from eco2.infra.library.kubernetes.operators import Operator, cluster_operator_args, topology_operator_args
 from eco2.infra.library.kubernetes.probes import METRICS
 from eco2.infra.library.kubernetes.resources import Resources
-from eco2.infra.library.kubernetes.workload import CONSUMER, REPLACE_ONE
+from eco2.infra.library.kubernetes.workload import CONSUMER, KEEP_ALL
 from eco2.infra.library.rabbitmq import trust as broker_trust
 from eco2.infra.library.rabbitmq.cluster import Broker, BrokerArgs, amqp_port
 from eco2.infra.library.rabbitmq.topology import Topology
@@ -115,7 +115,8 @@ for service in (PUBLISHER, *WORKERS):
             command=["python", "-m", "shop.worker" if service.consumes else "shop.checkout", *service.consumes],
             port=METRICS,
             replicas=1,
-            rollout=REPLACE_ONE,
+            rollout=KEEP_ALL,
+            reports_log=True,
             probes=CONSUMER,
             resources=Resources(cpu_request="20m", cpu_limit="500m", memory_request="96Mi", memory_limit="256Mi"),
             avoid_domain=rabbitmq.node_domain,
