@@ -19,6 +19,7 @@ import pytest
 
 from app import topology
 from eco2._base.paths import FOLDER, Checkout, get_cache_root
+from infra.library.kubernetes._ownership import OWNER
 from lab.builder.building import build_images_in_background, build_tools_in_background
 from lab.builder.cache import Cache
 from lab.builder.images import OLD_BROKER
@@ -38,7 +39,7 @@ from tests.common.rewards import CAN, assert_all_granted_once, reward_of
 
 pytestmark = [pytest.mark.long, pytest.mark.every_stack]
 
-RELEASE = RELEASES[1]
+RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
 USERS = 10
 """These users earn a reward before the update, and scan the same item again during it."""
 DEAD = topology.dead_letter_queue(topology.SCAN_TASKS[0].queue)
@@ -62,7 +63,7 @@ def released_image(stack: str) -> str:
     checkout = Checkout.locate_current()
     with (
         build_tools_in_background(checkout) as tools,
-        build_images_in_background(Checkout(RELEASE.root), tools) as images,
+        build_images_in_background(Checkout(RELEASE_BY_STACK[stack].root), tools) as images,
     ):
         store = ImageStore(Cache(get_cache_root()), tools.programs["containerd"], tools.programs["ctr"])
         cluster = LabCluster(checkout, stack, tools.programs, images, store)
@@ -74,7 +75,7 @@ def released_image(stack: str) -> str:
 def released_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> Iterator[Lab]:
     """Deploys the release in a new lab, which replaces the lab of the other tests."""
     stack = pytestconfig.getoption("--stack")
-    folder = Path(shutil.copytree(RELEASE.root, tmp_path / "release"))
+    folder = Path(shutil.copytree(RELEASE_BY_STACK[stack].root, tmp_path / "release"))
     (folder / ".venv").symlink_to(sys.prefix)
     monkeypatch.setenv(FOLDER, str(folder))
     run_lab("down")
@@ -99,6 +100,18 @@ def object_uids(shell: Shell) -> set[tuple[str, str, str]]:
     """Returns the objects' UIDs, which change if an object is recreated."""
     found = ((kind, obj["metadata"]) for kind in PRESERVED_KINDS for obj in shell.get(kind)["items"])
     return {(kind, metadata["name"], metadata["uid"]) for kind, metadata in found}
+
+
+def assert_data_is_protected(shell: Shell, stack: str) -> None:
+    """Checks that objects from the release have received the current code's protections."""
+    state = json.loads(shell("pulumi", "stack", "export", f"--stack={stack}").stdout)["deployment"]["resources"]
+
+    def read_option(kind: str, option: str) -> set[bool]:
+        return {resource.get(option, False) for resource in state if resource["type"].endswith(f":{kind}")}
+
+    assert read_option("CustomResourceDefinition", "retainOnDelete") == {True}
+    assert read_option("Queue", "protect") == {stack == "prod"}
+    assert shell.get("namespaces", "rabbitmq")["metadata"]["annotations"][OWNER].endswith(f"/{stack}")
 
 
 def versions(lab: Lab) -> set[str]:
@@ -143,6 +156,7 @@ def test_upgrade_under_load_keeps_stores_scans_and_rewards(released_lab: Lab, py
 
     assert versions(released_lab).isdisjoint(old_versions)
     assert objects - object_uids(shell) == set()
+    assert_data_is_protected(shell, pytestconfig.getoption("--stack"))
     assert {task: {key: scans.status(task)[key] for key in state} for task, state in states.items()} == states
     assert decided.items() <= rows.decided.items()
 
