@@ -16,7 +16,7 @@ from eco2._base.processes import run
 from eco2._project.update import EVENT_LOG_VARIABLES, watch_update
 from lab.builder.manifests import Manifests
 from lab.deploy import update_log
-from lab.deploy.stack_file import build_lab_settings, with_next_topology_operator
+from lab.deploy.stack_file import build_lab_settings, find_lab_defaults, with_next_topology_operator
 from lab.deploy.workspace import ENGINE_VARIABLES, Workspace
 from lab.records import process_exists
 
@@ -56,7 +56,7 @@ class Stack:
 
     def write_settings(self) -> None:
         """Install Pulumi and write the stack's file. Raises ``CliError``."""
-        values = self._install_prerequisites()
+        values = self._install_prerequisites() | find_lab_defaults(self.workspace.read_source())
         settings = with_next_topology_operator(self.settings, self.image, self._prepare_manifest)
         self.workspace.write_stack_file({**values, **settings}, self.secrets)
 

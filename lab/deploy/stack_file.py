@@ -81,6 +81,11 @@ _PLAIN_VALUES = {
     "awsClusterName": "",
 }
 
+_DEFAULT_VALUES = {
+    # With the usual request, prod's two application nodes lack room for a rolling update on a 2-core machine.
+    "workerCpuRequest": "250m",
+}
+
 _ALERTMANAGER_VERSION = "0.28.1"
 """The version that Debian ships."""
 
@@ -116,6 +121,11 @@ def build_lab_settings(image: Callable[[str], str], manifest: Callable[[str], Pa
     for key, tool in (_MANIFEST_KEYS | (_POSTGRES_MANIFEST if "postgresOperatorImage" in values else {})).items():
         values |= _pinned_file_settings(key, manifest(tool))
     return values
+
+
+def find_lab_defaults(stack: Mapping[str, Any]) -> dict[str, str]:
+    """Return the lab's defaults for the settings that the stack's file does not set."""
+    return {key: value for key, value in _DEFAULT_VALUES.items() if key not in config_values(stack, {})}
 
 
 def _pinned_file_settings(key: str, file: Path) -> dict[str, str]:

@@ -102,13 +102,16 @@ class Workspace:
             self.checkout.passphrase.touch(mode=0o600)
             self.checkout.passphrase.write_text(secrets.token_hex(32))
 
+    def read_source(self) -> Mapping[str, Any]:
+        """Return the stack's own file, without the lab's values."""
+        return read_stack_file(self.source or self.checkout.project / f"Pulumi.{self.stack}.yaml")
+
     def write_stack_file(self, values: Mapping[str, str], more_secrets: Mapping[str, str] | None = None) -> None:
         """Write the stack file, merged with ``values`` and generated secrets.
 
         ``more_secrets`` holds the secrets that only some stacks have, by key.
         """
-        source = self.source or self.checkout.project / f"Pulumi.{self.stack}.yaml"
-        content = merge_stack_file(read_stack_file(source), values, self._ensure_encrypted_secrets(more_secrets or {}))
+        content = merge_stack_file(self.read_source(), values, self._ensure_encrypted_secrets(more_secrets or {}))
         self.stack_file.write_text(yaml.safe_dump(content, sort_keys=False, allow_unicode=True))
 
     def run_pulumi(

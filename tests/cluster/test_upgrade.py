@@ -82,7 +82,9 @@ def released_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: 
     try:
         run_lab("up", f"--stack={stack}", "--no-deploy")
         images = (f"--set=appImage={released_image(stack)}", f"--set=rabbitmqImage={OLD_BROKER}")
-        run_lab("up", f"--stack={stack}", *images, PYTHONPATH=str(folder))
+        # The release's lab ran prod with the program's default request.
+        request = ["--set=workerCpuRequest=500m"] if stack == "prod" else []
+        run_lab("up", f"--stack={stack}", *images, *request, PYTHONPATH=str(folder))
         shell = Shell(read_environment())
         with httpx.Client(base_url=shell.environment["API_URL"], timeout=30) as http, connect_broker(shell) as broker:
             yield Lab(shell, Scans(http), broker)

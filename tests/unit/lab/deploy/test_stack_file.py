@@ -8,6 +8,7 @@ from eco2._project.stack_file import read_stack_file
 from lab.deploy.stack_file import (
     SECRETS,
     build_lab_settings,
+    find_lab_defaults,
     find_missing_secrets,
     make_setting_placeholders,
     merge_stack_file,
@@ -31,6 +32,11 @@ def test_lab_values_override_stack_values() -> None:
     config = merge_stack_file(stack_file, {"storageClass": "gp3"}, ENCRYPTED)["config"]
     assert config["eco2:storageClass"] == "gp3"
     assert config["eco2:rabbitmqReplicas"] == 3, "the lab must run the same stack, not another one"
+
+
+def test_lab_defaults_apply_only_to_unset_settings() -> None:
+    assert "workerCpuRequest" in find_lab_defaults({})
+    assert find_lab_defaults({"config": {"eco2:workerCpuRequest": "1"}}) == {}
 
 
 def test_stack_file_secrets_are_dropped() -> None:
