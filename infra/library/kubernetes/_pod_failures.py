@@ -22,8 +22,9 @@ _NODE_IS_COMING = ("TriggeredScaleUp", "Nominated")
 _REVISION = "deployment.kubernetes.io/revision"
 _LOGIN = re.compile(r"(?<=://)[^/\s]+@")
 _NO_ROOM = (
-    "Add nodes, or lower the pod's requests. An update needs room for a new pod beside the old one. To stop old "
-    "workers first instead, set eco2:workerSurge to false."
+    "Add nodes, or lower the pod's requests. An update needs room for a new pod beside the old one. Replicas "
+    "run on different nodes, so each needs that room on its own node. To stop old workers first instead, set "
+    "eco2:workerSurge to false."
 )
 
 
