@@ -232,9 +232,9 @@ def test_second_project_setup_detects_operators_and_namespace_conflicts(user: Ne
     user.run_shell("eco2 init second")
     before = user.stack_file("dev", "second").read_text()
     result = user.run_shell(dev_setup_command(user), "second", check=False)
-    assert "eco2:rabbitmqOperators: existing" in result.stdout
+    assert re.search(r"(?m)^ok +rabbitmq operators: .* shares ", result.stdout)
     assert "eco2:monitoringOperator: false" in result.stdout
-    assert re.search(r"(?m)^failed +namespaces", result.stdout)
+    assert re.search(r"(?m)^failed +namespaces: .* belong to the stack \S+/dev,", result.stdout)
     assert (result.returncode, user.stack_file("dev", "second").read_text()) == (1, before)
 
 

@@ -16,6 +16,7 @@ from eco2._cli.stack import Stack
 from eco2._cli.subjects.tools import parse_major_minor
 from eco2._project.program_code import required_autoscalers
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS
+from infra.library.kubernetes._ownership import OWNER, get_annotation
 from infra.library.kubernetes._shared import SHARED
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.monitoring.targets import OPERATOR
@@ -350,12 +351,14 @@ def check_namespaces(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         namespaces.RULES: not settings.monitoring.operator,
         OPERATOR_NAMESPACE: settings._installs_postgres_operator,
     }
-    exclusive = {name_of(namespace) for namespace in cluster.items("namespaces") if not _is_shared(namespace)}
-    foreign_namespaces = exclusive - set(stack.list_object_names("Namespace"))
+    exclusive = {name_of(found): found["metadata"] for found in cluster.items("namespaces") if not _is_shared(found)}
+    foreign_namespaces = exclusive.keys() - set(stack.list_object_names("Namespace"))
     if taken := [name for name, is_needed in needed.items() if is_needed and name in foreign_namespaces]:
+        owners = {get_annotation(exclusive[name], OWNER) for name in taken}
+        named = " and ".join(f"the stack {owner}" if owner else "an unknown owner" for owner in sorted(owners))
         text = (
-            f"These namespaces already exist: {', '.join(taken)}. The stack creates them, so remove them or use "
-            "another cluster."
+            f"These namespaces already exist: {', '.join(taken)}. They belong to {named}, and may hold data. Eco²'s "
+            "own stack needs these names, so use another cluster. See docs/how-to/several-stacks.md."
         )
         yield failed_finding("namespaces", text)
     else:
