@@ -81,7 +81,9 @@ def _duplicate_operator_finding(stack: Stack, subject: str, settings: Mapping[st
     text = "The cluster already has this operator, and the stack would install it again."
     if stack.is_deployed:
         return failed_finding(
-            subject, f"{text} If an update of this stack was interrupted, import or delete its leftovers."
+            subject,
+            f"{text} If an update of this stack was interrupted, see "
+            "docs/how-to/operations.md#recover-from-an-interrupted-update.",
         )
     if not stack.is_eco2:
         return failed_finding(subject, f"{text} In the program, {in_program}.")
@@ -89,7 +91,10 @@ def _duplicate_operator_finding(stack: Stack, subject: str, settings: Mapping[st
 
 
 def _missing_operator_finding(subject: str, definition: str) -> Finding:
-    text = f"The cluster has the CRD {definition}, but not its operator. Install the operator, or delete the CRD."
+    text = (
+        f"The cluster has the CRD {definition}, but not its operator. Install the operator. Deleting the CRD deletes "
+        f"its objects and their data, so do that only if `kubectl get {definition} --all-namespaces` lists none."
+    )
     return failed_finding(subject, text)
 
 

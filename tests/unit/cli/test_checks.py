@@ -201,6 +201,12 @@ def test_library_project_gets_arguments_for_existing_operators(stack: Stacks) ->
             "rabbitmq operators",
             "both or neither",
         ),
+        (
+            {"highAvailability": "true"},
+            {"customresourcedefinitions": [k8s_object("clusters.postgresql.cnpg.io")]},
+            "cloudnative-pg",
+            "Deleting the CRD deletes its objects and their data",
+        ),
         ({"storageClass": "fast"}, {}, "storage", "eco2:storageClass standard"),
         ({"kubernetesApiCidrs": "172.18.0.2/32"}, {}, "api server", "172.18.0.2/32,10.96.0.1/32"),
         (
