@@ -44,6 +44,7 @@ RELEASES = (
     Release("1ae7a18ad645776e6a8fe9f87b25c9ea5d21b8c6"),
     Release("b84ec183a3523f8389053d3711dd96355c8e8f68"),
     Release("5c7961f6d1f8e272787d49eb48b86ce8cb684734"),
+    Release("fe5c5708914aa41ad619a92a69d22c8e43df9530"),
 )
 POSTGRES_FORMATS = {
     1: RELEASES[0],
