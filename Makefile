@@ -19,7 +19,7 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run scan stop logs accuracy up down preview render test smoke test-cluster test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run scan stop logs accuracy up down preview render test smoke test-cluster test-long test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -92,8 +92,14 @@ CHOSEN = $(if $(WHICH),-m '$(WHICH)$(if $(MARK), and not long)',$(MARK))
 # The version of make on macOS lacks --output-sync.
 SIDE_BY_SIDE := --jobs=2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
 
+test-long: preflight $(VENV)/installed ## Run the long tests that have not passed yet: make test-long [ONLY=routes,redis:ha] [MINUTES=60] [AGAIN=yes]
+	@$(if $(filter 0,$(MINUTES)),,$(MAKE) --no-print-directory --silent --jobs=2 $(LONG_TOOLS))
+	@$(RUN)/python -m tests.long --only='$(ONLY)' $(if $(MINUTES),--minutes='$(MINUTES)') $(if $(filter yes,$(AGAIN)),--again)
+# These are built first, so that they do not count towards the time limit of a piece.
+LONG_TOOLS := images application browser privileged-tools checkov opentofu $(VENV)-ministack/installed
+
 test-all: lint-macos ## Run all tests, including the long ones
-	@$(MAKE) --no-print-directory application test containers test-cluster MARK=
+	@$(MAKE) --no-print-directory application test containers test-cluster test-long AGAIN=yes
 
 # Expands to the folder's test files that ONLY names, or to the whole folder.
 files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)

@@ -23,6 +23,7 @@ from tests.cluster.docs_reader import DocsReader, create_docs_reader
 from tests.cluster.environment import lab_stack
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
+from tests.cluster.profiles import profiles_of
 from tests.cluster.workloads import BEAT
 from tests.common.brokers import quick_retries
 from tests.common.clients import ROOT, Broker, ModelControl, Scans
@@ -47,6 +48,7 @@ LAST = (
     "test_restore.py",
     "test_destroy.py",
     "test_lab.py",
+    "test_journey.py",
     "test_example.py",
     "test_example_django.py",
     "test_example_queues.py",
@@ -65,33 +67,25 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="with --stack=prod: bring it up with highAvailability, and run only the tests that are marked for that",
     )
+    parser.addoption(
+        "--current-cluster",
+        action="store_true",
+        help="run test_journey.py on kubectl's current cluster, which must be local and disposable, instead of the lab",
+    )
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Selects the tests for the current stack.
-
-    Tests marked ``prod`` run only in prod, ``every_stack`` in both stacks, and all others in dev. Tests marked
-    ``high_availability`` run only with that option, which excludes all other tests.
-    """
+    """Selects and orders the tests of the current profile."""
     stack, is_high = config.getoption("--stack"), config.getoption("--high-availability")
     if is_high and stack != "prod":
         raise pytest.UsageError("--high-availability needs --stack=prod")
     for item in items:
         if Path(__file__).parent in item.path.parents:
             item.add_marker(pytest.mark.cluster)
-    unwanted = [item for item in items if not runs_in(stack, item, is_high)]
+    unwanted = [item for item in items if ("ha" if is_high else stack) not in profiles_of(item)]
     config.hook.pytest_deselected(items=unwanted)
     items[:] = [item for item in items if item not in set(unwanted)]
     items.sort(key=file_order)
-
-
-def runs_in(stack: str, item: pytest.Item, is_high: bool = False) -> bool:
-    is_marked = bool(item.get_closest_marker("high_availability"))
-    if is_high or is_marked:
-        return is_high and is_marked
-    if item.get_closest_marker("every_stack"):
-        return True
-    return bool(item.get_closest_marker("prod")) == (stack == "prod")
 
 
 def file_order(item: pytest.Item) -> int:

@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
+from contextlib import ExitStack, closing, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -27,8 +27,8 @@ from lab import packages
 from lab.builder.cache import Cache, content_hash
 from lab.builder.images import APPLICATION, IMAGES, ImageBuilder
 from lab.builder.tools import ToolBuilder
-from lab.kubernetes.cgroups import list_cgroup_hierarchies
 from tests.common import docker_compose
+from tests.common.cleanup import DOCKER_CGROUP, remove_cgroups
 from tests.common.clients import ROOT, wait_for
 
 USER = 65534
@@ -154,11 +154,11 @@ def running_docker() -> Iterator[Docker]:
 def empty_docker() -> Iterator[Docker]:
     """Runs an engine without images. It leaves no process, mount, cgroup or data behind."""
     packages.install_missing(_NEEDED)
-    cache, cgroup = Cache(get_cache_root()), f"eco2-docker-{os.getpid()}"
+    cache, cgroup = Cache(get_cache_root()), f"{DOCKER_CGROUP}{os.getpid()}"
     programs = _unpacked(cache)
     with ExitStack() as stack:
         folder = stack.enter_context(cache.temporary_directory())
-        stack.callback(wait_for, "the removal of Docker's cgroups", lambda: _remove_cgroups(cgroup))
+        stack.callback(wait_for, "the removal of Docker's cgroups", lambda: remove_cgroups(cgroup))
         (folder / "daemon.json").write_text(json.dumps(_settings(programs, cgroup)))
         yield Docker(folder, programs, stack.enter_context(_daemon(programs, folder)))
 
@@ -195,7 +195,7 @@ def _settings(programs: Path, cgroup: str) -> dict[str, object]:
 @contextmanager
 def _daemon(programs: Path, folder: Path) -> Iterator[int]:
     """Yields the first process of the namespaces. The kernel ends all containers with it."""
-    unshare = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
+    unshare = ["setpriv", "--pdeathsig=KILL", "unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
     command, log = [*unshare, "sh", "-ec", _START, "sh", programs, folder], folder / "log"
     with log.open("w") as output, subprocess.Popen(command, env=_VARIABLES, stdout=output, stderr=output) as daemon:
         try:
@@ -204,16 +204,6 @@ def _daemon(programs: Path, folder: Path) -> Iterator[int]:
             yield int(run(["pgrep", "--parent", str(daemon.pid)]))
         finally:
             daemon.kill()
-
-
-def _remove_cgroups(name: str) -> bool:
-    """Whether they are gone. A cgroup cannot be removed until its processes have ended."""
-    roots = [hierarchy / name for hierarchy in list_cgroup_hierarchies(Path("/proc/mounts").read_text())]
-    for root in roots:
-        for group, _, _ in os.walk(root, topdown=False):
-            with suppress(OSError):
-                os.rmdir(group)
-    return not any(root.exists() for root in roots)
 
 
 def _official_images() -> dict[str, str]:
