@@ -1,9 +1,11 @@
 """Simulates a new user who deploys manually, with the installed package, an empty cluster and a registry."""
 
 import json
+import os
 import shlex
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -15,22 +17,25 @@ from typing import Any
 import yaml
 
 from eco2._base.paths import Checkout
-from lab.builder.images import NGINX
 from lab.clients.shell import Shell, read_environment
 from lab.deploy.stack_file import build_lab_settings
 from lab.kubernetes.nodes import BRIDGE_ADDRESS, CONTROL, REGISTRY, REGISTRY_PORT
 from lab.records import run_directory
+from tests.common.cleanup import OWNER
 from tests.common.clients import ROOT, Json
 from tests.common.package import Package, build_wheel
 from tests.common.podman import podman_environment
 from tests.common.registry import Registry, running_registry
 from tests.common.servers import LocalServer
 
+LAB_FLAGS = (
+    "--model external --model-url http://model.model.svc.cluster.local:8000/v1 --model-key-file - "
+    "--set prometheusVersion=2.53.3"
+)
+"""The setup flags for the lab's model and Prometheus. Setup reads the model's key from stdin."""
 _LAB_IMAGE_PREFIX = "localhost/eco2/"
 _PYTHON = "/usr/bin/python3"
 """Debian's Python, which every user can run."""
-_QUICK = {"PULUMI_EXPERIMENTAL": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
-"""Save the state only at the end, as the lab does."""
 _RESTLESS = {"events", "events.events.k8s.io", "leases.coordination.k8s.io", "componentstatuses"}
 
 
@@ -38,6 +43,26 @@ def run_lab(*words: str) -> str:
     done = subprocess.run([sys.executable, "-m", "eco2", *words], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+@contextmanager
+def shared_folder() -> Iterator[Path]:
+    """Yields a folder that other users can read, unlike pytest's. Its path is short enough for Podman."""
+    with tempfile.TemporaryDirectory(prefix="eco2-", dir=os.environ.get(OWNER)) as folder:
+        Path(folder).chmod(0o755)
+        yield Path(folder)
+
+
+@contextmanager
+def empty_lab(folder: Path, *options: str) -> Iterator[Registry]:
+    """Replaces the lab of the other tests with one that has no stack, and yields the registry of its nodes."""
+    run_lab("down")
+    try:
+        run_lab("up", "--no-deploy", *options)
+        with registry_for_nodes(folder / "registry") as registry:
+            yield registry
+    finally:
+        run_lab("down")
 
 
 @contextmanager
@@ -114,7 +139,7 @@ class NewUser:
 def create_new_user(base_dir: Path, releases: ManifestServer) -> NewUser:
     """Creates the new user. The lab and the registry must be running."""
     package, profile = Package(base_dir, build_wheel(base_dir), _PYTHON), base_dir / "profile"
-    variables = {**podman_environment(base_dir / "podman", REGISTRY), **_QUICK}
+    variables = podman_environment(base_dir / "podman", REGISTRY)
     exports = [f"export {name}={shlex.quote(value)}" for name, value in variables.items()]
     profile.write_text(
         "\n".join([run_lab("env"), *exports, f"source {base_dir / 'environment' / 'bin' / 'activate'}\n"])
@@ -126,17 +151,12 @@ def create_new_user(base_dir: Path, releases: ManifestServer) -> NewUser:
 
 
 def _push_image(name: str) -> str:
-    """Copies an image of the lab from a node to the registry, and returns its name there."""
-    if name == NGINX:
-        # Eco²'s own stack does not run it, so the nodes do not have it.
-        return ""
+    """Copies an image from a node to the registry. Returns its name there, or "" if the nodes do not have it."""
     socket = run_directory(CONTROL) / "run" / "containerd.sock"
     ctr = partial(Shell(read_environment()), "ctr", f"--address={socket}", "--namespace=k8s.io", "images")
-    [image] = (
-        reference
-        for reference in ctr("list", "--quiet").stdout.split()
-        if reference.startswith(f"{_LAB_IMAGE_PREFIX}{name}:")
-    )
+    references = ctr("list", "--quiet").stdout.split()
+    if not (image := next((found for found in references if found.startswith(f"{_LAB_IMAGE_PREFIX}{name}:")), "")):
+        return ""
     pushed = image.replace(_LAB_IMAGE_PREFIX, f"{REGISTRY}/lab/")
     ctr("push", "--local", "--plain-http", pushed, image)
     return pushed

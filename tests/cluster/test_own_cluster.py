@@ -7,7 +7,6 @@ the stack's images from a registry. The cluster is empty until the first test th
 import json
 import re
 import shutil
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,7 +19,7 @@ from app import topology
 from lab.clients.health import BROKER_PODS
 from lab.clients.shell import Shell
 from lab.kubernetes.nodes import REGISTRY
-from tests.cluster.new_user import ManifestServer, NewUser, create_new_user, registry_for_nodes, run_lab
+from tests.cluster.new_user import LAB_FLAGS, ManifestServer, NewUser, create_new_user, empty_lab, shared_folder
 from tests.cluster.workloads import REWARDS, scaled
 from tests.common.clients import Json, ModelControl, Scans, wait_for
 from tests.common.registry import Registry
@@ -28,33 +27,22 @@ from tests.common.registry import Registry
 pytestmark = pytest.mark.long
 
 MODEL_KEY = "the-key-of-the-model"
-MODEL = "--model external --model-url http://model.model.svc.cluster.local:8000/v1 --model-key-file -"
-SETUP = f"echo {MODEL_KEY} | eco2 setup --yes {MODEL} --set prometheusVersion=2.53.3"
-"""2.53.3 is the version of the lab's Prometheus."""
+SETUP = f"echo {MODEL_KEY} | eco2 setup --yes {LAB_FLAGS}"
 ONLY_IN_PROD = ("postgresOperator", "postgresCluster", "alertmanager")
 NOBODY = 65534
 
 
 @pytest.fixture(scope="module")
 def shared_dir() -> Iterator[Path]:
-    """Provides a folder that other users can read, unlike pytest's temporary folders."""
-    with tempfile.TemporaryDirectory(prefix="eco2-") as folder:
-        Path(folder).chmod(0o755)
-        yield Path(folder)
+    with shared_folder() as folder:
+        yield folder
 
 
 @pytest.fixture(scope="module")
 def registry(shared_dir: Path) -> Iterator[Registry]:
-    """Provides the registry that the nodes use. Their lab replaces the lab of the other tests."""
-    run_lab("down")
-    try:
-        run_lab(
-            "up", "--no-deploy", "--stack=prod", "--set=highAvailability=true", "--set=alertmanagerImage=alertmanager"
-        )
-        with registry_for_nodes(shared_dir / "registry") as running:
-            yield running
-    finally:
-        run_lab("down")
+    settings = ("--set=highAvailability=true", "--set=alertmanagerImage=alertmanager")
+    with empty_lab(shared_dir, "--stack=prod", *settings) as running:
+        yield running
 
 
 @pytest.fixture(scope="module")

@@ -100,8 +100,13 @@ def test_removed_queue_blocks_and_unrelated_resources_are_not_listed(shop: Repos
     assert shop.shell("git status --short && git diff") == before
 
 
-@pytest.mark.long
 class TestProject:
+    def test_harmless_changes_pass(self, shop: Repository) -> None:
+        shop.append(PROGRAM, "# A comment.")
+        assert shop.shell("eco2 preview --base main").startswith("No changes")
+        shop.edit(PROGRAM, "replicas=2", "replicas=3")
+        assert shop.shell("eco2 preview --base main").startswith("OK")
+
     def test_acknowledged_data_loss_passes_and_is_still_listed(self, shop: Repository) -> None:
         shop.edit(PROGRAM, "results=RedisResults(),", "")
         report = shop.shell("eco2 preview --base main --allow-data-loss")
@@ -115,6 +120,7 @@ class TestProject:
         assert "data.KEY: the secret value changes" in report
         assert not re.search(r"ciphertext|\w{32}", report)
 
+    @pytest.mark.long
     def test_new_queue_and_exemption_are_listed(self, shop: Repository) -> None:
         shop.edit(PROGRAM, REPORTS_WORKER, REPORTS_WORKER + REPORTS_WORKER.replace("reports", "mail"))
         shop.edit("policies/dev.json", "{", '{"require-probes": {"exempt": {"Deployment shop/shop-beat": "no port"}},')
@@ -130,10 +136,12 @@ class TestProject:
         assert "forbid-public-services" in section(report, Section.REFUSED)
         assert "exposes TCP 6379" in section(report, Section.ACCESS)
 
+    @pytest.mark.long
     def test_new_stack_is_summarized(self, shop: Repository) -> None:
         shop.shell("cp Pulumi.dev.yaml Pulumi.test.yaml && cp policies/dev.json policies/test.json")
         assert "create a new stack with" in shop.shell("eco2 preview --base main --stack test")
 
+    @pytest.mark.long
     def test_broken_program_is_attributed_to_the_working_tree_or_the_base(self, shop: Repository) -> None:
         shop.edit(PROGRAM, "broker = ", "broker = misspelt or ")
         report = shop.shell("eco2 preview --base main", fails=True)
@@ -142,10 +150,12 @@ class TestProject:
         error = shop.shell(f"{COMMIT} && git checkout --quiet HEAD^ && eco2 preview --base main", fails=True)
         assert re.search(r"(?s)the base main \S+ does not run.*misspelt", error)
 
+    @pytest.mark.long
     def test_render_asks_for_the_programs_secret(self, shop: Repository) -> None:
         shop.shell("eco2 render --out rendered")
         assert "SHOP_API_KEY=" in (shop.folder / "rendered" / "secrets.env.example").read_text()
 
+    @pytest.mark.long
     def test_generated_workflow_writes_the_summary(self, tmp_path: Path) -> None:
         package = UvTool(tmp_path, build_wheel(tmp_path))
         package.run_shell(f"git init --quiet && eco2 init --example celery && {COMMIT}")
@@ -160,13 +170,14 @@ class TestProject:
         assert re.search(r"(?s)<pre>\nOK: .*spec.replicas: 2 -&gt; 3", (package.folder / "summary").read_text())
 
 
-@pytest.mark.long
 class TestProd:
+    @pytest.mark.long
     def test_comment_changes_nothing(self, checkout: Repository) -> None:
         checkout.append(PROGRAM, "# A comment.")
         [verdict] = preview_prod(checkout).splitlines()
         assert verdict.startswith("No changes")
 
+    @pytest.mark.long
     def test_replica_count_fits_on_one_screen(self, checkout: Repository) -> None:
         checkout.edit(PROD, "apiReplicas: 2", "apiReplicas: 3")
         report = preview_prod(checkout)
@@ -181,6 +192,7 @@ class TestProd:
         checkout.append(PROD, "  eco2:rdsInstanceClass: db.m7g.large")
         assert "It is protected" in section(preview_prod(checkout, fails=True), Section.REFUSED)
 
+    @pytest.mark.long
     def test_changed_components_show_network_paths_and_aws_updates(self, checkout: Repository) -> None:
         checkout.edit("infra/services/flows.py", "USE_POSTGRES = (", "USE_POSTGRES = (API, ")
         checkout.edit("infra/services/aws/nodes.py", 'http_endpoint="enabled"', 'http_endpoint="disabled"')
@@ -188,6 +200,7 @@ class TestProd:
         assert re.search(r"allows ingress from .*scan-api.* on TCP 5432", section(report, Section.ACCESS))
         assert 'metadataOptions.httpEndpoint: "enabled" -> "disabled"' in report
 
+    @pytest.mark.long
     def test_larger_stores_restart_pods_and_keep_their_data(self, checkout: Repository) -> None:
         checkout.edit(PROD, "postgresMemoryLimit: 1Gi", "postgresMemoryLimit: 2Gi")
         checkout.edit(PROD, "redisStorage: 20Gi", "redisStorage: 30Gi")

@@ -1,0 +1,139 @@
+"""A user of the installed package deploys an app, rolls back a crashing release, and destroys a second stack.
+
+The tests build on each other. They use only the user's commands, so they also run on another cluster: see
+``--current-cluster``. By default, a new lab acts as an ordinary cluster with a registry.
+"""
+
+import json
+import re
+import secrets
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lab.kubernetes.nodes import REGISTRY
+from tests.cluster.new_user import LAB_FLAGS, ManifestServer, create_new_user, empty_lab, shared_folder
+from tests.cluster.test_example import assert_each_feature_works
+from tests.common.clients import wait_for
+from tests.common.package import UvTool, build_wheel
+
+HOLD_DATA = "namespaces,persistentvolumeclaims,rabbitmqclusters,queues.rabbitmq.com,customresourcedefinitions"
+CRASH = "import missing_dependency\n"
+
+
+@dataclass(frozen=True)
+class User:
+    folder: Path
+    run_shell: Callable[..., Any]
+    app_flags: str = ""
+    """The flags that `eco2 setup` needs on this cluster for a Celery app."""
+    eco2_flags: str = ""
+    """The flags that `eco2 setup` needs on this cluster for Eco²'s own stack."""
+
+    def run(self, command: str) -> str:
+        return self.run_shell(command, "shop").stdout
+
+    def evaluate(self, expression: str, namespace: str = "shop") -> Any:
+        code = f"from app.tasks import *; print(json.dumps({expression}))"
+        return json.loads(self.run(f'kubectl exec -n {namespace} deployment/shop-worker-default -- python -c "{code}"'))
+
+    def read(self, objects: str, field: str) -> set[str]:
+        return set(self.run(f"kubectl get {objects} --output='jsonpath={{.items[*].{field}}}'").split())
+
+    def images(self) -> set[str]:
+        """Returns the images of the app's Deployments and of their pods."""
+        declared = self.read("deployments -n shop", "spec.template.spec.containers[0].image")
+        return declared | self.read("pods -n shop -l pod-template-hash", "spec.containers[0].image")
+
+    def stores(self) -> set[str]:
+        return self.read(f"{HOLD_DATA} --all-namespaces", "metadata.uid")
+
+
+@pytest.fixture(scope="module")
+def lab_user() -> Iterator[User]:
+    with shared_folder() as folder, empty_lab(folder), ManifestServer() as releases:
+        user, registry = create_new_user(folder, releases), f"--registry {REGISTRY}/own"
+        app_flags = f"{registry} {user.image_flags('postgres', 'prometheus', 'gateway')}"
+        yield User(user.package.folder, user.run_shell, app_flags, f"{registry} {user.image_flags()} {LAB_FLAGS}")
+
+
+@pytest.fixture(scope="module")
+def current_cluster_user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
+    """Uses the installed Pulumi with a temporary backend. Without a registry, setup accepts only a local cluster."""
+    folder = tmp_path_factory.mktemp("package")
+    package = UvTool(folder, build_wheel(folder))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PULUMI_BACKEND_URL", f"file://{folder}")
+        patch.setenv("PULUMI_CONFIG_PASSPHRASE", secrets.token_hex())
+        yield User(package.folder, package.run_shell)
+
+
+@pytest.fixture(scope="module")
+def user(request: pytest.FixtureRequest) -> User:
+    is_current = request.config.getoption("--current-cluster")
+    return request.getfixturevalue("current_cluster_user" if is_current else "lab_user")
+
+
+@pytest.fixture(scope="module")
+def image(user: User) -> str:
+    """Deploys the Celery template, and returns the image that the command reports."""
+    user.run_shell("eco2 init shop --example celery")
+    user.run(f"eco2 setup --stack dev --yes {user.app_flags}")
+    [deployed] = re.findall(r"(?m)^Deployed (\S+)\.$", user.run("eco2 deploy"))
+    return deployed
+
+
+def test_deployed_app_runs_the_tasks_that_exec_sends(user: User, image: str) -> None:
+    assert user.images() == {image}
+    assert_each_feature_works(user.run("eco2 exec -- python -m app.demo"))
+
+
+def test_crashing_release_is_rolled_back_without_losing_data(user: User, image: str) -> None:
+    stores, tasks = user.stores(), user.folder / "shop/app/tasks.py"
+    finished, dead = user.evaluate("[add.delay(20, 22).id, app.send_task('unknown').id]")
+    tasks.write_text(tasks.read_text() + CRASH)
+
+    failure = user.run_shell("eco2 deploy", "shop", check=False)
+    output = failure.stdout + failure.stderr
+    assert failure.returncode == 1, output
+    assert re.search(r"(?s)keeps crashing.*missing_dependency.*eco2 rollback", output), output
+    assert user.images() > {image}
+    assert user.evaluate("add.delay(1, 2).get(60)") == 3, "the old workers keep running"
+
+    assert f"Rolled back to {image}." in user.run("eco2 rollback")
+    wait_for("only the previous image", lambda: user.images() == {image}, 120, every_seconds=2)
+    assert user.stores() == stores
+    assert user.evaluate(f"[app.AsyncResult('{finished}').get(60), report.delay(1).get(60)]") == [42, 1]
+    assert dead in user.run("eco2 dead-letters list --stack dev")
+
+
+def test_destroying_a_second_stack_keeps_operators_and_waiting_tasks(user: User, image: str) -> None:
+    stores, operators = user.stores(), user.read("pods -n rabbitmq-system", "metadata.uid")
+    scale = "kubectl scale -n shop deployment/shop-worker-reports --replicas"
+    user.run(f"{scale}=0")
+    user.run(f"eco2 setup --stack staging --yes --app-image {image} {user.app_flags}")
+    user.run("pulumi up --stack staging --yes --skip-preview")
+    wait_for("the worker to stop", lambda: "worker-reports" not in user.run("kubectl get pods -n shop"), 120, 2)
+    waiting = f"app.AsyncResult({user.evaluate('report.delay(2).id')!r})"
+    assert user.evaluate("report.delay(1).get(60)", "shop-staging") == 1
+
+    user.run("pulumi destroy --stack staging --yes --skip-preview")
+
+    assert user.stores() == stores
+    assert user.read("pods -n rabbitmq-system", "metadata.uid") == operators != set()
+    assert user.evaluate(f"{waiting}.state") == "PENDING"
+    user.run(f"{scale}=1")
+    assert user.evaluate(f"{waiting}.get(180)") == 2
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("image")
+def test_eco2_dev_stack_completes_a_scan_on_the_remaining_operators(user: User) -> None:
+    user.run("pulumi destroy --stack dev --yes --skip-preview")
+    user.run_shell("eco2 init mine")
+    user.run_shell(f"echo any-model-key | eco2 setup --stack dev --yes {user.eco2_flags}", "mine")
+    user.run_shell("pulumi up --stack dev --yes", "mine")
+    assert "reward decision completed" in user.run_shell("eco2 doctor --stack dev", "mine").stdout
