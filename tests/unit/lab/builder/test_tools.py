@@ -3,6 +3,7 @@ from importlib.metadata import version
 from pathlib import Path
 
 import yaml
+from packaging.version import Version
 
 from eco2._base.paths import Checkout
 from lab.builder.tools import Tool, list_all_tools, program_name, read_go_directive, read_tool_lines, required_version
@@ -63,9 +64,9 @@ def test_linker_flags_set_versions() -> None:
     assert "version.gitMajor=1" in flags
 
 
-def test_pulumi_and_plugin_versions_match_python_packages() -> None:
+def test_engine_and_plugin_support_the_locked_sdks() -> None:
     engine = required_version((TOOLS / "go.mod").read_text(), "github.com/pulumi/pulumi/pkg/v3")
-    assert engine == f"v{version('pulumi')}"
+    assert Version(engine) >= Version(version("pulumi")), "the SDK may use features that an older engine lacks"
     plugin = (TOOLS / "pulumi-resource-kubernetes" / "main.go").read_text()
     assert f'const version = "{version("pulumi-kubernetes")}"' in plugin
 
