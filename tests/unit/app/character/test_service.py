@@ -239,6 +239,14 @@ def test_client_retries_unavailable_service(service: Service) -> None:
     assert len(service.decisions.questions) == 3, "each rolling update would cost rewards a round of the retry ladder"
 
 
+def test_client_retries_call_that_the_server_cancels(
+    serve: Serve, catalogue: Catalogue, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    attempts = iter([lambda _service, _request, context: context.cancel(), CharacterService.GrantReward])
+    monkeypatch.setattr(CharacterService, "GrantReward", lambda *arguments: next(attempts)(*arguments))
+    assert serve(catalogue).ask().status is RewardStatus.GRANTED
+
+
 def test_connection_refusal_fails_fast_as_unavailable() -> None:
     client = CharacterClient("127.0.0.1", 1, timeout_seconds=2)
     with pytest.raises(CharacterUnavailable):
