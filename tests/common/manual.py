@@ -6,7 +6,6 @@ tests/unit/test_manual.py reports commands that are neither tested nor exempted.
 import ast
 import re
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 
 from tests.common.clients import ROOT
 
@@ -98,9 +97,10 @@ def commands_in(text: str) -> list[str]:
     return [*in_blocks, *filter(_WHOLE.match, inline)]
 
 
-def first_session(page: Path) -> dict[str, str]:
-    """Maps each command in a page's first code block to the output that the page shows for it."""
-    _, *parts = _PROMPT.split(_BLOCK.findall(page.read_text())[0])
+def readme_session(first_command: str) -> dict[str, str]:
+    """Finds the README's code block that starts with this command, and maps each of its commands to their output."""
+    blocks = (_PROMPT.split(block)[1:] for block in _BLOCK.findall((ROOT / "README.md").read_text()))
+    [parts] = (parts for parts in blocks if parts[:1] == [first_command])
     return dict(zip(parts[::2], parts[1::2], strict=True))
 
 

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.common import manual
+
 ROOT = Path(__file__).parents[2]
 POLICY_PACK = "eco2@v1.0.0"
 AWS_KINDS = ("aws:ec2:LaunchTemplate", "aws:ecr:Repository", "aws:eks:Addon", "aws:eks:NodeGroup", "aws:iam:Role")
@@ -26,6 +28,12 @@ def test_preview_needs_no_cluster(stack: str, plans: dict[str, subprocess.Comple
     result = plans[stack]
     assert result.returncode == 0, result.stdout + result.stderr
     assert re.search(r"Resources:\n +\+ \d{3} to create\n", result.stdout), result.stdout[-500:]
+
+
+def test_preview_prints_the_lines_that_the_readme_shows(plans: dict[str, subprocess.CompletedProcess[str]]) -> None:
+    shown = set(manual.readme_session("make preview")["make preview"].splitlines()) - {"", "…"}
+    assert shown
+    assert shown <= {line.rstrip() for line in plans["dev"].stdout.splitlines()}
 
 
 def test_only_prod_plans_aws_resources(plans: dict[str, subprocess.CompletedProcess[str]]) -> None:

@@ -6,12 +6,12 @@ import subprocess
 from tests.common import manual
 from tests.common.clients import ROOT
 
-WAYS = """
+UNTESTED_MESSAGE = """
 No test runs these commands as they are printed:
 {commands}
-tests/common/manual.py says which are run by themselves: let LOOKS match a command that changes nothing.
-Type any other one in a test, as it is printed; the fixture `reader` of tests/cluster runs it.
-What cannot run here goes into NOT_HERE of the same file, with the reason."""
+If a command changes nothing, make READ_ONLY in tests/common/manual.py match it.
+Otherwise, run it in a test exactly as printed, for example with the `docs_reader` fixture of tests/cluster.
+If it cannot run here, add it to EXEMPT in tests/common/manual.py, with the reason."""
 
 
 def test_documented_commands_are_tested_or_exempted() -> None:
@@ -22,7 +22,7 @@ def test_documented_commands_are_tested_or_exempted() -> None:
         for command, page in manual.documented_commands().items()
         if command not in typed and not any(pattern.match(command) for pattern in known)
     ]
-    assert not unknown, WAYS.format(commands="\n".join(unknown))
+    assert not unknown, UNTESTED_MESSAGE.format(commands="\n".join(unknown))
 
 
 def test_readme_shows_the_program_that_eco2_init_writes() -> None:
