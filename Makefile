@@ -19,7 +19,7 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run scan stop logs accuracy up down preview render test smoke test-cluster test-long test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run scan stop logs accuracy up down preview render test smoke test-cluster journey test-long test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -77,13 +77,18 @@ SMOKE := $(RUN)/pytest tests/containers/test_scan.py
 
 test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls]
 	@$(MAKE) --no-print-directory --jobs=2 images environment checkov $(if $(ONLY),,opentofu)
-	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) manifests previews aws lint-workflows)
 	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
-	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(OR_NONE)
+	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
+	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) journey previews manifests aws lint-workflows)
 	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
 	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
 # A file in ONLY may have tests for only one stack. pytest exits with code 5 if it selects no test.
 OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
+
+# The journey mostly waits for pods, so the tests that need no lab run beside it.
+JOURNEY := tests/cluster/test_journey.py
+journey: $(VENV)/installed
+	@$(RUN)/pytest --durations=5 $(MARK) $(JOURNEY)
 
 # When called directly, `unit` and `containers` run every test that the current user has the privileges for.
 IS_ROOT := $(filter 0,$(shell id -u))
@@ -129,7 +134,8 @@ privileged-tools: $(RUN)/promtool
 # Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
 containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page]
 	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) $(CHOSEN) $(call files,containers)
-MARK := -m 'not long'
+# A file that ONLY names runs whole, because all of its tests may be long.
+MARK := $(if $(ONLY),,-m 'not long')
 
 plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
 

@@ -19,6 +19,8 @@ from tests.cluster.docs_reader import DocsReader, create_docs_reader
 from tests.common.clients import ROOT, Scans, wait_for
 from tests.common.rewards import CAN
 
+pytestmark = pytest.mark.long
+
 LAB = [sys.executable, "-m", "eco2"]
 START_SECONDS = 240
 OWNER = "has-a-backup"

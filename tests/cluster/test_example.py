@@ -22,6 +22,8 @@ from tests.cluster.monitoring import Prometheus
 from tests.common.clients import ROOT, Json, wait_for
 from tests.common.package import UvTool, build_wheel
 
+pytestmark = pytest.mark.long
+
 INSPECT = "kubectl -n shop exec deployment/shop-worker-default -- celery inspect ping"
 LAUNCHED = "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery inspect ping"
 DEAD_LETTERS = "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery dead-letters celery"
@@ -195,7 +197,6 @@ def test_nodes_have_no_unused_images(shop: Shop) -> None:
     assert not names & {"app", "envoy", "model", "postgres", "prometheus"}
 
 
-@pytest.mark.long
 def test_second_up_changes_nothing(shop: Shop) -> None:
     shop.edit("stacks/__main__.py", lambda text: f"{text}# The image has nothing of this file.\n")
     shop.up()
@@ -216,7 +217,6 @@ def assert_no_task_lost(shop: Shop) -> Iterator[list[str]]:
     assert list(results) == [*range(DELAYED), *[REPORT_SECONDS] * REPORTS]
 
 
-@pytest.mark.long
 def test_no_task_is_lost_when_a_worker_is_killed(shop: Shop) -> None:
     def restarts() -> int:
         return sum(pod["status"]["containerStatuses"][0]["restartCount"] for pod in shop.workers("reports"))
@@ -227,7 +227,6 @@ def test_no_task_is_lost_when_a_worker_is_killed(shop: Shop) -> None:
     assert restarts() == before + 1
 
 
-@pytest.mark.long
 def test_no_task_is_lost_when_pool_processes_are_killed(shop: Shop) -> None:
     [worker] = shop.workers("reports")
     with assert_no_task_lost(shop):
@@ -236,7 +235,6 @@ def test_no_task_is_lost_when_pool_processes_are_killed(shop: Shop) -> None:
         wait_for("the worker to miss them", lambda: "SIGKILL" in shop.log(worker))
 
 
-@pytest.mark.long
 def test_no_task_is_lost_when_the_pods_are_replaced(shop: Shop) -> None:
     [worker] = shop.workers("reports")
     with assert_no_task_lost(shop) as reports:
@@ -247,7 +245,6 @@ def test_no_task_is_lost_when_the_pods_are_replaced(shop: Shop) -> None:
     assert f"[{reports[0]}] succeeded" in last_words, "a task that runs is finished, not begun again elsewhere"
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("how", ["stopped", "killed"])
 def test_no_task_is_lost_when_the_broker_restarts(shop: Shop, how: str) -> None:
     with assert_no_task_lost(shop):
@@ -258,7 +255,6 @@ def test_no_task_is_lost_when_the_broker_restarts(shop: Shop, how: str) -> None:
     assert_each_feature_works(shop.python("-m", "app.demo"))
 
 
-@pytest.mark.long
 def test_up_rebuilds_changed_source_without_losing_tasks(shop: Shop) -> None:
     early = shop.value("{'id': app.send_task('app.tasks.twice', [4]).id}")["id"]
     wait_for("the dead letter", lambda: early in shop.shell("bash", "-c", DEAD_LETTERS).stdout)
@@ -291,7 +287,6 @@ def assert_targets_up(prometheus: Prometheus, app: str) -> None:
     wait_for("every target to answer", lambda: {target["health"] for target in prometheus.targets()} == {"up"})
 
 
-@pytest.mark.long
 def test_metrics_are_scraped_and_no_alert_fires(shop: Shop, prometheus: Prometheus) -> None:
     assert_targets_up(prometheus, "shop")
     jobs = sorted(target["labels"]["job"] for target in prometheus.targets())
@@ -301,7 +296,6 @@ def test_metrics_are_scraped_and_no_alert_fires(shop: Shop, prometheus: Promethe
     wait_for("no alert", lambda: not prometheus.alerts(), 120, every_seconds=2)
 
 
-@pytest.mark.long
 def test_every_dashboard_query_has_data(shop: Shop, prometheus: Prometheus) -> None:
     maps = shop.shell.get("configmaps", selector="grafana_dashboard=1")["items"]
     assert {config_map["metadata"]["namespace"] for config_map in maps} == {"mq", "shop"}
@@ -334,7 +328,6 @@ def second_stack(shop: Shop, prometheus: Prometheus, tmp_path_factory: pytest.Te
     return stack
 
 
-@pytest.mark.long
 @pytest.mark.usefixtures("second_stack")
 @pytest.mark.parametrize("app", ["stock", "vault"], ids=["the first stack's broker", "a broker with TLS"])
 def test_app_in_second_stack_runs_and_exports_metrics(shop: Shop, prometheus: Prometheus, app: str) -> None:
@@ -343,14 +336,12 @@ def test_app_in_second_stack_runs_and_exports_metrics(shop: Shop, prometheus: Pr
     assert_targets_up(prometheus, app)
 
 
-@pytest.mark.long
 @pytest.mark.usefixtures("second_stack")
 def test_tls_broker_has_only_encrypted_connections(shop: Shop) -> None:
     listing = ("rabbitmqctl", "list_connections", "ssl", "--silent")
     assert set(shop.shell.kubectl("exec", "-n=secure", "secure-server-0", "--", *listing).split()) == {"true"}
 
 
-@pytest.mark.long
 def test_second_stack_is_stable_and_leaves_first_unchanged(shop: Shop, second_stack: Stack) -> None:
     second_stack.pulumi("preview", "--expect-no-changes")
     second_stack.pulumi("destroy", "--yes", "--skip-preview")

@@ -21,7 +21,7 @@ from tests.common.clients import Scans, wait_for
 from tests.common.issuer import AUDIENCE, Issuer, Key
 from tests.common.rewards import CAN
 
-pytestmark = pytest.mark.prod
+pytestmark = [pytest.mark.prod, pytest.mark.long]
 
 ISSUER = "issuer"
 """The name of the namespace, the pod and the Service."""

@@ -60,6 +60,7 @@ def placeholders(
 
 
 @pytest.mark.every_stack
+@pytest.mark.long
 def test_documented_read_only_commands_give_output(docs_reader: DocsReader, placeholders: dict[str, str]) -> None:
     """Runs the commands in parallel. Dead-letter commands run in sequence, because reading a letter holds it."""
 
@@ -91,6 +92,7 @@ def failure(docs_reader: DocsReader, command: str, placeholders: dict[str, str])
 
 
 @pytest.mark.every_stack
+@pytest.mark.long
 def test_documented_port_forwards_respond(docs_reader: DocsReader, placeholders: dict[str, str]) -> None:
     forwards = manual.matching(manual.FORWARDS)
     assert forwards
@@ -131,6 +133,7 @@ def test_runbook_query_returns_data(prometheus: Prometheus) -> None:
     wait_for("two measurements", lambda: prometheus.values(query))
 
 
+@pytest.mark.long
 def test_documented_settings_exist(docs_reader: DocsReader) -> None:
     """Uses separate state, so the deployed stack does not change."""
     environment = {**docs_reader.shell.environment, "PULUMI_BACKEND_URL": f"file://{docs_reader.folder}"}
@@ -176,6 +179,7 @@ def test_update_recovers_after_killed_update(docs_reader: DocsReader, shell: She
 
 
 @pytest.mark.every_stack
+@pytest.mark.long
 def test_stack_recovers_after_documented_restarts_and_rollback(
     docs_reader: DocsReader, lab: Lab, broker: Broker
 ) -> None:
@@ -194,6 +198,7 @@ def test_stack_recovers_after_documented_restarts_and_rollback(
         wait_for("the queue with its binding", lambda: ARCHIVE in bound(), 120)
 
 
+@pytest.mark.long
 def test_brokers_recover_after_restart(docs_reader: DocsReader, lab: Lab) -> None:
     """`make chaos` covers the rolling restart of three brokers."""
     with lab.healthy_afterwards():
@@ -202,6 +207,7 @@ def test_brokers_recover_after_restart(docs_reader: DocsReader, lab: Lab) -> Non
 
 
 @pytest.mark.prod
+@pytest.mark.long
 def test_node_recovers_after_manual_fault(docs_reader: DocsReader, lab: Lab) -> None:
     [broker] = [pod for pod in lab.shell.list_pods("rabbitmq", "rabbitmq") if pod["spec"]["nodeName"] == "data-1"]
 

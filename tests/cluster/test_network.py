@@ -122,6 +122,7 @@ def test_pod_connectivity_matches_flow_table(pods: list[Pod]) -> None:
     assert sum(results == {False} for results in connectivity.values()) > 100, "hardly anything was refused"
 
 
+@pytest.mark.long
 def test_connectivity_check_reports_missing_and_extra_flows(pods: list[Pod], shell: Shell) -> None:
     beat = next(pod for pod in pods if pod.kind == "scan/celery-beat")
     server = next(pod for pod in pods if pod.kind == "redis/redis")
@@ -158,6 +159,7 @@ def extra_policy(shell: Shell, namespace: str, side: str) -> Iterator[None]:
 
 
 @pytest.mark.parametrize(("namespace", "service", "port"), SERVICES)
+@pytest.mark.long
 def test_service_ip_follows_policies_of_its_pods(
     namespace: str, service: str, port: int, pods: list[Pod], shell: Shell
 ) -> None:

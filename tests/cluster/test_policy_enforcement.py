@@ -12,6 +12,8 @@ import pytest
 from lab.clients.shell import Shell
 from tests.common.clients import Json, wait_for
 
+pytestmark = pytest.mark.long
+
 SERVER = "server"
 NODES = ("control", "data-0")
 PORT, OTHER_PORT = 8080, 8081

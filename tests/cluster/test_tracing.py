@@ -3,10 +3,14 @@
 All other dev tests run without a collector. tests/containers checks the content of the traces.
 """
 
+import pytest
+
 from lab.clients.rewards import RewardRows
 from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.collector import LAB, Collector
 from tests.common.rewards import assert_granted, submit
+
+pytestmark = pytest.mark.long
 
 SENDERS = {"gateway", "scan-api", "scan-worker", "reward-worker", "character", "character-worker", "users-worker"}
 

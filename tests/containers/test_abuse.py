@@ -22,6 +22,8 @@ from tests.containers.application import API, Application
 from tests.containers.fault_hooks import Point
 from tests.containers.faults import Faults
 
+pytestmark = pytest.mark.long
+
 MIB = 1024 * 1024
 POLLS = 3_000
 POLLERS = 50

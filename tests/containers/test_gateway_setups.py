@@ -28,6 +28,8 @@ from tests.common.rewards import CAN
 from tests.common.servers import LocalServer
 from tests.containers.application import API, AUTHZ, Application
 
+pytestmark = pytest.mark.long
+
 SECOND = "gateway-2"
 FOLDER = "/gateway"
 """The mount point of ``application.second_gateway`` in the container."""

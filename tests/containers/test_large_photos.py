@@ -10,6 +10,8 @@ from PIL import Image
 from tests.common.clients import Scans
 from tests.containers.application import API, Application
 
+pytestmark = pytest.mark.long
+
 MIB = 1024 * 1024
 DECODING_BYTES = 650 * MIB
 """The part of the API's 1 GiB memory limit that is available for photos."""

@@ -130,6 +130,7 @@ def test_other_checkouts_cannot_delete_data(checkout: Path, ports: dict[str, str
     )
 
 
+@pytest.mark.long
 def test_token_authenticates_until_blocked(run: Run, ports: dict[str, str]) -> None:
     run(
         "AUTH_ISSUER=me AUTH_AUDIENCE=eco2 AUTH_JWKS="

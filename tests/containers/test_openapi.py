@@ -4,9 +4,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from jsonschema_rs import validator_for
 
 from tests.common.clients import ModelControl, Scans
+
+pytestmark = pytest.mark.long
 
 SCHEMATHESIS = Path(sys.executable).with_name("st")
 CASES = 60

@@ -9,6 +9,8 @@ import pytest
 from tests.common.package import UvTool, build_wheel
 from tests.containers.application import free_ports, instance_name
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def package(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[UvTool]:

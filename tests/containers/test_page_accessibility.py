@@ -10,6 +10,8 @@ from tests.common.accessibility import DESKTOP, assert_accessible
 from tests.common.clients import ModelControl
 from tests.common.pages import EVENTS, STATUS, ScanPage
 
+pytestmark = pytest.mark.long
+
 STEPS = ["사진을 보내고 있어요", "사진 속 물건을 확인하고 있어요", "버리는 방법을 정리하고 있어요"]
 """The steps that last long enough for a screen reader to announce them."""
 _HAS_RING = """() => [...document.querySelectorAll("*")].some(element => {

@@ -14,6 +14,8 @@ from tests.common.accessibility import assert_accessible
 from tests.common.clients import ModelControl, Scans
 from tests.common.pages import EVENTS, PHONE, STATUS, FailingRoute, ScanPage
 
+pytestmark = pytest.mark.long
+
 HANGUL = re.compile("[가-힣]")
 RIGHT_ITEM = "butane-canister"
 

@@ -11,6 +11,8 @@ from tests.common.accessibility import assert_accessible
 from tests.common.clients import ModelControl
 from tests.common.pages import FailingRoute, ScanPage
 
+pytestmark = pytest.mark.long
+
 ME = re.compile("/me$")
 MARKUP = "<img src=x onerror=alert(1)><b>굵게</b>"
 MANY = 300

@@ -9,6 +9,8 @@ from playwright.sync_api import Route, expect
 from tests.common.clients import ModelControl, wait_for
 from tests.common.pages import EVENTS, STATUS, SUBMIT, FailingRoute, ScanPage
 
+pytestmark = pytest.mark.long
+
 REFUSED = {
     "status": "failed",
     "step": "scan",

@@ -4,6 +4,8 @@ import pytest
 
 from tests.preview.test_stores import preview
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("bootstrap", ["", pytest.param("kafka.queues.svc:9092", marks=pytest.mark.long)])
 def test_kafka_preview_passes_policies_with_own_or_external_brokers(bootstrap: str) -> None:

@@ -123,6 +123,7 @@ def test_fresh_pulumi_previews_in_empty_folder_without_building(package: Package
     assert not (tmp_path / "cache").exists()
 
 
+@pytest.mark.long
 def test_preview_includes_project_customisations(package: Package) -> None:
     package.run_shell("eco2 init mine")
     program = package.folder / "mine" / "stacks" / "__main__.py"
@@ -132,6 +133,7 @@ def test_preview_includes_project_customisations(package: Package) -> None:
     assert re.search(r'mine +: "yes"', plan), plan[-500:]
 
 
+@pytest.mark.long
 def test_queues_example_passes_policies(package: Package) -> None:
     package.run_shell("eco2 init shop --example queues")
     plan = package.run_shell("eco2 preview", "shop").stdout

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from tests.render.checkers import files, objects
 from tests.render.conftest import render
 
@@ -13,6 +15,7 @@ def contents(directory: Path) -> dict[str, bytes]:
     return {str(file.relative_to(directory)): file.read_bytes() for file in directory.rglob("*") if file.is_file()}
 
 
+@pytest.mark.long
 def test_render_is_reproducible(trees: dict[str, Path], tmp_path: Path) -> None:
     assert render("prod", tmp_path / "again").returncode == 0
     assert contents(tmp_path / "again") == contents(trees["prod"])
@@ -65,6 +68,7 @@ def test_render_omits_secrets_and_pulumi_metadata(tree: Path) -> None:
     assert "REDIS_PASSWORD=\n" in (tree / "secrets.env.example").read_text()
 
 
+@pytest.mark.long
 def test_placeholders_are_listed_until_set(trees: dict[str, Path], tmp_path: Path) -> None:
     for tree in trees.values():
         assert "- `appImage`" in (tree / "README.md").read_text()
@@ -72,6 +76,7 @@ def test_placeholders_are_listed_until_set(trees: dict[str, Path], tmp_path: Pat
     assert "appImage" not in (tmp_path / "set" / "README.md").read_text()
 
 
+@pytest.mark.long
 def test_render_rejects_unknown_aws_output_and_names_setting(tmp_path: Path) -> None:
     result = render("prod", tmp_path / "out", "elasticacheNodeType=cache.m7g.large")
     assert result.returncode != 0
