@@ -93,23 +93,27 @@ MOVED = {
         "users": "library.rabbitmq.users services.topology",
     },
     "lab": {
-        **_find_moved_modules("", "builder", "archives building cache conda debian dockerfiles images manifests"),
+        **_find_moved_modules("", "builder", "archives building conda debian dockerfiles images manifests"),
         **_find_moved_modules("", "builder", "python_environments sbom tools"),
-        **_find_moved_modules("", "deploy", "official_pulumi stack stack_file workspace"),
+        **_find_moved_modules("", "deploy", "stack stack_file"),
+        **_find_moved_modules("", "eco2._engine", "official_pulumi workspace"),
+        **_find_moved_modules("deploy", "eco2._engine", "official_pulumi workspace"),
+        **dict.fromkeys(("cache", "builder.cache"), "eco2._base.cache"),
         **_find_moved_modules(
             "", "kubernetes", "addons cgroups cluster control_plane image_store kubectl network node node_agents"
         ),
         **_find_moved_modules("", "kubernetes", "node_faults node_init nodes pki probes process"),
         **_find_moved_modules("deploy", "eco2._project", "program_code project"),
-        **_find_moved_modules(
-            "own_cluster", "eco2._cli", "checks findings kubectl manifests program stack subprocesses"
-        ),
+        **_find_moved_modules("own_cluster", "eco2._cli", "checks findings manifests program stack"),
         **_find_moved_modules("own_cluster", "eco2._cli.setup", "asking options plan policy_file questions"),
         **_find_moved_modules(
             "own_cluster.doctor", "eco2._cli.doctor", "brokers command deployed pods port_forward remedies"
         ),
         **_find_moved_modules("own_cluster.doctor", "eco2._cli.doctor", "snapshot trial"),
-        **_find_moved_modules("own_cluster.images", "eco2._cli.images", "building checks logins registry sources"),
+        **_find_moved_modules("own_cluster.images", "eco2._cli.images", "building checks logins registry"),
+        "own_cluster.images.sources": "eco2._project.build_context",
+        "own_cluster.kubectl": "eco2._engine.kubectl",
+        "own_cluster.subprocesses": "eco2._base.subprocesses",
         **_find_moved_modules(
             "own_cluster.subjects", "eco2._cli.subjects", "eks network nodes operators settings tools"
         ),

@@ -6,14 +6,14 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.console import Phases, say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, get_cache_root
-from eco2._project import project
+from eco2._project import policy_packs, project
 from eco2._project.stack_file import read_stack_file
 from lab import packages
 from lab.builder.building import build_images_in_background, build_tools_in_background
-from lab.builder.cache import Cache
 from lab.builder.images import ALERTMANAGER, MODEL_FOR_NODES, OLD_BROKER, PROJECT_BASE, ImageBuilder
 from lab.builder.project_image import build_project_image
 from lab.deploy.needs import StackRequirements, stack_requirements
@@ -75,15 +75,21 @@ def start_lab(checkout: Checkout, options: UpOptions) -> None:
 
 
 @contextmanager
-def prepare_release(checkout: Checkout, name: str, images: Mapping[str, str]) -> Iterator[None]:
-    """Repeat the last ``up``, with the block as its update. ``images`` replace builds. Raises ``CliError``."""
+def prepare_release(
+    checkout: Checkout, name: str, images: Mapping[str, str], packs: Mapping[Path, Path]
+) -> Iterator[dict[Path, Path]]:
+    """Repeat the last ``up``, with the block as its update. ``images`` replace builds. Raises ``CliError``.
+
+    Yields the policy packs, with a configuration that allows the lab's images.
+    """
     file = checkout.backend / _OVERRIDES
     overrides = json.loads(file.read_text()) if file.exists() else {}
     overrides.pop(project.image_key(checkout.project) or "appImage", None)
     options = UpOptions(stack=name, settings={**overrides, **images})
     with _prepare_cluster(checkout, options, Phases()) as (cluster, stack):
         stack.write_settings()
-        yield
+        yield policy_packs.allow_repository(packs, "localhost/eco2/*", checkout.backend)
+        stack.export_outputs()
         if routes := cluster.publish_routes():
             say(routes)
 

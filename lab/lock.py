@@ -14,5 +14,7 @@ def hold_machine_lock() -> Iterator[None]:
         try:
             lock.bind("\0eco2-lab")
         except OSError:
-            raise CliError("another `up` or `down` of the lab is running on this machine") from None
+            raise CliError(
+                "another `up` or `down` of the lab is running on this machine, or a `deploy` to it"
+            ) from None
         yield

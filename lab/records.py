@@ -5,7 +5,6 @@ are ever removed.
 """
 
 import json
-import os
 import shutil
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -113,11 +112,3 @@ def run_directory(node: str) -> Path:
 def identity_file(node: str) -> Path:
     """Return the file in which a node's init process records its identity."""
     return run_directory(node) / "stat"
-
-
-def process_exists(pid: int) -> bool:
-    try:
-        os.kill(pid, 0)
-    except OSError as error:
-        return isinstance(error, PermissionError)
-    return True

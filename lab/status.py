@@ -1,8 +1,11 @@
 """Reports which parts of the lab are running."""
 
-import re
+import json
 
-from eco2._base.paths import Checkout
+from eco2._base.errors import CliError
+from eco2._base.paths import Checkout, read_environment
+from eco2._engine.history import read_updates
+from eco2._engine.pulumi import Pulumi
 from lab.kubernetes.node import NodeState, NodeStatus
 from lab.records import LabRecord, run_directory
 
@@ -20,15 +23,20 @@ def describe_lab_status(checkout: Checkout) -> tuple[bool, list[str]]:
         runs = node in alive
         complete = complete and runs and status.state is NodeState.UP
         lines.append(f"  {node}: {status.state if runs else 'does not run'} {status.message}".rstrip())
-    url = api_url(checkout)
+    url = read_api_url(checkout, record.stack)
     if url is None:
         return False, [*lines, "  no stack is deployed"]
     return complete, [*lines, f"  API {url}"] if url else lines
 
 
-def api_url(checkout: Checkout) -> str | None:
-    """Return the stack's API URL, "" if it has no API, or None if it is not fully deployed."""
-    if not checkout.environment.exists():
+def read_api_url(checkout: Checkout, stack: str) -> str | None:
+    """Return the stack's API URL, "" if it has no API, or None unless its last update or rollback has succeeded."""
+    if not checkout.stack_file(stack).exists() or any(checkout.backend.glob(".pulumi/locks/**/*.json")):
         return None
-    match = re.search(r"^export API_URL=(\S*)", checkout.environment.read_text(), re.MULTILINE)
-    return match.group(1).strip("'") if match else None
+    try:
+        pulumi = Pulumi(checkout.project, stack, checkout.stack_file(stack), read_environment(checkout))
+        if not any(update.has_succeeded for update in read_updates(pulumi)[:1]):
+            return None
+        return str(json.loads(pulumi.run("stack", "output", "--json")).get("api_url", ""))
+    except (CliError, OSError):
+        return None

@@ -4,7 +4,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 _lock = threading.Lock()
 
@@ -42,3 +42,14 @@ class Phases:
         return "\n".join(
             ["where the time went:", *(f"  {title:<{width}}  {seconds:7.1f} s" for title, seconds in rows)]
         )
+
+
+def replace_control_characters(text: str) -> str:
+    """Replaces control characters with spaces, so that text from a cluster cannot control the terminal."""
+    return "".join(character if character.isprintable() else " " for character in text)
+
+
+def say_to_stderr(line: str) -> None:
+    """Print a notice. It ignores a closed terminal or pipe, so that a cleanup can continue."""
+    with suppress(OSError):
+        sys.stderr.write(line + "\n")

@@ -6,6 +6,7 @@ folder in which it runs.
 """
 
 import os
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,6 +17,9 @@ RUN = Path("/run/eco2-lab")
 
 FOLDER = "ECO2_FOLDER"
 """The environment variable in which ``eco2`` passes its working folder to its child processes."""
+
+NO_GUESSING = "ECO2_LAB_IGNORE_LOCK_FILES"
+"""With this variable, the lab's Pulumi uses pip for a project that names no toolchain, regardless of lock files."""
 
 OLDEST_PULUMI = (3, 187)
 """Older versions reject a Pulumi.yaml that declares settings of the type ``object``."""
@@ -131,3 +135,10 @@ class Checkout:
 def get_cache_root() -> Path:
     """Return the cache for tools and images: ``eco2-lab`` in ``$XDG_CACHE_HOME`` or ``~/.cache``."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "eco2-lab"
+
+
+def read_environment(checkout: Checkout | None = None) -> dict[str, str]:
+    """Return the variables that `.lab/env` exports."""
+    lines = (shlex.split(line) for line in (checkout or Checkout.locate_current()).environment.read_text().splitlines())
+    pairs = (words[1].partition("=") for words in lines if words[:1] == ["export"])
+    return {name: os.path.expandvars(value) for name, _, value in pairs}

@@ -151,3 +151,14 @@ def terminate_process(child: subprocess.Popen[bytes]) -> None:
         with suppress(subprocess.TimeoutExpired, KeyboardInterrupt):
             child.wait(_GRACE_SECONDS)
             return
+
+
+def process_exists(pid: int) -> bool:
+    """Return False for a process that has ended, even if its parent has not collected it. It needs POSIX."""
+    with suppress(OSError):
+        return not Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2].startswith(b"Z")
+    try:
+        os.kill(pid, 0)
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return True

@@ -21,8 +21,7 @@ def add_stack_name(parser: ArgumentParser) -> None:
 
 def add_release_options(parser: ArgumentParser) -> None:
     add_stack_name(parser)
-    parser.add_argument("--yes", "-y", action="store_true", help="do not ask for confirmation after the preview")
-    parser.add_argument("--skip-policies", action="store_true", help="do not check the policies in policies/")
+    parser.add_argument("--yes", "-y", action="store_true", help="do not ask for confirmation")
 
 
 def parse_stack_name(text: str) -> str:
@@ -33,9 +32,9 @@ def parse_stack_name(text: str) -> str:
 
 def parse_settings(checkout: Checkout, texts: Sequence[str]) -> dict[str, str]:
     """Returns the values of ``--set`` by key. Raises ``CliError``."""
+    from eco2._engine.settings import parse_overrides
     from eco2._project.project import IMAGE, image_key
     from eco2._project.stack_file import read_stack_file
-    from lab.deploy.stack_file import parse_overrides
 
     schema, pairs = read_stack_file(checkout.root / "Pulumi.yaml")["config"], [split_key_value(text) for text in texts]
     if own_image_key := image_key(checkout.project):

@@ -5,11 +5,11 @@ from collections.abc import Callable, Iterable, Mapping
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
 from eco2._cli.images import building
 from eco2._cli.images.checks import check_images, check_localhost, list_running_images
-from eco2._cli.kubectl import ClusterClient, ClusterError, Forbidden
 from eco2._cli.manifests import check_manifests
 from eco2._cli.stack import Stack
 from eco2._cli.subjects import autopilot, backups, dns, eks, network, nodes, operators, settings, tools, versions
 from eco2._cli.subjects.tools import CONTEXT as CONTEXT
+from eco2._engine.kubectl import ClusterClient, ClusterError, Forbidden
 from infra.library.checks import SettingsError
 
 Check = Callable[[Stack, ClusterClient], Iterable[Finding]]
@@ -68,7 +68,7 @@ STACK_CHECKS: Mapping[str, Check] = {
 
 def check_all(stack: Stack, cluster: ClusterClient) -> list[Finding]:
     """Runs all checks without changing anything. An unreadable cluster produces a finding, not an exception."""
-    context = tools.check_context(stack, cluster)
+    context = tools.check_context(cluster)
     findings = [tools.check_python(stack), tools.check_pulumi(), context]
     checks = {**CLUSTER_CHECKS, **STACK_CHECKS} if context.state is Severity.OK else STACK_CHECKS
     for subject, check in checks.items():

@@ -5,19 +5,17 @@ The worker already has the broker's address, a user and a route, so no password 
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 from argparse import Namespace
 from dataclasses import dataclass
 
 from eco2._base.errors import CliError
-from eco2._base.paths import Checkout
+from eco2._base.paths import Checkout, read_environment
 from eco2._cli.doctor.brokers import CONSUMES
-from eco2._cli.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
-from eco2._cli.stack import load_stack
+from eco2._cli.target import format_command, open_stack
+from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from infra.library.celery._checks import LAUNCHER_FOLDER
-from lab.clients.shell import read_environment
 
 _ECO2, _ECO2_WORKER = "eco2", ("scan", "reward-worker")
 _FILTERS = ("queue", "task_id", "reason", "task", "error", "newer_than")
@@ -74,9 +72,9 @@ def _cluster_and_namespaces(checkout: Checkout, stack_name: str | None) -> tuple
         if checkout.environment.exists():
             os.environ.update(read_environment(checkout))
         return ClusterClient(), [""]
-    stack = load_stack(checkout.folder, stack_name)
+    stack = open_stack(checkout, stack_name, prefers_lab=False)
     if not stack.is_deployed:
-        raise CliError(f"The stack {stack_name} is not deployed. To use the lab, omit --stack.")
+        raise CliError(f"The stack {stack_name} is not deployed. Run: {format_command('deploy', stack)}")
     return stack.cluster(), sorted({path.partition("/")[0] for path in stack.list_object_names("Deployment")})
 
 
@@ -135,7 +133,7 @@ def _execute_in_pod(
     """Runs the command. Its output goes straight to the terminal, so a long retry shows its progress."""
     deployment = workers.deployment
     target = (f"--namespace={namespace_of(deployment)}", f"deployment/{name_of(deployment)}")
-    with cluster.connection_arguments() as options:
-        kubectl = [shutil.which("kubectl") or "kubectl", *options, "exec", *target]
-        command = [*kubectl, f"--container={_get_first_container(deployment)['name']}", "--", *workers.command, *argv]
+    container = f"--container={_get_first_container(deployment)['name']}"
+    with cluster.command() as kubectl:
+        command = [*kubectl, "exec", *target, container, "--", *workers.command, *argv]
         return subprocess.run(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)

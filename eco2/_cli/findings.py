@@ -5,6 +5,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from eco2._base.console import replace_control_characters
+from eco2._project.stack_file import qualify_setting_key
+
 
 class Severity(StrEnum):
     OK = "ok"
@@ -46,15 +49,6 @@ def failed_finding(subject: str, text: str, settings: Mapping[str, str] | None =
     return Finding(subject, Severity.FAILED, text, settings or {}, command)
 
 
-def qualify_setting_key(key: str) -> str:
-    return key if ":" in key else f"eco2:{key}"
-
-
 def set_command(stack: str, key: str, value: str) -> str:
     word = shlex.quote(value) if value else '""'
     return f"pulumi config set --stack {shlex.quote(stack)} {qualify_setting_key(key)} {word}"
-
-
-def replace_control_characters(text: str) -> str:
-    """Replaces control characters with spaces, so that text from a cluster cannot control the terminal."""
-    return "".join(character if character.isprintable() else " " for character in text)

@@ -69,7 +69,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Runs one command, and returns the exit code."""
     try:
         try:
-            return _run_command(parser().parse_args(argv))
+            return _run_command(_parse_arguments(argv))
         finally:
             sys.stdout.flush()
     except BrokenPipeError:
@@ -77,6 +77,15 @@ def main(argv: Sequence[str] | None = None) -> int:
         for stream in (sys.stdout, sys.stderr):
             os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
         return _PIPE_CLOSED
+
+
+def _parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
+    top = parser()
+    arguments, unknown = top.parse_known_args(argv)
+    if unknown:
+        hint = ". Put -- before the command, as in: eco2 exec -- ls -la" if arguments.command == "exec" else ""
+        top.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
+    return arguments
 
 
 def _run_command(arguments: argparse.Namespace) -> int:

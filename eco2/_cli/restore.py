@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from eco2._base.console import say as say
-from eco2._cli.kubectl import ClusterClient, ClusterError
-from eco2._cli.kubectl import Object as Object
+from eco2._engine.kubectl import ClusterClient, ClusterError
+from eco2._engine.kubectl import Object as Object
 
 # Users import this module by its former name, and may have their own package named `infra`.
 if TYPE_CHECKING:

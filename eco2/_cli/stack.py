@@ -4,22 +4,23 @@ import json
 import os
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from eco2._base.errors import CliError
-from eco2._cli.findings import qualify_setting_key
-from eco2._cli.kubectl import ClusterClient
-from eco2._cli.subprocesses import ProgramError, call_program
+from eco2._base.subprocesses import ProgramError
+from eco2._engine.clusters import SETTINGS, Clusters
+from eco2._engine.kubectl import ClusterClient
+from eco2._engine.pulumi import Pulumi
+from eco2._engine.state import State, is_secret
 from eco2._project.program_code import uses_name
 from eco2._project.project import image_key
-from eco2._project.stack_file import read_stack_file
+from eco2._project.stack_file import qualify_setting_key, read_stack_file
 from infra.config.keys import defaults
 from infra.library.checks import SettingsError
 
 _ENCRYPTED = {"secure": ""}
-_SECRET_MARK = "4dabf18193072939515e22adb298388d"
-"""The key with which Pulumi's state marks a special value, such as a secret."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,6 +39,8 @@ class Stack:
     """Whether the stack exists in Pulumi's backend."""
     resources: tuple[Mapping[str, Any], ...] = ()
     """The resources, in the format of `pulumi stack export`."""
+    pending: tuple[Mapping[str, Any], ...] = ()
+    """The unfinished operations, in the same format."""
     is_eco2: bool = True
     """Whether the program is Eco²'s own, as opposed to another program that uses the library."""
     image_key: str = ""
@@ -79,6 +82,12 @@ class Stack:
             self, config={**self.config, **{qualify_setting_key(key): value for key, value in added.items()}}
         )
 
+    def with_current_file(self) -> "Stack":
+        """Returns a copy of the stack with the settings that its file has now, without those of ESC environments."""
+        content = read_stack_file(self.file) if self.file.is_file() else {}
+        project = read_stack_file(self.folder / "Pulumi.yaml")["name"]
+        return replace(self, config=_qualify_keys(content.get("config") or {}, project))
+
     def uses_name(self, name: str) -> bool:
         """Returns whether the program's code uses this name, for example a component's."""
         return uses_name(self.folder, name)
@@ -93,7 +102,7 @@ class Stack:
         """The stack's outputs, without secrets."""
         root = next((resource for resource in self.resources if resource["type"] == "pulumi:pulumi:Stack"), {})
         outputs = root.get("outputs") or {}
-        return {key: value for key, value in outputs.items() if not (isinstance(value, dict) and _SECRET_MARK in value)}
+        return {key: value for key, value in outputs.items() if not is_secret(value)}
 
     def list_object_names(self, kind: str) -> list[str]:
         """Returns the stack's Kubernetes objects of a kind, each as NAMESPACE/NAME or NAME."""
@@ -102,20 +111,28 @@ class Stack:
         )
         return [resource["id"] for resource in matching if resource["type"].endswith(f":{kind}")]
 
-    def pulumi(self, *arguments: str, stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
-        """Runs a Pulumi command for this stack and returns its output. Raises ``ProgramError``."""
-        quiet = {"PULUMI_SKIP_UPDATE_CHECK": "true", **(environment or {})}
-        argv = (*arguments, "--stack", self.name, "--non-interactive", "--color=never")
-        return call_program("pulumi", *argv, folder=self.folder, stdin=stdin, environment=quiet)
+    @property
+    def pulumi(self) -> Pulumi:
+        return Pulumi(self.folder, self.name, self.file)
+
+    @property
+    def state(self) -> State:
+        return State(self.resources, self.pending)
+
+    @cached_property
+    def clusters(self) -> Clusters:
+        return Clusters(self.pulumi, self.state, self._connect_default_provider)
 
     def cluster(self) -> ClusterClient:
-        """Returns the cluster that Pulumi's Kubernetes provider would use."""
-        context, kubeconfig = (self._get_decrypted(f"kubernetes:{key}") for key in ("context", "kubeconfig"))
-        return ClusterClient(context, kubeconfig, self.folder)
+        """Returns the stack's cluster. Raises ``ClusterError`` if its provider's settings lead to another one."""
+        return self.clusters.main
+
+    def _connect_default_provider(self) -> ClusterClient:
+        return ClusterClient(folder=self.folder, **{key: self._get_decrypted(f"kubernetes:{key}") for key in SETTINGS})
 
     def _get_decrypted(self, key: str) -> str:
         if self.is_secret(key):
-            return self.pulumi("config", "get", key, f"--config-file={self.file}").removesuffix("\n")
+            return self.pulumi.run("config", "get", key).removesuffix("\n")
         return self.get(key)
 
 
@@ -149,7 +166,7 @@ def load_stack(folder: Path, name: str, file: Path | None = None) -> Stack:
         file=file,
         config=_qualify_keys(content.get("config") or {}, project["name"]),
         declared=_qualify_keys({key: value for key, value in declared.items() if value is not None}, project["name"]),
-        is_eco2=uses_name(root, "settings.load"),
+        is_eco2=uses_name(root, "settings.load") and uses_name(root, "ScanArgs"),
         image_key=image_key(root),
     )
     stack = _attach_deployed_state(stack)
@@ -166,7 +183,7 @@ def _qualify_keys(values: Mapping[str, Any], project: str) -> dict[str, Any]:
 
 def _attach_deployed_state(stack: Stack) -> Stack:
     try:
-        state = json.loads(stack.pulumi("stack", "export"))
+        state = State.read(stack.pulumi)
     except ProgramError as error:
         if "no stack named" in error.errors:
             return stack
@@ -178,12 +195,12 @@ def _attach_deployed_state(stack: Stack) -> Stack:
                 "  pulumi login             stores the state in Pulumi Cloud"
             ) from None
         raise
-    return replace(stack, exists=True, resources=tuple((state.get("deployment") or {}).get("resources") or ()))
+    return replace(stack, exists=True, resources=state.resources, pending=state.pending)
 
 
 def _merge_esc_environments(stack: Stack) -> Stack:
     """Adds the values from the stack's Pulumi ESC environments, as if the stack had set them."""
-    listed = json.loads(stack.pulumi("config", "--json", "--open", f"--config-file={stack.file}"))
+    listed = json.loads(stack.pulumi.run("config", "--json", "--open"))
     values = {key: _ENCRYPTED if entry["secret"] else entry.get("value", "") for key, entry in listed.items()}
     inherited = {key: value for key, value in values.items() if key not in stack.declared or value != stack.get(key)}
     return replace(stack, config={**inherited, **stack.config})

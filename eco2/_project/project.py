@@ -1,5 +1,6 @@
 """Creates and updates Pulumi projects that use the installed package."""
 
+import os
 import re
 import shutil
 import sys
@@ -12,7 +13,8 @@ import yaml
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
-from eco2._project import requirements, workflow
+from eco2._project import own_app, requirements, workflow
+from eco2._project.build_context import PRIVATE_FILES, find_ignore_file
 from eco2._project.requirements import PACK
 from eco2._project.stack_file import read_stack_file
 from eco2._project.wheel import Wheel
@@ -24,12 +26,14 @@ _UPSERT = "kubernetes:upsertExistingObjects"
 _DOCKERFILE = "Dockerfile"
 _IGNORED = (".env", ".lab/", "*.dump")
 """The passwords, the lab's data and database dumps must stay out of Git."""
+_NOT_IN_IMAGE = (".github", ".lab", "Pulumi.yaml", "policies", "stacks")
+"""A change to the deployment files must not build a new image."""
 
 
-def init_project(checkout: Checkout, destination: Path, example: str) -> list[Path]:
+def init_project(checkout: Checkout, destination: Path, example: str, app: str = "") -> list[Path]:
     """Write a project that other people can restore with ``pulumi install``, and return its files."""
     wheel = Wheel.from_package(checkout)
-    files = create_project(checkout, destination, example)
+    files = create_project(checkout, destination, example, app=app)
     return sorted(
         {*files, *_pin_wheel(destination, wheel, aws=example == "stack"), *workflow.write_workflow(destination)}
     )
@@ -55,15 +59,16 @@ def _enable_upserts(file: Path) -> list[Path]:
     return [Path(file.name)]
 
 
-def create_project(checkout: Checkout, destination: Path, example: str, name: str = "") -> list[Path]:
+def create_project(checkout: Checkout, destination: Path, example: str, name: str = "", app: str = "") -> list[Path]:
     """Write a project, named after its folder unless ``name`` is given, and return its files.
 
     The project has no environment of its own yet, so Pulumi runs it with the Python on PATH. If one of the files
-    exists, this writes nothing and raises ``CliError``.
+    exists, this writes nothing and raises ``CliError``. With ``app``, the project deploys the Celery app that is
+    already in the folder, instead of the example's.
     """
     copies = _files_to_copy(checkout.root, checkout.root / EXAMPLES[example])
     project = _build_project_file(_read(checkout.root / "Pulumi.yaml"), name or destination.resolve().name)
-    if Path(_DOCKERFILE) in copies:
+    if has_image := Path(_DOCKERFILE) in copies:
         project["config"][IMAGE] = {"type": "string", "description": "The image that is built from the Dockerfile"}
     texts = {
         Path("Pulumi.yaml"): _to_yaml(project),
@@ -72,9 +77,13 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
     # A checkout's program and policy pack import top-level folders, which the package installs under `eco2`.
     for file in [file for file in copies if file.name == "__main__.py"]:
         texts[file] = re.sub(r"(?m)^from (?=(infra|policies)\b)", "from eco2.", copies.pop(file).read_text("utf-8"))
-    if existing := sorted(str(file) for file in [*texts, *copies] if (destination / file).exists()):
+    if app:
+        copies = {file: source for file, source in copies.items() if file.match("Pulumi.*") or file.match("policies/*")}
+        texts |= own_app.generate_files(destination, project["name"], app)
+    if existing := sorted(str(file) for file in [*texts, *copies] if os.path.lexists(destination / file)):
+        hint = "" if app or "Pulumi.yaml" in existing else f". {own_app.HINT}"
         raise CliError(
-            f"{destination} already has {', '.join(existing)}, so nothing was written. Choose another folder"
+            f"{destination} already has {', '.join(existing)}, so nothing was written. Choose another folder{hint}"
         )
     for file in [*texts, *copies]:
         (destination / file).parent.mkdir(parents=True, exist_ok=True)
@@ -83,6 +92,8 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
     for file, text in texts.items():
         (destination / file).write_text(text, "utf-8")
     _add_lines(destination / ".gitignore", *_IGNORED)
+    if has_image:
+        _add_lines(find_ignore_file(destination), *_NOT_IN_IMAGE, *PRIVATE_FILES)
     return sorted([*texts, *copies])
 
 
@@ -114,7 +125,7 @@ def _pin_wheel(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
     files = requirements.pin_requirements(folder, wheel, aws=aws)
     _add_lines(folder / ".gitignore", ".venv/", "!eco2_async-*.whl")
     if (folder / _DOCKERFILE).is_file():
-        _add_lines(folder / ".dockerignore", "*/.venv")
+        _add_lines(find_ignore_file(folder), "*/.venv")
     return [file.relative_to(folder) for file in files]
 
 

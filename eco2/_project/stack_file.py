@@ -74,3 +74,8 @@ def manifests_to_pin(config: Mapping[str, object]) -> list[str]:
     return list(
         dict.fromkeys([*eco2_manifest_keys(lambda key: config.get(f"{NAMESPACE}:{key}")), *[POSTGRES] * is_named])
     )
+
+
+def qualify_setting_key(key: str) -> str:
+    """Return the key with its namespace, which is Eco²'s by default."""
+    return key if ":" in key else f"{NAMESPACE}:{key}"

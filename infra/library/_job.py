@@ -1,6 +1,8 @@
 """A command that runs to completion in the same kind of pod as a ``Workload``: ServiceAccount and Job."""
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 import pulumi
 from pulumi_kubernetes.batch import v1 as batch
@@ -8,6 +10,7 @@ from pulumi_kubernetes.core.v1 import PodTemplateSpecArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ._inputs import InputMap
+from ._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 from .kubernetes.labels import labels, metadata_of
 from .kubernetes.workload import PodArgs, _node_group_label, app_container, app_pod_spec, own_account
 
@@ -23,8 +26,6 @@ REPLACED_IF_FAILED = {"pulumi.com/replaceUnready": "true"}
 NO_SIDECAR = {"sidecar.istio.io/inject": "false"}
 """A sidecar would outlive the main container, so the Job would never finish."""
 
-ROLLED_BACK_TO = "eco2:rolledBackTo"
-"""The setting in which `eco2 rollback` names its image. That image's migration may reject the newer schema."""
 _SKIP = ["python", "-c", f"print('Skipped, because the setting {ROLLED_BACK_TO} names this image.')"]
 
 
@@ -35,7 +36,7 @@ class JobArgs(PodArgs):
     retries: int = RETRIES
     deadline_seconds: int = DEADLINE_SECONDS
     pod_annotations: InputMap[str] = field(default_factory=dict)
-    skipped_image: str = ""
+    skipped_image: pulumi.Input[str] = ""
     """With this image, the Job succeeds without running its command or the image's entrypoint."""
 
     def _object_name(self, name: str) -> str:
@@ -67,12 +68,28 @@ class Job(pulumi.ComponentResource):
         self.register_outputs({})
 
 
+def find_rolled_back_image(objects: Sequence[Any]) -> pulumi.Input[str]:
+    """Returns the image of a rollback, or "" if one of these Kubernetes resources has been created since."""
+    image, time = (pulumi.runtime.get_config(key) or "" for key in (ROLLED_BACK_TO, ROLLED_BACK_AT))
+    if not image or not time:
+        return image
+
+    def is_new(metadata: Mapping[str, str]) -> bool:
+        # The SDK renames the fields of built-in kinds only.
+        created = metadata.get("creation_timestamp") or dict(metadata).get("creationTimestamp")
+        return not created or created > time
+
+    return pulumi.Output.all(*(obj.metadata for obj in objects)).apply(
+        lambda found: "" if any(map(is_new, found)) else image
+    )
+
+
 def job_spec(name: str, args: JobArgs) -> batch.JobSpecArgs:
     """Returns a spec without a TTL. A Job that deleted itself would be recreated and run by the next update."""
     container = app_container(name, args)
     if args.skipped_image:
-        both = pulumi.Output.all(image=args.image, command=container.command)
-        container.command = both.apply(lambda own: _SKIP if own["image"] == args.skipped_image else own["command"])
+        values = pulumi.Output.all(image=args.image, skipped=args.skipped_image, command=container.command)
+        container.command = values.apply(lambda own: _SKIP if own["image"] == own["skipped"] else own["command"])
     spec = app_pod_spec(name, args, container)
     # Unlike OnFailure, Never keeps the pod and the log of each failed attempt.
     spec.restart_policy = "Never"

@@ -28,6 +28,8 @@ class Store(pulumi.ComponentResource):
     """The fields of templates, except the password."""
     _servers: Mapping[Pods, int]
     """The pods that clients connect to, and their ports."""
+    _databases: Sequence[pulumi.Resource] = ()
+    """The Kubernetes objects whose data an app's migration changes."""
     _has_policies: bool = True
     """False if the namespace's owner manages the NetworkPolicies. A pod's first policy blocks all other clients."""
 

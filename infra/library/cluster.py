@@ -128,7 +128,7 @@ class Cluster(Storage):
     components also need the checksums of the manifests.
 
     Most programs call ``cluster_from_config()``, which reads each argument from the stack setting that its description
-    names. Apart from the one that ``eco2 rollback`` writes, the library reads no other settings. For
+    names. Apart from those that ``eco2 rollback`` writes, the library reads no other settings. For
     example, ``eco2:rabbitmqReplicas`` has no effect on ``RabbitMQ``.
 
     ``eco2 setup`` writes the checksums and the cluster's properties into the stack's file. ``python -m infra.manifests

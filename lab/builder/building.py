@@ -8,10 +8,11 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.console import say
 from eco2._base.paths import Checkout, get_cache_root
+from eco2._engine.official_pulumi import has_official_pulumi
 from lab import packages
-from lab.builder.cache import Cache
 from lab.builder.images import (
     APPLICATION,
     IMAGES,
@@ -24,7 +25,6 @@ from lab.builder.images import (
     ImageBuilder,
 )
 from lab.builder.tools import Tool, ToolBuilder, list_all_tools, list_optional_tools
-from lab.deploy.official_pulumi import has_official_pulumi
 from lab.preflight import check_machine
 
 

@@ -8,10 +8,10 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
-from lab.builder.cache import Cache, content_hash
 from lab.builder.python_environments import ensure_environment
 
 _CLIENT = Path(__file__).with_name("conda_client")

@@ -7,12 +7,12 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.console import say
 from eco2._base.parallel import collect_results
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
 from lab.builder import conda
 from lab.builder.archives import SEARCH_PATH, ImageConfig, write_archive, write_layer
-from lab.builder.cache import Cache, content_hash
 from lab.builder.debian import CONDA_PREFIX, MINIMAL_RECIPE, Account, RootFileSystem, build_minimal
 from lab.builder.dockerfiles import Buildah
 from lab.builder.tools import ToolBuilder

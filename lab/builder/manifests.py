@@ -4,9 +4,9 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, Checkout
 from eco2._base.processes import run
-from lab.builder.cache import Cache, content_hash
 from lab.builder.tools import CLOUDNATIVE_PG, KEDA, METRICS_SERVER, OPTIONAL
 
 GATEWAY_API = "gateway-api"

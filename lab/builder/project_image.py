@@ -2,9 +2,10 @@
 
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError
-from lab.builder.cache import Cache
+from eco2._project.build_context import find_ignore_file
 from lab.builder.dockerfiles import Buildah
 
 PUBLIC_BASES = ("python:3.13-slim", "python:3.13-slim-trixie")
@@ -44,8 +45,8 @@ def build_project_image(cache: Cache, folder: Path, base: str, base_archive: Pat
 
 def ignore_patterns(folder: Path) -> bytes:
     """Return Docker's ignore patterns, followed by the lab's data folder, because the last match wins."""
-    files = [file for file in (folder / "Dockerfile.dockerignore", folder / ".dockerignore") if file.is_file()]
-    return (files[0].read_bytes() if files else b"") + f"\n{_NEVER_COPIED}\n".encode()
+    file = find_ignore_file(folder)
+    return (file.read_bytes() if file.is_file() else b"") + f"\n{_NEVER_COPIED}\n".encode()
 
 
 def shorten_error(dockerfile: Path, message: str) -> str:

@@ -3,8 +3,8 @@
 import venv
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.processes import run
-from lab.builder.cache import Cache, content_hash
 
 _INSTALL = ("--quiet", "--disable-pip-version-check", "--require-hashes", "--no-deps", "--only-binary=:all:")
 

@@ -20,11 +20,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
 from eco2._base.processes import CommandError, run
-from lab.builder.cache import Cache, content_hash
 
 _PROGRAMS: Mapping[str, Sequence[str]] = {
     "kubernetes": (

@@ -20,9 +20,10 @@ from pathlib import Path
 import aiohttp
 
 from app.gateway.replies import MEDIA_TYPE
+from eco2._base.paths import read_environment
 from lab.chaos.balancer import Balancer
 from lab.clients.apis import Json
-from lab.clients.shell import Shell, read_environment
+from lab.clients.shell import Shell
 
 PHOTO = Path(__file__).parents[2] / "examples" / "photos" / "can.jpg"
 """This photo earns its user a character."""

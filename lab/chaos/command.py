@@ -15,14 +15,14 @@ import httpx
 
 from app import topology
 from eco2._base.console import say
-from eco2._base.paths import Checkout
+from eco2._base.paths import Checkout, read_environment
 from lab.chaos.faults import FAULTS, LONG, SHORT
 from lab.chaos.measuring import FaultRun, run_fault, wait_for_final_results
 from lab.chaos.result import FaultResult, format_refusals, format_table
 from lab.clients.apis import BrokerApi, ModelControl
 from lab.clients.brokers import connect_management_api
 from lab.clients.health import Lab
-from lab.clients.shell import ROOT, Shell, read_environment
+from lab.clients.shell import ROOT, Shell
 
 RESULTS = Checkout.locate_current().scratch / "chaos.json"
 HIGH_AVAILABILITY = {"highAvailability": "true", "backupUrl": "s3://backups/eco2"}

@@ -1,7 +1,6 @@
 """Runs the lab's tools, and reads its Kubernetes objects."""
 
 import os
-import shlex
 import subprocess
 from base64 import b64decode
 from dataclasses import dataclass
@@ -83,10 +82,3 @@ class Shell:
             return any(item["type"] == "Ready" and item["status"] == "True" for item in conditions)
 
         return [pod for pod in self.list_pods(namespace, component) if is_ready(pod)]
-
-
-def read_environment(checkout: Checkout | None = None) -> dict[str, str]:
-    """Return the variables that `.lab/env` exports."""
-    lines = (shlex.split(line) for line in (checkout or Checkout.locate_current()).environment.read_text().splitlines())
-    pairs = (words[1].partition("=") for words in lines if words[:1] == ["export"])
-    return {name: os.path.expandvars(value) for name, _, value in pairs}

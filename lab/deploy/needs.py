@@ -6,11 +6,12 @@ from pathlib import Path
 from typing import Any
 
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, Checkout
+from eco2._engine.settings import config_values, receiver_keys
+from eco2._engine.workspace import secrets_file
 from eco2._project import program_code, project
 from eco2._project.stack_file import read_stack_file
 from lab.builder import images, tools
-from lab.deploy.stack_file import backup_bucket, config_values, receiver_keys
-from lab.deploy.workspace import secrets_file
+from lab.deploy.stack_file import backup_bucket
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -12,27 +12,20 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._base.processes import run
-from eco2._project.update import EVENT_LOG_VARIABLES, watch_update
+from eco2._base.processes import process_exists
+from eco2._engine.clusters import Clusters
+from eco2._engine.official_pulumi import WRAPPER_FOLDER
+from eco2._engine.recovery import recover, with_adoption
+from eco2._engine.state import State
+from eco2._engine.update import UpdateFailed, WatchedUpdate
+from eco2._engine.workspace import Workspace
 from lab.builder.manifests import Manifests
 from lab.deploy import update_log
 from lab.deploy.stack_file import build_lab_settings, find_lab_defaults, with_next_topology_operator
-from lab.deploy.workspace import ENGINE_VARIABLES, Workspace
-from lab.records import process_exists
 
 API_OUTPUT = "api_url"
 TRY_OUTPUT = "try_it"
 """This output is a command that demonstrates the stack. ``up`` prints it last."""
-_KUBECTL_SECONDS = 30
-_UPDATE = {
-    # Save the state only at the end or on interruption. Saving it after each step nearly doubles the time.
-    "PULUMI_EXPERIMENTAL": "true",
-    "PULUMI_SKIP_CHECKPOINTS": "true",
-    # The lab's plugin predates the setting enablePatchForce, with which users overwrite manual changes.
-    "PULUMI_K8S_ENABLE_PATCH_FORCE": "true",
-}
-_AFTER_KILL = {"PULUMI_K8S_UPSERT_EXISTING_OBJECTS": "true"}
-"""A killed engine leaves objects that are not in its state. Updates adopt them until one succeeds."""
 
 
 @dataclass(frozen=True)
@@ -59,13 +52,18 @@ class Stack:
         values = self._install_prerequisites() | find_lab_defaults(self.workspace.read_source())
         settings = with_next_topology_operator(self.settings, self.image, self._prepare_manifest)
         self.workspace.write_stack_file({**values, **settings}, self.secrets)
+        self._write_wrapper()
 
     def deploy_stack(self) -> Mapping[str, object]:
         """Update the stack and return its outputs. Raises ``CliError``."""
         self.write_settings()
         self.write_environment(self.workspace.environment)
         self._run_pulumi_up()
-        outputs: dict[str, object] = json.loads(self.workspace.run_pulumi("stack", "output", "--json"))
+        return self.export_outputs()
+
+    def export_outputs(self) -> Mapping[str, object]:
+        """Return the stack's outputs, and add the API's address to ``.lab/env``."""
+        outputs: dict[str, object] = json.loads(self.workspace.pulumi.run("stack", "output", "--json"))
         self.write_environment({**self.workspace.environment, API_OUTPUT.upper(): str(outputs.get(API_OUTPUT, ""))})
         return outputs
 
@@ -84,9 +82,26 @@ class Stack:
         inherited = os.environ["PATH"]
         lines = []
         for name, value in variables.items():
-            kept = value.removesuffix(inherited) if name == "PATH" else value
+            kept = f"{self._wrapper.parent}:{value.removesuffix(inherited)}" if name == "PATH" else value
             lines.append(f"export {name}={shlex.quote(kept)}" + ('"$PATH"' if name == "PATH" else ""))
         self.checkout.environment.write_text("\n".join([*lines, ""]))
+
+    @property
+    def _wrapper(self) -> Path:
+        return self.checkout.programs / WRAPPER_FOLDER / "pulumi"
+
+    def _write_wrapper(self) -> None:
+        """Call this after the programs are installed, which removes the previous wrapper from PATH."""
+        values = {
+            "engine": shutil.which("pulumi", path=self.workspace.environment["PATH"]),
+            "project": self.checkout.project.resolve(),
+            "stack": self.name,
+            "file": self.workspace.stack_file,
+        }
+        variables = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in values.items())
+        self._wrapper.parent.mkdir()
+        self._wrapper.write_text(f"#!/bin/sh\n{variables}{Path(__file__).with_name('pulumi-wrapper.sh').read_text()}")
+        self._wrapper.chmod(0o755)
 
     def _install_prerequisites(self) -> dict[str, str]:
         """Put Pulumi and the operators' manifests in place; returns the lab's settings, which name the manifests."""
@@ -103,37 +118,24 @@ class Stack:
     def _run_pulumi_up(self) -> None:
         log = self.checkout.log / "pulumi-up.log"
         say(f"  Pulumi's full output is in {log}")
-        environment = prepare_update(self.checkout, self.name) | EVENT_LOG_VARIABLES
-
-        def show_progress() -> None:
-            say(f"  {update_log.format_progress(log.read_text('utf-8', 'replace'))}")
-
-        with log.open("wb") as file, watch_update(self._run_kubectl, self._run_pulumi) as watcher:
-            options = ("--yes", "--skip-preview", watcher.option)
-            with self.workspace.start_pulumi("up", *options, environment=environment, log=file) as pulumi:
-                failure = watcher.wait(pulumi, show_progress)
-        say(update_log.format_result(log.read_text("utf-8", "replace")))
-        if failure:
-            raise CliError(f"the update of stack {self.name} failed; the cluster is left as it is. {failure}")
-        if code := pulumi.returncode:
-            raise CliError(f"pulumi up of stack {self.name} failed with code {code}; the cluster is left as it is")
-        _get_killed_marker(self.checkout).unlink(missing_ok=True)
-
-    def _run_pulumi(self, *arguments: str) -> str:
-        return self.workspace.run_pulumi(*arguments, f"--config-file={self.workspace.stack_file}")
-
-    def _run_kubectl(self, *arguments: str) -> str:
-        return run(["kubectl", *arguments], environment=self.workspace.environment, timeout_seconds=_KUBECTL_SECONDS)
-
-
-def prepare_update(checkout: Checkout, stack: str) -> dict[str, str]:
-    """Return the variables that an update needs in addition to ``.lab/env``. Raises ``CliError`` if one is running."""
-    _remove_stale_locks(checkout, stack)
-    return ENGINE_VARIABLES | _UPDATE | (_AFTER_KILL if _get_killed_marker(checkout).exists() else {})
+        # kubectl reads its PATH and its cluster from this process' environment.
+        os.environ.update(self.workspace.environment)
+        pulumi = self.workspace.pulumi
+        clusters = Clusters(pulumi, state := State.read(pulumi))
+        clusters.verify_all()
+        pulumi = with_adoption(pulumi, recover(pulumi, clusters, state))
+        update = WatchedUpdate(pulumi, clusters, lambda: say(f"  {update_log.format_progress(log.read_text('utf-8'))}"))
+        try:
+            with log.open("w", encoding="utf-8", buffering=1) as file:
+                update.run(show=file.write)
+        except UpdateFailed as error:
+            raise CliError(f"the update of stack {self.name} failed; the cluster is left as it is. {error}") from None
+        finally:
+            say(update_log.format_result(log.read_text("utf-8")))
 
 
 def _remove_stale_locks(checkout: Checkout, stack: str) -> None:
-    """Remove the locks of killed updates, which would block the next one.
+    """Remove the locks of killed updates, also of a plain `pulumi up`. Only this machine uses the lab's backend.
 
     Raises ``CliError`` if another update is running, so call it before changing anything that an update uses.
     """
@@ -141,9 +143,4 @@ def _remove_stale_locks(checkout: Checkout, stack: str) -> None:
         pid = int(json.loads(file.read_text())["pid"])
         if process_exists(pid):
             raise CliError(f"another pulumi (process {pid}) is updating stack {stack}; wait until it finishes")
-        _get_killed_marker(checkout).touch()
         file.unlink()
-
-
-def _get_killed_marker(checkout: Checkout) -> Path:
-    return checkout.backend / "update-was-killed"

@@ -5,11 +5,11 @@ import sys
 from importlib import metadata
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import CommandError, run
 from eco2._project.requirements import installer_command
-from lab.builder.cache import Cache, content_hash
 
 _LOCK = Path(__file__).with_name("requirements.lock")
 _AS_LOCKED = ("--require-hashes", "--no-deps", "--only-binary=:all:")

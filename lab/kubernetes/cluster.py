@@ -7,10 +7,10 @@ from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
+from eco2._base.cache import content_hash
 from eco2._base.errors import CliError
 from eco2._base.parallel import run_in_parallel
 from eco2._base.paths import Checkout
-from lab.builder.cache import content_hash
 from lab.builder.images import S3, TRAEFIK, ImageBuilder
 from lab.builder.manifests import GATEWAY_API, Manifests
 from lab.builder.tools import required_version

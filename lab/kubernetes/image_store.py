@@ -12,9 +12,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.parallel import run_in_parallel
 from eco2._base.processes import run
-from lab.builder.cache import Cache, content_hash
 from lab.kubernetes.probes import check_ready
 from lab.kubernetes.process import wait_until
 

@@ -16,10 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from eco2._base.errors import CliError
+from eco2._base.paths import NO_GUESSING
 from eco2._base.processes import run
-
-NO_GUESSING = "ECO2_LAB_IGNORE_LOCK_FILES"
-"""If this variable is set, a project that specifies no toolchain uses pip, regardless of lock files."""
 
 
 @dataclass(frozen=True)

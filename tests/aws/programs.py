@@ -7,10 +7,10 @@ library. ``python -m lab.builder.conda NAME=VERSION`` prints a new pin.
 import sys
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
 from lab.builder import conda
-from lab.builder.cache import Cache
 
 _PACKAGES = (
     conda.Package(

@@ -18,9 +18,9 @@ from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._cli.containers.engine import find_engine
-from lab.builder.cache import Cache
 from lab.builder.images import IMAGES, ImageBuilder
 from lab.builder.tools import ToolBuilder
 from tests.bench import starts

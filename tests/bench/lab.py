@@ -14,8 +14,7 @@ from pathlib import Path
 
 import httpx
 
-from eco2._base.paths import get_cache_root
-from lab.clients.shell import read_environment
+from eco2._base.paths import get_cache_root, read_environment
 from tests.bench.record import OURS, Figure, Goal, Round, measure_contenders, single_figure
 from tests.cluster.clients import Stack
 from tests.cluster.environment import lab_stack

@@ -17,8 +17,8 @@ import httpx
 
 from app import topology
 from app.state.record import photo_key
+from eco2._base.cache import Cache
 from eco2._base.paths import get_cache_root
-from lab.builder.cache import Cache
 from lab.builder.tools import Tool, ToolBuilder
 from lab.clients.health import API
 from tests.bench.photo import FORM_TYPE, NOTE, form, photo

@@ -9,16 +9,16 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import (
-    NO_AMBIENT_CLUSTER,
     create_offline_workspace,
     policy_pack_options,
     scratch_checkout,
 )
-from lab.deploy.workspace import Workspace
+from eco2._engine.workspace import Workspace
 from lab.pulumi.program import PLAIN_SDK
 from tests.bench.record import OURS, Figure
 from tests.common.clients import ROOT
@@ -43,7 +43,7 @@ def preview() -> Iterator[Figure]:
         ours, count = _measure(workspace, ROOT, f"--config-file={workspace.stack_file}")
         (baseline / "Pulumi.yaml").write_text("name: baseline\nruntime: python\n")
         (baseline / "__main__.py").write_text(BASELINE.format(count=count - 1))
-        workspace.run_pulumi("stack", "init", "--no-select", cwd=baseline)
+        replace(workspace.pulumi, folder=baseline).run("stack", "init", "--no-select")
         empty, _ = _measure(workspace, baseline)
     yield Figure(PREVIEW, "s", {OURS: [ours], CONFIG_MAPS: [empty]}, note=f"{count} resources in dev")
 
@@ -51,7 +51,7 @@ def preview() -> Iterator[Figure]:
 def _measure(workspace: Workspace, project: Path, *options: str) -> tuple[float, int]:
     """Returns a preview's CPU seconds and its number of resources."""
     command = ["pulumi", "preview", "--non-interactive", *options, *policy_pack_options(workspace.checkout, "dev")]
-    environment = {**os.environ, **workspace.environment, **NO_AMBIENT_CLUSTER, PLAIN_SDK: "true"}
+    environment = {**os.environ, **workspace.pulumi.environment, PLAIN_SDK: "true"}
     counter = [sys.executable, "-m", __name__, str(project)]
     output = subprocess.check_output([*counter, *command], cwd=ROOT, env=environment, text=True)
     [count] = re.findall(r"\+ (\d+) to create", output)

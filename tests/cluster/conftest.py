@@ -10,11 +10,11 @@ from pathlib import Path
 import httpx
 import pytest
 
-from eco2._base.paths import Checkout
+from eco2._base.paths import Checkout, read_environment
 from lab.chaos.command import HIGH_AVAILABILITY
 from lab.clients.database import find_instance_pods, run_query
 from lab.clients.rewards import RewardRows
-from lab.clients.shell import Shell, read_environment
+from lab.clients.shell import Shell
 from lab.kubernetes.nodes import CONTROL
 from lab.records import LabRecord
 from tests.cluster.brokers import connect_broker
@@ -49,6 +49,7 @@ LAST = (
     "test_destroy.py",
     "test_lab.py",
     "test_journey.py",
+    "test_interruptions.py",
     "test_example.py",
     "test_example_django.py",
     "test_example_queues.py",

@@ -1,7 +1,7 @@
 """Reads the environment that the lab saves for its users."""
 
-from eco2._base.paths import Checkout
-from lab.clients.shell import Shell, read_environment
+from eco2._base.paths import Checkout, read_environment
+from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
 
 

@@ -16,8 +16,8 @@ from typing import Any
 
 import yaml
 
-from eco2._base.paths import Checkout
-from lab.clients.shell import Shell, read_environment
+from eco2._base.paths import Checkout, read_environment
+from lab.clients.shell import Shell
 from lab.deploy.stack_file import build_lab_settings
 from lab.kubernetes.nodes import BRIDGE_ADDRESS, CONTROL, REGISTRY, REGISTRY_PORT
 from lab.records import run_directory

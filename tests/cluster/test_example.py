@@ -13,9 +13,9 @@ import httpx
 import pytest
 import yaml
 
-from eco2._base.paths import Checkout
+from eco2._base.paths import Checkout, read_environment
 from lab.clients.processes import find_processes, kill_in, kill_processes
-from lab.clients.shell import Shell, read_environment
+from lab.clients.shell import Shell
 from tests.certificates import Authority
 from tests.cluster.clients import Stack
 from tests.cluster.monitoring import Prometheus

@@ -348,6 +348,7 @@ def test_good_release_bad_release_and_rollback_lose_no_request_or_task(shop: Sho
         good = pods(shop)
         release_crashing_worker(shop)
         assert "Migrations are not undone" in shop.run_shell("eco2 rollback")
+        shop.run_shell("eco2 status")
     assert (title(shop), pods(shop)) == ("Second version", good)
     assert sql(shop, "SELECT count(lines) FROM reports_report") == "0"
 
@@ -358,8 +359,10 @@ def test_exec_output_can_be_redirected(shop: Shop) -> None:
 
 
 def test_plain_pulumi_up_keeps_the_rollback(shop: Shop) -> None:
-    options = ("--yes", "--skip-preview", "--expect-no-changes", "--config-file=.lab/Pulumi.dev.yaml")
-    shop.shell("pulumi", "up", *options, cwd=shop.folder)
+    before = pods(shop)
+    shop.shell("pulumi", "up", "--yes", "--skip-preview", cwd=shop.folder)
+    assert pods(shop) == before
+    assert "Skipped" in shop.run_shell("eco2 logs migrate")
 
 
 def test_missing_image_stops_the_release(shop: Shop) -> None:

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from eco2._base.cache import Cache
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._project.project import create_project
 from lab.builder.building import build_images_in_background, build_tools_in_background
-from lab.builder.cache import Cache
 from lab.builder.images import PROJECT_BASE
 from lab.clients.processes import kill_in
 from lab.clients.shell import Shell

@@ -16,9 +16,11 @@ import pytest
 
 from lab.kubernetes.nodes import REGISTRY
 from tests.cluster.new_user import LAB_FLAGS, ManifestServer, create_new_user, empty_lab, shared_folder
+from tests.cluster.second_cluster import second_cluster
 from tests.cluster.test_example import assert_each_feature_works
 from tests.common.clients import wait_for
 from tests.common.package import UvTool, build_wheel
+from tests.common.stack_commands import ON_CLUSTER
 
 HOLD_DATA = "namespaces,persistentvolumeclaims,rabbitmqclusters,queues.rabbitmq.com,customresourcedefinitions"
 CRASH = "import missing_dependency\n"
@@ -108,6 +110,26 @@ def test_crashing_release_is_rolled_back_without_losing_data(user: User, image: 
     assert user.stores() == stores
     assert user.evaluate(f"[app.AsyncResult('{finished}').get(60), report.delay(1).get(60)]") == [42, 1]
     assert dead in user.run("eco2 dead-letters list --stack dev")
+
+
+def test_every_command_refuses_a_cluster_with_the_same_names(
+    user: User, image: str, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
+    if request.config.getoption("--current-cluster"):
+        pytest.skip("the second cluster needs the lab's programs")
+    read_stack = "pulumi stack export --stack dev && pulumi stack history --stack dev --json && cat Pulumi.dev.yaml"
+    read_objects = ("get", "namespaces,all,secrets,networkpolicies", "--all-namespaces", "--output=json")
+    with second_cluster(tmp_path, user.run("kubectl config current-context").strip()) as twin:
+        for objects in ("namespaces shop mq", "deployments,networkpolicies -n shop"):
+            twin.kubectl("create", "--validate=false", "-f-", stdin=user.run(f"kubectl get {objects} --output=json"))
+        before = user.run(read_stack), twin.kubectl(*read_objects)
+        for command in ON_CLUSTER:
+            line = f"KUBECONFIG={twin.environment['KUBECONFIG']} eco2 {command.format(image=image)}"
+            done = user.run_shell(line, "shop", check=False)
+            [message, *_] = (done.stdout + done.stderr).splitlines()
+            assert done.returncode == 1, command
+            assert re.search("deployed to another cluster.*use-context.*pulumi refresh", message), (command, message)
+        assert (user.run(read_stack), twin.kubectl(*read_objects)) == before
 
 
 def test_destroying_a_second_stack_keeps_operators_and_waiting_tasks(user: User, image: str) -> None:

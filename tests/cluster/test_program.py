@@ -43,10 +43,9 @@ def test_forced_update_reverts_manual_changes(stack: Stack, shell: Shell, docs_r
     scale = ("scale", "deployment", "scan-worker", "--namespace=scan")
     wanted = shell.get("deployments", "scan-worker", namespace="scan")["spec"]["replicas"]
     shell.kubectl(*scale, f"--replicas={wanted + 1}")
-    assert "field conflict" in docs_reader("pulumi up --refresh", check=False)
     jobs_before = finished_jobs(shell)
     assert {name.rpartition("-")[0] for name in jobs_before} == {"character-migration", "character-warm-up"}
-    docs_reader("PULUMI_K8S_ENABLE_PATCH_FORCE=true pulumi up --refresh")
+    docs_reader("pulumi up --refresh")
     assert shell.get("deployments", "scan-worker", namespace="scan")["spec"]["replicas"] == wanted
     assert finished_jobs(shell) == jobs_before, "an update ran a finished job again"
 

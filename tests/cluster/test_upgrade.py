@@ -18,17 +18,17 @@ import httpx
 import pytest
 
 from app import topology
-from eco2._base.paths import FOLDER, Checkout, get_cache_root
+from eco2._base.cache import Cache
+from eco2._base.paths import FOLDER, Checkout, get_cache_root, read_environment
 from infra.library.kubernetes._ownership import OWNER
 from lab.builder.building import build_images_in_background, build_tools_in_background
-from lab.builder.cache import Cache
 from lab.builder.images import OLD_BROKER
 from lab.chaos.clients import PHOTO, SCAN_TIMEOUT_SECONDS
 from lab.chaos.measuring import REWARD_SECONDS, LoadGenerator, count_duplicate_rewards
 from lab.clients.database import run_query
 from lab.clients.health import API, BROKER_PODS
 from lab.clients.rewards import FLUSH_SECONDS, RewardRows
-from lab.clients.shell import Shell, read_environment
+from lab.clients.shell import Shell
 from lab.kubernetes.cluster import LabCluster
 from lab.kubernetes.image_store import ImageStore
 from tests.cluster.brokers import connect_broker

@@ -13,10 +13,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from eco2._base.errors import CliError
-from eco2._base.processes import command_succeeds, run
+from eco2._base.processes import command_succeeds, process_exists, run
 from eco2._cli.containers.podman import SETTINGS
 from lab.kubernetes.cgroups import list_cgroup_hierarchies
-from lab.records import LabRecord, process_exists
+from lab.records import LabRecord
 from lab.teardown import tear_down_lab
 
 OWNER = "ECO2_TEST_FOLDER"

@@ -6,10 +6,10 @@ from functools import cache
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import command_succeeds
 from lab.builder import conda
-from lab.builder.cache import Cache
 
 _PACKAGE = conda.Package(
     file="linux-64/docker-compose-5.5.1-hfc2019e_0.conda",

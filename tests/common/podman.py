@@ -3,11 +3,11 @@
 from contextlib import closing
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
 from eco2._cli.containers.podman import PACKAGES
 from lab import packages
-from lab.builder.cache import Cache
 from lab.builder.dockerfiles import CERTIFICATES, host_pip_settings, pip_settings
 from lab.builder.images import IMAGES, PROJECT_BASE, ImageBuilder
 from lab.builder.tools import ToolBuilder

@@ -15,9 +15,9 @@ from typing import Any
 
 import httpx
 
+from eco2._base.cache import Cache
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
-from lab.builder.cache import Cache
 from lab.packages import APT
 from tests.certificates import Authority
 

@@ -20,11 +20,11 @@ from pathlib import Path
 import yaml
 
 from app.builtin_model import weights
+from eco2._base.cache import Cache, content_hash
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
 from eco2._cli.containers import podman
 from lab import packages
-from lab.builder.cache import Cache, content_hash
 from lab.builder.images import APPLICATION, IMAGES, ImageBuilder
 from lab.builder.tools import ToolBuilder
 from tests.common import docker_compose

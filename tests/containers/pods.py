@@ -16,9 +16,9 @@ from typing import Any
 
 import httpx
 
+from eco2._base.cache import Cache
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._cli.containers.podman import ensure_podman
-from lab.builder.cache import Cache
 from lab.builder.images import IMAGES, PROJECT_BASE, ImageBuilder
 from lab.builder.project_image import build_project_image
 from lab.builder.tools import ToolBuilder

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
 from lab.builder import conda
-from lab.builder.cache import Cache
 from lab.builder.images import RABBITMQ
 
 

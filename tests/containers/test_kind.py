@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import command_succeeds, run
@@ -18,7 +19,6 @@ from eco2._cli.images import building
 from eco2._cli.images.local import detect_local_cluster
 from eco2._cli.stack import Stack
 from lab.builder import conda
-from lab.builder.cache import Cache
 from tests.common.clients import wait_for
 from tests.containers.docker_engine import Docker, empty_docker
 from tests.unit.cli import clusters

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from lab import packages
 from lab.builder.archives import ImageConfig, write_archive, write_layer
-from lab.builder.cache import Cache
 from lab.builder.project_image import build_project_image
 
 pytestmark = pytest.mark.privileged

@@ -13,8 +13,8 @@ from typing import Any
 import yaml
 
 from eco2._base.paths import Checkout
-from eco2._cli.preview.planning import NO_AMBIENT_CLUSTER, ensure_pulumi_programs, scratch_checkout
-from lab.deploy.workspace import Workspace
+from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
+from eco2._engine.workspace import Workspace
 from tests.unit.conftest import ROOT, read_config
 
 Json = dict[str, Any]
@@ -72,6 +72,6 @@ def offline_stack(folder: Path, **environment: str) -> Iterator[OfflineStack]:
     with scratch_checkout(Checkout(ROOT)) as place:
         workspace = Workspace(place, "dev", ensure_pulumi_programs(place))
         workspace.install_engine_and_plugins(["kubernetes"])
-        stack = OfflineStack(folder, {**workspace.environment, **NO_AMBIENT_CLUSTER, **_ENGINE, **environment})
+        stack = OfflineStack(folder, {**workspace.pulumi.environment, **_ENGINE, **environment})
         stack.pulumi("stack", "init", "dev", "--no-select")
         yield stack

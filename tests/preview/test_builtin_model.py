@@ -5,16 +5,15 @@ import yaml
 
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import (
-    NO_AMBIENT_CLUSTER,
     ensure_pulumi_programs,
     policy_pack_options,
     read_stack_settings,
     scratch_checkout,
 )
 from eco2._cli.preview.unpinned import manifest_values
+from eco2._engine.settings import make_setting_placeholders
+from eco2._engine.workspace import Workspace
 from eco2._project.stack_file import read_stack_file
-from lab.deploy.stack_file import make_setting_placeholders
-from lab.deploy.workspace import Workspace
 from tests.preview.test_preview import POLICY_PACK, ROOT
 
 pytestmark = pytest.mark.long
@@ -31,7 +30,7 @@ def preview_without_key(stack: str, **settings: str) -> int:
         content = read_stack_file(workspace.stack_file)
         del content["config"]["eco2:modelApiKey"]
         workspace.stack_file.write_text(yaml.safe_dump(content))
-        return workspace.on_terminal("preview", *policy_pack_options(checkout, stack), environment=NO_AMBIENT_CLUSTER)
+        return workspace.pulumi.operate("preview", *policy_pack_options(checkout, stack), show=print).code
 
 
 @pytest.mark.parametrize("stack", ["dev", "prod"])

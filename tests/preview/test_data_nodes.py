@@ -12,7 +12,7 @@ import pytest
 
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
-from lab.deploy.workspace import Workspace
+from eco2._engine.workspace import Workspace
 from tests.unit.conftest import ROOT, stack_config
 
 pytestmark = pytest.mark.long

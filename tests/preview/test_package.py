@@ -13,16 +13,16 @@ from pathlib import Path
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.paths import EXAMPLES, Checkout, get_cache_root
 from eco2._base.processes import run
 from eco2._cli.doctor.trial import PHOTO as DOCTORS_PHOTO
+from eco2._engine.official_pulumi import LANGUAGE_HOST
+from eco2._engine.settings import MANIFESTS, find_unpinned_manifests
+from eco2._engine.workspace import hard_link
 from lab.builder.building import ensure_kubectl, ensure_pulumi
-from lab.builder.cache import Cache
 from lab.builder.manifests import Manifests
 from lab.chaos.clients import PHOTO
-from lab.deploy.official_pulumi import LANGUAGE_HOST
-from lab.deploy.stack_file import MANIFESTS, find_unpinned_manifests
-from lab.deploy.workspace import hard_link
 from tests.common.clients import ROOT
 from tests.common.package import Package, UvTool, build_wheel
 from tests.common.releases import RELEASES

@@ -5,13 +5,14 @@ import os
 import re
 import subprocess
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from eco2._base.paths import Checkout
-from eco2._cli.preview.planning import NO_AMBIENT_CLUSTER, ensure_pulumi_programs, scratch_checkout
-from lab.deploy.workspace import Workspace
+from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
+from eco2._engine.workspace import Workspace
 from tests.unit.conftest import ROOT
 
 PROGRAM = """
@@ -53,8 +54,8 @@ def failed_preview(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Preview
     with scratch_checkout(Checkout(ROOT)) as place:
         workspace = Workspace(place, "dev", ensure_pulumi_programs(place))
         workspace.install_engine_and_plugins(["kubernetes", "aws"])
-        workspace.run_pulumi("stack", "init", "--no-select", cwd=project)
-        environment = {**os.environ, **workspace.environment, **NO_AMBIENT_CLUSTER, "PYTHONPATH": str(ROOT)}
+        replace(workspace.pulumi, folder=project).run("stack", "init", "--no-select")
+        environment = {**os.environ, **workspace.pulumi.environment, "PYTHONPATH": str(ROOT)}
 
         def preview(settings: dict[str, Any]) -> str:
             (project / "rules.json").write_text(json.dumps(defaults | settings))

@@ -11,8 +11,8 @@ from typing import Any
 
 import yaml
 
+from eco2._base.cache import Cache
 from eco2._base.paths import get_cache_root
-from lab.builder.cache import Cache
 from lab.builder.tools import Tool, ToolBuilder
 
 ROOT = Path(__file__).parents[2]

@@ -1,10 +1,12 @@
 """Build the app's image and release it.
 
-Run `eco2 setup` once before. Deploy builds the Dockerfile, pushes or loads the image as setup did, and writes its name
-into the stack's file. It then previews the update with the project's policies, and runs `pulumi up`. It asks for
-confirmation only on a terminal. If `eco2 up` has deployed the stack from this folder, the command updates that lab.
+Run `eco2 setup` once before. Deploy verifies the cluster, builds the Dockerfile, and pushes or loads the image as setup
+did. It reports the changes, checks the project's policies, and runs `pulumi up`. It asks for confirmation only on a
+terminal. After the update, it writes the image's name into the stack's file. If `eco2 up` has deployed the stack from
+this folder, the command updates that lab.
 
-The update stops with the pod's error if a new pod keeps crashing, cannot pull its image, or finds no node.
+The update stops with the pod's error if a new pod keeps crashing, cannot pull its image, or finds no node. After an
+interruption, run the command again, or roll back.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -17,11 +19,36 @@ EXAMPLE = "--stack prod --image ghcr.io/acme/shop:1.4"
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_options(parser)
-    parser.add_argument("--image", help="release this image instead of building one")
+    parser.add_argument("--skip-policies", action="store_true", help="do not check the policies in policies/")
+    source = parser.add_mutually_exclusive_group()
+    source.add_argument("--image", help="release this image instead of building one")
+    source.add_argument(
+        "--keep-image", action="store_true", help="keep the running image, and apply only the program and the settings"
+    )
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:
-    from eco2._cli.release.command import ReleaseOptions, deploy
+    from eco2._cli.release import images
+    from eco2._cli.release.deploy import deploy
+    from eco2._cli.release.steps import open_for_release
+    from eco2._cli.target import is_in_lab
+    from eco2._engine.history import read_updates
+    from eco2._project import build_context, policy_packs
 
-    options = ReleaseOptions(stack=arguments.stack, yes=arguments.yes, skip_policies=arguments.skip_policies)
-    deploy(checkout, options, arguments.image)
+    if (image := arguments.image) is not None:
+        images.check_image_name(image)
+    stack = open_for_release(checkout, arguments.stack)
+    updates = read_updates(stack.pulumi)
+    packs = {} if arguments.skip_policies else policy_packs.find_packs(stack.folder, stack.name)
+    chosen = images.find_running_images(stack, updates) if arguments.keep_image else {}
+    if stack.image_key and not image and not chosen:
+        build_context.warn_of_private_files(stack.folder)
+    if is_in_lab(checkout, stack.name):
+        from lab.lifecycle import prepare_release
+
+        chosen = {images.require_app_image_key(stack): image} if image else chosen
+        with prepare_release(checkout, stack.name, chosen, packs) as packs:
+            deploy(stack.with_current_file(), updates, {}, packs, yes=arguments.yes)
+    else:
+        chosen = images.pin_image(stack, image) if image else chosen or images.build_images(stack, updates)
+        deploy(stack, updates, chosen, packs, yes=arguments.yes)

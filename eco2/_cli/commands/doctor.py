@@ -29,7 +29,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(checkout: Checkout, arguments: Namespace) -> int:
     from eco2._cli.doctor.command import run_doctor
-    from eco2._cli.release.target import locate_stack
+    from eco2._cli.target import locate_stack
 
     folder, file = checkout.folder, arguments.config_file
     if file is None:

@@ -7,7 +7,8 @@ command ends, and also if you interrupt eco2 or lose the connection.
 You need the permissions to create, patch and delete Jobs, and pods/exec and pods/attach.
 """
 
-from argparse import ArgumentParser, Namespace
+import re
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
 
 from eco2._base.paths import Checkout
 from eco2._cli.arguments import add_stack_name
@@ -19,13 +20,21 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_stack_name(parser)
     add = parser.add_argument
     add("--process", default="", metavar="NAME", help="the process to copy (default: web, or else the first worker)")
-    add("--memory", default="", metavar="SIZE", help="the pod's memory, such as 2Gi (default: that of the process)")
+    help_text = "the pod's memory, such as 2Gi (default: that of the process)"
+    add("--memory", default="", type=_parse_memory, metavar="SIZE", help=help_text)
     add("words", nargs="+", metavar="COMMAND", help="the command and its arguments, after --")
+
+
+def _parse_memory(text: str) -> str:
+    """Kubernetes reads 512 as bytes and 512m as thousandths of a byte. Such a pod would never start."""
+    if text and not re.fullmatch(r"\d*\.?\d+([MGT]i?|[eE]\d+)|\d{4,}(k|Ki)|\d{7,}", text):
+        raise ArgumentTypeError(f"expected a size with a unit, such as 512Mi or 2Gi (got {text!r})")
+    return text
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:
     from eco2._cli.release.one_off import run_one_off
-    from eco2._cli.release.target import open_stack
+    from eco2._cli.target import open_stack
 
     stack = open_stack(checkout, arguments.stack)
     return run_one_off(stack, arguments.words, process=arguments.process, memory=arguments.memory)

@@ -1,7 +1,12 @@
-"""Create a Pulumi project that uses Eco²'s components."""
+"""Create a Pulumi project that uses Eco²'s components.
 
+With --app, the command adds only the deployment files to your app's repository, and a Dockerfile if it has none. It
+overwrites no file. It appends lines to .gitignore and .dockerignore, which keep dumps and .env files out.
+"""
+
+import re
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from pathlib import Path
 
 from eco2._base.console import say
@@ -21,20 +26,33 @@ def add_arguments(parser: ArgumentParser) -> None:
     )
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--example", choices=EXAMPLES, default="stack", help=help_text)
+    help_text = "deploy the Celery app in this folder; pass the value of `celery --app`, such as shop.tasks:app"
+    choice.add_argument("--app", type=_parse_app, metavar="MODULE", help=help_text)
     choice.add_argument("--update", action="store_true", help="update an existing project to this version of Eco²")
 
 
+def _parse_app(text: str) -> str:
+    if not re.fullmatch(r"\w+(\.\w+)*(:\w+)?", text):
+        raise ArgumentTypeError(f"expected the value of `celery --app`, such as shop.tasks:app (got {text!r})")
+    return text
+
+
 def run(checkout: Checkout, arguments: Namespace) -> None:
-    from eco2._project import workflow
+    from eco2._project import own_app, workflow
     from eco2._project.project import init_project, update_project
 
-    folder = arguments.folder
-    files = update_project(checkout, folder) if arguments.update else init_project(checkout, folder, arguments.example)
+    folder, app = arguments.folder, arguments.app or ""
+    example = "celery" if app else arguments.example
+    files = update_project(checkout, folder) if arguments.update else init_project(checkout, folder, example, app)
     say("\n".join(str(folder / file) for file in files))
     location = "" if folder.resolve() == Path.cwd() else f", in {folder}"
     if arguments.update:
         sys.stderr.write(f"\nNext{location}: run `pulumi install`, and commit the changes.\n")
         return
+    if app:
+        sys.stderr.write(f"\nList your app's queues, processes and stores in {folder / 'stacks' / '__main__.py'}.\n")
+    elif example == "stack" and any((folder / name).exists() for name in ("Dockerfile", "pyproject.toml", "manage.py")):
+        sys.stderr.write(f"\nThese files deploy Eco²'s own application. {own_app.HINT} instead.\n")
     if (root := workflow.find_repository_root(folder)) != folder.resolve():
         sys.stderr.write(
             f"\nTo preview pull requests, move {folder / workflow.FILE} to {root / workflow.FILE.parent}.\n"

@@ -1,7 +1,8 @@
 """Show the logs of the containers, or with --stack those of a stack's pods.
 
 With --stack, the lines are merged by time, and each starts with its pod's name. Name a process such as web, beat,
-migrate or worker-default, or all workers with worker. Stores and operators appear only if you name them.
+migrate or worker-default, or all workers with worker. Stores and operators appear only if you name them. In a
+project where `eco2 run` has started no containers, the stack defaults to dev.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -22,16 +23,22 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--tail", type=int, metavar="N", help=f"lines per container, or -1 for all (default with --stack: {_TAIL})")
 
 
+def _uses_containers(checkout: Checkout) -> bool:
+    from eco2._cli.containers.application import has_run
+
+    return not checkout.called_in or checkout.project != checkout.folder or has_run(checkout)
+
+
 def run(checkout: Checkout, arguments: Namespace) -> int:
-    if arguments.stack is None:
+    if arguments.stack is None and _uses_containers(checkout):
         from eco2._cli.containers.application import run_compose
 
         tail = [] if arguments.tail is None or arguments.tail < 0 else [f"--tail={arguments.tail}"]
         return run_compose(checkout, "logs", *["--follow"] * arguments.follow, *tail, *arguments.service)
 
     from eco2._cli.release.logs import show_logs
-    from eco2._cli.release.target import open_stack
+    from eco2._cli.target import open_stack
 
     lines = _TAIL if arguments.tail is None else max(arguments.tail, -1)
-    show_logs(open_stack(checkout, arguments.stack), arguments.service, tail=lines, follow=arguments.follow)
+    show_logs(open_stack(checkout, arguments.stack or "dev"), arguments.service, tail=lines, follow=arguments.follow)
     return 0

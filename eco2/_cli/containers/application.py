@@ -52,7 +52,7 @@ def start_application(checkout: Checkout) -> None:
 
 def stop_application(checkout: Checkout, *, delete_data: bool) -> None:
     """Stops this folder's application. Raises ``CliError``."""
-    if _has_run(checkout):
+    if has_run(checkout):
         remove_containers(_open_own_compose_project(checkout), delete_data=delete_data)
         say(f"stopped the containers and {'deleted' if delete_data else 'kept'} their data")
     else:
@@ -61,14 +61,14 @@ def stop_application(checkout: Checkout, *, delete_data: bool) -> None:
 
 def run_compose(checkout: Checkout, *arguments: str) -> int:
     """Runs a Compose command in this terminal, for all services that have containers. Raises ``CliError``."""
-    if not _has_run(checkout):
+    if not has_run(checkout):
         raise CliError(_not_started_message(checkout))
     compose = _open_own_compose_project(checkout)
     present = (name for name in variables.PROFILES if compose.containers(compose.compose_variables[project.NAME], name))
     return compose.with_profiles(*present).run_in_terminal(*arguments)
 
 
-def _has_run(checkout: Checkout) -> bool:
+def has_run(checkout: Checkout) -> bool:
     return variables.has_passwords(variables.read_variables(checkout.folder / variables.NAME))
 
 

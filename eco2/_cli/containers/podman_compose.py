@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from eco2._base.cache import Cache
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import command_succeeds, run_in_terminal
 from eco2._cli.containers import project
 from eco2._cli.containers.compose import Compose
-from lab.builder.cache import Cache
 from lab.builder.python_environments import ensure_environment
 
 _REQUIREMENTS = Path(__file__).with_name("requirements.lock")

@@ -17,8 +17,8 @@ from eco2._cli.doctor.snapshot import (
     namespaced_name,
 )
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 
 CONSUMES = "eco2.dev/consumes"
 """The annotation that lists the queues a Deployment consumes."""

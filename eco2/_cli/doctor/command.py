@@ -10,8 +10,8 @@ from eco2._cli.doctor.operators import find_missing_operators
 from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
 from eco2._cli.images.checks import merge_warnings
-from eco2._cli.kubectl import ClusterClient, ClusterError
 from eco2._cli.stack import Stack, load_stack
+from eco2._engine.kubectl import ClusterClient, ClusterError
 
 
 def run_doctor(
@@ -27,11 +27,20 @@ def run_doctor(
     stack = load_stack(folder, stack_name, config_file)
     order = trial.build_scan_request(photo, url) if scan and stack.is_eco2 else None
     states = []
-    for finding in examine_stack(stack, stack.cluster(), order):
+    for finding in _connect_and_examine(stack, order):
         say(finding.format_line(stack.name))
         states.append(finding.state)
     say(f"Failed: {states.count(Severity.FAILED)}. Warnings: {states.count(Severity.WARNING)}.")
     return int(Severity.FAILED in states)
+
+
+def _connect_and_examine(stack: Stack, order: trial.ScanRequest | None) -> Iterator[Finding]:
+    try:
+        cluster = stack.cluster()
+    except ClusterError as error:
+        yield failed_finding(CONTEXT, str(error))
+    else:
+        yield from examine_stack(stack, cluster, order)
 
 
 def examine_stack(stack: Stack, cluster: ClusterClient, order: trial.ScanRequest | None) -> Iterator[Finding]:

@@ -15,9 +15,9 @@ from eco2._cli.doctor.snapshot import (
     namespaced_name,
 )
 from eco2._cli.findings import Finding, Severity, failed_finding, ok_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient, Object, name_of, namespace_of
 from eco2._cli.stack import Stack
-from eco2._project.update import find_extension_error
+from eco2._engine.kubectl import ClusterClient, Object, name_of, namespace_of
+from eco2._engine.watcher import find_extension_error
 
 _START_SECONDS = 120
 """How long a pod may take to become ready."""

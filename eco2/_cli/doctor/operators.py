@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from eco2._cli.doctor.snapshot import ClusterSnapshot, join_names, namespaced_name
 from eco2._cli.findings import Finding, failed_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient, ClusterError
 from eco2._cli.subjects.operators import find_deployment
+from eco2._engine.kubectl import ClusterClient, ClusterError
 
 _OPERATORS = {
     "RabbitmqCluster": ("rabbitmq-cluster-operator", "Changes to the brokers have no effect"),

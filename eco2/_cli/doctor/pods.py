@@ -17,8 +17,8 @@ from eco2._cli.doctor.remedies import (
 )
 from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, find_condition, is_ready, join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 from infra.library.kubernetes._pod_failures import NOT_PULLED, container_statuses
 
 _NOT_CREATED = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")

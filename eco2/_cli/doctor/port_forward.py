@@ -1,7 +1,6 @@
 """Forwards a local port to a Service."""
 
 import re
-import shutil
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -9,7 +8,7 @@ from contextlib import contextmanager
 from typing import IO
 
 from eco2._cli.doctor.remedies import quote_message
-from eco2._cli.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
 
 _SECONDS = 60
 _FORWARDING_LINE = re.compile(r"Forwarding from (127\.0\.0\.1:\d+) ")
@@ -20,8 +19,8 @@ def forward_port(cluster: ClusterClient, service: Object) -> Iterator[str]:
     """Yields the local HOST:PORT, which stays open until the block exits. Raises ``ClusterError``."""
     target = (f"--namespace={namespace_of(service)}", f"service/{name_of(service)}")
     port = service["spec"]["ports"][0]["port"]
-    with cluster.connection_arguments() as options:
-        command = [shutil.which("kubectl") or "kubectl", *options, "port-forward", "--address=127.0.0.1", *target]
+    with cluster.command() as kubectl:
+        command = [*kubectl, "port-forward", "--address=127.0.0.1", *target]
         child = subprocess.Popen(
             [*command, f":{port}"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8", errors="replace"
         )

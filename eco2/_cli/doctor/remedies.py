@@ -5,9 +5,9 @@ import re
 import shlex
 from contextlib import suppress
 
-from eco2._cli.findings import qualify_setting_key
-from eco2._cli.kubectl import Object, name_of, namespace_of
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import Object, name_of, namespace_of
+from eco2._project.stack_file import qualify_setting_key
 from infra.config.keys import defaults
 
 _MAX_QUOTE_LENGTH = 400

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 
-from eco2._cli.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
 from eco2._cli.stack import Stack
-from eco2._project.update import DATABASES
+from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
+from eco2._engine.watcher import DATABASES
 from infra.library.kubernetes.labels import PART_OF
 
 GRACE_SECONDS = 30

@@ -17,8 +17,8 @@ from eco2._base.paths import Checkout
 from eco2._cli.doctor.port_forward import forward_port
 from eco2._cli.doctor.remedies import quote_message, update_command
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient, ClusterError, Object
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object
 
 SUBJECT = "scan"
 USER = "eco2-doctor"

@@ -10,7 +10,7 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.images import sources
+from eco2._base.subprocesses import ProgramError, call_program, run_with_progress
 from eco2._cli.images.engines import engine_name, find_running_engine
 from eco2._cli.images.local import LocalCluster, detect_local_cluster
 from eco2._cli.images.registry import (
@@ -24,9 +24,9 @@ from eco2._cli.images.registry import (
     login_command,
     registry_host,
 )
-from eco2._cli.kubectl import ClusterClient
 from eco2._cli.stack import Stack
-from eco2._cli.subprocesses import ProgramError, call_program, run_with_progress
+from eco2._engine.kubectl import ClusterClient
+from eco2._project.build_context import hash_build_context
 from infra.config.cluster import REQUIRED
 
 UNBUILT = f"localhost/not-built-yet:0@sha256:{'0' * 64}"
@@ -53,12 +53,12 @@ class ImageSource:
     """The prefix of the image's tags."""
 
     def compute_tag(self, architectures: Collection[str]) -> str:
-        return "-".join([self.kind, sources.hash_build_context(self.context, self.dockerfile), *sorted(architectures)])
+        return "-".join([self.kind, hash_build_context(self.context, self.dockerfile), *sorted(architectures)])
 
     def has_changed_since(self, tag: str) -> bool:
         """Returns whether the files have changed since the tag was built, or False if setup did not create it."""
         match = _OWN_TAG.fullmatch(tag)
-        return match is not None and match[1] != sources.hash_build_context(self.context, self.dockerfile)
+        return match is not None and match[1] != hash_build_context(self.context, self.dockerfile)
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ import yaml
 from eco2._base.errors import CliError
 from eco2._base.parallel import run_in_parallel
 from eco2._cli import manifests, program
-from eco2._cli.findings import Finding, Severity, failed_finding, ok_finding, qualify_setting_key, warning_finding
+from eco2._cli.findings import Finding, Severity, failed_finding, ok_finding, warning_finding
 from eco2._cli.images import building
 from eco2._cli.images.engines import engine_name
 from eco2._cli.images.local import LocalCluster
@@ -27,9 +27,10 @@ from eco2._cli.images.registry import (
     fetch_image_info,
     login_command,
 )
-from eco2._cli.kubectl import ClusterClient, ClusterError
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, ClusterError
 from eco2._project.program_code import find_calls, serves_static_files
+from eco2._project.stack_file import qualify_setting_key
 from infra.config.cluster import REQUIRED, Images
 from infra.library.checks import SettingsError
 from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError

@@ -7,7 +7,7 @@ import shutil
 from contextlib import suppress
 
 from eco2._base.errors import CliError
-from eco2._cli.subprocesses import ProgramError, call_program
+from eco2._base.subprocesses import ProgramError, call_program
 
 _SECONDS = 30
 _PROBES = {"docker": ("version", "--format", "{{.Server.Version}}"), "podman": ("info",)}

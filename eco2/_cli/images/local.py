@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 
+from eco2._base.console import replace_control_characters
 from eco2._base.errors import CliError
-from eco2._cli.findings import replace_control_characters
+from eco2._base.subprocesses import ProgramError, call_program, run_with_progress
 from eco2._cli.images.engines import find_running_engine
-from eco2._cli.kubectl import ClusterClient, ClusterError, labels_of, name_of
-from eco2._cli.subprocesses import ProgramError, call_program, run_with_progress
+from eco2._engine.kubectl import ClusterClient, ClusterError, labels_of, name_of
 
 _KIND_PROVIDER = re.compile(r"kind://(?P<engine>docker|podman)/(?P<name>[^/]+)/[^/]+")
 _K3D_PROVIDER = re.compile(r"k3s://k3d-(?P<name>.+)-(?:server|agent)-[0-9]+")

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from eco2._base.errors import CliError
-from eco2._cli.subprocesses import ProgramError, call_program
+from eco2._base.subprocesses import ProgramError, call_program
 
 DOCKER_HUB = "docker.io"
 _HUB_AS_STORED = "https://index.docker.io/v1/"

@@ -18,8 +18,8 @@ from urllib.request import parse_http_list
 
 import httpx
 
+from eco2._base.console import replace_control_characters
 from eco2._base.errors import CliError
-from eco2._cli.findings import replace_control_characters
 from eco2._cli.images.logins import DOCKER_HUB, Login, LoginError, find_stored_logins
 
 _HOST = re.compile(r"([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9A-Fa-f:]+\])(:[0-9]{1,5})?")

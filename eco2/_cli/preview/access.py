@@ -5,7 +5,7 @@ from itertools import product
 from typing import Any
 
 from eco2._cli.preview.differences import format_value, get_value_at_path
-from eco2._cli.preview.events import Json, Step
+from eco2._engine.events import Json, Step
 
 _NETWORK_POLICY = "networking.k8s.io/NetworkPolicy"
 _NAMESPACE_LABEL = "kubernetes.io/metadata.name"

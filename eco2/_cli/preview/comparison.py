@@ -12,26 +12,25 @@ from tempfile import TemporaryDirectory
 
 import yaml
 
+from eco2._base.cache import Cache, content_hash
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._base.processes import last_lines
 from eco2._cli.preview import risks, settings, state
 from eco2._cli.preview.commits import Commit
-from eco2._cli.preview.events import Events, Message
 from eco2._cli.preview.planning import (
-    NO_AMBIENT_CLUSTER,
     create_offline_workspace,
     policy_pack_options,
     read_stack_settings,
     scratch_checkout,
 )
 from eco2._cli.preview.report import Report, Section
+from eco2._engine.events import Events
+from eco2._engine.official_pulumi import has_official_pulumi
+from eco2._engine.workspace import Workspace, secrets_file
 from eco2._project import requirements
 from eco2._project.stack_file import read_stack_file
-from lab.builder.cache import Cache, content_hash
-from lab.deploy.official_pulumi import has_official_pulumi
-from lab.deploy.workspace import Workspace, secrets_file
 
 _CACHE_KIND, _CACHED_STATES = "preview-states", 10
 _LIMITS = "Not compared: drift, image contents, the cluster's validation, and AWS's replacement rules."
@@ -84,7 +83,8 @@ def _read_project_name(project: Path) -> str | None:
 
 def _ensure_cached_state(temporary: Checkout, project: Path, stack: str, commit: Commit) -> Path:
     """Returns a scratch folder with the commit's state and its passphrase."""
-    code = (Path(__file__).parent, temporary.lab / "deploy", temporary.lab / "pulumi", temporary.tools / "go.mod")
+    here = Path(__file__).parent
+    code = (here, here.parents[1] / "_engine", temporary.lab / "pulumi", temporary.tools / "go.mod")
     versions = (*map(metadata.version, ("pulumi", "pulumi-kubernetes")), str(has_official_pulumi()))
     key = content_hash(commit.sha, str(commit.project), stack, temporary.root / "Pulumi.yaml", *code, *versions)
 
@@ -115,7 +115,7 @@ def _save_state(workspace: Workspace, target: Checkout) -> None:
     secrets = secrets_file(base, workspace.stack)
     salt = read_stack_file(secrets)["encryptionsalt"]
     deployment = state.build_importable_state(json.loads(plan.read_bytes()), events, salt)
-    workspace.run_pulumi("stack", "import", cwd=secrets.parent, stdin=json.dumps(deployment))
+    workspace.scratch_pulumi.run("stack", "import", stdin=json.dumps(deployment))
     # The working tree may have other secrets than the base.
     secrets.write_text(yaml.safe_dump({"encryptionsalt": salt}))
     target.scratch.chmod(0o700)
@@ -125,21 +125,8 @@ def _save_state(workspace: Workspace, target: Checkout) -> None:
 
 
 def _run_preview(workspace: Workspace, *options: str) -> Events:
-    checkout = workspace.checkout
-    event_log, output = checkout.scratch / "events.json", checkout.scratch / "output.txt"
-    event_log.touch()
-    # Pulumi offers --event-log only with its debug commands.
-    environment = {**NO_AMBIENT_CLUSTER, "PULUMI_DEBUG_COMMANDS": "true"}
-    if (checkout.project / "infra" / "__init__.py").is_file() and (checkout.project / "lab").is_dir():
+    pulumi, project = workspace.pulumi, workspace.checkout.project
+    if (project / "infra" / "__init__.py").is_file() and (project / "lab").is_dir():
         # The program of a checkout must import the components of its own commit.
-        environment["PYTHONPATH"] = str(checkout.project)
-    options = (*options, f"--event-log={event_log}", "--color=never", "--suppress-progress")
-    with (
-        output.open("wb") as log,
-        workspace.start_pulumi("preview", *options, environment=environment, log=log) as pulumi,
-    ):
-        code = pulumi.wait()
-    events = Events.read(event_log)
-    if code and not (events.errors or events.violations):
-        events.errors.append(Message("", last_lines(output.read_text("utf-8", "replace"))))
-    return events
+        pulumi = pulumi.with_variables({"PYTHONPATH": str(project)})
+    return pulumi.preview(*options)

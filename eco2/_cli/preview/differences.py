@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
-from eco2._cli.preview.events import Step
 from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
+from eco2._engine.events import Step
 
 _VALUE_CHARACTERS = 200
 _CONTEXT_CHARACTERS = 20

@@ -11,16 +11,13 @@ from typing import Any
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.preview.unpinned import manifest_values
+from eco2._engine.official_pulumi import has_official_pulumi, install_kubernetes_plugin
+from eco2._engine.pulumi import show_on_terminal
+from eco2._engine.settings import make_setting_placeholders, optional_secrets, program_secrets
+from eco2._engine.workspace import Workspace
 from eco2._project import policy_packs, project
 from eco2._project.stack_file import NAMESPACE, RECEIVERS, read_stack_file
-from lab.builder.building import ensure_pulumi
-from lab.deploy.official_pulumi import WANTED, has_official_pulumi, install_kubernetes_plugin
-from lab.deploy.stack_file import make_setting_placeholders, optional_secrets, program_secrets
-from lab.deploy.workspace import Workspace
-from lab.preflight import find_go_problems, read_go_version, required_go_version
-
-NO_AMBIENT_CLUSTER = {"KUBERNETES_SERVICE_HOST": "", "KUBERNETES_SERVICE_PORT": ""}
-"""Without this, the Kubernetes plugin would use the surrounding cluster when it runs in a pod."""
+from lab.builder.substitutes import Substitutes
 
 _NO_RECEIVER = "https://receiver.invalid/"
 
@@ -29,14 +26,14 @@ def preview_stack(checkout: Checkout, stack: str, settings: Mapping[str, str]) -
     """Print the plan and return Pulumi's exit code. ``settings`` override the stack's. Raises ``CliError``."""
     with scratch_checkout(checkout) as temporary:
         workspace = create_offline_workspace(temporary, stack, settings)
-        return workspace.on_terminal("preview", *policy_pack_options(temporary, stack), environment=NO_AMBIENT_CLUSTER)
+        return workspace.pulumi.operate("preview", *policy_pack_options(temporary, stack), show=show_on_terminal).code
 
 
 def create_offline_workspace(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> Workspace:
     """Return a workspace with placeholders for the stack's secrets and missing settings. Raises ``CliError``."""
     own = read_stack_settings(checkout, stack)
     programs = ensure_pulumi_programs(checkout)
-    manifests = manifest_values(checkout, own, settings)
+    manifests = ensure_manifests(checkout, own, settings)
     workspace = Workspace(checkout, stack, programs, secret=lambda key: _make_secret_placeholder(own.get(key)))
     workspace.install_engine_and_plugins(["kubernetes", "aws"])
     secrets = {key: _make_secret_placeholder(encrypted) for key, encrypted in program_secrets(own).items()}
@@ -73,16 +70,21 @@ def read_stack_settings(checkout: Checkout, stack: str, file: Path | None = None
 
 
 def ensure_pulumi_programs(checkout: Checkout) -> Mapping[str, Path]:
-    """Return the lab's Pulumi programs, building them if needed, or none if Pulumi is installed.
+    """Return the programs that replace a missing Pulumi, or none if it is installed. Raises ``CliError``."""
+    return substitutes.build_pulumi() if (substitutes := _find_substitutes(checkout)) else {}
 
-    Raises ``CliError``.
-    """
+
+def ensure_manifests(
+    checkout: Checkout, stack_config: Mapping[str, Any], settings: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the settings for the manifests that the stack has not pinned. Raises ``CliError``."""
+    substitutes = _find_substitutes(checkout)
+    return manifest_values(checkout, stack_config, settings, substitutes.build_manifest if substitutes else None)
+
+
+def _find_substitutes(checkout: Checkout) -> Substitutes | None:
     install_kubernetes_plugin()
-    if has_official_pulumi():
-        return {}
-    if problems := find_go_problems(read_go_version(), required_go_version(checkout)):
-        raise CliError(f"install {WANTED} and put it on PATH. Without it Pulumi is compiled, but {problems[0]}")
-    return ensure_pulumi(checkout)
+    return None if has_official_pulumi() else Substitutes(checkout)
 
 
 def policy_pack_options(checkout: Checkout, stack: str) -> list[str]:

@@ -5,9 +5,9 @@ from collections.abc import Iterable, Mapping
 
 from eco2._cli.preview import access, differences
 from eco2._cli.preview.differences import Difference
-from eco2._cli.preview.events import Events, Message, Step, format_urn
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.render.plan import UNKNOWN
+from eco2._engine.events import Events, Message, Step, format_urn
 from infra.library._data import holds_data
 
 _HOOK = re.compile(r'before hook "[^"]+" failed: (.*)', re.DOTALL)

@@ -7,8 +7,8 @@ reveals stay unknown, so an unchanged program computes the same inputs from this
 from graphlib import TopologicalSorter
 from typing import Any
 
-from eco2._cli.preview.events import Events, Json
 from eco2._cli.render.plan import UNKNOWN
+from eco2._engine.events import Events, Json
 
 _PROVIDER_ID = "planned"
 _FROM_GOAL = ("type", "custom", "parent", "dependencies", "propertyDependencies", "additionalSecretOutputs")

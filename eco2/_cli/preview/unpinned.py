@@ -5,40 +5,39 @@ The program requires a checksum for each manifest. A preview changes nothing, so
 
 import hashlib
 import shutil
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
-from eco2._base.paths import Checkout, get_cache_root
+from eco2._base.paths import Checkout
+from eco2._engine.settings import MANIFESTS, find_unpinned_manifests
 from eco2._project import program_code
 from eco2._project.stack_file import NAMESPACE, POSTGRES, read_stack_file
-from lab.builder.building import ensure_kubectl
-from lab.builder.cache import Cache
-from lab.builder.manifests import Manifests
-from lab.deploy.official_pulumi import has_official_pulumi
-from lab.deploy.stack_file import MANIFESTS, find_unpinned_manifests
 
 
-def manifest_values(checkout: Checkout, stack_config: Mapping[str, Any], settings: Mapping[str, str]) -> dict[str, str]:
+def manifest_values(
+    checkout: Checkout,
+    stack_config: Mapping[str, Any],
+    settings: Mapping[str, str],
+    build: Callable[[str], Path] | None = None,
+) -> dict[str, str]:
     """Return the file and checksum settings for each manifest that the stack reads but has not pinned.
 
-    A manifest that the stack names is read from that location. For the others, an installed Pulumi uses the released
-    files, and the lab's own Pulumi uses the operators' Go modules, which works without GitHub. Raises ``CliError``.
+    A manifest that the stack names is read from that location. The others are the released files, unless ``build``
+    provides them by the operator's name. Raises ``CliError``.
     """
     checkout.manifests.mkdir(parents=True, exist_ok=True)
     values: dict[str, str] = {}
-    sources = None
     if program_code.uses_name(checkout.project, "PostgreSQL"):
         stack_config = {f"{NAMESPACE}:{POSTGRES}Sha256": "", **stack_config}
     for key, location in find_unpinned_manifests(stack_config, settings).items():
         file = checkout.manifests / f"{MANIFESTS[key]}.yml"
-        if location or has_official_pulumi():
+        if location or not build:
             file.write_bytes(_fetch_manifest(key, location or _default_location(checkout, key), checkout.folder))
         else:
-            sources = sources or Manifests(Cache(get_cache_root()), checkout, ensure_kubectl(checkout))
-            shutil.copyfile(sources.rendered(MANIFESTS[key]), file)
+            shutil.copyfile(build(MANIFESTS[key]), file)
         values |= {key: str(file), f"{key}Sha256": hashlib.sha256(file.read_bytes()).hexdigest()}
     return values
 

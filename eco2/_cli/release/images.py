@@ -4,15 +4,17 @@ from collections.abc import Sequence
 
 from eco2._base.errors import CliError
 from eco2._cli.checks import stack_architectures
-from eco2._cli.findings import Severity, qualify_setting_key
+from eco2._cli.findings import Severity
 from eco2._cli.images import building
 from eco2._cli.images.checks import check_one_image
-from eco2._cli.release.history import Update
-from eco2._cli.release.target import format_command
+from eco2._cli.release.releases import find_current_release, images_of
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.tools import check_context
+from eco2._cli.target import format_command
+from eco2._engine.history import Update
 from eco2._project.project import IMAGE
-from eco2._project.stack_file import read_stack_file
+from eco2._project.stack_file import qualify_setting_key, read_stack_file
+from infra.library.checks import SettingsError, check_image
 
 
 def list_image_keys(stack: Stack) -> list[str]:
@@ -29,6 +31,22 @@ def require_app_image_key(stack: Stack) -> str:
             f'the program with pulumi.Config().require("{IMAGE}").'
         )
     return keys[0]
+
+
+def check_image_name(image: str) -> None:
+    if not image:
+        raise CliError("--image is empty. Pass an image such as registry.example/shop:1.4.")
+    try:
+        check_image("--image", image)
+    except SettingsError as error:
+        raise CliError(str(error)) from None
+
+
+def find_running_images(stack: Stack, updates: Sequence[Update]) -> dict[str, str]:
+    """Returns the images of the last successful release or rollback. Raises ``CliError`` if there is none."""
+    if not (current := find_current_release(updates)):
+        raise CliError(f"The stack {stack.name} has no successful release yet. Omit --keep-image.")
+    return images_of(current, list_image_keys(stack))
 
 
 def pin_image(stack: Stack, image: str) -> dict[str, str]:
@@ -67,6 +85,6 @@ def build_images(stack: Stack, updates: Sequence[Update]) -> dict[str, str]:
 
 def _read_architectures(stack: Stack) -> set[str]:
     cluster = stack.cluster()
-    if (context := check_context(stack, cluster)).state is not Severity.OK:
+    if (context := check_context(cluster)).state is not Severity.OK:
         raise CliError(f"{context.text} Run: {context.command}")
     return stack_architectures(stack, cluster)

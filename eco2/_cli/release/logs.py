@@ -1,6 +1,5 @@
 """Merges the logs of a stack's pods. Unlike `kubectl logs`, it sorts them by time, and follows new pods too."""
 
-import json
 import subprocess
 import sys
 import threading
@@ -11,20 +10,27 @@ from dataclasses import dataclass
 from datetime import datetime
 from queue import Empty, Queue
 
-from eco2._base.console import say
+from eco2._base.console import replace_control_characters, say
 from eco2._base.parallel import run_in_parallel
 from eco2._cli.doctor.pods import find_owning_workload
 from eco2._cli.doctor.snapshot import namespaced_name
-from eco2._cli.findings import replace_control_characters
-from eco2._cli.kubectl import ClusterClient, ClusterError, Object, Unreachable, labels_of, name_of, namespace_of
 from eco2._cli.release.processes import read_workloads, select_processes
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, Unreachable, labels_of, name_of, namespace_of
 from infra.library.kubernetes._pod_failures import container_statuses
 from infra.library.kubernetes.labels import PART_OF
 
 _POLL_SECONDS = 3
 _PARALLEL_READS = 8
 _BUFFERED_LINES = 1000
+_POD_OWNERS = {
+    "RabbitmqCluster": "{name}-server",
+    "Cluster": "{name}",
+    "Prometheus": "prometheus-{name}",
+    "Alertmanager": "alertmanager-{name}",
+    "KafkaNodePool": "{kafka}-{name}",
+}
+"""The name of the object that owns an operator's pods, by the kind that the stack declares."""
 
 
 @dataclass
@@ -52,7 +58,9 @@ def show_logs(stack: Stack, processes: Sequence[str], *, tail: int, follow: bool
     """Raises ``CliError``."""
     cluster = stack.cluster()
     workloads = read_workloads(stack, cluster, "Deployment", "Job", "StatefulSet")
-    chosen = [workload for name in processes for workload in select_processes(workloads, name)]
+    chosen = [
+        workload for name in processes for workload in select_processes([*workloads, *_list_servers(stack)], name)
+    ]
     paths = set(map(namespaced_name, chosen or list(filter(_belongs_to_app, workloads)) or workloads))
     logs = _find_logs(cluster, paths)
     if not logs:
@@ -61,8 +69,16 @@ def show_logs(stack: Stack, processes: Sequence[str], *, tail: int, follow: bool
     for _, line in sorted((entry for end in ends for entry in end), key=lambda entry: entry[0]):
         say(line)
     if follow:
-        with suppress(KeyboardInterrupt), cluster.connection_arguments() as options:
-            _follow(cluster, options, paths, logs)
+        with suppress(KeyboardInterrupt), cluster.command() as kubectl:
+            _follow(cluster, kubectl, paths, logs)
+
+
+def _list_servers(stack: Stack) -> Iterator[Object]:
+    """Yields the names of the workloads that operators run for the stack."""
+    kafka = next(iter(stack.list_object_names("Kafka")), "").partition("/")[2]
+    for kind, owner in _POD_OWNERS.items():
+        for namespace, _, name in (path.partition("/") for path in stack.list_object_names(kind)):
+            yield {"metadata": {"namespace": namespace, "name": owner.format(name=name, kafka=kafka)}}
 
 
 def _belongs_to_app(workload: Object) -> bool:
@@ -75,7 +91,7 @@ def _find_logs(cluster: ClusterClient, paths: set[str]) -> dict[str, _Log]:
     """Returns the latest log of each container of these workloads, by the container's ID."""
     logs = {}
     for namespace in {path.partition("/")[0] for path in paths}:
-        for pod in json.loads(cluster.run("get", "pods", f"--namespace={namespace}", "--output=json"))["items"]:
+        for pod in cluster.fetch("pods", f"--namespace={namespace}"):
             for status in container_statuses(pod) if find_owning_workload(pod) in paths else ():
                 name, is_first = status["name"], status["name"] == pod["spec"]["containers"][0]["name"]
                 arguments = ("logs", name_of(pod), f"--namespace={namespace_of(pod)}", f"--container={name}")
@@ -95,7 +111,7 @@ def _read_end(cluster: ClusterClient, log: _Log, tail: int) -> list[tuple[dateti
     return lines if tail else []
 
 
-def _follow(cluster: ClusterClient, options: Sequence[str], paths: set[str], logs: dict[str, _Log]) -> None:
+def _follow(cluster: ClusterClient, kubectl: Sequence[str], paths: set[str], logs: dict[str, _Log]) -> None:
     lines: Queue[str] = Queue(_BUFFERED_LINES)
     streams: dict[str, _Stream] = {}
     try:
@@ -107,7 +123,7 @@ def _follow(cluster: ClusterClient, options: Sequence[str], paths: set[str], log
                     was_running = identity not in logs or logs[identity].is_running
                     if was_running and identity not in streams:
                         logs.setdefault(identity, found).is_running = found.is_running
-                        streams[identity] = _Stream(options, logs[identity], lines)
+                        streams[identity] = _Stream(kubectl, logs[identity], lines)
             except ClusterError as error:
                 sys.stderr.write(f"warning: cannot look for new pods. {error}\n")
             deadline = time.monotonic() + _POLL_SECONDS
@@ -122,10 +138,10 @@ def _follow(cluster: ClusterClient, options: Sequence[str], paths: set[str], log
 class _Stream(threading.Thread):
     """Copies a log's new lines into a queue, until the container or the connection ends."""
 
-    def __init__(self, options: Sequence[str], log: _Log, lines: Queue[str]) -> None:
+    def __init__(self, kubectl: Sequence[str], log: _Log, lines: Queue[str]) -> None:
         super().__init__(daemon=True)
         since = [f"--since-time={log.last_time.isoformat(timespec='seconds')}"] if log.last_time else []
-        command = ["kubectl", *options, *log.arguments, "--follow", *since]
+        command = [*kubectl, *log.arguments, "--follow", *since]
         self.kubectl = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self._log, self._lines = log, lines
         self.start()

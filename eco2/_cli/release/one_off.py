@@ -12,11 +12,12 @@ from contextlib import contextmanager, suppress
 from eco2._base.errors import CliError
 from eco2._base.processes import run_in_terminal
 from eco2._cli.doctor.snapshot import is_ready, namespaced_name
-from eco2._cli.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
 from eco2._cli.release import one_off_job
 from eco2._cli.release.processes import app_of, read_workloads, select_processes
-from eco2._cli.release.target import format_command
 from eco2._cli.stack import Stack
+from eco2._cli.target import format_command
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
+from eco2._engine.watcher import read_scale_ups
 from infra.library.celery._network import one_off_name
 from infra.library.kubernetes import _pod_failures as failures
 
@@ -34,8 +35,8 @@ def run_one_off(stack: Stack, command: Sequence[str], *, process: str = "", memo
         pod = (_wait_for_pod(cluster, name, namespace), namespace, f"--container={one_off_job.CONTAINER}", "--stdin")
         cluster.run("patch", "job", name, namespace, "--type=merge", '--patch={"spec":{"activeDeadlineSeconds":null}}')
         terminal = ["--tty"] if sys.stdin is not None and sys.stdin.isatty() and sys.stdout.isatty() else []
-        with cluster.connection_arguments() as options, _keep_alive(["kubectl", *options, "attach", "--quiet", *pod]):
-            words = ["kubectl", *options, "exec", *pod, *terminal, "--", *one_off_job.RUNNER, *command]
+        with cluster.command() as kubectl, _keep_alive([*kubectl, "attach", "--quiet", *pod]):
+            words = [*kubectl, "exec", *pod, *terminal, "--", *one_off_job.RUNNER, *command]
             code = run_in_terminal(words, environment={})
     except KeyboardInterrupt:
         return _INTERRUPTED
@@ -84,8 +85,8 @@ def _choose_deployment(candidates: Sequence[Object]) -> Object:
 def _wait_for_pod(cluster: ClusterClient, job: str, namespace: str) -> str:
     """Returns the pod's name when the image's entrypoint has finished. Raises ``CliError``."""
 
-    def read(*arguments: str) -> list[Object]:
-        return list(json.loads(cluster.run("get", *arguments, namespace, "--output=json"))["items"])
+    def read(resource: str, *arguments: str) -> list[Object]:
+        return cluster.fetch(resource, *arguments, namespace)
 
     detector, deadline = failures.FailureDetector(), time.monotonic() + one_off_job.START_SECONDS
     while time.monotonic() < deadline:
@@ -101,7 +102,7 @@ def _wait_for_pod(cluster: ClusterClient, job: str, namespace: str) -> str:
             summary = "it has ended before the command could start."
             raise CliError(str(failures.Problem(pods[0], failures.Cause.CONTAINER, summary, log)))
         elif (problem := failures.find_problem(pods[0])) and detector.find_failure(
-            [problem], read("pods,events"), time.monotonic()
+            [problem], [*read("pods,events"), *read_scale_ups(cluster, [problem])], time.monotonic()
         ):
             raise CliError(str(problem))
     raise CliError(f"The pod has not started within {one_off_job.START_SECONDS} s. Run: kubectl get events {namespace}")

@@ -6,8 +6,8 @@ process ends with its standard input or its heartbeats. Kubernetes then removes 
 
 import copy
 
-from eco2._cli.kubectl import Object, namespace_of
 from eco2._cli.release.processes import app_of
+from eco2._engine.kubectl import Object, namespace_of
 from infra.library._job import NO_SIDECAR
 from infra.library.celery._checks import LAUNCHER_FOLDER
 from infra.library.celery._network import one_off_name

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 
 from eco2._base.errors import CliError
-from eco2._cli.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
-from eco2._cli.release.target import format_command
 from eco2._cli.stack import Stack
+from eco2._cli.target import format_command
+from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 
 
 def read_workloads(stack: Stack, cluster: ClusterClient, *kinds: str) -> list[Object]:
@@ -18,10 +18,7 @@ def read_workloads(stack: Stack, cluster: ClusterClient, *kinds: str) -> list[Ob
         if f"{namespace}/{name_of(workload)}" in paths
     ]
     if not workloads:
-        raise CliError(
-            f"The stack {stack.name} has no processes in the context {cluster.get_context_name()}. Check the context, "
-            f"or run: {format_command('deploy', stack)}"
-        )
+        raise CliError(f"The stack {stack.name} has no processes. Run: {format_command('deploy', stack)}")
     return workloads
 
 

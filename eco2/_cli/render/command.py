@@ -9,17 +9,15 @@ import yaml
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._base.processes import CommandError
-from eco2._cli.preview.planning import NO_AMBIENT_CLUSTER, ensure_pulumi_programs, read_stack_settings, scratch_checkout
-from eco2._cli.preview.unpinned import manifest_values
+from eco2._cli.preview.planning import ensure_manifests, ensure_pulumi_programs, read_stack_settings, scratch_checkout
 from eco2._cli.render import applying, argocd, directory, plan, secrets
 from eco2._cli.render.objects import check_known, render_object
 from eco2._cli.render.plan import PlannedResource
 from eco2._cli.render.waves import assign_waves
+from eco2._engine.settings import make_setting_placeholders, needed_secrets, optional_secrets, program_secrets
+from eco2._engine.workspace import Workspace
 from eco2._project.project import image_key
 from eco2._project.stack_file import read_stack_file
-from lab.deploy.stack_file import make_setting_placeholders, needed_secrets, optional_secrets, program_secrets
-from lab.deploy.workspace import Workspace
 
 GUIDE = "README.md"
 
@@ -41,7 +39,7 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
     with scratch_checkout(checkout) as temporary:
         stack_config = read_stack_settings(temporary, options.stack, options.stack_file)
         programs = ensure_pulumi_programs(temporary)
-        manifests = manifest_values(temporary, stack_config, options.settings)
+        manifests = ensure_manifests(temporary, stack_config, options.settings)
         left_open = make_setting_placeholders(stack_config, image_key(temporary.project))
         workspace = Workspace(
             temporary, options.stack, programs, source=options.stack_file, secret=secrets.make_secret_marker
@@ -73,11 +71,10 @@ def preview_plan(workspace: Workspace) -> list[PlannedResource]:
     """Return the engine's plan. Raises ``CliError`` with the program's error messages."""
     saved = workspace.checkout.scratch / "plan.json"
     # --show-secrets reveals only markers, because the real secrets are not known here.
-    options = ["--json", "--show-secrets", f"--save-plan={saved}", f"--config-file={workspace.stack_file}"]
-    try:
-        workspace.run_pulumi("preview", *options, environment=NO_AMBIENT_CLUSTER | secrets.PASSWORD_MARKER_ENV)
-    except CommandError as error:
-        raise CliError(plan.read_preview_errors(error.output) or str(error)) from None
+    options = ["--json", "--show-secrets", f"--save-plan={saved}"]
+    outcome = workspace.pulumi.with_variables(secrets.PASSWORD_MARKER_ENV).operate("preview", *options)
+    if outcome.code:
+        raise CliError(plan.read_preview_errors(outcome.output) or f"the preview has failed:\n{outcome.last_lines}")
     return plan.parse_plan(saved.read_text())
 
 

@@ -5,6 +5,7 @@ import getpass
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import ExitStack, redirect_stdout, suppress
 from pathlib import Path
 
 from eco2._base.console import say
@@ -67,6 +68,26 @@ class Prompter:
             raise CliError(
                 f"Setup cannot prompt without a terminal, so nothing was written. Answer with these options:{listed}"
             )
+
+
+def has_terminal() -> bool:
+    """Returns whether the user can answer, also if the output goes to a pipe. A background job cannot ask."""
+    if sys.stdin is None or not sys.stdin.isatty():
+        return False
+    if sys.platform != "win32" and not sys.stdout.isatty():
+        with suppress(OSError):
+            return os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
+    return sys.stdout.isatty() or sys.stderr.isatty()
+
+
+def ask_on_terminal(summary: str) -> bool:
+    """Asks for confirmation. If the output is redirected, it shows the summary and the question on the terminal."""
+    with ExitStack() as stack:
+        if not sys.stdout.isatty():
+            terminal = sys.stderr if sys.stderr.isatty() else stack.enter_context(open("/dev/tty", "w"))
+            stack.enter_context(redirect_stdout(terminal))
+            say(summary)
+        return Prompter(has_terminal=True).ask_confirmation()
 
 
 def _read_input(prompt: str, *, is_hidden: bool = False) -> str:

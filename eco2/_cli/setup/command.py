@@ -7,15 +7,15 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from eco2._base.console import say
+from eco2._base.console import replace_control_characters, say, say_to_stderr
 from eco2._base.errors import CliError
+from eco2._base.subprocesses import call_program
 from eco2._cli import checks
-from eco2._cli.findings import Finding, Severity, qualify_setting_key, replace_control_characters
+from eco2._cli.findings import Finding, Severity
 from eco2._cli.images import building
 from eco2._cli.images.building import ImageBuild, LocalBuild
 from eco2._cli.images.checks import merge_warnings
 from eco2._cli.images.local import detect_local_cluster
-from eco2._cli.kubectl import ClusterClient
 from eco2._cli.setup.asking import Prompter
 from eco2._cli.setup.options import ARCHITECTURES, SetupOptions
 from eco2._cli.setup.plan import SetupPlan, write_stack_settings
@@ -23,8 +23,9 @@ from eco2._cli.setup.policy_file import PolicyFile
 from eco2._cli.setup.questions import Questions, plan_option_settings
 from eco2._cli.stack import Stack, load_stack
 from eco2._cli.subjects.tools import check_context
-from eco2._cli.subprocesses import call_program
-from eco2._project.stack_file import read_stack_file
+from eco2._engine.kubectl import ClusterClient
+from eco2._project.build_context import warn_of_private_files
+from eco2._project.stack_file import qualify_setting_key, read_stack_file
 from infra.library.checks import SettingsError
 
 _PASSPHRASE = "PULUMI_CONFIG_PASSPHRASE"
@@ -71,6 +72,8 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     steps = _describe_steps(plan, policies, builds)
     say("\n".join(steps) if steps else f"No changes are needed in {stack.file.name}.")
     has_failed = any(finding.state is Severity.FAILED for finding in findings)
+    if any(build.key == stack.image_key for build in builds):
+        warn_of_private_files(stack.folder)
     if has_failed and not options.force:
         say(_format_refusal_message(stack, findings, has_steps=bool(steps)))
         return 1
@@ -94,7 +97,7 @@ def _builds_own_image(plan: SetupPlan, builds: Sequence[ImageBuild]) -> bool:
 
 def _connect_to_cluster(stack: Stack) -> ClusterClient:
     cluster = stack.cluster()
-    context = check_context(stack, cluster)
+    context = check_context(cluster)
     if context.state is not Severity.OK:
         raise CliError(f"{context.text} Run: {context.command}")
     say(f"Reading the cluster of the context {replace_control_characters(cluster.get_context_name())} ...")
@@ -176,10 +179,10 @@ def _apply_plan(
     needs_passphrase = plan.secrets or not stack.exists
     environment = ask_passphrase_once(stack, prompter, options.secrets_provider) if needs_passphrase else {}
     if stack.exists:
-        stack.pulumi("stack", "select")
+        stack.pulumi.run("stack", "select")
     else:
         provider = [f"--secrets-provider={options.secrets_provider}"] if options.secrets_provider else []
-        stack.pulumi("stack", "init", *provider, environment=environment)
+        stack.pulumi.with_variables(environment).run("stack", "init", *provider)
     if plan.values or plan.secrets:
         write_stack_settings(stack, plan.values, plan.secrets, environment)
         say(f"Wrote {stack.file.name}.")
@@ -201,7 +204,7 @@ def ask_passphrase_once(stack: Stack, prompter: Prompter, secrets_provider: str 
     is_new = "encryptionsalt" not in content
     if is_new and provider != "passphrase" and _is_in_pulumi_cloud(stack):
         return {}
-    say(_PASSPHRASE_HELP)
+    say_to_stderr(_PASSPHRASE_HELP)
     passphrase = prompter.ask_passphrase(is_new=is_new)
     prompter.require_all_answers()
     return {_PASSPHRASE: passphrase}

@@ -6,12 +6,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from eco2._base.console import replace_control_characters
 from eco2._base.errors import CliError
-from eco2._cli.findings import Finding, qualify_setting_key, replace_control_characters, set_command
+from eco2._cli.findings import Finding, set_command
 from eco2._cli.images.building import UNBUILT
 from eco2._cli.pin import typed
 from eco2._cli.stack import Stack
-from eco2._project.stack_file import PASSWORDS
+from eco2._project.stack_file import PASSWORDS, qualify_setting_key
 
 SHIPPED_AWS = {"aws:region": "ap-northeast-2", "eco2:awsClusterName": "eco2-prod"}
 """The initial values in Pulumi.prod.yaml. Setup may replace them until the stack has subnets."""
@@ -144,11 +145,11 @@ def write_stack_settings(
         text, encoding = typed(stack.file) if stack.file.is_file() else ("", "utf-8")
         if text:
             copy.write_bytes(text.replace("\r\n", "\n").encode())
-        in_copy = f"--config-file={copy}"
+        pulumi = replace(stack.pulumi, file=copy).with_variables(environment)
         for key, secret in secrets.items():
-            stack.pulumi("config", "set", "--secret", key, in_copy, stdin=secret, environment=environment)
+            pulumi.run("config", "set", "--secret", key, stdin=secret)
         if values:
             pairs = (f"--plaintext={key}={value}" for key, value in values.items())
-            stack.pulumi("config", "set-all", *pairs, in_copy, environment=environment)
+            pulumi.run("config", "set-all", *pairs)
         stack.file.parent.mkdir(parents=True, exist_ok=True)
         stack.file.write_text(copy.read_text("utf-8"), encoding, newline="\r\n" if "\r\n" in text else "\n")

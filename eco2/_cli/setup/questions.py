@@ -9,9 +9,8 @@ from difflib import get_close_matches
 from http.client import HTTPException
 from urllib.parse import urlsplit
 
-from eco2._base.console import say
+from eco2._base.console import replace_control_characters, say
 from eco2._base.errors import CliError
-from eco2._cli.findings import qualify_setting_key, replace_control_characters
 from eco2._cli.images.registry import Reference
 from eco2._cli.setup import options as flags
 from eco2._cli.setup.asking import Prompter, read_file_or_stdin
@@ -19,7 +18,14 @@ from eco2._cli.setup.options import NONE, SetupOptions
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.settings import can_use_aws_backups, is_production
-from eco2._project.stack_file import BACKUP_SECRETS, MODEL_KEY, PASSWORDS, RECEIVERS, WEBHOOK_SECRET
+from eco2._project.stack_file import (
+    BACKUP_SECRETS,
+    MODEL_KEY,
+    PASSWORDS,
+    RECEIVERS,
+    WEBHOOK_SECRET,
+    qualify_setting_key,
+)
 from infra.config.checks import check_api_key
 from infra.config.network import SERVICE_HOST
 from infra.config.settings import config_keys

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.platforms import is_autopilot
+from eco2._engine.kubectl import ClusterClient
 from infra.library.kubernetes.resources import amount
 
 _SUBJECT = "autopilot"

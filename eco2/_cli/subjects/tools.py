@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from eco2._base.paths import OLDEST_PULUMI, Checkout
+from eco2._base.subprocesses import ProgramError, call_program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient, ClusterError
 from eco2._cli.stack import Stack
-from eco2._cli.subprocesses import ProgramError, call_program
+from eco2._engine.kubectl import ClusterClient, ClusterError
 from eco2._project import requirements
 from eco2._project.stack_file import read_stack_file
 
@@ -62,33 +62,15 @@ def read_server_version(cluster: ClusterClient) -> str:
     return str((cluster.read("version") or {}).get("serverVersion", {}).get("gitVersion", ""))
 
 
-def check_context(stack: Stack, cluster: ClusterClient) -> Finding:
-    """Fails if the context is unreachable, or points to a cluster other than the stack's."""
+def check_context(cluster: ClusterClient) -> Finding:
+    """Fails if the context is unreachable."""
     contexts = "kubectl config get-contexts"
     try:
         read_server_version(cluster)
         context = cluster.get_context_name()
     except ClusterError as error:
         return failed_finding(CONTEXT, f"The cluster is unreachable. {error}", command=contexts)
-    if _is_on_another_cluster(stack, cluster):
-        text = (
-            f"The stack is deployed, but {context} has none of its namespaces. Choose the context of its cluster, "
-            "or run `pulumi refresh` if they have been deleted."
-        )
-        return failed_finding(CONTEXT, text, command=contexts)
     return ok_finding(CONTEXT, f"{context} is reachable.")
-
-
-def _is_on_another_cluster(stack: Stack, cluster: ClusterClient) -> bool:
-    """Compares the namespaces by UID, because another stack's cluster has namespaces with the same names."""
-    spaces = (resource for resource in stack.resources if resource["type"] == "kubernetes:core/v1:Namespace")
-    own_uids = {(namespace.get("outputs") or {}).get("metadata", {}).get("uid") for namespace in spaces} - {None}
-    try:
-        return bool(own_uids) and own_uids.isdisjoint(
-            namespace["metadata"].get("uid") for namespace in cluster.items("namespaces")
-        )
-    except ClusterError:
-        return False
 
 
 def check_rights(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:

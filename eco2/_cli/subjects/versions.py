@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 
 from eco2._cli.findings import Finding, ok_finding, warning_finding
-from eco2._cli.kubectl import ClusterClient
 from eco2._cli.manifests import required_manifest_keys
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.tools import parse_major_minor, read_server_version
+from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import POSTGRES
 
 KUBERNETES_OF_POSTGRES = {"1.30": ("1.34", "1.36")}

@@ -8,7 +8,7 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import InputMap, derive, merge_maps, reshape
-from .._job import ROLLED_BACK_TO, JobArgs
+from .._job import JobArgs
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
 from ..kubernetes.probes import Port
 from ..kubernetes.workload import (
@@ -85,7 +85,10 @@ def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
     port, host = Port(name="http", number=web.port), web.host or "localhost"
     # Django rejects a pod's IP address as the host, and may redirect requests that did not arrive over HTTPS.
     headers = {"Host": host, "X-Forwarded-Proto": "https"}
-    for_doctor = {WEB_ADDRESS: derive("{}{}".format, host, web.health_path or "/")}
+    annotations = {WEB_ADDRESS: derive("{}{}".format, host, web.health_path or "/")}
+    if not web.replicas:
+        # Pulumi would wait for a pod behind the Service.
+        annotations["pulumi.com/skipAwait"] = "true"
     args = WorkloadArgs(
         **_common_pod_args(plan, plan.web_name, web, secrets, web.command, _processes.WEB_VARIABLES),
         port=port,
@@ -93,7 +96,7 @@ def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
         rollout=KEEP_ALL,
         min_ready_seconds=_MIN_READY_SECONDS,
         exposure=Exposure(
-            port=_routes.SERVICE_PORT, target=port, settle_seconds=_DRAIN_SECONDS, annotations=for_doctor
+            port=_routes.SERVICE_PORT, target=port, settle_seconds=_DRAIN_SECONDS, annotations=annotations
         ),
         annotations={"eco2.dev/publishes": _vhost.TASKS},
     )
@@ -123,11 +126,13 @@ def build_flower_args(plan: AppPlan, flower: Flower, secrets: Variables) -> Work
     )
 
 
-def build_migration_args(plan: AppPlan, migration: Migration, secrets: Variables) -> JobArgs:
+def build_migration_args(
+    plan: AppPlan, migration: Migration, secrets: Variables, skipped_image: pulumi.Input[str]
+) -> JobArgs:
     return JobArgs(
         **_common_pod_args(plan, plan.migration_name, migration, secrets, migration.command, _processes.UNBUFFERED),
         retries=_MIGRATION_RETRIES,
-        skipped_image=pulumi.runtime.get_config(ROLLED_BACK_TO) or "",
+        skipped_image=skipped_image,
         deadline_seconds=_checks.parse_duration("Migration's timeout", migration.timeout),
     )
 

@@ -12,7 +12,7 @@ from .._changes import original_name, with_fixed_location
 from .._children import when_ready
 from .._data import GENERATED_SECRET
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, merge_maps, validated
-from .._job import Job
+from .._job import Job, find_rolled_back_image
 from .._stores import Store, Variable
 from ..checks import SettingsError, check_name
 from ..kubernetes._passwords import persistent_password
@@ -394,7 +394,12 @@ class CeleryApp(pulumi.ComponentResource):
     def _declare_migration(self, migration: Migration) -> Job:
         name = self._plan.migration_name
         secrets, needed = self._declare_credentials(_vhost.publisher_permissions(name, self.namespace))
-        return Job(name, _pods.build_migration_args(self._plan, migration, secrets), self._child_options(*needed))
+        # Without a PostgreSQL component, a new vhost shows that the stack was destroyed.
+        databases = [database for store in self._plan.stores for database in store._databases]
+        skipped = find_rolled_back_image(databases or [self._topology.vhost])
+        return Job(
+            name, _pods.build_migration_args(self._plan, migration, secrets, skipped), self._child_options(*needed)
+        )
 
     def _run_workers(self, name: str, worker: Worker) -> Workload:
         secrets, needed = self._declare_credentials(

@@ -107,7 +107,7 @@ class Web(_Server):
     port: pulumi.Input[int] = 8000
     """The port on which the command listens, on all addresses. The Service's port is 80."""
     replicas: int | Scale = 1
-    """The number of pods, or a ``Scale``, which keeps CPU use near 70 % of ``cpu``."""
+    """The number of pods, or a ``Scale``, which keeps CPU use near 70 % of ``cpu``. Use 0 for maintenance."""
     health_path: pulumi.Input[str] = ""
     """A path that returns a status below 400 when the pod is ready. The probe sends ``host``, or else ``localhost``, as
     the Host header. If empty, a pod is ready as soon as its port is open, which can be before the app has loaded.
@@ -130,7 +130,7 @@ class Web(_Server):
         if self.static and self.port == _checks.NGINX_PORT:
             raise SettingsError(f"Web's port cannot be {self.port} with static, because nginx listens on it.")
         if not isinstance(self.replicas, Scale):
-            _checks.check_integer("Web's replicas", self.replicas, 1)
+            _checks.check_integer("Web's replicas", self.replicas, 0)
         elif not self.replicas.minimum or self.replicas.tasks_per_pod:
             raise SettingsError("Web scales by CPU, so its Scale needs a minimum of 1 or more and no tasks_per_pod.")
         if is_plain(self.health_path) and not _is_path(self.health_path):

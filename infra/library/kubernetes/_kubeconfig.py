@@ -13,9 +13,11 @@ def _is_content(kubeconfig: str) -> bool:
 
 
 @contextmanager
-def kubectl_options(kubeconfig: str, context: str, folder: Path | None = None) -> Iterator[list[str]]:
+def kubectl_options(
+    kubeconfig: str, context: str, folder: Path | None = None, cluster: str = ""
+) -> Iterator[list[str]]:
     """Yields kubectl's arguments, which are valid until the block exits. A relative path starts at ``folder``."""
-    options = [f"--context={context}"] if context else []
+    options = [f"--{name}={value}" for name, value in (("context", context), ("cluster", cluster)) if value]
     if not kubeconfig:
         yield options
     elif not _is_content(kubeconfig):

@@ -85,8 +85,8 @@ class LiveCluster:
         """Returns kubectl's output. Raises ``KubectlError``."""
         if not has_kubectl():
             raise KubectlError("kubectl is not on PATH. Install it")
-        with kubectl_options(self.kubeconfig, self.context) as options:
-            command = ["kubectl", *options, *([f"--cluster={self.cluster}"] if self.cluster else []), *arguments]
+        with kubectl_options(self.kubeconfig, self.context, cluster=self.cluster) as options:
+            command = ["kubectl", *options, *arguments]
             return await asyncio.wrap_future(_THREADS.submit(_run_subprocess, command, seconds))
 
 

@@ -61,7 +61,7 @@ class _ProviderHooks:
 
     async def _check_object_before_create(self, step: pulumi.ResourceHookArgs) -> None:
         if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
-            await check_creation(cluster, new, self._new_namespaces)
+            await check_creation(cluster, new, self._new_namespaces, step.urn)
 
     async def _check_object_before_update(self, step: pulumi.ResourceHookArgs) -> None:
         old, new = await _parse_declared_object(step.old_inputs), await _parse_declared_object(step.new_inputs)

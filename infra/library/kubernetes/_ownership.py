@@ -12,6 +12,7 @@ from typing import Any
 
 import pulumi
 
+from .._rollback import UNRECORDED_VARIABLE
 from ..checks import SettingsError
 from ._live import UPSERT_VARIABLE, KubectlError, LiveCluster, Object
 from ._shared import SHARED
@@ -62,7 +63,7 @@ def get_annotation(metadata: Mapping[str, Any], key: str) -> str:
     return str(annotations.get(key, "")) if isinstance(annotations, Mapping) else ""
 
 
-async def check_creation(cluster: LiveCluster, declared: Declared, new_namespaces: set[str]) -> None:
+async def check_creation(cluster: LiveCluster, declared: Declared, new_namespaces: set[str], urn: str = "") -> None:
     """Raises ``SettingsError`` unless the object is missing or may be adopted.
 
     ``new_namespaces`` collects the namespaces that this update creates, whose objects need no check.
@@ -76,7 +77,7 @@ async def check_creation(cluster: LiveCluster, declared: Declared, new_namespace
         elif get_annotation(declared.metadata, SHARED):
             _check_shared(cluster, declared, live)
         else:
-            await _check_exclusive(cluster, declared, live)
+            await _check_exclusive(cluster, declared, live, urn)
     except KubectlError as error:
         # A preview changes nothing, and a provider without upserts refuses existing objects itself.
         if cluster.upserts and not pulumi.runtime.is_dry_run():
@@ -118,7 +119,7 @@ def _release_conflict_error(declared: Declared, installed: str) -> SettingsError
     )
 
 
-async def _check_exclusive(cluster: LiveCluster, declared: Declared, live: Object) -> None:
+async def _check_exclusive(cluster: LiveCluster, declared: Declared, live: Object, urn: str) -> None:
     is_namespace, owner = declared.kind == "Namespace", get_annotation(live, OWNER)
     if owner not in ("", current_stack_name()):
         raise _conflict_error(declared, f"the stack {owner}")
@@ -130,6 +131,8 @@ async def _check_exclusive(cluster: LiveCluster, declared: Declared, live: Objec
         return
     if not owner and declared.namespace:
         owner = get_annotation((await cluster.get("namespace", declared.namespace) or {}).get("metadata", {}), OWNER)
+    if owner in ("", current_stack_name()) and cluster.upserts and _is_left_by_killed_update(urn, live):
+        return
     if owner != current_stack_name():
         raise _conflict_error(declared, f"the stack {owner}" if owner else _describe_owner(live))
     raise SettingsError(
@@ -178,6 +181,11 @@ def _describe_owner(live: Object) -> str:
 
 def _list_field_managers(live: Object) -> list[str]:
     return sorted({entry.get("manager", "") for entry in live.get("managedFields", ())})
+
+
+def _is_left_by_killed_update(urn: str, live: Object) -> bool:
+    is_from_pulumi = any(name.startswith("pulumi") for name in _list_field_managers(live))
+    return is_from_pulumi and urn in os.environ.get(UNRECORDED_VARIABLE, "").splitlines()
 
 
 def _is_adopting() -> bool:

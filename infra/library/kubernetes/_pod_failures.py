@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from enum import Enum
 from typing import Any
 
@@ -10,6 +11,8 @@ Object = dict[str, Any]
 
 RESOURCES = "pods,replicasets,deployments,statefulsets,events"
 """The resources that the functions of this module expect in ``objects``."""
+SCALE_UPS = ("events", "--all-namespaces", "--field-selector=reason=TriggeredScaleUp")
+"""kubectl's arguments for further ``objects``: a pod may wait for a node that another namespace has requested."""
 NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError")
 POLL_SECONDS = 10
 
@@ -19,6 +22,8 @@ _SCHEDULING_PATIENCE_SECONDS = 75
 _CRASHES = 3
 _NODE_IS_COMING = ("TriggeredScaleUp", "Nominated")
 """The reasons of the events with which Cluster Autoscaler and Karpenter announce a node."""
+_NODE_PROVISIONING = timedelta(minutes=15)
+"""How long Cluster Autoscaler waits for a node by default."""
 _REVISION = "deployment.kubernetes.io/revision"
 _LOGIN = re.compile(r"(?<=://)[^/\s]+@")
 _NO_ROOM = (
@@ -44,11 +49,14 @@ class Problem:
     container: str = ""
 
     def __str__(self) -> str:
-        """Omits the credentials in URLs, and characters that would control a terminal."""
         metadata = self.pod["metadata"]
         title = f"The pod {metadata['namespace']}/{metadata['name']} {self.cause.value}: {self.summary}"
-        text = _LOGIN.sub("...@", "\n    ".join([title, *self.details.strip().splitlines()]))
-        return "".join(character if character.isprintable() or character == "\n" else " " for character in text)
+        return "\n    ".join(map(sanitize, [title, *self.details.strip().splitlines()]))
+
+
+def sanitize(line: str) -> str:
+    """Omits the credentials in URLs, and characters that would control a terminal."""
+    return "".join(character if character.isprintable() else " " for character in _LOGIN.sub("...@", line))
 
 
 class FailureDetector:
@@ -149,9 +157,17 @@ def _expects_room(pod: Object, objects: Sequence[Object]) -> bool:
     """Returns whether a node is coming, an old pod is finishing its tasks, or a starting pod will soon replace one."""
     if pod["status"].get("nominatedNodeName") or _last_event_time(pod, objects, *_NODE_IS_COMING):
         return True
-    return any(
+    return _may_fit_requested_node(pod, objects) or any(
         "deletionTimestamp" in other["metadata"] or _is_starting(other) for other in objects if other["kind"] == "Pod"
     )
+
+
+def _may_fit_requested_node(pod: Object, objects: Sequence[Object]) -> bool:
+    """Cluster Autoscaler gives no event to a pod that fits a node which it is already adding for another pod."""
+    earliest = datetime.fromisoformat(pod["metadata"]["creationTimestamp"]) - _NODE_PROVISIONING
+    times = (obj.get("lastTimestamp") or obj["eventTime"] for obj in objects if obj.get("reason") == "TriggeredScaleUp")
+    is_requested = any(datetime.fromisoformat(time) > earliest for time in times)
+    return is_requested and not _last_event_time(pod, objects, "NotTriggerScaleUp")
 
 
 def _is_starting(pod: Object) -> bool:

@@ -14,7 +14,7 @@ import pulumi
 
 from ._live import KubectlError, LiveCluster, Object, has_kubectl
 from ._ownership import Declared, get_annotation
-from ._pod_failures import POLL_SECONDS, RESOURCES, Cause, FailureDetector, Problem, list_problems
+from ._pod_failures import POLL_SECONDS, RESOURCES, SCALE_UPS, Cause, FailureDetector, Problem, list_problems
 
 _DEFAULT_SECONDS = 600
 """The provider's default timeout."""
@@ -57,4 +57,8 @@ async def _read_problems(cluster: LiveCluster, deployment: Declared) -> tuple[li
     with suppress(KubectlError):
         listing = await cluster.run_kubectl("get", RESOURCES, f"--namespace={deployment.namespace}", "--output=json")
         objects = json.loads(listing)["items"]
-    return list_problems("Deployment", deployment.namespace, deployment.name, objects), objects
+    problems = list_problems("Deployment", deployment.namespace, deployment.name, objects)
+    if any(problem.cause is Cause.SCHEDULING for problem in problems):
+        with suppress(KubectlError):
+            objects += json.loads(await cluster.run_kubectl("get", *SCALE_UPS, "--output=json"))["items"]
+    return problems, objects

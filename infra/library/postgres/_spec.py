@@ -201,6 +201,8 @@ def _build_postgres_parameters(
         "shared_buffers": f"{int(cache / _MIB)}MB",
         # Without a limit, the WAL that is retained for an absent standby would fill the primary's volume.
         "max_slot_wal_keep_size": f"{int(amount(storage) / 4 / _MIB)}MB",
+        # Otherwise, the statement of a stopped pod keeps running, and keeps its locks.
+        "client_connection_check_interval": "2s",
     }
     return {key: str(value) for key, value in {**defaults, **given}.items()}
 

@@ -254,6 +254,7 @@ class PostgreSQL(Store):
         cluster_resource = self._declare_object(
             "Cluster", _spec.build_cluster_spec(database), opts, {"pulumi.com/waitFor": _ready_conditions(database)}
         )
+        self._databases = [cluster_resource]
         if database.has_standbys:
             # The operator would delete a budget that has the Cluster's own name.
             budget = f"{self.name}-instances"

@@ -8,8 +8,8 @@ from typing import Any
 
 from eco2._base.paths import Checkout
 from eco2._cli import stack as stacks
-from eco2._cli.kubectl import ClusterClient, Forbidden, Object, Unreachable
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, Forbidden, Object, Unreachable
 from eco2._project.project import create_project
 
 SYSTEM = "kube-system"

@@ -6,10 +6,11 @@ from typing import Any
 import pytest
 import yaml
 
+from eco2._base.subprocesses import ProgramError
 from eco2._cli import stack as stacks
 from eco2._cli.setup import command as setup
 from eco2._cli.subjects import eks, tools
-from eco2._cli.subprocesses import ProgramError
+from eco2._engine import pulumi as engine
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks
 
@@ -61,7 +62,7 @@ def _edit(words: tuple[str, ...], values: dict[str, Any]) -> None:
 @pytest.fixture
 def pulumi(monkeypatch: pytest.MonkeyPatch) -> FakePulumi:
     cli = FakePulumi()
-    for module in (setup, stacks, tools):
+    for module in (setup, engine, tools):
         monkeypatch.setattr(module, "call_program", cli)
     return cli
 

@@ -7,7 +7,7 @@ import pytest
 from eco2._cli.findings import Severity, failed_finding
 from eco2._cli.manifests import check_manifests, required_manifest_keys
 from eco2._cli.setup.plan import SHIPPED_AWS, SHIPPED_NODES
-from eco2._cli.subjects import network, settings, tools
+from eco2._cli.subjects import network, settings
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, data_nodes, k8s_object, node, state_resource
@@ -171,13 +171,6 @@ def test_deployed_stack_gets_no_destructive_fix(stack: Stacks) -> None:
     left = remaining_problems(deployed, cluster)
     assert {"storage", "data nodes", "high availability", "rabbitmq operators", "prometheus"} <= set(left)
     assert not any(finding.settings for finding in left.values())
-
-
-def test_deployed_stack_is_not_checked_against_another_cluster(stack: Stacks) -> None:
-    elsewhere = clusters.namespace_in_state("scan")
-    twin = clusters.kind().with_objects(namespaces=[{"metadata": {"name": "scan", "uid": "of-another-stack"}}])
-    assert tools.check_context(stack("dev", elsewhere), twin).state is Severity.FAILED
-    assert tools.check_context(stack("dev", DEPLOYED), twin).state is Severity.OK
 
 
 def test_library_project_gets_arguments_for_existing_operators(stack: Stacks) -> None:

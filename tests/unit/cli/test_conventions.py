@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.records import process_exists
+from eco2._base.processes import process_exists
 from tests.common.clients import ROOT, wait_for
 
 PRELUDE = """

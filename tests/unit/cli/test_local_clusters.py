@@ -14,19 +14,20 @@ from typing import Any
 
 import pytest
 
+from eco2._base import subprocesses
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError
-from eco2._cli import checks, subprocesses
+from eco2._cli import checks
 from eco2._cli.doctor import command as doctor
 from eco2._cli.findings import Finding, Severity
 from eco2._cli.images import building
 from eco2._cli.images import checks as image_checks
 from eco2._cli.images.local import detect_local_cluster
 from eco2._cli.images.registry import Reference, RegistryError, RegistryImage
-from eco2._cli.kubectl import name_of
-from eco2._cli.release.history import Update
 from eco2._cli.release.images import build_images, pin_image
 from eco2._cli.stack import Stack
+from eco2._engine.history import Update
+from eco2._engine.kubectl import name_of
 from tests.unit.cli import clusters
 from tests.unit.cli.test_setup import DIGEST, OPERATOR, OPT_OUT_FLAGS, User
 
@@ -48,7 +49,7 @@ class FakeLocalTools:
         """The nodes whose disk is full."""
         self.built: list[str] = []
 
-    def which(self, program: str) -> str | None:
+    def which(self, program: str, path: str | None = None) -> str | None:
         return program if program in self.installed else None
 
     def run(self, words: Sequence[str], **_: Any) -> str:
@@ -322,7 +323,7 @@ def test_missing_login_and_a_missing_passphrase_are_explained(
     user.monkeypatch.delenv("PULUMI_CONFIG_PASSPHRASE")
     with pytest.raises(CliError, match="PULUMI_CONFIG_PASSPHRASE"):
         user.setup("--yes")
-    assert "eco2 and Pulumi ask for it each time" in capsys.readouterr().out
+    assert "eco2 and Pulumi ask for it each time" in capsys.readouterr().err
     assert not pulumi.stacks
 
 

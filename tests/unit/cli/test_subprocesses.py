@@ -3,7 +3,7 @@ import sys
 
 import pytest
 
-from eco2._cli.subprocesses import ProgramError, call_program
+from eco2._base.subprocesses import ProgramError, call_program
 
 
 def test_subprocess_keeps_session_and_gets_stdin() -> None:

@@ -12,8 +12,8 @@ from packaging.specifiers import SpecifierSet
 
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
-from eco2._cli.images.sources import hash_build_context
 from eco2._project import project, requirements
+from eco2._project.build_context import hash_build_context
 from eco2._project.requirements_file import RequirementsFile, ranges_overlap
 from eco2._project.stack_file import read_stack_file
 from eco2._project.wheel import Wheel

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from eco2._cli.doctor import apps, command
-from eco2._cli.kubectl import Object
+from eco2._engine.kubectl import Object
 from infra.library.celery._pods import WEB_ADDRESS
 from infra.library.kubernetes.labels import labels, selector
 from tests.common.servers import LocalServer

@@ -12,8 +12,8 @@ from app import topology
 from eco2._cli.doctor import command
 from eco2._cli.doctor.trial import ScanRequest
 from eco2._cli.findings import Finding, Severity
-from eco2._cli.kubectl import ClusterClient, Forbidden, Object
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, Forbidden, Object
 from infra.services.app_service import messages_of
 
 IMAGE = "registry.example/eco2-app:1"

@@ -16,8 +16,8 @@ from app.state.record import STEP_OF_QUEUE
 from eco2._base.errors import CliError
 from eco2._cli.doctor import trial
 from eco2._cli.findings import Severity
-from eco2._cli.kubectl import ClusterClient, Object
 from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient, Object
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b30"
 WAITING = {"code": "model_busy", "message": "기다려요"}

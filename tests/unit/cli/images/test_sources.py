@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from eco2._cli.images.sources import IgnoreRules, hash_build_context
+from eco2._project.build_context import IgnoreRules, hash_build_context
 
 
 @pytest.mark.parametrize(

@@ -11,9 +11,9 @@ from eco2._base.errors import CliError
 from eco2._cli.preview import risks
 from eco2._cli.preview.comparison import summarize_preview
 from eco2._cli.preview.differences import diff_values
-from eco2._cli.preview.events import Events, Step
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
+from eco2._engine.events import Events, Step
 
 POLICY, DEPLOYMENT = "networking.k8s.io/v1:NetworkPolicy", "apps/v1:Deployment"
 TEXTS = st.text("ab{}\n\r", max_size=4)

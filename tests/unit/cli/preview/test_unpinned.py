@@ -8,18 +8,16 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.preview import unpinned
 from eco2._cli.preview.unpinned import manifest_values
-from lab.deploy.stack_file import MANIFESTS, find_unpinned_manifests
+from eco2._engine.settings import MANIFESTS, find_unpinned_manifests
 from tests.common.servers import Downloads
 
 CLUSTER, TOPOLOGY, PROMETHEUS, POSTGRES = MANIFESTS
 
 
 @pytest.fixture
-def releases(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Downloads]:
+def releases(tmp_path: Path) -> Iterator[Downloads]:
     """Yields the server that the default manifest URLs in ``tmp_path`` point to. Each file contains its own key."""
-    monkeypatch.setattr(unpinned, "has_official_pulumi", lambda: True)
     with Downloads(tmp_path) as server:
         for key in MANIFESTS:
             (tmp_path / key).write_text(key)

@@ -9,11 +9,11 @@ import pulumi
 import pytest
 
 from eco2._base.errors import CliError
-from eco2._cli.kubectl import ClusterClient, Object, labels_of, name_of
 from eco2._cli.release.logs import show_logs
 from eco2._cli.release.one_off import plan_job
 from eco2._cli.stack import Stack
-from infra.library._job import ROLLED_BACK_TO
+from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of
+from infra.library._rollback import ROLLED_BACK_TO
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.library.test_celery_app import IMAGE, app, existing_broker
 from tests.unit.infra.library.test_celery_whole_app import MIGRATE, container, peers, shop

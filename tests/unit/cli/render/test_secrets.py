@@ -6,7 +6,7 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._cli.render import secrets
-from lab.deploy.stack_file import SECRETS
+from eco2._engine.settings import SECRETS
 from tests.unit.cli.render.conftest import Make
 
 SHELL_METACHARACTERS = "a'b\"c$HOME`id` \\d"

@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.builder.cache import Cache, content_hash
+from eco2._base.cache import Cache, content_hash
 
 
 @pytest.fixture

@@ -7,19 +7,14 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
+from eco2._engine.settings import find_unpinned_manifests, needed_secrets, parse_overrides
+from eco2._engine.workspace import secrets_file
 from eco2._project.project import create_project
 from eco2._project.stack_file import read_stack_file
 from lab.builder.images import KEDA, ON_REQUEST, ONLY_FOR_ECO2, PROJECT_BASE, PROMETHEUS
 from lab.builder.tools import OPTIONAL
 from lab.deploy.needs import StackRequirements, stack_requirements
-from lab.deploy.stack_file import (
-    build_lab_settings,
-    find_unpinned_manifests,
-    needed_secrets,
-    parse_overrides,
-    with_next_topology_operator,
-)
-from lab.deploy.workspace import secrets_file
+from lab.deploy.stack_file import build_lab_settings, with_next_topology_operator
 
 ROOT = Checkout.locate_current().root
 POSTGRES_MANIFEST = "postgresOperatorManifest"

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from lab.builder.cache import Cache
 from lab.builder.manifests import Manifests
 from lab.deploy.stack import Stack
 

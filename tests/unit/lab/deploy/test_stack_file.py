@@ -4,11 +4,8 @@ from pathlib import Path
 import pytest
 
 from eco2._base.errors import CliError
-from eco2._project.stack_file import read_stack_file
-from lab.deploy.stack_file import (
+from eco2._engine.settings import (
     SECRETS,
-    build_lab_settings,
-    find_lab_defaults,
     find_missing_secrets,
     make_setting_placeholders,
     merge_stack_file,
@@ -16,6 +13,8 @@ from lab.deploy.stack_file import (
     parse_overrides,
     program_secrets,
 )
+from eco2._project.stack_file import read_stack_file
+from lab.deploy.stack_file import build_lab_settings, find_lab_defaults
 
 ENCRYPTED = {"encryptionsalt": "v1:salt", "config": {"eco2:modelApiKey": {"secure": "v1:lab"}}}
 

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from eco2._base.errors import CliError
-from lab.pulumi.toolchains import NO_GUESSING, Pip, Poetry, Uv, resolve_toolchain
+from eco2._base.paths import NO_GUESSING
+from lab.pulumi.toolchains import Pip, Poetry, Uv, resolve_toolchain
 
 
 def test_parent_lock_file_selects_default_toolchain(tmp_path, monkeypatch):

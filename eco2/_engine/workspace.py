@@ -1,40 +1,25 @@
-"""Manages the directory in which a stack's Pulumi commands run, with its plugins, state, secrets and settings."""
+"""Gives a preview or the lab its own Pulumi backend, with plugins, secrets and settings."""
 
 import os
 import secrets
 import shutil
-import signal
-import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from importlib import metadata
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 import yaml
 
 from eco2._base.paths import Checkout
-from eco2._base.processes import run
+from eco2._engine.official_pulumi import LANGUAGE_HOST, has_official_pulumi
+from eco2._engine.pulumi import ENGINE_VARIABLES, Pulumi
+from eco2._engine.settings import find_missing_secrets, merge_stack_file
 from eco2._project.requirements import list_installed_versions
-from eco2._project.stack_file import BACKUP_SECRETS, NAMESPACE, read_stack_file
-from lab.deploy.official_pulumi import LANGUAGE_HOST, has_official_pulumi
-from lab.deploy.stack_file import find_missing_secrets, merge_stack_file, qualify_setting_key
-from lab.pulumi.toolchains import NO_GUESSING
+from eco2._project.stack_file import BACKUP_SECRETS, NAMESPACE, qualify_setting_key, read_stack_file
 
 PLUGIN = "pulumi-resource-"
-_STOP_SECONDS = 60
-ENGINE_VARIABLES = {
-    # Collect garbage less often. By default, it takes about 10% of a preview.
-    "GOGC": "400",
-    # An installed Pulumi can find the AWS stand-in only on PATH.
-    "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
-    # With https_proxy set, Python's gRPC would call the engine through the proxy and hang.
-    "no_grpc_proxy": "127.0.0.1",
-    # Projects of earlier releases name no toolchain, and must keep working inside other repositories.
-    NO_GUESSING: "true",
-}
 
 
 def random_secret(key: str) -> str:
@@ -73,7 +58,19 @@ class Workspace:
         }
         if not has_official_pulumi():
             values["PULUMI_HOME"] = str(self._home)
+            # The lab's plugin predates the setting enablePatchForce, which projects have in Pulumi.yaml.
+            values["PULUMI_K8S_ENABLE_PATCH_FORCE"] = "true"
         return values
+
+    @property
+    def pulumi(self) -> Pulumi:
+        return Pulumi(self.checkout.project, self.stack, self.stack_file, self.environment | ENGINE_VARIABLES)
+
+    @property
+    def scratch_pulumi(self) -> Pulumi:
+        """Runs in an empty project of the same name, so that Pulumi writes nothing into the user's stack file."""
+        file = secrets_file(self.checkout, self.stack)
+        return replace(self.pulumi, folder=file.parent, file=file)
 
     @property
     def _home(self) -> Path:
@@ -114,61 +111,8 @@ class Workspace:
         content = merge_stack_file(self.read_source(), values, self._ensure_encrypted_secrets(more_secrets or {}))
         self.stack_file.write_text(yaml.safe_dump(content, sort_keys=False, allow_unicode=True))
 
-    def run_pulumi(
-        self,
-        *arguments: str,
-        cwd: Path | None = None,
-        stdin: str | None = None,
-        environment: Mapping[str, str] | None = None,
-    ) -> str:
-        """Run a Pulumi command on this stack; returns what it printed. Raises ``CommandError``."""
-        command = ["pulumi", *arguments, "--non-interactive", "--stack", self.stack]
-        return run(
-            command,
-            cwd=cwd or self.checkout.project,
-            stdin=stdin,
-            environment=self._engine_environment(environment),
-        )
-
-    def on_terminal(self, command: str, *options: str, environment: Mapping[str, str] | None = None) -> int:
-        """Run `pulumi up` or `preview` with its output on this terminal; returns its exit code."""
-        with self.start_pulumi(command, *options, environment=environment) as child:
-            return child.wait()
-
-    @contextmanager
-    def start_pulumi(
-        self, command: str, *options: str, environment: Mapping[str, str] | None = None, log: IO[bytes] | None = None
-    ) -> Iterator[subprocess.Popen[bytes]]:
-        """Start `pulumi up` or `preview`. On an interruption, Pulumi gets time to finish its current steps."""
-        child = subprocess.Popen(
-            [
-                *("pulumi", command, "--non-interactive", "--stack", self.stack),
-                *("--config-file", str(self.stack_file), *options),
-            ],
-            cwd=self.checkout.project,
-            env={**os.environ, **self._engine_environment(environment)},
-            stdout=log,
-            stderr=log,
-            start_new_session=True,
-        )
-        try:
-            yield child
-        except KeyboardInterrupt:
-            child.send_signal(signal.SIGINT)
-            with suppress(subprocess.TimeoutExpired):
-                child.wait(_STOP_SECONDS)
-            child.kill()
-            raise
-
-    def _engine_environment(self, extra: Mapping[str, str] | None) -> dict[str, str]:
-        return {**self.environment, **ENGINE_VARIABLES, **(extra or {})}
-
     def _ensure_encrypted_secrets(self, extra: Mapping[str, str]) -> dict[str, Any]:
-        """Return the stack's salt and secrets, creating any that are missing.
-
-        `pulumi stack init` would write the salt into the user's stack file, so it runs in a scratch project of the same
-        name.
-        """
+        """Return the stack's salt and secrets, creating any that are missing."""
         file = secrets_file(self.checkout, self.stack)
         project = file.parent
         if not file.exists():
@@ -176,7 +120,7 @@ class Workspace:
             name = yaml.safe_load((self.checkout.project / "Pulumi.yaml").read_text())["name"]
             (project / "Pulumi.yaml").write_text(yaml.safe_dump({"name": name, "runtime": "python"}))
             # Selecting the stack would leave one file per preview in an installed Pulumi's home.
-            self.run_pulumi("stack", "init", "--no-select", cwd=project)
+            self.scratch_pulumi.run("stack", "init", "--no-select")
         given = {qualify_setting_key(key): value for key, value in extra.items()}
         missing = {
             key: given.get(key) or self.secret(key) for key in find_missing_secrets(read_stack_file(file), extra)
@@ -184,7 +128,7 @@ class Workspace:
         # Encrypting a value takes half a second, so encrypt equal values only once.
         first = {value: key for key, value in reversed(missing.items())}
         for value, key in first.items():
-            self.run_pulumi("config", "set", "--secret", key, cwd=project, stdin=value)
+            self.scratch_pulumi.run("config", "set", "--secret", key, stdin=value)
         content: dict[str, Any] = yaml.safe_load(file.read_text())
         config = content["config"] | {key: content["config"][first[missing[key]]] for key in missing}
         # A stack without backups would reject the backup keys.

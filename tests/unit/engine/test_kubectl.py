@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from eco2._cli.kubectl import ClusterClient, Forbidden, Unreachable
+from eco2._engine.kubectl import ClusterClient, Forbidden, Unreachable
 
 Kubectl = Callable[..., Path]
 
@@ -34,7 +34,7 @@ def test_reads_are_cached_and_use_stack_context(kubectl: Kubectl) -> None:
 
 
 def test_inline_kubeconfig_uses_temporary_file() -> None:
-    with ClusterClient(kubeconfig="users:\n- token: hidden\n").connection_arguments() as [option]:
+    with ClusterClient(kubeconfig="users:\n- token: hidden\n").command() as [_, option]:
         file = Path(option.removeprefix("--kubeconfig="))
         assert "hidden" in file.read_text()
         assert file.parent.stat().st_mode & 0o077 == 0

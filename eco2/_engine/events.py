@@ -1,4 +1,4 @@
-"""Parses the file that `pulumi preview --event-log` writes. The engine has already masked its secrets."""
+"""Parses the file of Pulumi's option --event-log. The engine has already masked its secrets."""
 
 import json
 from collections.abc import Mapping
@@ -12,6 +12,7 @@ Json = Mapping[str, Any]
 
 _OPERATIONS = ("same", "create", "import", "update", "replace", "delete")
 """The other operations are reads, or parts of a replacement."""
+_WRITES = ("create", "update", "create-replacement")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -21,6 +22,7 @@ class Step:
     operation: str
     urn: str
     type: str
+    provider: str = ""
     old: Json = field(default_factory=dict)
     """The inputs before the step."""
     new: Json = field(default_factory=dict)
@@ -62,12 +64,18 @@ class Message:
 class Events:
     steps: dict[str, Step] = field(default_factory=dict)
     """The steps by URN."""
+    writes: dict[str, Step] = field(default_factory=dict)
+    """The steps that have begun to create or update a resource, by URN."""
+    succeeded: dict[str, bool] = field(default_factory=dict)
+    """Whether each of the ``writes`` has succeeded, as soon as it has ended."""
+    warnings: list[str] = field(default_factory=list)
     errors: list[Message] = field(default_factory=list)
     violations: list[Message] = field(default_factory=list)
     advisories: list[Message] = field(default_factory=list)
     outputs: tuple[Json, Json] = ({}, {})
     """The stack's old and new outputs."""
     has_summary: bool = False
+    _unfinished_line: bytes = b""
 
     @classmethod
     def read(cls, file: Path) -> "Events":
@@ -81,7 +89,27 @@ class Events:
             raise CliError(f"cannot read {file} as the result of `pulumi preview --event-log`: {error}") from None
         return events
 
+    def feed(self, data: bytes) -> None:
+        """Adds the next part of a log that Pulumi is still writing."""
+        *lines, self._unfinished_line = (self._unfinished_line + data).split(b"\n")
+        for line in lines:
+            self._add_event(json.loads(line))
+
+    @property
+    def running(self) -> list[Step]:
+        return [step for urn, step in self.writes.items() if urn not in self.succeeded]
+
+    def _track_write(self, event: object) -> None:
+        match event:
+            case {"resourcePreEvent": {"metadata": step}} if step["op"] in _WRITES and step["new"].get("custom"):
+                self.writes[step["urn"]] = _parse_step(step)
+            case {"resOutputsEvent": {"metadata": step}} if step["op"] in _WRITES:
+                self.succeeded[step["urn"]] = True
+            case {"resOpFailedEvent": {"metadata": step}}:
+                self.succeeded[step["urn"]] = False
+
     def _add_event(self, event: object) -> None:
+        self._track_write(event)
         match event:
             case {"resourcePreEvent": {"metadata": step}} if step["op"] in _OPERATIONS:
                 self.steps[step["urn"]] = _parse_step(step)
@@ -90,6 +118,8 @@ class Events:
             case {"diagnosticEvent": {"severity": "error", "message": text, **rest}}:
                 if text.strip() != "preview failed":
                     self.errors.append(Message(str(rest.get("urn", "")), text.strip()))
+            case {"diagnosticEvent": {"severity": "warning", "message": text}}:
+                self.warnings.append(text.strip())
             case {"policyEvent": policy}:
                 found = self.violations if policy["enforcementLevel"] == "mandatory" else self.advisories
                 # The first of several lines is the rule's description.
@@ -111,6 +141,7 @@ def _parse_step(step: Json) -> Step:
         operation=step["op"],
         urn=step["urn"],
         type=step["type"],
+        provider=step.get("provider", ""),
         old=old.get("inputs") or {},
         new=new.get("inputs") or {},
         live=old.get("outputs") or {},

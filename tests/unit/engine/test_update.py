@@ -2,15 +2,16 @@
 
 import json
 import re
-from collections.abc import Iterator
-from datetime import UTC, datetime
-from pathlib import Path
+from datetime import UTC, datetime, timedelta
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from eco2._base.errors import CliError
-from eco2._project.update import UpdateWatcher, watch_update
+from eco2._engine.kubectl import ClusterClient
+from eco2._engine.pulumi import Outcome
+from eco2._engine.update import UpdateFailed, WatchedUpdate
 
 Object = dict[str, Any]
 DEPLOYMENT = "kubernetes:apps/v1:Deployment"
@@ -24,12 +25,12 @@ NOT_PULLED = {"state": {"waiting": {"reason": "ImagePullBackOff", "message": "ma
 NO_SECRET = {"state": {"waiting": {"reason": "CreateContainerConfigError", "message": 'secret "keys" not found'}}}
 
 
-class Update:
+class Update(ClusterClient):
     """An update that waits for the Deployment shop/worker, which has an old and a new ReplicaSet."""
 
-    watcher: UpdateWatcher
-
     def __init__(self) -> None:
+        self.pulumi = Mock()
+        self.watcher = WatchedUpdate(self.pulumi, Mock(of_provider=lambda _: self))
         self.objects: list[Object] = []
         self.deleted: list[str] = []
         self.is_readable = True
@@ -63,10 +64,9 @@ class Update:
         self.write(json.dumps({event: {"metadata": {"op": op, "urn": name, "type": type_, "new": new}}}) + "\n")
 
     def write(self, text: str) -> None:
-        with Path(self.watcher.option.partition("=")[2]).open("a") as file:
-            file.write(text)
+        self.watcher.events.feed(text.encode())
 
-    def kubectl(self, verb: str, resources: str, *words: str) -> str:
+    def run(self, verb: str, resources: str, *words: str) -> str:
         if not self.is_readable:
             raise CliError("Forbidden")
         self.deleted += [words[0]] * (verb == "delete")
@@ -78,11 +78,10 @@ class Update:
 
 
 @pytest.fixture
-def update() -> Iterator[Update]:
+def update() -> Update:
     update = Update()
-    with watch_update(update.kubectl, lambda *_: "") as update.watcher:
-        update.step("resourcePreEvent")
-        yield update
+    update.step("resourcePreEvent")
+    return update
 
 
 def test_crash_loop_fails_with_the_pods_sanitized_error(update: Update) -> None:
@@ -171,6 +170,15 @@ def test_pod_may_wait_for_an_autoscaler(update: Update, reason: str) -> None:
     assert not update.failure(end=600)
 
 
+@pytest.mark.parametrize(("minutes_ago", "fits", "waits"), [(2, True, True), (2, False, False), (30, True, False)])
+def test_pod_may_wait_for_the_node_of_another_pod(update: Update, minutes_ago: int, fits: bool, waits: bool) -> None:
+    update.unschedulable_pod()
+    update.event("TriggeredScaleUp", (datetime.now(UTC) - timedelta(minutes=minutes_ago)).isoformat())
+    update.objects[-1]["involvedObject"]["uid"] = "another-pod"
+    update.event("FailedScheduling" if fits else "NotTriggerScaleUp")
+    assert (not update.failure(end=600)) == waits
+
+
 def test_pod_may_wait_for_its_volume(update: Update) -> None:
     update.unschedulable_pod("pod has unbound immediate PersistentVolumeClaims")
     assert not update.failure(end=600)
@@ -189,16 +197,18 @@ def test_crash_loop_fails_even_if_each_look_finds_it_running(update: Update) -> 
     assert update.failure(90, 100)
 
 
-def test_only_unfinished_updates_are_refreshed() -> None:
-    update, commands = Update(), []
-    with watch_update(update.kubectl, lambda *words: commands.append(words)) as update.watcher:
-        for name, end in (("worker", "resOpFailedEvent"), ("web", "resOutputsEvent")):
-            update.step("resourcePreEvent", name=name)
-            update.step(end, name=name)
-    assert commands == [("refresh", "--yes", "--skip-preview", "--target=worker")]
-
-
 def test_unreadable_cluster_does_not_stop_the_update(update: Update) -> None:
     update.pod(CRASHING)
     update.is_readable = False
     assert not update.failure()
+
+
+def test_only_unfinished_updates_are_refreshed(update: Update) -> None:
+    update.step("resOpFailedEvent")
+    update.step("resourcePreEvent", name="web")
+    update.step("resOutputsEvent", name="web")
+    update.write('{"summaryEvent": {}}\n')
+    update.pulumi.operate.side_effect = [Outcome(255, "", ""), Outcome(0, "", "")]
+    with pytest.raises(UpdateFailed):
+        update.watcher.run(show=print)
+    update.pulumi.operate.assert_called_with("refresh", "--yes", "--skip-preview", "--target=worker")

@@ -6,10 +6,9 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from eco2._base.console import say
+from eco2._base.console import replace_control_characters, say
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError, run, run_in_terminal
-from eco2._cli.findings import replace_control_characters
 
 _MAX_REASON_LENGTH = 600
 
@@ -29,10 +28,10 @@ def call_program(
     folder: Path | None = None,
     stdin: str = "",
     environment: Mapping[str, str] | None = None,
-    seconds: float = 120,
+    seconds: float | None = 120,
 ) -> str:
     """Runs a program and returns its stdout. Ctrl-C also interrupts the program. Raises ``ProgramError``."""
-    path = _find_program(program)
+    path = find_program(program, environment)
     try:
         argv = [path, *arguments]
         return run(argv, stdin=stdin, cwd=folder, environment=environment, timeout_seconds=seconds, keeps_terminal=True)
@@ -41,7 +40,7 @@ def call_program(
     except CommandError as error:
         if error.code is None:
             raise ProgramError(f"{program} has not answered within {seconds:.0f} s.") from None
-        reason = _format_error_summary(error.errors) or f"exit code {error.code}"
+        reason = format_error_summary(error.errors) or f"exit code {error.code}"
         raise ProgramError(f"{program} says: {reason}", error.errors, error.output) from None
 
 
@@ -50,20 +49,20 @@ def run_with_progress(
 ) -> bool:
     """Runs a program with its progress on the terminal, and returns whether it succeeded. Raises ``ProgramError``."""
     say(f"$ {shlex.join([program, *arguments])}")
-    argv, variables = [_find_program(program), *arguments], environment or {}
+    argv, variables = [find_program(program), *arguments], environment or {}
     try:
         return run_in_terminal(argv, stdin=subprocess.DEVNULL, environment=variables, timeout_seconds=seconds) == 0
     except subprocess.TimeoutExpired as error:
         raise ProgramError(f"{program} has not finished within {error.timeout:.0f} s.") from None
 
 
-def _find_program(program: str) -> str:
-    if (path := shutil.which(program)) is None:
+def find_program(program: str, environment: Mapping[str, str] | None = None) -> str:
+    if (path := shutil.which(program, path=(environment or {}).get("PATH"))) is None:
         raise ProgramError(f"{program} is not installed, or not on PATH.")
     return path
 
 
-def _format_error_summary(errors: str) -> str:
+def format_error_summary(errors: str) -> str:
     """Returns stderr from the last line that begins with "error", or else the last line. This skips retry messages."""
     lines = [line.strip() for line in errors.splitlines() if line.strip()]
     start = max((number for number, line in enumerate(lines) if line.lower().startswith("error")), default=-1)

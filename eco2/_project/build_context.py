@@ -1,4 +1,4 @@
-"""Computes a checksum of an image's source files, so that the same files produce the same tag."""
+"""Lists the files that an image is built from. The same files produce the same checksum, and thus the same tag."""
 
 import hashlib
 import os
@@ -7,8 +7,14 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from eco2._base.console import replace_control_characters, say_to_stderr
 from eco2._base.errors import CliError
 
+PRIVATE_FILES = ("**/*.dump", "**/.env", "**/.env.*", "Pulumi.*.yaml")
+"""The patterns of database dumps, passwords and stack files, which do not belong in an image."""
+
+_EXAMPLE_SUFFIXES = (".example", ".sample", ".template")
+_MAX_NAMES = 5
 _STACK_FILE = re.compile(r"Pulumi\.[^/]+\.yaml")
 _POLICY_FILE = re.compile(r"policies/[^/]+\.json")
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
@@ -45,10 +51,36 @@ def hash_build_context(context: Path, dockerfile: Path) -> str:
     try:
         digest = hashlib.sha256(dockerfile.read_bytes())
         for path in _list_context_files(context, _ignore_files(context, dockerfile)):
-            digest.update(b"\0" + os.fsencode(path) + b"\0" + _file_digest(context / path))
+            if not _is_written_by_setup(context, path):
+                digest.update(b"\0" + os.fsencode(path) + b"\0" + _file_digest(context / path))
     except OSError as error:
         raise CliError(f"{error.filename}, which the image is built from, cannot be read: {error.strerror}.") from None
     return digest.hexdigest()[:12]
+
+
+def find_ignore_file(project: Path) -> Path:
+    """Returns the file that Docker reads for the project's Dockerfile. It may be missing."""
+    own = project / "Dockerfile.dockerignore"
+    return own if own.is_file() else project / ".dockerignore"
+
+
+def warn_of_private_files(project: Path) -> None:
+    """Names the private files that `COPY . .` would put into the project's image."""
+    file, private = find_ignore_file(project), IgnoreRules("\n".join(PRIVATE_FILES))
+    try:
+        # The lab's folder holds the disks of its nodes.
+        rules = IgnoreRules((file.read_text("utf-8-sig", "replace") if file.is_file() else "") + "\n.lab")
+        paths = filter(private.is_ignored, _list_context_files(project, [rules]))
+        found = [replace_control_characters(path) for path in paths if not path.endswith(_EXAMPLE_SUFFIXES)]
+    except OSError as error:
+        say_to_stderr(f"warning: cannot look for private files in {error.filename}: {error.strerror}.")
+        return
+    if found:
+        more = f" and {len(found) - _MAX_NAMES} more" if len(found) > _MAX_NAMES else ""
+        say_to_stderr(
+            f"warning: the Dockerfile can copy {', '.join(found[:_MAX_NAMES])}{more} into the image. To keep them out, "
+            f"add these lines to {file.name}:" + "".join(f"\n  {pattern}" for pattern in PRIVATE_FILES)
+        )
 
 
 def _pattern_to_regex(pattern: str) -> re.Pattern[str]:
@@ -70,7 +102,7 @@ def _list_context_files(context: Path, ignored: list[IgnoreRules], below: str = 
         if (context / path).is_dir() and not (context / path).is_symlink():
             if not all(rules.ignores_whole_folder(path) for rules in ignored):
                 yield from _list_context_files(context, ignored, f"{path}/")
-        elif not (_is_written_by_setup(context, path) or all(rules.is_ignored(path) for rules in ignored)):
+        elif not all(rules.is_ignored(path) for rules in ignored):
             yield path
 
 

@@ -1,11 +1,12 @@
 """Accesses a cluster through the user's kubectl."""
 
 import json
-from contextlib import AbstractContextManager
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from eco2._cli.subprocesses import ProgramError, call_program
+from eco2._base.subprocesses import ProgramError, call_program
 from infra.library.kubernetes._kubeconfig import kubectl_options
 
 Object = dict[str, Any]
@@ -30,9 +31,9 @@ class Unreachable(ClusterError):
 class ClusterClient:
     """A cluster whose reads are cached. All methods raise ``Forbidden`` and ``Unreachable``."""
 
-    def __init__(self, context: str = "", kubeconfig: str = "", folder: Path | None = None) -> None:
+    def __init__(self, context: str = "", kubeconfig: str = "", folder: Path | None = None, cluster: str = "") -> None:
         """As in Pulumi's provider, ``kubeconfig`` is a path relative to ``folder``, or the file's content."""
-        self._context, self._kubeconfig, self._folder = context, kubeconfig, folder
+        self._context, self._kubeconfig, self._folder, self._cluster = context, kubeconfig, folder, cluster
         self._answers: dict[tuple[str, ...], Object | None] = {}
 
     def get_context_name(self) -> str:
@@ -42,6 +43,10 @@ class ClusterClient:
         """Lists a resource in one namespace or in all. An unknown resource type gives an empty list."""
         listing = self.read("get", resource, f"--namespace={namespace}" if namespace else "--all-namespaces")
         return list(listing["items"]) if listing else []
+
+    def fetch(self, resource: str, *options: str) -> list[Object]:
+        """Lists a resource without the cache."""
+        return list(json.loads(self.run("get", resource, *options, "--output=json"))["items"])
 
     def get(self, resource: str, name: str, namespace: str = "") -> Object | None:
         return self.read("get", resource, name, *([f"--namespace={namespace}"] if namespace else []))
@@ -78,16 +83,18 @@ class ClusterClient:
 
     def run(self, *arguments: str, stdin: str = "", seconds: float = _SECONDS) -> str:
         """Runs kubectl and returns its output, without caching."""
-        with self.connection_arguments() as options:
+        with self.command() as kubectl:
             try:
-                return call_program("kubectl", *options, *arguments, stdin=stdin, seconds=seconds)
+                return call_program(*kubectl, *arguments, stdin=stdin, seconds=seconds)
             except ProgramError as error:
                 kind = Forbidden if "(Forbidden)" in error.errors else Unreachable
                 raise kind(str(error), error.errors, error.output) from None
 
-    def connection_arguments(self) -> AbstractContextManager[list[str]]:
-        """Yields the arguments that make kubectl use this cluster. They are valid until the block exits."""
-        return kubectl_options(self._kubeconfig, self._context, self._folder)
+    @contextmanager
+    def command(self) -> Iterator[list[str]]:
+        """Yields the start of a kubectl command for this cluster. It is valid until the block exits."""
+        with kubectl_options(self._kubeconfig, self._context, self._folder, self._cluster) as options:
+            yield ["kubectl", *options]
 
 
 def name_of(obj: Object) -> str:

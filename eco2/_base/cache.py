@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from eco2._base.console import say
-from lab.records import process_exists
+from eco2._base.processes import process_exists
 
 
 def content_hash(*parts: str | bytes | Path) -> str:

@@ -14,6 +14,8 @@ from eco2._base.paths import OLDEST_PULUMI
 from eco2._base.processes import CommandError, run
 
 LANGUAGE_HOST = "pulumi-language-python"
+WRAPPER_FOLDER = "pulumi-wrapper"
+"""The folder of the script `pulumi` that `eco2 env` puts on PATH."""
 WANTED = f"Pulumi {OLDEST_PULUMI[0]}.{OLDEST_PULUMI[1]} or later"
 
 _WITHOUT_CLOUD = {"PULUMI_SKIP_UPDATE_CHECK": "true", "PULUMI_DISABLE_REGISTRY_RESOLVE": "true"}
@@ -41,7 +43,8 @@ def install_kubernetes_plugin() -> None:
 
 
 def _is_installed() -> bool:
-    engine = shutil.which("pulumi")
+    folders = (folder for folder in os.get_exec_path() if Path(folder).name != WRAPPER_FOLDER)
+    engine = shutil.which("pulumi", path=os.pathsep.join(folders))
     return engine is not None and not _is_lab_engine(Path(engine)) and _is_recent(engine)
 
 

@@ -9,8 +9,8 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs
-from lab.deploy.official_pulumi import LANGUAGE_HOST, has_official_pulumi, install_kubernetes_plugin
-from lab.deploy.workspace import Workspace
+from eco2._engine.official_pulumi import LANGUAGE_HOST, has_official_pulumi, install_kubernetes_plugin
+from eco2._engine.workspace import Workspace
 
 PLUGIN = Path("plugins/resource-kubernetes-v4.34.2/pulumi-resource-kubernetes")
 

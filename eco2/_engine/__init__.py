@@ -1,0 +1,1 @@
+"""Runs Pulumi and kubectl. The commands and the lab share this code."""

@@ -1,0 +1,8 @@
+"""The names through which `eco2 rollback` and `eco2 deploy` tell the components about an earlier release."""
+
+ROLLED_BACK_TO = "eco2:rolledBackTo"
+"""The setting that names the image of a rollback. That image's migration may reject the newer schema."""
+ROLLED_BACK_AT = "eco2:rolledBackAt"
+"""The setting with the creation time of the stack's newest object at a rollback. A newer database is still empty."""
+UNRECORDED_VARIABLE = "ECO2_UNRECORDED_OBJECTS"
+"""The environment variable that lists the URNs of the objects that a killed update was creating, one per line."""
