@@ -17,9 +17,13 @@ _GRACE_SECONDS = 5
 """A container's main process ignores SIGTERM unless it has a handler, so it usually runs until the end of this time."""
 
 
-def is_own_job(type_: str, metadata: Mapping[str, Any]) -> bool:
+def is_from_components(metadata: Mapping[str, Any]) -> bool:
     labels = metadata.get("labels")
-    return type_ == JOB and isinstance(labels, Mapping) and labels.get("app.kubernetes.io/part-of") == "eco2"
+    return isinstance(labels, Mapping) and labels.get("app.kubernetes.io/part-of") == "eco2"
+
+
+def is_own_job(type_: str, metadata: Mapping[str, Any]) -> bool:
+    return type_ == JOB and is_from_components(metadata)
 
 
 def stop_job(cluster: ClusterClient, metadata: Mapping[str, Any]) -> None:

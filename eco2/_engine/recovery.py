@@ -6,11 +6,12 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._engine.clusters import Clusters
 from eco2._engine.history import INTERRUPTED
-from eco2._engine.jobs import is_own_job, stop_job
+from eco2._engine.jobs import is_from_components, is_own_job, stop_job
 from eco2._engine.kubectl import Object
 from eco2._engine.pulumi import Pulumi
-from eco2._engine.state import DEPLOYMENT, JOB, Resource, State, metadata_of
+from eco2._engine.state import DEPLOYMENT, JOB, Resource, State, container_images, metadata_of
 from infra.library._rollback import UNRECORDED_VARIABLE
+from infra.library.kubernetes._shared import SHARED
 
 
 def refresh(pulumi: Pulumi, urns: Iterable[str], *options: str) -> None:
@@ -23,7 +24,7 @@ def refresh(pulumi: Pulumi, urns: Iterable[str], *options: str) -> None:
 
 def recover(pulumi: Pulumi, clusters: Clusters, state: State) -> State:
     """Returns the corrected state. Raises ``StackLocked`` before any change if the update is still running."""
-    workloads = clusters.fetch(obj for obj in state.objects if obj["type"] in (DEPLOYMENT, JOB))
+    workloads = clusters.fetch(filter(_is_compared, state.objects))
     changed = {resource["urn"] for resource, live in workloads if _has_changed(resource, live)}
     pending = {operation["resource"]["urn"] for operation in state.pending if operation["type"] != "creating"}
     if pending or _list_unrecorded_jobs(state):
@@ -49,7 +50,8 @@ def with_adoption(pulumi: Pulumi, state: State) -> Pulumi:
 def clear_pending_creations(pulumi: Pulumi, state: State, deleted: Iterable[Resource] = ()) -> State:
     """Pulumi keeps these records until they are cleared. They stay while any of the resources is unaccounted for."""
     settled = {resource["urn"] for resource in (*state.objects, *deleted)}
-    if not state.pending or any(operation["resource"]["urn"] not in settled for operation in state.pending):
+    creations = {operation["resource"]["urn"] for operation in state.pending if operation["type"] == "creating"}
+    if not creations or not creations <= settled:
         return state
     refresh(pulumi, (), "--clear-pending-creates")
     return State(state.resources)
@@ -59,8 +61,16 @@ def _list_unrecorded_jobs(state: State) -> list[Resource]:
     return [obj for obj in state.unrecorded_objects if is_own_job(obj["type"], metadata_of(obj))]
 
 
+def _is_compared(resource: Resource) -> bool:
+    """Another stack may have upgraded a shared operator. After a refresh, this stack would undo that."""
+    return resource["type"] in (DEPLOYMENT, JOB) and SHARED not in metadata_of(resource).get("annotations", {})
+
+
 def _has_changed(resource: Resource, live: Object | None) -> bool:
-    """A missing Job that has succeeded is no change, because a refresh would make the next update repeat it."""
+    """Of a workload that the program declares itself, only the images count."""
     if live is None:
+        # A refresh would make the next update repeat a Job that has succeeded.
         return resource["type"] != JOB or bool(resource.get("initErrors"))
-    return any(metadata_of(resource).get(key) != live["metadata"].get(key) for key in ("uid", "generation"))
+    if is_from_components(metadata_of(resource)):
+        return any(metadata_of(resource).get(key) != live["metadata"].get(key) for key in ("uid", "generation"))
+    return not container_images(resource["outputs"]).items() <= container_images(live).items()

@@ -35,7 +35,7 @@ class State:
     @property
     def unrecorded_objects(self) -> list[Resource]:
         """The objects that a killed update was creating. They may exist, although the state lacks them."""
-        known = {resource["urn"] for resource in self.resources}
+        known = {resource["urn"] for resource in self.resources if not _is_replaced(resource)}
         begun = {operation["resource"]["urn"]: operation["resource"] for operation in self.pending}
         return [resource for urn, resource in begun.items() if urn not in known and _is_object(resource)]
 
@@ -55,6 +55,18 @@ def kubectl_type(resource: Resource) -> str:
     return f"{kind.lower()}.{version.partition('/')[0]}".removesuffix(".core")
 
 
+def container_images(workload: Mapping[str, Any]) -> dict[str, str]:
+    """Returns the images by container, without those that are secrets in the state."""
+    containers = workload.get("spec", {}).get("template", {}).get("spec", {}).get("containers", ())
+    plain = () if is_secret(containers) else containers
+    return {container["name"]: container["image"] for container in plain if isinstance(container.get("image"), str)}
+
+
+def _is_replaced(resource: Resource) -> bool:
+    """The state keeps the old resource until a replacement has finished, even if it is already deleted."""
+    return bool(resource.get("delete") or resource.get("pendingReplacement"))
+
+
 def _is_object(resource: Resource) -> bool:
-    is_own = not resource["type"].endswith("Patch") and not resource.get("external") and not resource.get("delete")
+    is_own = not resource["type"].endswith("Patch") and not resource.get("external") and not _is_replaced(resource)
     return resource["type"].startswith("kubernetes:") and is_own and isinstance(metadata_of(resource).get("name"), str)

@@ -42,7 +42,7 @@ call_command("migrate", verbosity=0)
 print("migrated to version {version}")
 connection.cursor().execute("ALTER TABLE reports_report ADD COLUMN IF NOT EXISTS size int; SELECT pg_sleep({seconds})")
 """
-NEW_WORKER = 'workers={"reports": Worker(queues=["reports"], replicas=1, cpu="100m"), '
+NEW_WORKER = 'workers={"reports": Worker(queues=["reports"], cpu="100m"), '
 SEND_TASK = "eco2 exec -- celery call reports.tasks.count_words --queue reports"
 VERSIONS = count(1)
 
@@ -141,11 +141,11 @@ def app() -> Iterator[App]:
         app.run(
             f"eco2 setup --stack dev --yes --registry {REGISTRY}/own {app.user.image_flags('prometheus', 'gateway')}"
         )
-        app.release("eco2 deploy")
         yield app
 
 
-def test_image_holds_only_the_app(app: App) -> None:
+def test_first_image_holds_only_the_app(app: App) -> None:
+    app.release("eco2 deploy")
     files = app.user.run_shell("eco2 exec -- ls -A", "shop").stdout.split()
     assert set(files) - {".dockerignore", ".gitignore", "Dockerfile"} == {
         "config",
@@ -215,8 +215,8 @@ def test_rollback_from_an_older_checkout_keeps_a_newer_queue_and_its_task(app: A
     with app.deploy_until(lambda: app.user.shell.list_pods("shop", "shop-worker-reports")):
         pass
     assert "creating" in [operation["type"] for operation in app.state()["pending_operations"]]
-    app.edit({'["reports"], replicas=1': '["reports"], replicas=0'})
     app.release("eco2 deploy")
+    app.run("kubectl -n shop scale deployment/shop-worker-reports --replicas=0")
     wait_for("the worker to stop", lambda: not app.user.shell.list_all_pods("shop", "shop-worker-reports"), 120, 1)
     app.run(SEND_TASK)
     urns = {resource["urn"] for resource in app.state()["resources"]}

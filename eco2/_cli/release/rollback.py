@@ -31,7 +31,8 @@ def roll_back(stack: Stack, *, yes: bool) -> None:
     objects = live_images.find_live_objects(stack, updates, keys)
     workloads = [obj for obj in objects if obj.resource["type"] != JOB]
     jobs = list(filter(_is_unfinished_job, objects))
-    images = releases.choose_rollback_images(updates, keys, is_intact=_is_intact(stack, updates, workloads))
+    is_intact = not jobs and _is_intact(stack, updates, workloads)
+    images = releases.choose_rollback_images(updates, keys, is_intact=is_intact)
     names = " and ".join(images.values())
     if not workloads:
         raise CliError(

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from eco2._base.console import say
 from eco2._engine.clusters import Clusters
 from eco2._engine.kubectl import Object
-from eco2._engine.state import DEPLOYMENT, Resource, State, is_secret, metadata_of
+from eco2._engine.state import DEPLOYMENT, Resource, State, container_images, metadata_of
 from eco2._engine.update import UpdateFailed
 from eco2._engine.watcher import PodWatcher, Workload
 from infra.library.kubernetes._pod_failures import POLL_SECONDS
@@ -14,13 +14,6 @@ from infra.library.kubernetes._pod_failures import POLL_SECONDS
 _TIMEOUT_SECONDS = 600
 """The default of Pulumi's Kubernetes provider."""
 _LOOK_SECONDS = 2
-
-
-def container_images(workload: Object) -> dict[str, str]:
-    """Returns the images by container, without those that are secrets in the state."""
-    containers = workload.get("spec", {}).get("template", {}).get("spec", {}).get("containers", ())
-    plain = () if is_secret(containers) else containers
-    return {container["name"]: container["image"] for container in plain if isinstance(container.get("image"), str)}
 
 
 def is_awaited(resource: Resource) -> bool:
