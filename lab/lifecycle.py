@@ -89,7 +89,7 @@ def prepare_release(
     with _prepare_cluster(checkout, options, Phases()) as (cluster, stack):
         stack.write_settings()
         yield policy_packs.allow_repository(packs, "localhost/eco2/*", checkout.backend)
-        stack.export_outputs()
+        stack.finish_update()
         if routes := cluster.publish_routes():
             say(routes)
 

@@ -26,6 +26,8 @@ from lab.deploy.stack_file import build_lab_settings, find_lab_defaults, with_ne
 API_OUTPUT = "api_url"
 TRY_OUTPUT = "try_it"
 """This output is a command that demonstrates the stack. ``up`` prints it last."""
+_WITHOUT_CHECKPOINTS = {"PULUMI_EXPERIMENTAL": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
+"""Only the creation of a stack saves its state once, at the end. Saving it after each step doubles the time of `up`."""
 
 
 @dataclass(frozen=True)
@@ -53,16 +55,19 @@ class Stack:
         settings = with_next_topology_operator(self.settings, self.image, self._prepare_manifest)
         self.workspace.write_stack_file({**values, **settings}, self.secrets)
         self._write_wrapper()
+        if self._unsaved_marker.exists():
+            os.environ["PULUMI_K8S_UPSERT_EXISTING_OBJECTS"] = "true"
 
     def deploy_stack(self) -> Mapping[str, object]:
         """Update the stack and return its outputs. Raises ``CliError``."""
         self.write_settings()
         self.write_environment(self.workspace.environment)
         self._run_pulumi_up()
-        return self.export_outputs()
+        return self.finish_update()
 
-    def export_outputs(self) -> Mapping[str, object]:
-        """Return the stack's outputs, and add the API's address to ``.lab/env``."""
+    def finish_update(self) -> Mapping[str, object]:
+        """Return the outputs of a successful update, and add the API's address to ``.lab/env``."""
+        self._unsaved_marker.unlink(missing_ok=True)
         outputs: dict[str, object] = json.loads(self.workspace.pulumi.run("stack", "output", "--json"))
         self.write_environment({**self.workspace.environment, API_OUTPUT.upper(): str(outputs.get(API_OUTPUT, ""))})
         return outputs
@@ -85,6 +90,11 @@ class Stack:
             kept = f"{self._wrapper.parent}:{value.removesuffix(inherited)}" if name == "PATH" else value
             lines.append(f"export {name}={shlex.quote(kept)}" + ('"$PATH"' if name == "PATH" else ""))
         self.checkout.environment.write_text("\n".join([*lines, ""]))
+
+    @property
+    def _unsaved_marker(self) -> Path:
+        """Remains if the stack's creation is killed. Updates then adopt its objects until one succeeds."""
+        return self.checkout.backend / "update-was-killed"
 
     @property
     def _wrapper(self) -> Path:
@@ -124,6 +134,9 @@ class Stack:
         clusters = Clusters(pulumi, state := State.read(pulumi))
         clusters.verify_all()
         pulumi = with_adoption(pulumi, recover(pulumi, clusters, state))
+        if is_new := not state.resources and not self._unsaved_marker.exists():
+            self._unsaved_marker.touch()
+            pulumi = pulumi.with_variables(_WITHOUT_CHECKPOINTS)
         update = WatchedUpdate(pulumi, clusters, lambda: say(f"  {update_log.format_progress(log.read_text('utf-8'))}"))
         try:
             with log.open("w", encoding="utf-8", buffering=1) as file:
@@ -131,6 +144,8 @@ class Stack:
         except UpdateFailed as error:
             raise CliError(f"the update of stack {self.name} failed; the cluster is left as it is. {error}") from None
         finally:
+            if is_new and update.events.has_summary:
+                self._unsaved_marker.unlink()
             say(update_log.format_result(log.read_text("utf-8")))
 
 

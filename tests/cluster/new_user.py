@@ -21,7 +21,7 @@ from lab.clients.shell import Shell
 from lab.deploy.stack_file import build_lab_settings
 from lab.kubernetes.nodes import BRIDGE_ADDRESS, CONTROL, REGISTRY, REGISTRY_PORT
 from lab.records import run_directory
-from tests.common.cleanup import OWNER
+from tests.common.cleanup import OWNER, unmount_below
 from tests.common.clients import ROOT, Json
 from tests.common.package import Package, build_wheel
 from tests.common.podman import podman_environment
@@ -50,7 +50,10 @@ def shared_folder() -> Iterator[Path]:
     """Yields a folder that other users can read, unlike pytest's. Its path is short enough for Podman."""
     with tempfile.TemporaryDirectory(prefix="eco2-", dir=os.environ.get(OWNER)) as folder:
         Path(folder).chmod(0o755)
-        yield Path(folder)
+        try:
+            yield Path(folder)
+        finally:
+            unmount_below(folder)
 
 
 @contextmanager

@@ -75,6 +75,13 @@ def remove_containers(engine: str, folder: str) -> None:
             command_succeeds([engine, kind, "rm", name], environment)
 
 
+def unmount_below(folder: str) -> None:
+    """An interrupted image build leaves its container's file system mounted."""
+    points = (line.split()[1] for line in Path("/proc/mounts").read_text().splitlines())
+    for point in sorted((point for point in points if point.startswith(f"{folder}/")), reverse=True):
+        command_succeeds(["umount", point])
+
+
 def remove_cgroups(name: str) -> bool:
     """Whether they are gone. A cgroup cannot be removed until its processes have ended."""
     roots = [hierarchy / name for hierarchy in list_cgroup_hierarchies(Path("/proc/mounts").read_text())]
@@ -95,6 +102,7 @@ def clean_up(folder: str, with_lab: bool) -> None:
         for group in hierarchy.glob(f"{DOCKER_CGROUP}*"):
             if not process_exists(int(group.name.removeprefix(DOCKER_CGROUP))):
                 remove_cgroups(group.name)
+    unmount_below(folder)
     shutil.rmtree(folder, ignore_errors=True)
 
 
