@@ -79,7 +79,8 @@ def _run_mmdebstrap(layer: Path, *options: str, suite: str = "", source: str = "
     """If ``suite`` and ``source`` are empty, the file system's existing package sources are used."""
     run(
         [
-            *("mmdebstrap", "--mode=root", *options),
+            # A killed build would leave the machine's /dev/shm mounted in a folder that the next build deletes.
+            *("unshare", "--mount", "mmdebstrap", "--mode=root", *options),
             *(f"--dpkgopt=path-exclude={pattern}" for pattern in _UNUSED_FILES),
             *(f"--aptopt={line}" for line in _package_manager_settings()),
             *(suite, layer),
