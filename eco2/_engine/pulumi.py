@@ -147,7 +147,9 @@ class Pulumi:
                 creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),
             )
         try:
-            locks.record_process(process.pid)
+            # A preview takes no lock.
+            if arguments[0] != "preview":
+                locks.record_process(process.pid)
             yield process
         finally:
             if _stop(process):
