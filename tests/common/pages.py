@@ -2,7 +2,7 @@
 
 import re
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -99,11 +99,22 @@ class ScanPage:
 
     def open(self, fragment: str = "") -> None:
         """Loads the page, even if only the URL fragment has changed."""
+
+        def visit() -> None:
+            self.tab.goto("about:blank")
+            self.tab.goto(f"{self.address}/{fragment}")
+
+        self._load(visit)
+
+    def reload(self) -> None:
+        self._load(self.tab.reload)
+
+    def _load(self, navigate: Callable[[], object]) -> None:
+        """Repeats the navigation if a network change aborts one of its requests."""
         for _ in range(_LOADS):
             self._network_changed = False
-            self.tab.goto("about:blank")
             try:
-                self.tab.goto(f"{self.address}/{fragment}")
+                navigate()
             except Error as error:
                 if _NETWORK_CHANGED not in error.message:
                     raise

@@ -66,7 +66,7 @@ def test_page_resumes_scan_after_reload(page: ScanPage, photo: Path, model: Mode
     with model.set(answer_seconds=10.0):
         page.ask(photo)
         page.expect_item()
-        page.tab.reload()
+        page.reload()
         expect(page.find("#scan-photo")).to_be_visible()
         page.expect_answer()
 

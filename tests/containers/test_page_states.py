@@ -157,7 +157,7 @@ def test_missed_result_is_shown_after_reconnect(page: ScanPage, photo: Path, mod
         page.tab.route(STATUS, lambda route: route.abort("connectionrefused"))
         expect(page.find("#notice")).to_contain_text("연결이 끊겼어요", timeout=NOTICE_MS)
         page.tab.route(EVENTS, lambda route: route.abort("connectionrefused"))
-        page.tab.reload()  # the open stream would still deliver events
+        page.reload()  # the open stream would still deliver events
         wait_for("the scan's end", lambda: page.status()["status"] == "completed")
         assert page.find("#answer").is_hidden(), "the end was not missed"
         page.tab.unroute(STATUS)
