@@ -11,7 +11,7 @@ from eco2._base.console import Phases, say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._project import policy_packs, project
-from eco2._project.stack_file import read_stack_file
+from eco2._project.stack_file import find_stack_file, read_stack_file
 from lab import packages
 from lab.builder.building import build_images_in_background, build_tools_in_background
 from lab.builder.images import ALERTMANAGER, MODEL_FOR_NODES, OLD_BROKER, PROJECT_BASE, ImageBuilder
@@ -100,7 +100,7 @@ def _prepare_cluster(checkout: Checkout, options: UpOptions, phases: Phases) -> 
     stack_nodes(options.stack)
     check_machine(checkout)
     project.prepare_project(checkout)
-    stack_config = read_stack_file(checkout.project / f"Pulumi.{options.stack}.yaml")
+    stack_config = read_stack_file(find_stack_file(checkout.project, options.stack))
     image_key = project.image_key(checkout.project)
     needs = stack_requirements(checkout, options.stack, stack_config, options.settings)
     with hold_machine_lock():

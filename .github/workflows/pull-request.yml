@@ -4,6 +4,7 @@ on:
   pull_request:
     # The label allow-data-loss changes the result of the previews.
     types: [opened, synchronize, reopened, labeled, unlabeled]
+  merge_group:
 
 permissions: {}
 
@@ -78,8 +79,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # HEAD is the merge commit. Its first parent is the target branch.
-          fetch-depth: 2
+          # In a pull request, HEAD is a merge commit whose first parent is the target branch.
+          # A merge queue can add any number of commits.
+          fetch-depth: ${{ github.event_name == 'merge_group' && '0' || '2' }}
       - uses: ./.github/actions/setup
         id: setup
       # Without a command it only installs Pulumi, with which `make preview` compiles nothing.
@@ -88,8 +90,12 @@ jobs:
           pulumi-version: ${{ steps.setup.outputs.pulumi-version }}
       - id: preview
         env:
-          OPTIONS: ${{ contains(github.event.pull_request.labels.*.name, 'allow-data-loss') && '--allow-data-loss' || '' }}
-        run: make preview BASE=HEAD^ OPTIONS="$OPTIONS" 2> >(tee "$RUNNER_TEMP/errors.txt" >&2) | tee "$RUNNER_TEMP/report.txt"
+          BASE: ${{ github.event.merge_group.base_sha }}
+          # A merge queue has no labels. Each of its pull requests has already passed this check.
+          OPTIONS: >-
+            ${{ (github.event_name == 'merge_group' || contains(github.event.pull_request.labels.*.name, 'allow-data-loss'))
+            && '--allow-data-loss' || '' }}
+        run: make preview BASE="${BASE:-HEAD^}" OPTIONS="$OPTIONS" 2> >(tee "$RUNNER_TEMP/errors.txt" >&2) | tee "$RUNNER_TEMP/report.txt"
       - if: always()
         env:
           OUTCOME: ${{ steps.preview.outcome }}

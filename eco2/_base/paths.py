@@ -132,6 +132,11 @@ class Checkout:
         return self.scratch / f"Pulumi.{stack}.yaml"
 
 
+def is_checkout(folder: Path) -> bool:
+    """Return whether the folder is a checkout of Eco²."""
+    return (folder / "infra" / "__init__.py").is_file() and (folder / "lab").is_dir()
+
+
 def get_cache_root() -> Path:
     """Return the cache for tools and images: ``eco2-lab`` in ``$XDG_CACHE_HOME`` or ``~/.cache``."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "eco2-lab"

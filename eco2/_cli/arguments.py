@@ -8,7 +8,9 @@ from eco2._base.paths import Checkout
 
 
 def add_stack_options(parser: ArgumentParser, which: str = "any stack that has a Pulumi.<stack>.yaml") -> None:
-    parser.add_argument("--stack", default="dev", help=f"the stack to use: {which} (default: dev)")
+    parser.add_argument(
+        "--stack", default="dev", type=_parse_local_stack, help=f"the stack to use: {which} (default: dev)"
+    )
     parser.add_argument(
         "--set", action="append", default=[], metavar="KEY=VALUE", help="override a stack setting; can be repeated"
     )
@@ -28,6 +30,11 @@ def parse_stack_name(text: str) -> str:
     if not text or text.startswith("-"):
         raise ArgumentTypeError("expected the name of a stack, such as dev")
     return text
+
+
+def _parse_local_stack(text: str) -> str:
+    """Accepts ORGANIZATION/PROJECT/STACK for a command that has a backend of its own."""
+    return text.rpartition("/")[2]
 
 
 def parse_settings(checkout: Checkout, texts: Sequence[str]) -> dict[str, str]:

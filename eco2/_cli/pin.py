@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 import yaml
 
-from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, manifests_to_pin
+from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_file, manifests_to_pin
 
 # Users import this module by its former name, and may have their own package named `infra`.
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ PINNED_KEYS = (CLUSTER, TOPOLOGY, PROMETHEUS)
 
 def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
     """Writes the checksums of the manifests that the stack reads into ``Pulumi.<stack>.yaml``, and returns them."""
-    stack_file = root / f"Pulumi.{stack}.yaml"
+    stack_file = find_stack_file(root, stack)
     schema = yaml.safe_load((root / "Pulumi.yaml").read_text()).get("config") or {}
     text, encoding = typed(stack_file)
     values = (yaml.safe_load(text) or {}).get("config") or {}

@@ -16,7 +16,13 @@ from eco2._engine.pulumi import Pulumi
 from eco2._engine.state import State, is_secret
 from eco2._project.program_code import uses_name
 from eco2._project.project import image_key
-from eco2._project.stack_file import qualify_setting_key, read_stack_file
+from eco2._project.stack_file import (
+    find_stack_file,
+    qualify_keys,
+    qualify_setting_key,
+    read_declared_settings,
+    read_stack_file,
+)
 from infra.config.keys import defaults
 from infra.library.checks import SettingsError
 
@@ -86,7 +92,7 @@ class Stack:
         """Returns a copy of the stack with the settings that its file has now, without those of ESC environments."""
         content = read_stack_file(self.file) if self.file.is_file() else {}
         project = read_stack_file(self.folder / "Pulumi.yaml")["name"]
-        return replace(self, config=_qualify_keys(content.get("config") or {}, project))
+        return replace(self, config=qualify_keys(content.get("config") or {}, project))
 
     def uses_name(self, name: str) -> bool:
         """Returns whether the program's code uses this name, for example a component's."""
@@ -154,31 +160,22 @@ def load_stack(folder: Path, name: str, file: Path | None = None) -> Stack:
             f"{folder} has no Pulumi.yaml. Go to the project's folder, or create a project with `eco2 init`."
         )
     project = read_stack_file(root / "Pulumi.yaml")
-    stack_path = root / project.get("stackConfigDir", ".") / f"Pulumi.{name.rpartition('/')[2]}.yaml"
-    file = Path(os.path.abspath(file or stack_path))
+    file = Path(os.path.abspath(file or find_stack_file(root, name)))
     content = read_stack_file(file) if file.is_file() else {}
-    declared = {key: _get_declared_value(value) for key, value in (project.get("config") or {}).items()}
+    declared = read_declared_settings(project)
     if uses_name(root, "cluster_from_config"):
         declared = dict.fromkeys(_LIBRARY_DEFAULTS, "") | declared
     stack = Stack(
         name=name,
         folder=root,
         file=file,
-        config=_qualify_keys(content.get("config") or {}, project["name"]),
-        declared=_qualify_keys({key: value for key, value in declared.items() if value is not None}, project["name"]),
+        config=qualify_keys(content.get("config") or {}, project["name"]),
+        declared=declared,
         is_eco2=uses_name(root, "settings.load") and uses_name(root, "ScanArgs"),
         image_key=image_key(root),
     )
     stack = _attach_deployed_state(stack)
     return _merge_esc_environments(stack) if stack.exists and content.get("environment") else stack
-
-
-def _get_declared_value(entry: object) -> object:
-    return entry.get("value", entry.get("default")) if isinstance(entry, dict) else entry
-
-
-def _qualify_keys(values: Mapping[str, Any], project: str) -> dict[str, Any]:
-    return {key if ":" in key else f"{project}:{key}": value for key, value in values.items()}
 
 
 def _attach_deployed_state(stack: Stack) -> Stack:

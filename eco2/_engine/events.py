@@ -1,6 +1,7 @@
 """Parses the file of Pulumi's option --event-log. The engine has already masked its secrets."""
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,6 +24,9 @@ class Step:
     urn: str
     type: str
     provider: str = ""
+    old_provider: str = ""
+    old_urn: str = ""
+    """The URN in the state, which differs after a rename with an alias."""
     old: Json = field(default_factory=dict)
     """The inputs before the step."""
     new: Json = field(default_factory=dict)
@@ -30,14 +34,21 @@ class Step:
     """The outputs before the step, which include drift after a refresh."""
     paths: tuple[str, ...] = ()
     """The properties that the provider reports as changed."""
+    added: tuple[str, ...] = ()
+    """Those of the ``paths`` that are new."""
+    removed: tuple[str, ...] = ()
     is_component: bool = False
     old_options: Json = field(default_factory=dict)
     new_options: Json = field(default_factory=dict)
 
     @property
+    def is_kubernetes(self) -> bool:
+        return self.type.startswith("kubernetes:")
+
+    @property
     def kind(self) -> str:
         """A Kubernetes API group and kind such as ``apps/Deployment``, or else the type."""
-        if not self.type.startswith("kubernetes:"):
+        if not self.is_kubernetes:
             return self.type
         _, group, kind = self.type.split(":")
         return f"{group.partition('/')[0]}/{kind.removesuffix('Patch')}"
@@ -45,7 +56,7 @@ class Step:
     @property
     def metadata(self) -> Json:
         found = (self.old or self.new).get("metadata")
-        return found if self.type.startswith("kubernetes:") and isinstance(found, Mapping) else {}
+        return found if self.is_kubernetes and isinstance(found, Mapping) else {}
 
     @property
     def title(self) -> str:
@@ -135,17 +146,26 @@ def format_urn(urn: str) -> str:
     return f"{types.rpartition('$')[2]} {name}"
 
 
+def is_default_provider(urn: str) -> bool:
+    return bool(re.search(r"::pulumi:providers:[\w-]+::default(_\d.*)?$", urn))
+
+
 def _parse_step(step: Json) -> Step:
     old, new = step.get("old") or {}, step.get("new") or {}
+    kinds = {path: diff["diffKind"] for path, diff in (step.get("detailedDiff") or {}).items()}
     return Step(
         operation=step["op"],
         urn=step["urn"],
         type=step["type"],
         provider=step.get("provider", ""),
+        old_provider=old.get("provider", ""),
+        old_urn=old.get("urn", ""),
         old=old.get("inputs") or {},
         new=new.get("inputs") or {},
         live=old.get("outputs") or {},
-        paths=tuple(step.get("detailedDiff") or step.get("diffs") or ()),
+        paths=tuple(kinds or step.get("diffs") or ()),
+        added=tuple(path for path, kind in kinds.items() if kind.startswith("add")),
+        removed=tuple(path for path, kind in kinds.items() if kind.startswith("delete")),
         is_component=not (new or old).get("custom"),
         old_options=_get_resource_options(old),
         new_options=_get_resource_options(new),

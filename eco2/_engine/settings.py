@@ -161,7 +161,7 @@ def merge_stack_file(
     readable = {
         key: _replace_secrets(key, value, lambda name, _: secrets[name])
         for key, value in stack_config.items()
-        if key not in _CLUSTER_KEYS and _find_secrets(key, value).keys() <= secrets.keys()
+        if key not in _CLUSTER_KEYS and find_encrypted_values(key, value).keys() <= secrets.keys()
     }
     return {
         "encryptionsalt": encrypted["encryptionsalt"],
@@ -176,10 +176,10 @@ def merge_stack_file(
 def program_secrets(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return the encrypted values that a user's program reads, including nested ones, by their substitutes' keys."""
     own = (key for key in config if not key.startswith((f"{NAMESPACE}:", "aws:", "kubernetes:")))
-    return {name: secret for key in own for name, secret in _find_secrets(key, config[key]).items()}
+    return {name: secret for key in own for name, secret in find_encrypted_values(key, config[key]).items()}
 
 
-def _find_secrets(key: str, value: Any) -> dict[str, Any]:
+def find_encrypted_values(key: str, value: Any) -> dict[str, Any]:
     found: dict[str, Any] = {}
     _replace_secrets(key, value, found.setdefault)
     return found

@@ -17,7 +17,7 @@ from eco2._engine.official_pulumi import LANGUAGE_HOST, has_official_pulumi
 from eco2._engine.pulumi import ENGINE_VARIABLES, Pulumi
 from eco2._engine.settings import find_missing_secrets, merge_stack_file
 from eco2._project.requirements import list_installed_versions
-from eco2._project.stack_file import BACKUP_SECRETS, NAMESPACE, qualify_setting_key, read_stack_file
+from eco2._project.stack_file import BACKUP_SECRETS, NAMESPACE, find_stack_file, qualify_setting_key, read_stack_file
 
 PLUGIN = "pulumi-resource-"
 
@@ -101,9 +101,9 @@ class Workspace:
 
     def read_source(self) -> Mapping[str, Any]:
         """Return the stack's own file, without the lab's values."""
-        return read_stack_file(self.source or self.checkout.project / f"Pulumi.{self.stack}.yaml")
+        return read_stack_file(self.source or find_stack_file(self.checkout.project, self.stack))
 
-    def write_stack_file(self, values: Mapping[str, str], more_secrets: Mapping[str, str] | None = None) -> None:
+    def write_stack_file(self, values: Mapping[str, Any], more_secrets: Mapping[str, str] | None = None) -> None:
         """Write the stack file, merged with ``values`` and generated secrets.
 
         ``more_secrets`` holds the secrets that only some stacks have, by key.
@@ -168,6 +168,11 @@ class Workspace:
             plugin.parent.mkdir(parents=True, exist_ok=True)
             plugin.unlink(missing_ok=True)
             plugin.symlink_to(self.programs.get(provider, self._stand_ins / provider))
+
+    @property
+    def stand_in(self) -> Path:
+        """The plugin that previews the resources of any provider, without an account."""
+        return self._stand_ins / f"{PLUGIN}aws"
 
     @property
     def _stand_ins(self) -> Path:

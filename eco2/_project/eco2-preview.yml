@@ -4,6 +4,7 @@ name: Preview
 on:
   pull_request:
     types: [opened, synchronize, reopened, labeled, unlabeled]
+  merge_group:
 
 permissions: {}
 
@@ -31,8 +32,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # HEAD is the merge commit. Its first parent is the target branch.
-          fetch-depth: 2
+          # In a pull request, HEAD is a merge commit whose first parent is the target branch.
+          # A merge queue can add any number of commits.
+          fetch-depth: ${{ github.event_name == 'merge_group' && '0' || '2' }}
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: "3.11"
@@ -42,9 +44,13 @@ jobs:
       - run: cd stacks && python3 -m venv .venv && .venv/bin/pip install --quiet --requirement requirements.txt
       - id: preview
         env:
-          OPTIONS: ${{ contains(github.event.pull_request.labels.*.name, 'allow-data-loss') && '--allow-data-loss' || '' }}
+          BASE: ${{ github.event.merge_group.base_sha }}
+          # A merge queue has no labels. Each of its pull requests has already passed this check.
+          OPTIONS: >-
+            ${{ (github.event_name == 'merge_group' || contains(github.event.pull_request.labels.*.name, 'allow-data-loss'))
+            && '--allow-data-loss' || '' }}
         run: |
-          stacks/.venv/bin/eco2 preview --stack "$STACK" --base HEAD^ $OPTIONS \
+          stacks/.venv/bin/eco2 preview --stack "$STACK" --base "${BASE:-HEAD^}" $OPTIONS \
             2> >(tee "$RUNNER_TEMP/errors.txt" >&2) | tee "$RUNNER_TEMP/report.txt"
       - if: always()
         env:

@@ -58,10 +58,10 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool = True) -> list[Pa
     A new file pins the installed versions of Pulumi's SDKs. An existing file keeps all other requirements, and its
     changes are reported on stderr. ``aws`` applies only to a project that has no wheel yet.
     """
-    file = _get_requirements_path(folder)
+    file = get_requirements_path(folder)
     # Not the project's root, where an application may have an environment of its own.
     declared = declare_toolchain(folder, Path(os.path.relpath(file.parent, folder), ".venv"))
-    if not _get_virtualenv_path(folder):
+    if not get_virtualenv_path(folder):
         raise CliError(
             f"{folder / 'Pulumi.yaml'} has a runtime of its own, which does not use {_FILE}. Update Eco² with your "
             "package manager, or set the runtime options `toolchain: pip` and `virtualenv`"
@@ -113,41 +113,38 @@ def install_requirements(folder: Path) -> None:
     """
     if not (virtualenv := find_outdated_environment(folder)):
         return
-    file = _get_requirements_path(folder)
+    file = get_requirements_path(folder)
     say(f"installing {file} into {virtualenv} ...")
     try:
         if not any((virtualenv / python).exists() for python in ("bin/python", "Scripts/python.exe")):
             run([sys.executable, "-m", "venv", "--without-pip", virtualenv])
-        run([*installer_command(virtualenv), "--requirement", _FILE], cwd=file.parent, timeout_seconds=_INSTALL_SECONDS)
+        run_installer(virtualenv, file.parent, "--requirement", _FILE)
     except CommandError as error:
         raise CliError(f"{error}\n{file} could not be installed. Fix the cause and run the command again") from None
 
 
-def share_or_install(copy: Path, original: Path) -> None:
-    """Give a copy of a project the original's environment, or its own if their requirements differ."""
-    virtualenv, shared = _get_virtualenv_path(copy), _get_virtualenv_path(original)
-    if not virtualenv or virtualenv.exists():
-        return
-    if shared and shared.is_dir() and _read_requirements(copy) == _read_requirements(original):
-        virtualenv.parent.mkdir(parents=True, exist_ok=True)
-        virtualenv.symlink_to(shared)
-    else:
-        install_requirements(copy)
+def run_installer(virtualenv: Path, folder: Path, *arguments: str | Path) -> None:
+    """Raises ``CommandError``."""
+    run([*installer_command(virtualenv), *arguments], cwd=folder, timeout_seconds=_INSTALL_SECONDS)
 
 
 def find_outdated_environment(folder: Path) -> Path | None:
     """Return the project's environment if it is missing, or if it lacks the wheel that the project requires."""
-    if not (version := _get_required_version(folder)) or not (virtualenv := _get_virtualenv_path(folder)):
+    if not (version := _get_required_version(folder)) or not (virtualenv := get_virtualenv_path(folder)):
         return None
     return None if version in list_installed_versions(folder, NAME) else virtualenv
 
 
 def list_installed_versions(folder: Path, name: str) -> list[str]:
     """Return a package's versions in the project's own environment, if it has one."""
-    if not (folder / "Pulumi.yaml").is_file() or not (virtualenv := _get_virtualenv_path(folder)):
+    if not (folder / "Pulumi.yaml").is_file() or not (virtualenv := get_virtualenv_path(folder)):
         return []
-    sites = [*virtualenv.glob("lib/*/site-packages"), *virtualenv.glob("Lib/site-packages")]
-    return [distribution.version for distribution in metadata.distributions(name=name, path=list(map(str, sites)))]
+    sites = list(map(str, list_site_folders(virtualenv)))
+    return [distribution.version for distribution in metadata.distributions(name=name, path=sites)]
+
+
+def list_site_folders(virtualenv: Path) -> list[Path]:
+    return [*virtualenv.glob("lib/*/site-packages"), *virtualenv.glob("Lib/site-packages")]
 
 
 def version_mismatch_warning(checkout: Checkout, folder: Path) -> str:
@@ -180,19 +177,27 @@ def _get_required_version(folder: Path) -> str:
     return match[2] if match else ""
 
 
-def _get_virtualenv_path(folder: Path) -> Path | None:
+def get_virtualenv_path(folder: Path) -> Path | None:
     """Return the environment that the project declares for the toolchain pip."""
-    runtime = read_stack_file(folder / "Pulumi.yaml").get("runtime")
-    options: dict[str, Any] = (runtime.get("options") if isinstance(runtime, dict) else None) or {}
+    options = _read_runtime_options(folder)
     uses_pip = options.get("toolchain", "pip") == "pip" and options.get("virtualenv")
     return folder.absolute() / str(options["virtualenv"]) if uses_pip else None
 
 
-def _get_requirements_path(folder: Path) -> Path:
+def get_toolchain(folder: Path) -> str:
+    return str(_read_runtime_options(folder).get("toolchain", "pip"))
+
+
+def _read_runtime_options(folder: Path) -> dict[str, Any]:
+    runtime = read_stack_file(folder / "Pulumi.yaml").get("runtime")
+    return (runtime.get("options") if isinstance(runtime, dict) else None) or {}
+
+
+def get_requirements_path(folder: Path) -> Path:
     """Return the path of requirements.txt. Pulumi looks for it beside the program, not beside ``Pulumi.yaml``."""
     main: Path = folder / read_stack_file(folder / "Pulumi.yaml").get("main", ".")
     return (main.parent if main.is_file() else main) / _FILE
 
 
 def _read_requirements(folder: Path) -> str:
-    return RequirementsFile(_get_requirements_path(folder)).text.replace("\r\n", "\n")
+    return RequirementsFile(get_requirements_path(folder)).text.replace("\r\n", "\n")

@@ -4,8 +4,10 @@ import codecs
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from pathlib import Path
+from urllib.parse import unquote
 
 from packaging.requirements import InvalidRequirement, Requirement
 from packaging.specifiers import SpecifierSet
@@ -17,6 +19,23 @@ _UTF_16 = {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
 _LINE = re.compile(r"(?:[^#\r\n]*\\\r?\n)*[^\r\n]*")
 """A line with its continuation lines."""
 _ECO2 = re.compile(r"(?i)(?:(?:-e|--editable)[ =]+)?(?:\S*(?:[/\\]|#egg=))?eco2[-_.]async(?:-\d|(?![\w./-]))")
+_INCLUDE = re.compile(r"(-r|-c|--requirement|--constraint)[ =]*(.+)")
+_EDITABLE = re.compile(r"(?:-e|--editable)[ =]*")
+_EXTRAS = re.compile(r"\[[\w, -]*\]$")
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A requirement that applies to this machine."""
+
+    text: str
+    name: str = ""
+    specifier: SpecifierSet = field(default_factory=SpecifierSet)
+    url: str = ""
+    path: Path | None = None
+    """A local folder or archive."""
+    is_editable: bool = False
+    is_constraint: bool = False
 
 
 class RequirementsFile:
@@ -61,6 +80,41 @@ class RequirementsFile:
 
     def save(self) -> None:
         self._path.write_bytes((self._bom + self.text).encode(self._encoding, "surrogateescape"))
+
+
+def list_entries(file: Path, parents: tuple[Path, ...] = ()) -> list[Entry]:
+    """Return the requirements of a file, which may be missing, and of the files that it includes."""
+    entries: list[Entry] = []
+    for line in _LINE.findall("" if file in parents else RequirementsFile(file).text):
+        text = _split_line(line)[0]
+        if include := _INCLUDE.fullmatch(text):
+            included = list_entries((file.parent / include[2].strip("'\"")).resolve(), (*parents, file))
+            entries += [replace(entry, is_constraint=True) if "-c" in include[1] else entry for entry in included]
+        # pip resolves a package's path from the folder in which it runs.
+        elif text and (entry := _parse_entry(text, (*parents, file)[0].parent)):
+            entries.append(entry)
+    return entries
+
+
+def _parse_entry(text: str, folder: Path) -> Entry | None:
+    editable = _EDITABLE.match(text)
+    source = text[editable.end() :].strip("'\"") if editable else text
+    if source.startswith("-"):
+        return None
+    entry, location = Entry(text, is_editable=bool(editable)), source.partition(";")[0].strip()
+    with suppress(InvalidRequirement):
+        if " @ " in location or not (editable or location.endswith((".whl", ".tar.gz", ".zip"))):
+            requirement = Requirement(source)
+            if requirement.marker and not requirement.marker.evaluate():
+                return None
+            entry = replace(entry, name=canonicalize_name(requirement.name), specifier=requirement.specifier)
+            if not (location := requirement.url or ""):
+                return entry
+    location, _, fragment = (location or source).partition("#egg=")
+    if "://" in location and not location.startswith("file:"):
+        return replace(entry, name=entry.name or canonicalize_name(fragment), url=location)
+    path = unquote(location.removeprefix("file:").removeprefix("//")) if location.startswith("file:") else location
+    return replace(entry, path=(folder / _EXTRAS.sub("", path)).resolve())
 
 
 def ranges_overlap(first: SpecifierSet, second: SpecifierSet) -> bool:

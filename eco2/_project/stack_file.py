@@ -47,6 +47,35 @@ def read_stack_file(file: Path) -> dict[str, Any]:
     return content
 
 
+def find_stack_file(project: Path, stack: str) -> Path:
+    """Returns the path of a stack's file, which may be missing. ``stack`` may be ORGANIZATION/PROJECT/STACK."""
+    return _find_stack_folder(project) / f"Pulumi.{stack.rpartition('/')[2]}.yaml"
+
+
+def list_stacks(project: Path) -> list[str]:
+    files = _find_stack_folder(project).glob("Pulumi.*.yaml")
+    return sorted(file.stem.removeprefix("Pulumi.") for file in files)
+
+
+def _find_stack_folder(project: Path) -> Path:
+    file = project / "Pulumi.yaml"
+    return project / str(read_stack_file(file).get("stackConfigDir", ".")) if file.is_file() else project
+
+
+def read_declared_settings(project: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the values and defaults in the content of Pulumi.yaml, by full key."""
+    values = {
+        key: entry.get("value", entry.get("default")) if isinstance(entry, dict) else entry
+        for key, entry in (project.get("config") or {}).items()
+    }
+    return qualify_keys({key: value for key, value in values.items() if value is not None}, project["name"])
+
+
+def qualify_keys(values: Mapping[str, Any], project: str) -> dict[str, Any]:
+    """Returns the values by full key. In a stack's file, the default namespace is the project's name."""
+    return {key if ":" in key else f"{project}:{key}": value for key, value in values.items()}
+
+
 def _parse_yaml(content: bytes) -> Any:
     """Parses YAML with libyaml, which is much faster. Errors come from the Python parser, which is more precise."""
     try:

@@ -4,7 +4,7 @@ import json
 from importlib import metadata
 from pathlib import Path
 
-from eco2._project.stack_file import read_stack_file
+from eco2._project.stack_file import list_stacks, read_stack_file
 
 FILE = Path(".github/workflows/eco2-preview.yml")
 
@@ -15,7 +15,7 @@ def write_workflow(project: Path) -> list[Path]:
         return []
     text = Path(__file__).with_name(FILE.name).read_text("utf-8")
     for placeholder, value in {
-        "__STACKS__": ", ".join(sorted(file.name.split(".")[1] for file in project.glob("Pulumi.*.yaml"))),
+        "__STACKS__": ", ".join(list_stacks(project)),
         "__PROJECT__": read_stack_file(project / "Pulumi.yaml")["name"],
         "__PULUMI__": metadata.version("pulumi"),
         "__FOLDER__": json.dumps(

@@ -1,4 +1,4 @@
-"""A stand-in for Pulumi's AWS plugin that supports only previews.
+"""A stand-in for Pulumi's AWS plugin that supports only previews. `eco2 preview` also uses it for other providers.
 
 It knows only the inputs of a resource, and not which changes replace it. Any call that would read or
 change an account fails with an explanation.
@@ -20,6 +20,8 @@ from pulumi.provider.experimental.provider import (
     CreateResponse,
     DiffRequest,
     DiffResponse,
+    ParameterizeRequest,
+    ParameterizeResponse,
     Provider,
     UpdateRequest,
     UpdateResponse,
@@ -46,6 +48,10 @@ class PreviewProvider(Provider):
 
     async def configure(self, request: ConfigureRequest) -> ConfigureResponse:
         return ConfigureResponse(accept_secrets=True, supports_preview=True)
+
+    async def parameterize(self, request: ParameterizeRequest) -> ParameterizeResponse:
+        package: Any = request.parameters
+        return ParameterizeResponse(package.name, package.version)
 
     async def check(self, request: CheckRequest) -> CheckResponse:
         inputs = request.new_inputs
@@ -91,4 +97,5 @@ def _unwrap_value(value: Any) -> Any:
 
 def main() -> None:
     exit_with_engine()
-    serve(sys.argv[1:], metadata.version("pulumi-aws"), PreviewProvider())
+    version = next((sdk.version for sdk in metadata.distributions(name="pulumi-aws")), "0.0.0")
+    serve(sys.argv[1:], version, PreviewProvider())

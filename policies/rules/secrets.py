@@ -45,7 +45,8 @@ def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
                 yield entry.make_violation("value", "a secretKeyRef", f"{name} in plain text")
         for word in (*container.list_items("command"), *container.list_items("args")):
             if isinstance(word.value, str) and (OPTION.search(word.value) or looks_secret(word.value)):
-                found = f"{word.value.partition('=')[0][:40]} in plain text"
+                option = word.value.partition("=")[0] if OPTION.search(word.value) else "a secret"
+                found = f"{option} in plain text"
                 yield word.make_violation("", "a file of a mounted Secret", found)
 
 

@@ -1,70 +1,44 @@
 """Runs `eco2 preview --base` with the real engine on typical pull requests."""
 
-import os
 import re
 import shutil
-import subprocess
 import sys
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 import yaml
 
-from eco2._base.paths import FOLDER, Checkout
+from eco2._base.paths import Checkout
 from eco2._cli.preview.report import Section
 from eco2._project import project, requirements
 from tests.common.clients import ROOT
 from tests.common.package import UvTool, build_wheel
+from tests.preview.repository import COMMIT, Repository, section
 
 PROGRAM, PROD = "stacks/__main__.py", "Pulumi.prod.yaml"
 REPORTS_WORKER = '        "reports": Worker(queues=["reports"], cpu="100m", longest_task="45m"),\n'
-COMMIT = "git add --all && git -c user.name=test -c user.email=test@example.com commit --quiet --message=change"
-SAME_COMMITS = dict.fromkeys(("GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"), "2026-01-01T00:00:00Z")
 
 
-@dataclass
-class Repository:
-    folder: Path
-
-    def shell(self, command: str, *, fails: bool = False) -> str:
-        """Returns stdout, or stderr if there is none."""
-        variables = {FOLDER: str(self.folder), "MAKEFLAGS": "", "MAKELEVEL": "0", **SAME_COMMITS}
-        script = f'eco2() {{ {sys.executable} -m eco2 "$@"; }}; {command}'
-        done = subprocess.run(
-            ["bash", "-c", script], cwd=self.folder, env=os.environ | variables, capture_output=True, text=True
-        )
-        sys.stdout.write(done.stdout)
-        assert bool(done.returncode) == fails, done.stderr
-        return done.stdout or done.stderr
-
-    def edit(self, name: str, old: str, new: str) -> None:
-        text = (self.folder / name).read_text()
-        assert old in text
-        (self.folder / name).write_text(text.replace(old, new, 1))
-
-    def append(self, name: str, text: str) -> None:
-        with (self.folder / name).open("a") as file:
-            file.write(f"{text}\n")
-
-
-def section(report: str, wanted: Section) -> str:
-    return report.partition(f"\n{wanted.value[0]}:\n")[2].partition("\n\n")[0]
+def create_repository(folder: Path, example: str) -> Repository:
+    """Commits a template in a subfolder of a repository. It uses the tests' environment."""
+    repository = Repository(folder)
+    project.create_project(Checkout(ROOT), folder, example)
+    requirements.declare_toolchain(folder, Path(sys.prefix))
+    repository.append(".gitignore", "__pycache__")
+    repository.shell(f"git init --quiet --initial-branch=main .. && {COMMIT}")
+    return repository
 
 
 @pytest.fixture
 def shop(tmp_path: Path) -> Repository:
-    """The Celery template with a secret of its own, in a subfolder of a repository. It uses the tests' environment."""
-    repository = Repository(tmp_path / "shop")
-    project.create_project(Checkout(ROOT), repository.folder, "celery")
-    requirements.declare_toolchain(repository.folder, Path(sys.prefix))
+    """The Celery template with a secret of its own."""
+    repository = create_repository(tmp_path / "shop", "celery")
     repository.edit(
         PROGRAM, "beat=Beat(),", 'beat=Beat(), secret_env={"KEY": pulumi.Config().require_secret("apiKey")},'
     )
     repository.append("Pulumi.dev.yaml", "  shop:apiKey: {secure: first-ciphertext}")
-    repository.append(".gitignore", "__pycache__")
-    repository.shell(f"git init --quiet --initial-branch=main .. && {COMMIT}")
+    repository.shell(COMMIT)
     return repository
 
 
@@ -137,6 +111,43 @@ class TestProject:
         assert "exposes TCP 6379" in section(report, Section.ACCESS)
 
     @pytest.mark.long
+    def test_plain_text_secrets_are_refused_and_not_repeated(self, shop: Repository) -> None:
+        variables = {"DB_PASSWORD": "hunter2-first", "CACHE": "redis://:hunter2-second@cache"}
+        shop.edit(PROGRAM, "beat=Beat(),", f"beat=Beat(), env={variables},")
+        report = shop.shell("eco2 preview --base main", fails=True)
+        assert "forbid-literal-secrets" in section(report, Section.REFUSED)
+        assert "hunter2" not in report
+        assert report.count("redis://:[secret]@cache") == 1
+
+    @pytest.mark.long
+    def test_added_and_removed_secret_keys_are_told_apart(self, shop: Repository) -> None:
+        shop.edit(PROGRAM, '{"KEY":', '{"OTHER":')
+        report = shop.shell("eco2 preview --base main")
+        assert "data.KEY: removed [secret]" in report
+        assert "data.OTHER: added [secret]" in report
+
+    @pytest.mark.long
+    def test_served_uploads_are_new_access(self, tmp_path: Path) -> None:
+        site = create_repository(tmp_path / "site", "django")
+        site.edit(PROGRAM, "flower=Flower(),", 'flower=Flower(), shared=__import__("eco2").SharedVolume(["/media"]),')
+        site.shell(COMMIT)
+        site.edit(PROGRAM, '"/srv/static"}', '"/srv/static", "/media/": "/media"}')
+        assert "serves the folder /media/ at /media/" in section(site.shell("eco2 preview --base main"), Section.ACCESS)
+
+    @pytest.mark.long
+    def test_release_with_a_migration_is_ok_and_short(self, tmp_path: Path) -> None:
+        site = create_repository(tmp_path / "site", "django")
+        site.append("Pulumi.dev.yaml", "  site:image: registry.example/site:1.0")
+        site.shell(COMMIT)
+        site.edit("Pulumi.dev.yaml", "site:1.0", "site:1.1")
+        report = site.shell("eco2 preview --base main")
+        assert report.startswith("OK")
+        assert report.splitlines()[2] == f"{Section.SETTINGS.value[0]}:"
+        assert "rerun Job shop/shop-migrate" in report
+        assert report.count('-> "registry.example/site:1.1"') == 1
+        assert len(report.splitlines()) <= 15
+
+    @pytest.mark.long
     def test_new_stack_is_summarized(self, shop: Repository) -> None:
         shop.shell("cp Pulumi.dev.yaml Pulumi.test.yaml && cp policies/dev.json policies/test.json")
         assert "create a new stack with" in shop.shell("eco2 preview --base main --stack test")
@@ -145,9 +156,10 @@ class TestProject:
     def test_broken_program_is_attributed_to_the_working_tree_or_the_base(self, shop: Repository) -> None:
         shop.edit(PROGRAM, "broker = ", "broker = misspelt or ")
         report = shop.shell("eco2 preview --base main", fails=True)
-        assert "misspelt" in section(report, Section.ERRORS)
+        assert re.search(r"stacks/__main__.py:\d+: NameError.*misspelt", section(report, Section.ERRORS))
+        assert "Traceback" not in report
         assert "delete" not in report
-        error = shop.shell(f"{COMMIT} && git checkout --quiet HEAD^ && eco2 preview --base main", fails=True)
+        error = shop.shell(f"{COMMIT} && git checkout --quiet HEAD^ -- . && eco2 preview --base main", fails=True)
         assert re.search(r"(?s)the base main \S+ does not run.*misspelt", error)
 
     @pytest.mark.long
@@ -183,6 +195,27 @@ class TestProd:
         report = preview_prod(checkout)
         assert "update Deployment scan/scan-api\n    spec.replicas: 2 -> 3" in section(report, Section.OTHER)
         assert len(report.splitlines()) <= 24
+
+    @pytest.mark.long
+    def test_release_is_ok_and_short(self, checkout: Repository) -> None:
+        checkout.append(PROD, f"  eco2:appImage: registry.example/eco2-app@sha256:{'1' * 64}")
+        report = preview_prod(checkout)
+        assert report.startswith("OK")
+        assert len(report.splitlines()) <= 15
+
+    @pytest.mark.long
+    def test_public_balancer_and_removed_authentication_stand_out(self, checkout: Repository) -> None:
+        checkout.append(PROD, "  eco2:authIssuer: https://login.example\n  eco2:authAudience: eco2")
+        checkout.append(PROD, "  eco2:authJwksUri: https://login.example/keys\n  eco2:apiLoadBalancerScheme: internal")
+        checkout.shell(f"git checkout --quiet -b secured && {COMMIT} && git checkout --quiet main -- .")
+        checkout.append(PROD, "  eco2:apiLoadBalancerScheme: internet-facing")
+        try:
+            report = checkout.shell("eco2 preview --stack prod --base secured")
+        finally:
+            checkout.shell("git checkout --quiet --force main")
+        assert "eco2:authIssuer" in section(report, Section.SETTINGS)
+        assert "eco2:authIssuer" in section(report, Section.SAFEGUARDS)
+        assert "internet-facing" in section(report, Section.ACCESS)
 
     def test_fewer_brokers_are_refused(self, checkout: Repository) -> None:
         checkout.edit(PROD, "rabbitmqReplicas: 3", "rabbitmqReplicas: 1")

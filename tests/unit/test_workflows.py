@@ -93,7 +93,14 @@ def test_forks_get_no_write_permissions(workflow: dict[Any, Any], job: dict[str,
 
 @pytest.mark.parametrize("file", WORKFLOWS, ids=lambda file: file.stem)
 def test_workflows_use_only_safe_triggers(file: Path) -> None:
-    assert triggers(read(file)) <= {"pull_request", "push", "schedule", "workflow_call", "workflow_dispatch"}
+    assert triggers(read(file)) <= {
+        "merge_group",
+        "pull_request",
+        "push",
+        "schedule",
+        "workflow_call",
+        "workflow_dispatch",
+    }
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
@@ -109,6 +116,13 @@ def test_workflows_use_no_stored_or_persisted_credentials(file: Path) -> None:
 def test_scripts_contain_no_expression_interpolation() -> None:
     found = [script for script in scripts() if "${{" in script]
     assert not found, "a title or a branch's name would be run as shell; hand it over by env"
+
+
+@pytest.mark.parametrize("file", WORKFLOWS, ids=lambda file: file.stem)
+def test_checks_of_every_pull_request_also_run_in_a_merge_queue(file: Path) -> None:
+    workflow = read(file)
+    is_required = "pull_request" in triggers(workflow) and "paths" not in workflow[True]["pull_request"]
+    assert is_required == ("merge_group" in triggers(workflow))
 
 
 def test_make_targets_exist() -> None:

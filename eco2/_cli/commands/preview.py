@@ -19,7 +19,9 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_stack_options(parser)
     source = parser.add_mutually_exclusive_group()
     source.add_argument(
-        "--base", metavar="REF", help="report the changes since this Git commit; --set applies only to the working tree"
+        "--base",
+        metavar="REF",
+        help="report the changes since the merge base with this commit; --set applies only to the working tree",
     )
     source.add_argument(
         "--event-log", type=Path, metavar="FILE", help="report the changes in the event log of your own Pulumi preview"

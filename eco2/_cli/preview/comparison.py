@@ -1,69 +1,45 @@
 """Previews the working tree against the state that a commit would deploy. Pulumi runs only previews."""
 
-import json
-import shutil
 import sys
 from collections.abc import Mapping
 from contextlib import redirect_stdout
-from dataclasses import replace
-from importlib import metadata
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import yaml
-
-from eco2._base.cache import Cache, content_hash
-from eco2._base.console import say
 from eco2._base.errors import CliError
-from eco2._base.paths import Checkout, get_cache_root
-from eco2._base.processes import last_lines
-from eco2._cli.preview import risks, settings, state
+from eco2._base.paths import Checkout
+from eco2._cli.preview import failures, offline, planning, policy_changes, providers, risks, unknowns
+from eco2._cli.preview.base_state import restore_state
 from eco2._cli.preview.commits import Commit
-from eco2._cli.preview.planning import (
-    create_offline_workspace,
-    policy_pack_options,
-    read_stack_settings,
-    scratch_checkout,
-)
+from eco2._cli.preview.environments import Environments
+from eco2._cli.preview.injected.eco2_offline.protocol import Journal
 from eco2._cli.preview.report import Report, Section
+from eco2._cli.preview.settings import Settings, add_setting_changes
+from eco2._cli.preview.sides import Side, find_base, list_vanished_stacks
 from eco2._engine.events import Events
-from eco2._engine.official_pulumi import has_official_pulumi
-from eco2._engine.workspace import Workspace, secrets_file
-from eco2._project import requirements
-from eco2._project.stack_file import read_stack_file
 
-_CACHE_KIND, _CACHED_STATES = "preview-states", 10
-_LIMITS = "Not compared: drift, image contents, the cluster's validation, and AWS's replacement rules."
+_LIMITS = "This check does not see drift, the contents of images, or what the cluster would reject."
 
 
 def compare_with_commit(checkout: Checkout, stack: str, ref: str, overrides: Mapping[str, str]) -> Report:
     """Returns the changes since ``ref``. ``overrides`` apply only to the working tree. Raises ``CliError``."""
     if checkout.project != checkout.folder:
         raise CliError(f"--base needs a project, but {checkout.folder} has no Pulumi.yaml. Run it in the project")
-    read_stack_settings(checkout, stack)
+    planning.read_stack_settings(checkout, stack)
     commit = Commit.resolve_ref(checkout.project, ref)
-    report = Report(f"stack {stack} against {commit}")
-    with redirect_stdout(sys.stderr), scratch_checkout(checkout) as scratch_copy, TemporaryDirectory() as temporary:
-        base = commit.export_files(Path(temporary).resolve())
-        is_new = not (base / f"Pulumi.{stack}.yaml").is_file() or _read_project_name(base) != _read_project_name(
-            scratch_copy.project
-        )
-        if not is_new:
-            settings.add_changes(report, base, scratch_copy.project, stack)
-            shutil.copytree(
-                _ensure_cached_state(scratch_copy, base, stack, commit), scratch_copy.scratch, dirs_exist_ok=True
-            )
-        events = _run_preview(
-            create_offline_workspace(scratch_copy, stack, overrides), *policy_pack_options(scratch_copy, stack)
-        )
-    risks.add_failures(report, events)
-    if is_new:
-        count = sum(not step.is_component for step in events.steps.values())
-        report.add(Section.OTHER, f"create a new stack with {count} resources. To list them, omit --base")
-        report.notes.append(f"{commit} has no stack {stack} of the project {_read_project_name(scratch_copy.project)}.")
-    else:
-        risks.add_changes(report, events)
-        report.notes.append(_LIMITS)
+    head = Side(commit.repository.resolve(), checkout.project.resolve())
+    report = Report(f"stack {stack} against {commit}", caveats=[commit.note] if commit.note else [])
+    with redirect_stdout(sys.stderr), planning.scratch_checkout(checkout) as scratch, TemporaryDirectory() as temporary:
+        root = Path(temporary).resolve() / "base"
+        for submodule in commit.export_files(root):
+            report.add(Section.NOT_COMPARED, f"the submodule {submodule} lacks the base's commit. Fetch it")
+        if base := find_base(root, head, stack):
+            _compare_sides(report, scratch, stack, commit, Environments(head, base), overrides)
+        else:
+            _describe_new_stack(report, scratch, stack, head, overrides)
+            for name in list_vanished_stacks(root, head):
+                reason = "If the new stack replaces it, its data stays behind. Use `pulumi stack rename` to keep it."
+                report.add(Section.DATA_LOSS, f"the stack {name} has disappeared", [reason])
     return report
 
 
@@ -71,62 +47,55 @@ def summarize_preview(event_log: Path) -> Report:
     """Returns the report of a preview that has run against a real state. Raises ``CliError``."""
     events = Events.read(event_log)
     report = Report("the program against the deployed stack")
-    risks.add_failures(report, events)
+    failures.add_failures(report, events)
     risks.add_changes(report, events)
     report.notes.append("Drift appears only if the preview ran with --refresh.")
     return report
 
 
-def _read_project_name(project: Path) -> str | None:
-    return read_stack_file(file).get("name") if (file := project / "Pulumi.yaml").is_file() else None
+def _compare_sides(
+    report: Report,
+    scratch: Checkout,
+    stack: str,
+    commit: Commit,
+    environments: Environments,
+    overrides: Mapping[str, str],
+) -> None:
+    base, head = environments.base, environments.head
+    old, new = Settings.read(base.project, stack, {}), Settings.read(head.project, stack, overrides)
+    add_setting_changes(report, old, new)
+    policy_changes.add_changes(report, base.project, head.project, stack)
+    for doubt in environments.list_doubts():
+        report.add(Section.NOT_COMPARED, doubt)
+    manifests = planning.ensure_manifests(scratch, planning.read_stack_settings(scratch, stack), overrides)
+    base_journal = restore_state(scratch, stack, commit, environments, manifests)
+    workspace = planning.create_offline_workspace(scratch, stack, overrides, manifests)
+    offline.link_stand_ins(workspace, base_journal.plugins)
+    options = planning.policy_pack_options(scratch, stack)
+    events, journal = offline.run_preview(workspace, *options, head=head, python=environments.prepare_head())
+    report.origins |= base_journal.origins
+    _add_failures(report, events, journal)
+    risks.add_changes(report, events, has_stand_ins=True)
+    providers.add_changes(report, events, old, new)
+    unknowns.add_changes(report, base_journal, journal)
+    unknowns.add_hidden_code_changes(report, events, journal, base, head, has_esc=bool(new.environments))
+    report.notes.append(_LIMITS)
 
 
-def _ensure_cached_state(temporary: Checkout, project: Path, stack: str, commit: Commit) -> Path:
-    """Returns a scratch folder with the commit's state and its passphrase."""
-    here = Path(__file__).parent
-    code = (here, here.parents[1] / "_engine", temporary.lab / "pulumi", temporary.tools / "go.mod")
-    versions = (*map(metadata.version, ("pulumi", "pulumi-kubernetes")), str(has_official_pulumi()))
-    key = content_hash(commit.sha, str(commit.project), stack, temporary.root / "Pulumi.yaml", *code, *versions)
-
-    def build_state(destination: Path) -> None:
-        say(f"planning {commit}, one time ...")
-        base = replace(temporary, called_in=project, other_scratch=temporary.scratch / "base")
-        try:
-            requirements.share_or_install(project, temporary.project)
-            _save_state(create_offline_workspace(base, stack, {}), replace(base, other_scratch=destination))
-        except CliError as error:
-            raise CliError(
-                f"the base {commit} does not run, so there is nothing to compare with:\n{error}\n"
-                "Choose another base, or omit --base to check only the working tree"
-            ) from None
-
-    cache = Cache(get_cache_root())
-    entry = cache.ensure(_CACHE_KIND, key, build_state)
-    cache.prune_entries(_CACHE_KIND, [key], _CACHED_STATES)
-    return entry
+def _describe_new_stack(
+    report: Report, scratch: Checkout, stack: str, head: Side, overrides: Mapping[str, str]
+) -> None:
+    workspace = planning.create_offline_workspace(scratch, stack, overrides)
+    options, python = planning.policy_pack_options(scratch, stack), Environments(head, head).prepare_head()
+    events, journal = offline.run_preview(workspace, *options, head=head, python=python)
+    _add_failures(report, events, journal)
+    count = sum(not step.is_component for step in events.steps.values())
+    report.add(Section.OTHER, f"create a new stack with {count} resources. To list them, omit --base")
+    report.notes.append(f"The base has no stack {stack} of the project {head.name}.")
 
 
-def _save_state(workspace: Workspace, target: Checkout) -> None:
-    base = workspace.checkout
-    plan = base.scratch / "plan.json"
-    events = _run_preview(workspace, f"--save-plan={plan}")
-    if events.errors:
-        raise CliError(last_lines("\n".join(error.text for error in events.errors)))
-    secrets = secrets_file(base, workspace.stack)
-    salt = read_stack_file(secrets)["encryptionsalt"]
-    deployment = state.build_importable_state(json.loads(plan.read_bytes()), events, salt)
-    workspace.scratch_pulumi.run("stack", "import", stdin=json.dumps(deployment))
-    # The working tree may have other secrets than the base.
-    secrets.write_text(yaml.safe_dump({"encryptionsalt": salt}))
-    target.scratch.chmod(0o700)
-    for folder in (".pulumi", secrets.parent.name):
-        shutil.copytree(base.backend / folder, target.backend / folder)
-    shutil.copy(base.passphrase, target.passphrase)
-
-
-def _run_preview(workspace: Workspace, *options: str) -> Events:
-    pulumi, project = workspace.pulumi, workspace.checkout.project
-    if (project / "infra" / "__init__.py").is_file() and (project / "lab").is_dir():
-        # The program of a checkout must import the components of its own commit.
-        pulumi = pulumi.with_variables({"PYTHONPATH": str(project)})
-    return pulumi.preview(*options)
+def _add_failures(report: Report, events: Events, journal: Journal) -> None:
+    report.origins |= journal.origins
+    failures.add_failures(report, events)
+    if journal.lookups:
+        report.caveats.append(unknowns.describe_lookups(journal, has_failed=Section.ERRORS in report.entries))

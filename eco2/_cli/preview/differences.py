@@ -3,16 +3,20 @@
 import difflib
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
+from eco2._cli.preview.redaction import HIDDEN, redact
 from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
 from eco2._engine.events import Step
 
 _VALUE_CHARACTERS = 200
 _CONTEXT_CHARACTERS = 20
+_PATH_CHARACTERS = 90
+_REMOVED_CHARACTERS = 60
+"""The start of a removed value is enough to recognise it."""
 _SECRET_FIELDS = ("data", "stringData")
 _HIDDEN = {SPECIAL: SECRET}
 
@@ -24,11 +28,27 @@ class Difference:
     """None if the value is absent."""
     new: Any
 
-    def format_lines(self) -> list[str]:
+    @property
+    def is_label(self) -> bool:
+        return self.path.startswith(("metadata.labels", "labels", "tags"))
+
+    @property
+    def field(self) -> str:
+        """The first part of the path."""
+        return re.split(r"[.\[]", self.path)[0]
+
+    def format_lines(self, secrets: Collection[str] = ()) -> list[str]:
+        """Hides the ``secrets`` first, because a truncated value could keep a part of one."""
+        old, new = _redact_value(self.old, secrets), _redact_value(self.new, secrets)
+        if old == new:
+            old = new = _HIDDEN
+        return Difference(_shorten_path(self.path), old, new)._format()
+
+    def _format(self) -> list[str]:
         if self.old is None:
             return [f"{self.path}: added {_truncate_text(format_value(self.new))}"]
         if self.new is None:
-            return [f"{self.path}: removed {_truncate_text(format_value(self.old))}"]
+            return [f"{self.path}: removed {_truncate_text(format_value(self.old), _REMOVED_CHARACTERS)}"]
         if _is_secret(self.old) or _is_secret(self.new):
             return [f"{self.path}: the secret value changes"]
         if all(isinstance(text, str) and "\n" in text for text in (self.old, self.new)):
@@ -45,11 +65,11 @@ def diff_step(step: Step) -> list[Difference]:
     """Returns the changed inputs and secrets. If there are none, it returns the drift that the step reverts."""
     old, new, live = (_hide_secret_data(step, values) for values in (step.old, step.new, step.live))
     secrets = [
-        path
+        Difference(path, None if path in step.added else _HIDDEN, None if path in step.removed else _HIDDEN)
         for path in step.paths
         if _is_secret(get_value_at_path(old, path)) and _is_secret(get_value_at_path(new, path))
     ]
-    found = [*diff_values(old, new), *(Difference(path, _HIDDEN, _HIDDEN) for path in secrets)]
+    found = [*diff_values(old, new), *secrets]
     return found or [
         drift
         for path in step.paths
@@ -75,20 +95,20 @@ def diff_values(old: Any, new: Any, path: str = "") -> Iterator[Difference]:
 def _diff_lists(old: list[Any], new: list[Any], path: str) -> Iterator[Difference]:
     """Aligns the items first, so that one insertion does not change all later ones."""
     old_keys, new_keys = (
-        [_get_item_name(item) or json.dumps(item, sort_keys=True) for item in items] for items in (old, new)
+        [get_item_name(item) or json.dumps(item, sort_keys=True) for item in items] for items in (old, new)
     )
     alignment = difflib.SequenceMatcher(None, old_keys, new_keys).get_opcodes()
     for tag, old_start, old_end, new_start, new_end in alignment:
         before, after = old[old_start:old_end], new[new_start:new_end]
-        if tag != "equal" and (len(before) != len(after) or any(map(_get_item_name, before))):
+        if tag != "equal" and (len(before) != len(after) or any(map(get_item_name, before))):
             yield from (Difference(path, item, None) for item in before)
             yield from (Difference(path, None, item) for item in after)
         else:
             for index, (old_item, new_item) in enumerate(zip(before, after, strict=True), new_start):
-                yield from diff_values(old_item, new_item, f"{path}[{_get_item_name(new_item) or index}]")
+                yield from diff_values(old_item, new_item, f"{path}[{get_item_name(new_item) or index}]")
 
 
-def _get_item_name(item: Any) -> str:
+def get_item_name(item: Any) -> str:
     name = item.get("name") or item.get("alert") if isinstance(item, Mapping) else None
     return name if isinstance(name, str) else ""
 
@@ -117,7 +137,7 @@ def get_value_at_path(value: Any, path: str) -> Any:
 def format_value(value: Any) -> str:
     """Formats a value on one line."""
     if _is_secret(value):
-        return "[secret]"
+        return HIDDEN
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{key}: {format_value(item)}" for key, item in value.items()) + "}"
     if isinstance(value, list):
@@ -141,7 +161,20 @@ def _is_object(value: Any) -> bool:
 def _hide_secret_data(step: Step, values: Mapping[str, Any]) -> Mapping[str, Any]:
     """Masks the values that are confidential even if the program has not marked them."""
     names = _SECRET_FIELDS if step.kind == "core/Secret" else ("kubeconfig",)
-    return {key: _HIDDEN if key in names else value for key, value in values.items()}
+    return {key: _HIDDEN if key in names and value is not None else value for key, value in values.items()}
+
+
+def _redact_value(value: Any, secrets: Collection[str]) -> Any:
+    if _is_object(value):
+        return {key: _redact_value(item, secrets) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_redact_value(item, secrets) for item in value]
+    return redact(value, secrets) if isinstance(value, str) else HIDDEN if str(value) in secrets else value
+
+
+def _shorten_path(path: str) -> str:
+    half = _PATH_CHARACTERS // 2
+    return path if len(path) <= _PATH_CHARACTERS else f"{path[:half]}...{path[-half:]}"
 
 
 def _omit_common_start(old: str, new: str) -> tuple[str, str]:
@@ -150,5 +183,5 @@ def _omit_common_start(old: str, new: str) -> tuple[str, str]:
     return (f"...{old[start:]}", f"...{new[start:]}") if start > 0 else (old, new)
 
 
-def _truncate_text(text: str) -> str:
-    return text if len(text) <= _VALUE_CHARACTERS else f"{text[:_VALUE_CHARACTERS]}..."
+def _truncate_text(text: str, length: int = _VALUE_CHARACTERS) -> str:
+    return text if len(text) <= length else f"{text[:length]}..."

@@ -1,7 +1,8 @@
 """Previews a stack with the Pulumi engine, from an empty state and without a cluster."""
 
 import hashlib
-from collections.abc import Iterator, Mapping
+import os
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -10,39 +11,70 @@ from typing import Any
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
+from eco2._cli.preview.injected.eco2_offline.protocol import make_placeholder
+from eco2._cli.preview.offline import adapt_pulumi
 from eco2._cli.preview.unpinned import manifest_values
 from eco2._engine.official_pulumi import has_official_pulumi, install_kubernetes_plugin
 from eco2._engine.pulumi import show_on_terminal
-from eco2._engine.settings import make_setting_placeholders, optional_secrets, program_secrets
+from eco2._engine.settings import SECRETS, make_setting_placeholders, optional_secrets, program_secrets
 from eco2._engine.workspace import Workspace
 from eco2._project import policy_packs, project
-from eco2._project.stack_file import NAMESPACE, RECEIVERS, read_stack_file
+from eco2._project.stack_file import (
+    NAMESPACE,
+    RECEIVERS,
+    find_stack_file,
+    qualify_keys,
+    qualify_setting_key,
+    read_stack_file,
+)
 from lab.builder.substitutes import Substitutes
 
 _NO_RECEIVER = "https://receiver.invalid/"
+_EMPTY_VALUES: Mapping[str, object] = {"integer": 1, "boolean": False, "array": [], "object": {}}
+_MACHINE_VARIABLES = ("PULUMI_HOME", "PULUMI_PYTHON_CMD", "PULUMI_PLUGIN_", "PULUMI_DISABLE_AUTOMATIC_PLUGIN_")
+"""These say where Pulumi finds its programs. Its other variables belong to the user's real stacks."""
 
 
 def preview_stack(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> int:
     """Print the plan and return Pulumi's exit code. ``settings`` override the stack's. Raises ``CliError``."""
     with scratch_checkout(checkout) as temporary:
         workspace = create_offline_workspace(temporary, stack, settings)
-        return workspace.pulumi.operate("preview", *policy_pack_options(temporary, stack), show=show_on_terminal).code
+        options = policy_pack_options(temporary, stack)
+        return adapt_pulumi(workspace).operate("preview", *options, show=show_on_terminal).code
 
 
-def create_offline_workspace(checkout: Checkout, stack: str, settings: Mapping[str, str]) -> Workspace:
+def create_offline_workspace(
+    checkout: Checkout, stack: str, settings: Mapping[str, str], manifests: Mapping[str, str] | None = None
+) -> Workspace:
     """Return a workspace with placeholders for the stack's secrets and missing settings. Raises ``CliError``."""
     own = read_stack_settings(checkout, stack)
     programs = ensure_pulumi_programs(checkout)
-    manifests = ensure_manifests(checkout, own, settings)
+    manifests = ensure_manifests(checkout, own, settings) if manifests is None else manifests
     workspace = Workspace(checkout, stack, programs, secret=lambda key: _make_secret_placeholder(own.get(key)))
     workspace.install_engine_and_plugins(["kubernetes", "aws"])
     secrets = {key: _make_secret_placeholder(encrypted) for key, encrypted in program_secrets(own).items()}
     for key in optional_secrets({"config": own}, settings):
         secrets[key] = (_NO_RECEIVER if key in RECEIVERS.values() else "") + workspace.secret(f"{NAMESPACE}:{key}")
-    workspace.write_stack_file(
-        {**make_setting_placeholders(own, project.image_key(checkout.project)), **settings, **manifests}, secrets
-    )
+    values: dict[str, Any] = make_setting_placeholders(own, project.image_key(checkout.project))
+    if workspace.read_source().get("environment"):
+        for key, declaration in _list_required_settings(
+            checkout.project, {*own, *map(qualify_setting_key, (*values, *SECRETS))}
+        ):
+            if declaration.get("secret"):
+                secrets[key] = _make_secret_placeholder(key)
+            else:
+                values[key] = _EMPTY_VALUES.get(declaration.get("type", ""), make_placeholder(key))
+    workspace.write_stack_file({**values, **settings, **manifests}, secrets)
     return workspace
+
+
+def _list_required_settings(folder: Path, given: Collection[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """Yield the settings that Pulumi.yaml declares without a value. The engine refuses to run without them."""
+    content = read_stack_file(folder / "Pulumi.yaml")
+    for key, declaration in qualify_keys(content.get("config") or {}, content["name"]).items():
+        is_open = isinstance(declaration, dict) and not declaration.keys() & {"default", "value"}
+        if is_open and key not in given and key.removeprefix(f"{content['name']}:") not in given:
+            yield key, declaration
 
 
 def _make_secret_placeholder(encrypted: object) -> str:
@@ -55,15 +87,26 @@ def scratch_checkout(checkout: Checkout) -> Iterator[Checkout]:
     """Yield the checkout with a temporary scratch directory, so that a running lab is not affected."""
     parent = checkout.scratch / "preview"
     parent.mkdir(parents=True, exist_ok=True)
-    with TemporaryDirectory(dir=parent) as directory:
+    with TemporaryDirectory(dir=parent) as directory, _without_pulumi_variables():
         temporary = replace(checkout, other_scratch=Path(directory))
         project.prepare_project(temporary)
         yield temporary
 
 
+@contextmanager
+def _without_pulumi_variables() -> Iterator[None]:
+    """For example, PULUMI_CONFIG_PASSPHRASE would override the passphrase of the scratch state."""
+    names = [name for name in os.environ if name.startswith("PULUMI_") and not name.startswith(_MACHINE_VARIABLES)]
+    hidden = {name: os.environ.pop(name) for name in names}
+    try:
+        yield
+    finally:
+        os.environ.update(hidden)
+
+
 def read_stack_settings(checkout: Checkout, stack: str, file: Path | None = None) -> Mapping[str, Any]:
     """Return the settings in the stack's file, or in ``file`` if given. Raises ``CliError``."""
-    source = file or checkout.project / f"Pulumi.{stack}.yaml"
+    source = file or find_stack_file(checkout.project, stack)
     if not source.is_file():
         raise CliError(f"there is no stack {stack!r}: {source} is missing")
     return read_stack_file(source).get("config") or {}

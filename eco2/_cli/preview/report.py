@@ -1,24 +1,38 @@
-"""The report of a preview: a verdict, and then the changes with the riskiest first."""
+"""The report of a preview: a verdict, the changed settings, and then the changes with the riskiest first."""
 
-from collections.abc import Iterable, Iterator
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
-_DETAIL_LINES = 40
+from eco2._cli.preview.differences import Difference
+from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
+from eco2._cli.preview.redaction import find_secrets, redact
+
+_DETAIL_LINES = 10
+_DISTINCT_EDIT = re.compile(r': ("[^"]{8,}" -> "[^"]{8,}")$')
+"""Matches an edit whose values identify it, wherever it occurs."""
 
 
 class Section(Enum):
     """The sections in their printed order, each with its heading and its label in the verdict."""
 
+    SETTINGS = "Changed settings", "in settings"
     ERRORS = "Errors", "failed"
     REFUSED = "Refused changes", "refused"
     DATA_LOSS = "Data that would be lost", "losing data"
+    NOT_COMPARED = "Changes that could not be compared", "not compared"
+    SAFEGUARDS = "Changed safeguards", "changing safeguards"
+    ACCESS = "New network paths and permissions", "changing access"
     REMOVED = "Replacements and deletions", "replaced or deleted"
     RESTARTS = "Pods that restart", "restarting"
-    ACCESS = "New network paths and permissions", "changing access"
-    SAFEGUARDS = "Changed safeguards", "changing safeguards"
     OTHER = "Other changes", "other"
     ADVISORIES = "Policy advisories on changed resources", "advisory"
+
+
+_ROUTINE = {Section.SETTINGS, Section.RESTARTS, Section.OTHER, Section.ADVISORIES}
+_UNGROUPED = {Section.SETTINGS, Section.ERRORS, Section.REFUSED, Section.DATA_LOSS}
+_UNABRIDGED = {Section.ERRORS, Section.ACCESS}
 
 
 @dataclass
@@ -29,9 +43,21 @@ class Report:
     entries: dict[Section, dict[str, list[str]]] = field(default_factory=dict)
     """The lines of detail, by section and title."""
     notes: list[str] = field(default_factory=list)
+    caveats: list[str] = field(default_factory=list)
+    """Notes that also apply if nothing has changed."""
+    origins: dict[str, str] = field(default_factory=dict)
+    """What each placeholder stands for."""
+    _secrets: set[str] = field(default_factory=set, repr=False)
 
     def add(self, section: Section, title: str, details: Iterable[str] = ()) -> None:
         self.entries.setdefault(section, {}).setdefault(title, []).extend(details)
+
+    def hide_secrets(self, values: object) -> None:
+        """Hides the plain-text secrets in these values, wherever they appear in the report."""
+        self._secrets |= find_secrets(values)
+
+    def format_changes(self, changes: Iterable[Difference]) -> list[str]:
+        return [line for change in changes for line in change.format_lines(self._secrets)]
 
     @property
     def is_blocked(self) -> bool:
@@ -43,31 +69,84 @@ class Report:
 
     def text(self) -> str:
         """Returns the report. Control characters are escaped, so that a name cannot forge or erase a line."""
+        lines = list(self._format_lines())
+        secrets = self._secrets | find_secrets(list(self.origins.values()))
         return "\n".join(
-            "".join(char if char.isprintable() else ascii(char)[1:-1] for char in line) for line in self._format_lines()
+            [_escape(lines[0]), *(_escape(redact(self._name_placeholders(line), secrets)) for line in lines[1:])]
         )
+
+    def _name_placeholders(self, line: str) -> str:
+        return PLACEHOLDER.sub(lambda match: f"<{self.origins.get(match[0], 'unknown')}>", line)
 
     def _format_lines(self) -> Iterator[str]:
         yield self._format_verdict()
-        if not self.entries:
-            return
+        shown_edits: set[str] = set()
         for section in filter(self.entries.__contains__, Section):
             yield from ("", f"{section.value[0]}:")
-            for title, details in sorted(self.entries[section].items()):
+            entries = dict(sorted(self.entries[section].items()))
+            if section in (Section.RESTARTS, Section.OTHER):
+                entries = _omit_shown_edits(entries, shown_edits)
+            for title, details in entries.items() if section in _UNGROUPED else _group_entries(entries):
+                shown = details if section in _UNABRIDGED else details[:_DETAIL_LINES]
+                shown_edits.update(match[1] for line in (title, *shown) if (match := _DISTINCT_EDIT.search(line)))
                 yield f"  {title}"
-                shown = details if section in (Section.ERRORS, Section.ACCESS) else details[:_DETAIL_LINES]
-                yield from (f"    {line}" for line in shown)
+                yield from (f"    {line}" for line in shown if line)
                 if omitted := len(details) - len(shown):
                     yield f"    ... and {omitted} more"
-        yield ""
-        if self._needs_acknowledgement:
-            yield "To accept the loss of data, pass --allow-data-loss, or label the pull request allow-data-loss."
-        yield from self.notes
+        if self.entries:
+            yield ""
+            if self._needs_acknowledgement:
+                yield "To accept the loss of data, pass --allow-data-loss, or label the pull request allow-data-loss."
+        yield from self.caveats
+        yield from self.notes if self.entries else ()
 
     def _format_verdict(self) -> str:
         if not self.entries:
             return f"No changes: {self.subject}."
-        is_routine = self.entries.keys() <= {Section.RESTARTS, Section.OTHER, Section.ADVISORIES}
-        verdict = "Blocked" if self.is_blocked else "OK" if is_routine else "Review carefully"
+        verdict = "Blocked" if self.is_blocked else "OK" if self.entries.keys() <= _ROUTINE else "Review carefully"
         counts = (f"{len(self.entries[section])} {section.value[1]}" for section in Section if section in self.entries)
         return f"{verdict}: {self.subject}. Changes: {', '.join(counts)}."
+
+
+def _escape(line: str) -> str:
+    return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in line)
+
+
+def _omit_shown_edits(entries: Mapping[str, list[str]], shown: set[str]) -> dict[str, list[str]]:
+    """Keeps an edit under only one path. An empty line keeps the entries together that have no other detail."""
+    first_lines: dict[str, str] = {}
+
+    def is_new(line: str) -> bool:
+        edit = _DISTINCT_EDIT.search(line)
+        return not edit or (edit[1] not in shown and first_lines.setdefault(edit[1], line) == line)
+
+    return {title: details and (list(filter(is_new, details)) or [""]) for title, details in entries.items()}
+
+
+def _group_entries(entries: Mapping[str, list[str]]) -> Iterator[tuple[str, list[str]]]:
+    """Lists each detail once, below all the entries that have it."""
+    owners: dict[tuple[str, ...], dict[str, None]] = {}
+    for title, details in entries.items():
+        for block in _split_blocks(details) or [(title, "")]:
+            owners.setdefault(block, {})[title] = None
+    groups: dict[tuple[str, ...], list[str]] = {}
+    for block, titles in owners.items():
+        groups.setdefault(tuple(titles), []).extend(block if entries[next(iter(titles))] else ())
+    return ((_join_titles(titles), lines) for titles, lines in groups.items())
+
+
+def _split_blocks(details: list[str]) -> list[tuple[str, ...]]:
+    """An indented line belongs to the line before it."""
+    blocks: list[tuple[str, ...]] = []
+    for line in details:
+        blocks.append((*blocks.pop(), line) if blocks and line.startswith(" ") else (line,))
+    return blocks
+
+
+def _join_titles(titles: Iterable[str]) -> str:
+    """Joins titles such as ``update Deployment a`` and ``update Deployment b`` to ``update Deployment a, b``."""
+    names: dict[str, list[str]] = {}
+    for title in titles:
+        prefix, _, name = title.rpartition(" ") if title.count(" ") == 2 else ("", "", title)
+        names.setdefault(prefix, []).append(name)
+    return "; ".join(f"{prefix} {', '.join(found)}" if prefix else "; ".join(found) for prefix, found in names.items())

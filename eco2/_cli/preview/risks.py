@@ -1,18 +1,19 @@
-"""Sorts the engine's steps and errors into the sections of a report."""
+"""Sorts the engine's steps into the sections of a report. Each changed value goes into the riskiest one that fits."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
+from dataclasses import replace
 
-from eco2._cli.preview import access, differences
-from eco2._cli.preview.differences import Difference
+from eco2._cli.preview import access, data, differences, failures, safeguards
+from eco2._cli.preview.differences import Difference, get_value_at_path
+from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.render.plan import UNKNOWN
-from eco2._engine.events import Events, Message, Step, format_urn
+from eco2._engine.events import Events, Step, is_default_provider
 from infra.library._data import holds_data
 
-_HOOK = re.compile(r'before hook "[^"]+" failed: (.*)', re.DOTALL)
-_PROTECTED = re.compile(r"because it is protected|marked for protection")
-_CRD = "apiextensions.k8s.io/CustomResourceDefinition"
+_JOB = "batch/Job"
+_PROVIDER = "pulumi:providers:"
 _RESTARTING_FIELDS: Mapping[str, str] = {
     **dict.fromkeys(("apps/Deployment", "apps/StatefulSet", "apps/DaemonSet"), "template"),
     "rabbitmq.com/RabbitmqCluster": r"(?!replicas|persistence|service|override\.service)",
@@ -24,47 +25,28 @@ _RESTARTING_FIELDS: Mapping[str, str] = {
     "kafka.strimzi.io/KafkaNodePool": "resources|jvmOptions|template",
 }
 """For each kind, a pattern for the fields of ``spec`` whose change makes its controller replace pods."""
+_POD = "spec.template.spec."
+_DIGEST = re.compile(r"[0-9a-f]{12,64}")
 
 
-def add_failures(report: Report, events: Events) -> None:
-    """Adds the errors, refusals and mandatory violations."""
-    for violation in events.violations:
-        title, *details = violation.text.splitlines()
-        report.add(Section.REFUSED, f"policy {title}", details)
-    for error in dict.fromkeys(events.errors):
-        _add_error(report, error, events.steps.get(error.urn))
-    if not (events.has_summary or events.errors or events.violations):
-        report.add(Section.ERRORS, "The preview did not finish. See Pulumi's output.")
-    if events.errors or events.violations:
-        report.notes.append("Pulumi may have stopped early. Fix the above, and run this again to see all changes.")
+def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) -> None:
+    """Adds every step that changes a resource, and the advisories about those resources.
 
-
-def _add_error(report: Report, error: Message, step: Step | None) -> None:
-    title = step.title if step else format_urn(error.urn) if error.urn else "Pulumi"
-    if refusal := _HOOK.search(error.text):
-        report.add(Section.REFUSED, title, refusal[1].splitlines())
-    elif _PROTECTED.search(error.text):
-        verb = "replaced" if "unable to replace" in error.text else "deleted"
-        reason = f"It is protected, so it cannot be {verb}. Keep it, or first deploy it without protection."
-        changes = differences.diff_step(step) if step and step.new else []
-        report.add(Section.REFUSED, title, [reason, *_format_changes(changes)])
-    else:
-        report.add(Section.ERRORS, title, error.text.splitlines())
-
-
-def add_changes(report: Report, events: Events) -> None:
-    """Adds every step that changes a resource, and the advisories about those resources."""
+    With ``has_stand_ins``, only the Kubernetes plugin has told the engine which changes replace a resource.
+    """
     failed = {error.urn for error in events.errors}
     steps = [step for step in events.steps.values() if not step.is_component]
-    for step in (step for step in steps if step.urn not in failed):
+    changed = [step for step in steps if step.urn not in failed and _is_change(step)]
+    report.hide_secrets([events.outputs, *([step.old, step.new] for step in changed)])
+    for step in steps:
         _add_options(report, step)
-        if _is_change(step):
-            _add_step(report, step, steps)
-            for advisory in events.advisories:
-                if advisory.urn == step.urn or f" {step.title}: " in advisory.text:
-                    title, *details = advisory.text.splitlines()
-                    report.add(Section.ADVISORIES, title, details)
-    if not events.errors and (outputs := _format_changes(differences.diff_values(*events.outputs))):
+    for step in changed:
+        # The module `providers` compares the providers of an offline preview.
+        is_compared = has_stand_ins and step.type.startswith(_PROVIDER) and step.old and step.new
+        if not (is_compared or (is_default_provider(step.urn) and step.operation in ("create", "delete"))):
+            _add_step(report, step, steps, is_stand_in=has_stand_ins and not step.is_kubernetes)
+    _add_advisories(report, events, changed)
+    if not events.errors and (outputs := report.format_changes(differences.diff_values(*events.outputs))):
         report.add(Section.OTHER, "update the stack's outputs", outputs)
 
 
@@ -83,38 +65,87 @@ def _add_options(report: Report, step: Step) -> None:
             report.add(section, f"turn {'on' if option.new else 'off'} the option {option.path}", [step.title])
 
 
-def _add_step(report: Report, step: Step, stack: list[Step]) -> None:
-    title = f"{step.operation} {step.title}"
-    changes = differences.diff_step(step) if step.operation in ("update", "replace") else []
+def _add_advisories(report: Report, events: Events, changed: list[Step]) -> None:
+    """Adds one line for each rule."""
+    urns, titles = {step.urn for step in changed}, {step.title for step in changed}
+    by_rule: dict[str, list[str]] = {}
+    undecided = set()
+    for finding in dict.fromkeys([*events.advisories, *filter(failures.is_undecided, events.violations)]):
+        if finding.urn in urns or titles.intersection(finding.text.split(": ")):
+            rule = finding.text.partition(": ")[0]
+            if failures.is_undecided(finding):
+                undecided.add(rule)
+            else:
+                by_rule.setdefault(rule, []).append(finding.text.splitlines()[0])
+    for first, *others in map(sorted, by_rule.values()):
+        report.add(Section.ADVISORIES, first + (f" ({len(others)} more like this)" if others else ""))
+    if undecided:
+        report.add(Section.ADVISORIES, f"{', '.join(sorted(undecided))}: undecided, because a value is unknown")
+
+
+def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: bool) -> None:
+    title = f"{'rerun' if (step.kind, step.operation) == (_JOB, 'replace') else step.operation} {step.title}"
     if step.operation == "delete" and step.old_options.get("retainOnDelete"):
         report.add(Section.OTHER, f"stop managing {step.title}, which is retained")
         return
-    if grants := access.find_added_access(step, stack) or _format_access_changes(step):
+    changes = differences.diff_step(step) if step.old and step.new else []
+    if grants := access.find_added_access(report, step, stack):
         report.add(Section.ACCESS, title, grants)
-    if step.operation in ("delete", "replace"):
-        report.add(Section.DATA_LOSS if _loses_data(step) else Section.REMOVED, title, _format_changes(changes))
-    elif _restarts_pods(step, changes):
-        report.add(Section.RESTARTS, title, _format_changes(changes))
-    elif (remaining := [line for line in _format_changes(changes) if line not in grants]) or not grants:
-        report.add(Section.OTHER, title, remaining)
+    if step.operation in ("delete", "replace") and step.kind != _JOB:
+        _add_removal(report, step, title, _format_changes(report, step, changes))
+    elif changes:
+        for change in changes:
+            section, remark = _classify(step, change, is_stand_in=is_stand_in)
+            if section is not Section.OTHER or not grants or not access.is_listed_as_grant(change):
+                report.add(section, title + remark, _format_changes(report, step, [change]))
+    elif not grants:
+        report.add(Section.OTHER, title)
 
 
-def _format_access_changes(step: Step) -> list[str]:
-    if not access.may_grant(step):
-        return []
-    changes = differences.diff_step(step) if step.old else differences.diff_values({}, step.new.get("spec", step.new))
-    return _format_changes(change for change in changes if not change.path.startswith(("metadata.labels", "tags.")))
+def _classify(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Section, str]:
+    """Returns the section of an updated value, and a remark for its title."""
+    if is_stand_in and data.replaces(step, change):
+        return Section.DATA_LOSS if data.loses_data(step) else Section.REMOVED, ", which probably replaces it"
+    if access.changes_access(step, change):
+        return Section.ACCESS, ""
+    if safeguards.changes_resource(step, change):
+        return Section.SAFEGUARDS, ""
+    if _changes_unknown_value(change):
+        return Section.NOT_COMPARED, ""
+    if is_stand_in and data.loses_data(step) and not data.is_in_place(change):
+        return Section.NOT_COMPARED, ", which may replace it"
+    if step.is_kubernetes and data.may_hold_data(step) and data.may_move_data(step, change):
+        return Section.NOT_COMPARED, ", which may affect its data"
+    return Section.RESTARTS if step.kind == _JOB or _restarts_pods(step, change) else Section.OTHER, ""
 
 
-def _loses_data(step: Step) -> bool:
-    """Deleting a CRD deletes all objects of its kind."""
-    return not step.old_options.get("retainOnDelete") and (step.kind == _CRD or holds_data(step.type, step.old))
+def _add_removal(report: Report, step: Step, title: str, details: list[str]) -> None:
+    if data.loses_data(step):
+        remark = "" if holds_data(step.type, step.old) else ", which may hold data"
+        report.add(Section.DATA_LOSS, title + remark, details)
+    else:
+        is_safeguard = step.operation == "delete" and safeguards.is_safeguard_kind(step)
+        report.add(Section.SAFEGUARDS if is_safeguard else Section.REMOVED, title, details)
 
 
-def _restarts_pods(step: Step, changes: list[Difference]) -> bool:
+def _changes_unknown_value(change: Difference) -> bool:
+    if change.old is None or change.new is None:
+        return False
+    return set(PLACEHOLDER.findall(str(change.old))) != set(PLACEHOLDER.findall(str(change.new)))
+
+
+def _restarts_pods(step: Step, change: Difference) -> bool:
     fields = _RESTARTING_FIELDS.get(step.kind)
-    return fields is not None and any(re.match(rf"spec($|\.({fields}))", change.path) for change in changes)
+    return fields is not None and bool(re.match(rf"spec($|\.({fields}))", change.path))
 
 
-def _format_changes(changes: Iterable[Difference]) -> list[str]:
-    return [line for change in changes for line in change.format_lines()]
+def _format_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:
+    """Shortens the paths within a pod, so that the same edit reads the same for every workload."""
+    main = f"containers[{get_value_at_path(step.new, f'{_POD}containers[0].name')}]."
+    lines = []
+    for change in changes:
+        if change.path.startswith("spec.template.metadata.annotations") and _DIGEST.fullmatch(str(change.new)):
+            lines.append("uses a changed Secret or ConfigMap")
+        elif (step.kind, change.path) != (_JOB, "metadata.name"):
+            lines += report.format_changes([replace(change, path=change.path.removeprefix(_POD).removeprefix(main))])
+    return lines

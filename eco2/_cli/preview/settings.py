@@ -1,65 +1,71 @@
-"""Compares the settings that the engine's steps do not show: those of the policy packs and the default providers."""
+"""Compares a stack's settings, and the other entries of its file and of Pulumi.yaml."""
 
-import json
+from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from eco2._base.errors import CliError
-from eco2._cli.preview.differences import diff_values, format_value
+from eco2._cli.preview import safeguards
+from eco2._cli.preview.differences import diff_values
 from eco2._cli.preview.report import Report, Section
-from eco2._project.stack_file import read_stack_file
+from eco2._project.stack_file import (
+    find_stack_file,
+    qualify_keys,
+    qualify_setting_key,
+    read_declared_settings,
+    read_stack_file,
+)
 
-_KUBECONFIG = "kubernetes:kubeconfig"
-_LOCATIONS = ("aws:region", "aws:profile", "kubernetes:cluster", "kubernetes:context", _KUBECONFIG)
-
-
-def add_changes(report: Report, base: Path, project: Path, stack: str) -> None:
-    """Adds the differences between the two projects' files. Raises ``CliError``."""
-    old_packs, new_packs = _policy_packs(base, stack), _policy_packs(project, stack)
-    for pack in old_packs.keys() - new_packs.keys():
-        report.add(Section.SAFEGUARDS, f"remove the policy pack {pack}")
-    for pack, rules in new_packs.items():
-        old_rules = old_packs.get(pack, {})
-        for rule in old_rules.keys() | rules.keys():
-            _add_rule(report, rule, _rule_settings(old_rules.get(rule)), _rule_settings(rules.get(rule)))
-    for change in diff_values(_provider_settings(base, stack), _provider_settings(project, stack)):
-        if change.path in _LOCATIONS:
-            report.add(
-                Section.REMOVED, "move the provider, which can replace all of its resources", change.format_lines()
-            )
-        else:
-            report.add(Section.OTHER, "update the providers' settings", change.format_lines())
-
-
-def _add_rule(report: Report, rule: str, old: dict[str, Any], new: dict[str, Any]) -> None:
-    for change in diff_values(old, new):
-        if change.path.startswith("exempt.") and change.old is None:
-            title = f"exempt {change.path.removeprefix('exempt.')} from the policy {rule}"
-            report.add(Section.SAFEGUARDS, title, [f"reason: {format_value(change.new)}"])
-        else:
-            report.add(Section.SAFEGUARDS, f"update the policy {rule}", change.format_lines())
+_PROGRAM_ENTRIES = (
+    "author",
+    "config",
+    "description",
+    "license",
+    "main",
+    "runtime",
+    "stackConfigDir",
+    "template",
+    "website",
+)
+"""The preview shows the whole effect of these entries of Pulumi.yaml."""
+_KEYS = ("encryptionsalt", "encryptedkey")
 
 
-def _rule_settings(entry: object) -> dict[str, Any]:
-    return {"exempt": {}, **(entry if isinstance(entry, dict) else {"enforcementLevel": entry})}
+@dataclass(frozen=True)
+class Settings:
+    config: Mapping[str, Any]
+    """The values that the program gets, by full key."""
+    environments: object
+    """The Pulumi ESC environments."""
+    entries: Mapping[str, Any]
+    """The files' other entries, such as ``backend`` and ``secretsprovider``."""
+
+    @classmethod
+    def read(cls, folder: Path, stack: str, overrides: Mapping[str, str]) -> "Settings":
+        """Raises ``CliError``."""
+        project, content = read_stack_file(folder / "Pulumi.yaml"), read_stack_file(find_stack_file(folder, stack))
+        config = read_declared_settings(project) | qualify_keys(content.pop("config", None) or {}, project["name"])
+        config |= {qualify_setting_key(key): value for key, value in overrides.items()}
+        environments = content.pop("environment", None) or None
+        entries = {key: value for key, value in project.items() if key not in _PROGRAM_ENTRIES} | content
+        return cls(config, environments, entries)
 
 
-def _policy_packs(project: Path, stack: str) -> dict[Path, dict[str, Any]]:
-    packs = {}
-    for pack in project.glob("policies/**/PulumiPolicy.yaml"):
-        file = pack.with_name(f"{stack}.json")
-        content = file.read_bytes().strip() if file.is_file() else b""
-        try:
-            packs[pack.parent.relative_to(project)] = dict(json.loads(content or "{}"))
-        except (ValueError, TypeError) as error:
-            raise CliError(f"{file} is not a JSON object: {error}") from None
-    return packs
-
-
-def _provider_settings(project: Path, stack: str) -> dict[str, Any]:
-    return {
-        key: {"secure": value} if key in (_KUBECONFIG, "aws:secretKey", "aws:token") else value
-        for name in ("Pulumi.yaml", f"Pulumi.{stack}.yaml")
-        for key, value in (read_stack_file(project / name).get("config") or {}).items()
-        if key.startswith(("aws:", "kubernetes:"))
-    }
+def add_setting_changes(report: Report, old: Settings, new: Settings) -> None:
+    report.hide_secrets([old.config, new.config, old.environments, new.environments, old.entries, new.entries])
+    # Pulumi passes every value to the program as text.
+    changes = [change for change in diff_values(old.config, new.config) if str(change.old) != str(change.new)]
+    for change in changes:
+        title, *details = report.format_changes([change])
+        report.add(Section.SETTINGS, title, details)
+    if names := dict.fromkeys(change.path for change in changes if safeguards.changes_setting(change)):
+        report.add(Section.SAFEGUARDS, f"change the setting{'s' * (len(names) > 1)} {', '.join(names)}")
+    for change in diff_values(old.entries, new.entries):
+        if change.path not in _KEYS:
+            report.add(Section.SAFEGUARDS, f"change the stack's {change.field}", report.format_changes([change]))
+        elif change.old:
+            report.add(Section.SAFEGUARDS, "change the key that encrypts the stack's secrets")
+    if lines := report.format_changes(diff_values(old.environments, new.environments, "environment")):
+        report.add(Section.NOT_COMPARED, "change the stack's Pulumi ESC environments", lines)
+    if old.environments or new.environments:
+        report.caveats.append("The values of the stack's Pulumi ESC environments were not read.")

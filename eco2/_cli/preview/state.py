@@ -1,13 +1,13 @@
 """Converts the plan of a first update to the state that it would leave.
 
 Running that update is not an option: a program's own providers would create real resources. Values that only an update
-reveals stay unknown, so an unchanged program computes the same inputs from this state as it did for the plan.
+reveals get the same placeholders, so an unchanged program computes the same inputs from this state as for the plan.
 """
 
 from graphlib import TopologicalSorter
 from typing import Any
 
-from eco2._cli.render.plan import UNKNOWN
+from eco2._cli.preview.injected.eco2_offline.protocol import make_resource_id
 from eco2._engine.events import Events, Json
 
 _PROVIDER_ID = "planned"
@@ -47,7 +47,7 @@ def _build_resource_state(urn: str, planned: Json) -> dict[str, Any]:
     if goal.get("provider"):
         resource["provider"] = f"{goal['provider'].rpartition('::')[0]}::{_PROVIDER_ID}"
     if goal.get("custom"):
-        resource["id"] = _PROVIDER_ID if goal["type"].startswith("pulumi:providers:") else UNKNOWN
+        resource["id"] = _PROVIDER_ID if goal["type"].startswith("pulumi:providers:") else make_resource_id(urn, inputs)
         outputs = outputs or inputs
         if goal["type"].startswith("kubernetes:"):
             # The Kubernetes plugin compares new inputs with this copy.

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
-from eco2._cli.preview import risks
+from eco2._cli.preview import failures, risks
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.release import rollouts, steps
 from eco2._cli.release.images import list_image_keys
@@ -56,7 +56,7 @@ def _report_changes(stack: Stack, pulumi: Pulumi, policies: Sequence[str]) -> st
     events, report = pulumi.preview(*policies), Report(f"stack {stack.name}", allows_data_loss=True)
     with suppress(ClusterError):
         report.subject += f" in the context {stack.cluster().get_context_name()}"
-    risks.add_failures(report, events)
+    failures.add_failures(report, events)
     if stack.resources:
         risks.add_changes(report, events)
     else:

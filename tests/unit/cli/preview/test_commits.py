@@ -23,8 +23,17 @@ def project(tmp_path: Path) -> Path:
 
 
 def test_export_leaves_the_index_and_working_tree_unchanged(project: Path, tmp_path: Path) -> None:
-    assert (Commit.resolve_ref(project, "HEAD^").export_files(tmp_path) / "file").read_text() == "first"
+    assert Commit.resolve_ref(project, "HEAD^").export_files(tmp_path / "base") == []
+    assert (tmp_path / "base" / project.name / "file").read_text() == "first"
     assert not run(["git", "status", "--short"], cwd=project)
+
+
+def test_program_of_the_base_sees_its_own_commit(project: Path, tmp_path: Path) -> None:
+    run(["git", "tag", "v1", "HEAD^"], cwd=project)
+    commit = Commit.resolve_ref(project, "HEAD^")
+    commit.export_files(base := tmp_path / "base")
+    commit.attach_history(base)
+    assert run(["git", "describe", "--tags", "--dirty"], cwd=base / project.name) == "v1\n"
 
 
 @pytest.mark.parametrize("ref", ["mian", "", "--all", "HEAD^..HEAD"])
@@ -37,6 +46,14 @@ def test_shallow_clone_is_told_to_fetch(project: Path, tmp_path: Path) -> None:
     run(["git", "clone", "--depth=1", project.parent.as_uri(), tmp_path / "clone"])
     with pytest.raises(CliError, match=r"shallow clone.*git fetch"):
         Commit.resolve_ref(tmp_path / "clone", "HEAD^")
+
+
+def test_ref_without_a_merge_base_is_used_with_a_note(project: Path) -> None:
+    newest = Commit.resolve_ref(project, "HEAD")
+    run(["git", "checkout", "--orphan", "unrelated"], cwd=project)
+    commit = Commit.resolve_ref(project, newest.sha)
+    assert (commit.sha, newest.note) == (newest.sha, "")
+    assert "no merge base" in commit.note
 
 
 def test_folder_without_a_repository_is_rejected(tmp_path: Path) -> None:

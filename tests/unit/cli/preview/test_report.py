@@ -8,12 +8,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from eco2._base.errors import CliError
-from eco2._cli.preview import risks
 from eco2._cli.preview.comparison import summarize_preview
 from eco2._cli.preview.differences import diff_values
-from eco2._cli.preview.report import Report, Section
+from eco2._cli.preview.report import Section
 from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
-from eco2._engine.events import Events, Step
+from tests.unit.cli.preview.steps import report_of, step
 
 POLICY, DEPLOYMENT = "networking.k8s.io/v1:NetworkPolicy", "apps/v1:Deployment"
 TEXTS = st.text("ab{}\n\r", max_size=4)
@@ -22,18 +21,6 @@ VALUES = st.recursive(
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from(["name", "value"]), inner),
     max_leaves=6,
 )
-
-
-def step(operation: str, kind: str, old: Any = None, new: Any = None, name: str = "x", **more: Any) -> Step:
-    metadata = {"metadata": {"name": name, "namespace": "shop"}}
-    old, new = ({} if inputs is None else metadata | inputs for inputs in (old, new))
-    return Step(operation=operation, urn=f"{kind}{name}", type=f"kubernetes:{kind}", old=old, new=new, **more)
-
-
-def report_of(*steps: Step) -> Report:
-    report = Report("stack dev against main")
-    risks.add_changes(report, Events({step.urn: step for step in steps}))
-    return report
 
 
 @settings(derandomize=True, deadline=None, database=None)

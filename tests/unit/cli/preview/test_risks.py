@@ -1,0 +1,168 @@
+"""Tests the section into which each kind of change goes."""
+
+import json
+from typing import Any
+
+import pytest
+
+from eco2._cli.preview.report import Section
+from eco2._cli.preview.settings import Settings, add_setting_changes
+from tests.unit.cli.preview.steps import pod, report_of, step
+
+DATABASE, DEPLOYMENT, POLICY = "aws:rds/instance:Instance", "apps/v1:Deployment", "aws:iam/policy:Policy"
+PERMISSION, SERVICE, ROLE = "rabbitmq.com/v1beta1:Permission", "core/v1:Service", "rbac.authorization.k8s.io/v1:Role"
+NETWORK, POSTGRES = "networking.k8s.io/v1:NetworkPolicy", "postgresql.cnpg.io/v1:Cluster"
+SCHEME = "service.beta.kubernetes.io/aws-load-balancer-scheme"
+
+
+def annotated(name: str, value: str, **spec: Any) -> dict[str, Any]:
+    return {"metadata": {"annotations": {name: value}}, "spec": spec}
+
+
+def iam(*actions: str, **more: Any) -> dict[str, str]:
+    return {"policy": json.dumps({"Statement": [{"Effect": "Allow", "Action": actions, "Resource": "*", **more}]})}
+
+
+def reads(pattern: str) -> dict[str, Any]:
+    return {"spec": {"permissions": {"read": pattern}}}
+
+
+def ingress(cidr: str) -> dict[str, Any]:
+    return {"spec": {"ingress": [{"from": [{"ipBlock": {"cidr": cidr}}]}]}}
+
+
+def verbs(*names: str) -> dict[str, Any]:
+    return {"rules": [{"resources": ["secrets"], "verbs": list(names)}]}
+
+
+def backups(days: int) -> dict[str, Any]:
+    return {"spec": {"backup": {"retentionPolicy": f"{days}d"}}}
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "aws:rds/cluster:Cluster",
+        "aws:dynamodb/table:Table",
+        "aws:efs/fileSystem:FileSystem",
+        "aws:ebs/volume:Volume",
+        "aws:s3/bucketV2:BucketV2",
+        "aws:sqs/queue:Queue",
+        "aws:kms/key:Key",
+        "azure-native:storage:StorageAccount",
+        "random:index/randomPassword:RandomPassword",
+        "apiextensions.k8s.io/v1:CustomResourceDefinition",
+        "apps/v1:StatefulSet",
+        "core/v1:PersistentVolume",
+        "elasticsearch.k8s.elastic.co/v1:Elasticsearch",
+        "helm.sh/v3:Release",
+    ],
+)
+@pytest.mark.parametrize("has_stand_ins", [True, False])
+def test_deletion_blocks_unless_the_kind_is_stateless(kind: str, has_stand_ins: bool) -> None:
+    assert report_of(step("delete", kind, {"a": 1}), has_stand_ins=has_stand_ins).is_blocked
+
+
+@pytest.mark.parametrize("kind", ["aws:iam/role:Role", "core/v1:ConfigMap", "core/v1:NamespacePatch", DEPLOYMENT])
+def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
+    assert report_of(step("delete", kind, {"a": 1})).entries.keys() == {Section.REMOVED}
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new", "expected"),
+    [
+        (DATABASE, {"identifier": "a"}, {"identifier": "b"}, Section.DATA_LOSS),
+        (DATABASE, {"storageEncrypted": False}, {"storageEncrypted": True}, Section.DATA_LOSS),
+        ("random:index/randomPassword:RandomPassword", {"length": 8}, {"length": 9}, Section.DATA_LOSS),
+        (DATABASE, {"timezoneFile": "a"}, {"timezoneFile": "b"}, Section.NOT_COMPARED),
+        (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 10}, Section.NOT_COMPARED),
+        (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 30}, Section.OTHER),
+        (DATABASE, {"tags": {"name": "a"}}, {"tags": {"name": "b", "backup": "c"}}, Section.OTHER),
+        (DATABASE, {"parameterGroupName": "a"}, {"parameterGroupName": "b"}, Section.OTHER),
+        (DATABASE, {"deletionProtection": True}, {"deletionProtection": False}, Section.SAFEGUARDS),
+        (DATABASE, {"publiclyAccessible": False}, {"publiclyAccessible": True}, Section.ACCESS),
+        ("rabbitmq.com/v1beta1:Queue", {"spec": {"name": "a"}}, {"spec": {"name": "b"}}, Section.NOT_COMPARED),
+        ("helm.sh/v3:Release", {"values": {"persistence": True}}, {"values": {}}, Section.NOT_COMPARED),
+        (POSTGRES, backups(30), backups(1), Section.SAFEGUARDS),
+        (POSTGRES, backups(30), {"spec": {}}, Section.SAFEGUARDS),
+        (POSTGRES, backups(7), backups(30), Section.OTHER),
+        ("postgresql.cnpg.io/v1:ScheduledBackup", {"spec": {}}, {"spec": {"suspend": True}}, Section.SAFEGUARDS),
+        ("rabbitmq.com/v1beta1:Policy", {"spec": {}}, {"spec": {"definition": {"message-ttl": 1}}}, Section.SAFEGUARDS),
+        (DEPLOYMENT, pod(env=[{"name": "AUTH_REQUIRED", "value": "1"}]), pod(env=[]), Section.SAFEGUARDS),
+        (DEPLOYMENT, pod("auth", image="auth:1"), pod("auth", image="auth:2"), Section.RESTARTS),
+        (DEPLOYMENT, pod(), pod(securityContext={"privileged": True}), Section.ACCESS),
+        (
+            SERVICE,
+            annotated(SCHEME, "internal", type="LoadBalancer"),
+            annotated(SCHEME, "internet-facing", type="LoadBalancer"),
+            Section.ACCESS,
+        ),
+        (
+            SERVICE,
+            annotated(SCHEME, "internal", type="LoadBalancer"),
+            {"spec": {"type": "LoadBalancer"}},
+            Section.ACCESS,
+        ),
+        ("core/v1:ServiceAccount", {}, annotated("eks.amazonaws.com/role-arn", "admin"), Section.ACCESS),
+        ("core/v1:ServiceAccount", annotated("eco2.dev/a", "1"), annotated("eco2.dev/a", "2"), Section.OTHER),
+    ],
+)
+def test_update_goes_into_its_section(kind: str, old: Any, new: Any, expected: Section) -> None:
+    assert expected in (sections := report_of(step("update", kind, old, new)).entries.keys())
+    assert sections <= {expected, Section.OTHER}
+
+
+@pytest.mark.parametrize(
+    ("kind", "wide", "narrow"),
+    [
+        (PERMISSION, reads("^(a|b\\.c|(d|e).*)$"), reads("^(a|(d|e).*)$")),
+        (PERMISSION, reads(".*"), reads("^(a)$")),
+        (PERMISSION, reads("^(a)$"), reads("^$")),
+        (POLICY, iam("s3:*"), iam("s3:GetObject", "s3:PutObject")),
+        (POLICY, iam("s3:GetObject"), iam("s3:GetObject", Condition={"Bool": {"aws:SecureTransport": "true"}})),
+        (NETWORK, ingress("10.0.0.0/8"), ingress("10.1.0.0/16")),
+        (ROLE, verbs("*"), verbs("get")),
+    ],
+)
+def test_only_a_wider_permission_is_new(kind: str, wide: Any, narrow: Any) -> None:
+    assert report_of(step("update", kind, wide, narrow)).entries.keys() == {Section.OTHER}
+    assert report_of(step("update", kind, narrow, wide)).entries.keys() == {Section.ACCESS}
+
+
+def test_removed_deny_statement_is_new_access() -> None:
+    assert Section.ACCESS in report_of(step("update", POLICY, iam("s3:*", Effect="Deny"), iam("s3:*"))).entries
+
+
+def test_real_provider_decides_about_replacements() -> None:
+    rename = step("update", DATABASE, {"identifier": "a"}, {"identifier": "b"})
+    assert report_of(rename, has_stand_ins=False).entries.keys() == {Section.OTHER}
+
+
+def test_new_plugin_version_is_no_change() -> None:
+    kind = "pulumi:providers:kubernetes"
+    old, new = step("delete", kind, {"a": 1}, name="default_4_1_0"), step("create", kind, new={"a": 1}, name="default")
+    assert not report_of(old, new).entries
+
+
+def test_release_with_a_migration_is_ok_and_shows_its_edit_once() -> None:
+    def release(operation: str, kind: str, name: str):
+        return step(operation, kind, pod(name, image="shop:1.0.0"), pod(name, image="shop:1.1.0"), name)
+
+    workloads = (release("update", DEPLOYMENT, name) for name in ("web", "worker"))
+    verdict, _, _, title, detail, *_ = (
+        report_of(release("replace", "batch/v1:Job", "migrate"), *workloads).text().split("\n")
+    )
+    assert verdict.startswith("OK")
+    assert title == "  rerun Job shop/migrate; update Deployment shop/web, shop/worker"
+    assert detail == '    image: "shop:1.0.0" -> "shop:1.1.0"'
+
+
+@pytest.mark.parametrize(
+    ("key", "is_safeguard"),
+    [("authIssuer", True), ("backupUrl", True), ("protectData", True), ("authzReplicas", False), ("appImage", False)],
+)
+def test_removed_setting_is_listed_first(key: str, is_safeguard: bool) -> None:
+    report = report_of()
+    add_setting_changes(report, Settings({f"eco2:{key}": "1"}, None, {}), Settings({}, None, {}))
+    assert report.text().splitlines()[3] == f'  eco2:{key}: removed "1"'
+    assert (Section.SAFEGUARDS in report.entries) == is_safeguard
