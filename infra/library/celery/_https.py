@@ -32,8 +32,6 @@ def default_annotations(given: Collection[str]) -> dict[str, str]:
     ingress-nginx redirects by default.
     """
     annotations = {
-        # The default target type needs a NodePort Service.
-        f"{_ALB}target-type": "ip",
         # ssl-redirect is not a default, because it also affects all other Ingresses of a shared load balancer.
         f"{_ALB}listen-ports": '[{"HTTP":80},{"HTTPS":443}]' if f"{_ALB}ssl-redirect" in given else '[{"HTTPS":443}]',
     }

@@ -16,7 +16,7 @@ from ..kubernetes import _priority
 from ..kubernetes.labels import metadata_of
 from ..rabbitmq._names import to_label_value
 from ..rabbitmq.component import RabbitMQ
-from . import _checks, _vhost
+from . import _checks, _health_checks, _vhost
 from .arguments import Beat, Egress, Migration, Pod, RedisResults, ResultsFromSecret, Scale, SharedVolume, Worker
 from .web import Flower, Web
 
@@ -209,6 +209,10 @@ class AppPlan:
         """The name of the PriorityClass to create for the app's Redis, or an empty string if none is needed."""
         is_needed = self.create_namespace and isinstance(self.results, RedisResults)
         return _priority.priority_class_to_create(self.cluster, self.namespace) if is_needed else ""
+
+    @property
+    def namespace_labels(self) -> dict[str, pulumi.Input[str]]:
+        return _health_checks.namespace_labels(self.servers.values())
 
     @property
     def launcher_name(self) -> str:

@@ -22,7 +22,7 @@ from ..kubernetes.workload import (
     _worker_rollout,
 )
 from ..monitoring._tasks import FLOWER_PORT
-from . import _checks, _nginx, _processes, _routes, _vhost
+from . import _checks, _health_checks, _nginx, _processes, _routes, _vhost
 from ._folders import Folders, claim_volume
 from ._hook import launcher_mount
 from ._plan import AppPlan, Process
@@ -43,6 +43,8 @@ _NGINX_STOP_SECONDS = 2
 """The app stops this much later than nginx, so that it still accepts nginx's last requests."""
 _MIGRATION_RETRIES = 2
 """Retries start after 10 s and 20 s. Some clusters apply NetworkPolicies only seconds after a pod has started."""
+_SKIP_AWAIT = {"pulumi.com/skipAwait": "true"}
+"""Pulumi would wait for a pod behind the Service."""
 
 Variables = InputMap[str]
 
@@ -87,20 +89,36 @@ def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
     headers = {"Host": host, "X-Forwarded-Proto": "https"}
     annotations = {WEB_ADDRESS: derive("{}{}".format, host, web.health_path or "/")}
     if not web.replicas:
-        # Pulumi would wait for a pod behind the Service.
-        annotations["pulumi.com/skipAwait"] = "true"
+        annotations |= _SKIP_AWAIT
+    probes = _PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers)
+    if not web.static:
+        probes = _with_readiness_for_gke(web, port, probes, replace(probes, headers={"Host": host}))
+    _health_checks.warn_if_gke_lacks_path(plan.web_name, web)
+    exposure = Exposure(port=_routes.SERVICE_PORT, target=port, settle_seconds=_DRAIN_SECONDS, annotations=annotations)
+    checked_path = _health_checks.NGINX_PATH if _nginx.serves_health_path(web) else web.health_path or "/"
     args = WorkloadArgs(
         **_common_pod_args(plan, plan.web_name, web, secrets, web.command, _processes.WEB_VARIABLES),
         port=port,
-        probes=_PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers),
+        probes=probes,
         rollout=KEEP_ALL,
         min_ready_seconds=_MIN_READY_SECONDS,
-        exposure=Exposure(
-            port=_routes.SERVICE_PORT, target=port, settle_seconds=_DRAIN_SECONDS, annotations=annotations
-        ),
+        exposure=_with_health_check(web, exposure, checked_path),
         annotations={"eco2.dev/publishes": _vhost.TASKS},
     )
     return _with_replicas(_with_nginx(plan, web, args) if web.static else args, web.replicas)
+
+
+def _with_readiness_for_gke(server: Web | Flower, port: Port, probes: _PortProbes, for_gke: _PortProbes) -> _PortProbes:
+    candidates = (choice.build_readiness_probe(port.name) for choice in (for_gke, probes))
+    return replace(probes, readiness=_health_checks.choose_for_gke(server, *candidates))
+
+
+def _with_health_check(server: Web | Flower, exposure: Exposure, path: pulumi.Input[str]) -> Exposure:
+    """A new pod may wait for the load balancer's check, so the Service that sets it must not wait for the pods."""
+    if not _health_checks.ingress_of(server):
+        return exposure
+    annotations = merge_maps(exposure.annotations, _SKIP_AWAIT, _health_checks.service_annotations(server, path))
+    return replace(exposure, annotations=annotations, after_rollout=False)
 
 
 def _with_nginx(plan: AppPlan, web: Web, args: WorkloadArgs) -> WorkloadArgs:
@@ -117,12 +135,13 @@ def _with_nginx(plan: AppPlan, web: Web, args: WorkloadArgs) -> WorkloadArgs:
 def build_flower_args(plan: AppPlan, flower: Flower, secrets: Variables) -> WorkloadArgs:
     port = Port(name="http", number=FLOWER_PORT)
     variables = _processes.flower_variables(plan.app, plan.broker.management_url)
+    probes, path = _PortProbes(startup_seconds=_START_SECONDS), derive(_processes.flower_health_path, flower.options)
     return WorkloadArgs(
         **_common_pod_args(plan, plan.flower_name, flower, secrets, _processes.build_flower_command(flower), variables),
         port=port,
-        probes=_PortProbes(startup_seconds=_START_SECONDS),
+        probes=_with_readiness_for_gke(flower, port, probes, replace(probes, path=path)),
         rollout=_choose_rollout(plan, flower),
-        exposure=Exposure(port=_routes.SERVICE_PORT, target=port),
+        exposure=_with_health_check(flower, Exposure(port=_routes.SERVICE_PORT, target=port), path),
     )
 
 

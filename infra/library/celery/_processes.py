@@ -64,9 +64,17 @@ def flower_variables(app: pulumi.Input[str], management_url: pulumi.Input[str]) 
 
 
 def flower_metrics_path(words: Sequence[str]) -> str:
-    """Returns the path of Flower's metrics, which its option ``--url-prefix`` moves."""
+    return _flower_path(words, "metrics")
+
+
+def flower_health_path(words: Sequence[str]) -> str:
+    return _flower_path(words, "healthcheck")
+
+
+def _flower_path(words: Sequence[str], page: str) -> str:
+    """Returns the path of a page that needs no login. Flower's option ``--url-prefix`` moves it."""
     options = {name.replace("_", "-"): value for name, _, value in (word.partition("=") for word in words)}
-    return str(PurePosixPath("/", options.get("--url-prefix", ""), "metrics"))
+    return str(PurePosixPath("/", options.get("--url-prefix", ""), page))
 
 
 def build_env_variables(app: pulumi.Input[str], process: Worker | Beat) -> dict[str, pulumi.Input[str]]:

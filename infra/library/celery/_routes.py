@@ -1,6 +1,7 @@
 """The Ingress or HTTPRoute that routes a hostname to a Celery app's web process or Flower."""
 
 from collections.abc import Iterator
+from typing import Any
 
 import pulumi
 from pulumi_kubernetes.apiextensions import CustomResource
@@ -8,7 +9,8 @@ from pulumi_kubernetes.networking import v1 as networking
 
 from .._inputs import derive, merge_maps, reshape
 from ..kubernetes.flows import ANYWHERE, EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
-from . import _https
+from . import _health_checks, _https
+from ._deployed_routes import ACCEPTS_HTTP, decide_https_only
 from ._plan import AppPlan
 from .web import HTTPRoute, Ingress, _Server
 
@@ -17,6 +19,8 @@ _ALL_CLIENTS = (EVERY_NAMESPACE, Addresses((ANYWHERE, "::/0")))
 """A proxy may be a pod, a node or a cloud's load balancer. Some network plugins match no pod by its address."""
 _SOLVER_LABELS, _SOLVER_PORT = (("acme.cert-manager.io/http01-solver", "true"),), 8089
 """cert-manager answers HTTP-01 challenges from pods that it starts in the Ingress' namespace."""
+_ALB_TARGETS = {"alb.ingress.kubernetes.io/target-type": "ip"}
+"""The default target type needs a NodePort Service."""
 
 
 def allowed_clients(server: _Server) -> tuple[Peer, ...]:
@@ -36,8 +40,8 @@ def list_solver_flows(plan: AppPlan) -> Iterator[Flow]:
 def declare_route(plan: AppPlan, service: str, server: _Server, opts: pulumi.ResourceOptions) -> None:
     if isinstance(server.route, HTTPRoute):
         _declare_http_route(plan, service, server.host, server.route, opts)
-    elif server.host:
-        _declare_ingress(plan, service, server.host, server.route or Ingress(), opts)
+    elif ingress := _health_checks.ingress_of(server):
+        _declare_ingress(plan, service, server.host, ingress, opts)
 
 
 def _declare_ingress(
@@ -52,9 +56,13 @@ def _declare_ingress(
         rules=[networking.IngressRuleArgs(host=host, http=networking.HTTPIngressRuleValueArgs(paths=paths))],
     )
     issuer = {"cert-manager.io/cluster-issuer": route.issuer} if route.issuer else {}
-    given = merge_maps(issuer, route.annotations)
+    given = merge_maps(issuer, _health_checks.class_annotation(route), route.annotations)
+    https_only, opts = decide_https_only(route, service, plan.namespace, opts)
+    defaults = reshape(
+        lambda refuses, keys: _https.default_annotations(keys) if refuses else {ACCEPTS_HTTP: "true"}, https_only, given
+    )
     # Pulumi would wait ten minutes for an address, which some controllers never report. `eco2 doctor` checks it.
-    annotations = merge_maps({"pulumi.com/skipAwait": "true"}, reshape(_https.default_annotations, given), given)
+    annotations = merge_maps({"pulumi.com/skipAwait": "true"}, _ALB_TARGETS, defaults, given)
     metadata = plan.build_metadata(service, annotations)
     networking.Ingress(service, opts, metadata=metadata, spec=spec)
 
@@ -66,10 +74,11 @@ def _declare_http_route(
     gateway = derive(lambda known: known.partition("/")[2], route.gateway)
     parent = {"namespace": namespace, "name": gateway, **({"sectionName": route.listener} if route.listener else {})}
     rule = {"backendRefs": [{"name": service, "port": SERVICE_PORT}]}
-    spec = {
-        "parentRefs": [parent],
-        "hostnames": [host],
-        "rules": [rule] if route.listener else [_https.REDIRECT_RULE, rule],
-    }
-    metadata = plan.build_metadata(service)
+    spec: dict[str, object] = {"parentRefs": [parent], "hostnames": [host], "rules": [rule]}
+    annotations: Any = None
+    if not route.listener:
+        https_only, opts = decide_https_only(route, service, plan.namespace, opts)
+        spec["rules"] = reshape(lambda refuses: [_https.REDIRECT_RULE, rule] if refuses else [rule], https_only)
+        annotations = reshape(lambda refuses: None if refuses else {ACCEPTS_HTTP: "true"}, https_only)
+    metadata = plan.build_metadata(service, annotations)
     CustomResource(service, "gateway.networking.k8s.io/v1", "HTTPRoute", spec=spec, metadata=metadata, opts=opts)

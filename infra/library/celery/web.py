@@ -22,7 +22,9 @@ class Ingress:
     """Exposes a ``host`` through an Ingress with TLS."""
 
     class_name: pulumi.Input[str] = ""
-    """The IngressClass. If empty, the cluster's default class is used."""
+    """The IngressClass. If empty, the cluster's default class is used. For GKE's load balancer, name its class, such as
+    ``gce``.
+    """
     tls_secret: pulumi.Input[str] = ""
     """The Secret with the certificate. It defaults to the Service's name followed by ``-tls``."""
     issuer: pulumi.Input[str] = ""
@@ -31,8 +33,13 @@ class Ingress:
     """Annotations for the ingress controller, such as its upload size limit. They override the defaults, which refuse
     plain HTTP. See docs/reference/celery.md.
     """
+    https_only: bool | None = None
+    """Whether to add the annotations that refuse plain HTTP. Pass ``False`` if TLS ends in front of your proxy. With
+    ``None``, a new Ingress gets them, and a deployed one that lacks them stays as it is.
+    """
 
     def __post_init__(self) -> None:
+        _checks.check_type("Ingress' https_only", self.https_only, bool, None)
         for argument in ("class_name", "tls_secret", "issuer"):
             if is_plain(value := getattr(self, argument)) and value != "" and not _is_name(value):
                 raise SettingsError(f"Ingress' {argument} must be the name of a Kubernetes object (got {value!r}).")
@@ -54,8 +61,14 @@ class HTTPRoute:
     """The name of the HTTPS listener. If empty, the route attaches to every listener that accepts it, and redirects
     plain HTTP if the Gateway supports that. See docs/reference/celery.md.
     """
+    _: KW_ONLY
+    https_only: bool | None = None
+    """Whether a route without a ``listener`` redirects plain HTTP. Pass ``False`` if TLS ends in front of the Gateway.
+    With ``None``, a new route redirects, and a deployed one that does not stays as it is.
+    """
 
     def __post_init__(self) -> None:
+        _checks.check_type("HTTPRoute's https_only", self.https_only, bool, None)
         if is_plain(self.gateway) and not all(map(_is_name, str(self.gateway).partition("/")[::2])):
             raise SettingsError(f'HTTPRoute\'s gateway must be like "NAMESPACE/NAME" (got {self.gateway!r}).')
         if is_plain(self.listener) and self.listener != "" and not _is_name(self.listener):
@@ -111,6 +124,7 @@ class Web(_Server):
     health_path: pulumi.Input[str] = ""
     """A path that returns a status below 400 when the pod is ready. The probe sends ``host``, or else ``localhost``, as
     the Host header. If empty, a pod is ready as soon as its port is open, which can be before the app has loaded.
+    GKE's load balancer needs a path that returns 200.
     """
     cpu: pulumi.Input[str] = "250m"
     """The CPU request of each pod. The limit is two cores, or the request if that is higher."""

@@ -1,7 +1,7 @@
 """Namespaces that enforce Pod Security ``restricted``."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
 import pulumi
 from pulumi_kubernetes.core.v1 import Namespace
@@ -30,6 +30,8 @@ class NamespacesArgs:
     """Name of a PriorityClass to create for the stores in these namespaces. Empty: none."""
     home: pulumi.Input[str] = ""
     """The namespace of the parent component, if it has one. Only this namespace can be an Output."""
+    labels: Mapping[str, pulumi.Input[str]] = field(default_factory=dict, hash=False)
+    """Additional labels for each namespace."""
 
     def _has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
         return self.in_mesh
@@ -91,4 +93,5 @@ class Namespaces(pulumi.ComponentResource):
 
 def namespace_labels(namespace: pulumi.Input[str], args: NamespacesArgs) -> dict[str, pulumi.Input[str]]:
     injection = {"istio-injection": "enabled"} if args._has_sidecars(namespace) else {}
-    return {**_input_labels(namespace, "namespace"), **NAMESPACE_LABELS, **injection, **args._extra_labels(namespace)}
+    own = {**_input_labels(namespace, "namespace"), **NAMESPACE_LABELS, **injection, **args._extra_labels(namespace)}
+    return {**args.labels, **own}

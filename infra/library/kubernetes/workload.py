@@ -40,12 +40,14 @@ class Exposure:
     name: str = ""
     """The Service's name. It defaults to the workload's name."""
     settle_seconds: int = ROUTES_SETTLE_SECONDS
-    annotations: Mapping[str, pulumi.Input[str]] = field(default_factory=dict, hash=False)
+    annotations: InputMap[str] = field(default_factory=dict, hash=False)
     source_ranges: tuple[str, ...] = ()
     """The address ranges that a load balancer accepts. If empty, it accepts any address."""
     load_balancer_class: str = ""
     external_traffic_policy: str = ""
     """With ``Local``, a node forwards load balancer traffic only to its own pods. If empty, it forwards to any pod."""
+    after_rollout: bool = True
+    """Whether the Service is created or changed only after the new pods are ready."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -92,11 +94,16 @@ class _PortProbes:
     path: pulumi.Input[str] = ""
     """The page that decides whether the server is ready. Empty: the open port decides."""
     headers: Mapping[str, pulumi.Input[str]] = field(default_factory=dict)
+    readiness: pulumi.Input[core.ProbeArgs] | None = None
+    """Replaces the readiness probe."""
 
     def _add_to_container(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
         container.startup_probe = self._build_probe(port, every=2, failures=self.startup_seconds // 2)
         container.liveness_probe = by_connection(lives_on, every=10, failures=6)
-        container.readiness_probe = self._build_probe(lives_on, every=5, failures=3)
+        container.readiness_probe = self.readiness or self.build_readiness_probe(lives_on)
+
+    def build_readiness_probe(self, port: str) -> core.ProbeArgs:
+        return self._build_probe(port, every=5, failures=3)
 
     def _build_probe(self, port: str, *, every: int, failures: int) -> core.ProbeArgs:
         if self.path:
@@ -210,7 +217,9 @@ class Workload(pulumi.ComponentResource):
                 service_name,
                 metadata=metadata_of(service_name, args.namespace, args.application, name, args.exposure.annotations),
                 spec=service_spec(args.exposure, pods),
-                opts=pulumi.ResourceOptions(parent=self, depends_on=[deployment]),
+                opts=pulumi.ResourceOptions(
+                    parent=self, depends_on=[deployment] if args.exposure.after_rollout else []
+                ),
             )
         if _is_spread(args):
             metadata = metadata_of(name, args.namespace, args.application, name)

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from infra import HTTPRoute, Ingress, Web
+from infra import Flower, HTTPRoute, Ingress, Web
 from tests.unit.conftest import record
 from tests.unit.infra.library.test_celery_app import app
 
@@ -39,3 +39,13 @@ def test_http_route_without_listener_redirects_and_assumes_no_port() -> None:
     redirect, forward = spec["rules"]
     assert redirect["filters"][0]["requestRedirect"]["scheme"] == "https"
     assert forward == {"backendRefs": [{"name": "shop-web", "port": 80}]}
+
+
+def test_https_only_false_leaves_plain_http_to_the_proxy() -> None:
+    web = Web(host="shop.example", route=Ingress(https_only=False))
+    flower = Flower(host="flower.example", route=HTTPRoute("edge/main", https_only=False))
+    stack = record(lambda: app(web=web, flower=flower))
+    assert not stack.one("Ingress", "shop-web").metadata["annotations"].keys() & {TLS, PORTS, GKE}
+    assert stack.one("HTTPRoute", "shop-flower").spec["rules"] == [
+        {"backendRefs": [{"name": "shop-flower", "port": 80}]}
+    ]
