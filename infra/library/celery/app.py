@@ -202,6 +202,7 @@ class CeleryApp(pulumi.ComponentResource):
             home=self.namespace,
             protect=plan.cluster.protect_data,
             priority_class=plan.priority_class_to_create,
+            labels=plan.namespace_labels,
         )
         self.namespaces = [Namespaces(name, namespace_args, self._child_options())] if create_namespace else []
         self._network = AppNetwork(plan, self._child_options(*self.namespaces))
