@@ -19,6 +19,7 @@ _ADDRESS_SECONDS = 180
 _REDIRECTING_GATEWAYS = ("traefik.io/", "gateway.envoyproxy.io/", "istio.io/")
 """These controllers set X-Forwarded-Proto before they choose a rule, which the redirect to HTTPS relies on."""
 _GKE_HTTP_FRONTEND, _GKE_REDIRECT = "ingress.kubernetes.io/forwarding-rule", "ingress.kubernetes.io/redirect-url-map"
+_GKE_BACKENDS = "ingress.kubernetes.io/backends"
 """GKE reports the parts of its load balancer in these annotations."""
 
 
@@ -103,13 +104,20 @@ def _check_ingress(cluster: ClusterClient, snapshot: ClusterSnapshot, ingress: O
         state = failed_finding if snapshot.age_in_seconds(ingress) > _ADDRESS_SECONDS else warning_finding
         text = f"{title} has no address. Install an ingress controller, or name its class in Ingress(class_name=...)."
         return state("route", text, command=describe_command(ingress))
+    annotations = ingress["metadata"].get("annotations", {})
+    if '"UNHEALTHY"' in annotations.get(_GKE_BACKENDS, ""):
+        # GKE refreshes this annotation only every few minutes.
+        text = (
+            f"{title} had no healthy pod when GKE last reported. Set Ingress(class_name=...) and Web(health_path=...): "
+            "see docs/reference/celery.md#cloud-load-balancers."
+        )
+        return warning_finding("route", text, command=describe_command(ingress))
     # A load balancer of the class alb takes its certificate from AWS Certificate Manager.
     needs_secrets = ingress["spec"].get("ingressClassName") != "alb"
     for secret in filter(None, (tls.get("secretName") for tls in ingress["spec"].get("tls", ()))):
         if needs_secrets and _lacks_secret(cluster, namespace_of(ingress), secret):
             text = f"{title} lacks the certificate in the Secret {secret}. Create it, or set Ingress(issuer=...)."
             return warning_finding("route", text, command=describe_command(ingress))
-    annotations = ingress["metadata"].get("annotations", {})
     if ingress["spec"].get("tls") and _GKE_HTTP_FRONTEND in annotations and _GKE_REDIRECT not in annotations:
         text = f"{title} also serves plain HTTP. Add a FrontendConfig: see docs/reference/celery.md#routes."
         return warning_finding("route", text, command=describe_command(ingress))

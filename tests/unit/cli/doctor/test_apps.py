@@ -145,3 +145,14 @@ def test_ingress_on_gke_needs_a_redirect_on_its_http_frontend(cluster: DeployedC
     assert "also serves plain HTTP" in cluster.problems()[0]
     metadata["annotations"]["ingress.kubernetes.io/redirect-url-map"] = "k8s2-rm-shop"
     assert not cluster.problems()
+
+
+def test_ingress_on_gke_needs_a_healthy_backend(cluster: DeployedCluster) -> None:
+    cluster.declare("networking.k8s.io/v1:Ingress", "shop/shop-web")
+    metadata = cluster.add("Ingress", "shop/shop-web", {}, {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}})[
+        "metadata"
+    ]
+    metadata["annotations"] = {"ingress.kubernetes.io/backends": '{"k8s1-default":"HEALTHY","k8s1-shop":"UNHEALTHY"}'}
+    assert "had no healthy pod" in cluster.problems()[0]
+    metadata["annotations"] = {"ingress.kubernetes.io/backends": '{"k8s1-default":"HEALTHY","k8s1-shop":"Unknown"}'}
+    assert not cluster.problems()
