@@ -54,6 +54,7 @@ LAST = (
     "test_example_django.py",
     "test_example_queues.py",
     "test_routes.py",
+    "test_load_balancers.py",
     "test_several_stacks.py",
     "test_own_cluster.py",
     "test_upgrade.py",
