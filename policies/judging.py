@@ -20,6 +20,8 @@ class Report:
     message: str
     is_notice: bool = False
     """A notice is advisory, whatever the level of its rule is."""
+    edition: int = 1
+    """The first edition of the pack that reports it."""
 
 
 def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any]) -> list[Report]:
@@ -29,12 +31,12 @@ def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any
         violations = list(rule.find_violations(subject, given))
     except Exception as error:
         # A rule that crashes must stop the update, but the other rules must still run.
-        urn = subject.urn if isinstance(subject, Resource) else ""
-        return [Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}")]
+        urn, edition = (subject.urn, subject.first_edition) if isinstance(subject, Resource) else ("", 1)
+        return [Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}", edition=edition)]
     # In a stack rule, an unknown value of one resource can look like a mistake in another.
     is_guess = isinstance(subject, Stack) and UNKNOWN.uses > uses
     reports = [
-        Report(found.resource.urn, format_violation(rule, found))
+        Report(found.resource.urn, format_violation(rule, found), edition=found.find_first_edition())
         for found in violations
         if violation_applies(rule, found, given)
     ]

@@ -19,6 +19,7 @@ from .judging import Report, evaluate_rule, find_stale_exemptions
 from .registry import RULES
 from .resources import Resource, Stack
 from .rule import Rule
+from .rules.editions import enforce_edition
 from .stack_settings import setting_errors
 
 NAME = "eco2"
@@ -48,6 +49,8 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         self._rules = tuple(rules)
         self._levels = {rule.name: protocol.EnforcementLevel.Value(rule.level.name) for rule in self._rules}
         self._settings: dict[str, dict[str, Any]] = {}
+        self._edition = 1
+        self._misspelt: list[Report] = []
         self._declared: dict[str, Resource] = {}
 
     def GetPluginInfo(self, request: Any, context: Any) -> Any:
@@ -71,8 +74,11 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         self._settings = {
             name: dict(decode_properties(config.properties)) for name, config in request.policyConfig.items()
         }
-        if found := list(setting_errors(self._rules, self._settings)):
-            context.abort(grpc.StatusCode.INVALID_ARGUMENT, " ".join(found))
+        self._edition = self._settings.get(enforce_edition.name, {}).get("edition", 1)
+        found = list(setting_errors(self._rules, self._settings))
+        if errors := [report.message for report in found if report.edition <= self._edition]:
+            context.abort(grpc.StatusCode.INVALID_ARGUMENT, " ".join(errors))
+        self._misspelt = found
         return Empty()
 
     def ConfigureStack(self, request: Any, context: Any) -> Any:
@@ -93,14 +99,15 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         """Checks the inputs that ``Analyze`` has seen. The request has outputs, which are empty for a new cluster."""
         stack = Stack(tuple(map(self._attach_outputs, sorted(request.resources, key=lambda message: message.urn))))
         clusters = stack.split_by_cluster()
-        return self._build_response(
+        reports = [
             (rule, report)
             for rule, settings in self._enabled_rules()
             for report in (
                 *dict.fromkeys(found for cluster in clusters for found in evaluate_rule(rule, cluster, settings)),
                 *find_stale_exemptions(stack, settings),
             )
-        )
+        ]
+        return self._build_response([*reports, *((enforce_edition, report) for report in self._misspelt)])
 
     def _attach_outputs(self, message: Any) -> Resource:
         resource = self._declared.get(message.urn) or _parse_resource(message)
@@ -118,11 +125,14 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         response = protocol.AnalyzeResponse()
         for rule, report in reports:
             is_advisory = report.is_notice or self._levels[rule.name] == protocol.ADVISORY
+            message = f"{rule.description}\n{report.message}"
+            if report.edition > self._edition and not is_advisory:
+                is_advisory, message = True, f"{message.rstrip('.')}. This check is new. {enforce_edition.remedy}"
             response.diagnostics.add(
                 policyName=rule.name,
                 policyPackName=NAME,
                 description=rule.description,
-                message=f"{rule.description}\n{report.message}",
+                message=message,
                 urn=report.urn,
                 enforcementLevel=protocol.ADVISORY if is_advisory else protocol.MANDATORY,
             )

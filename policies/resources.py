@@ -1,7 +1,7 @@
 """Resources as the rules see them: plain data, with markers for unknown and secret values."""
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from types import MappingProxyType
 from typing import Any
@@ -85,6 +85,15 @@ class Violation:
     property: str
     found: Any
     wanted: str
+    edition: int = 1
+    """The edition of the pack that added its check."""
+
+    def find_first_edition(self) -> int:
+        """Returns the first edition that reports it."""
+        return max(self.edition, self.resource.first_edition)
+
+    def since_edition(self, edition: int) -> "Violation":
+        return replace(self, edition=edition)
 
 
 class Part:
@@ -176,6 +185,11 @@ class Resource(Part):
     @cached_property
     def is_patch(self) -> bool:
         return self.type.startswith("kubernetes:") and self.type.endswith("Patch")
+
+    @property
+    def first_edition(self) -> int:
+        """The first edition of the pack that checks resources of this type."""
+        return 2 if self.is_patch or self.kind == "ReplicationController" else 1
 
     @cached_property
     def is_eco2(self) -> bool:

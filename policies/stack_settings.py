@@ -10,6 +10,7 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
+from .judging import Report
 from .rule import EXEMPTIONS, Rule
 
 FOLDER = Path(__file__).parent
@@ -29,15 +30,17 @@ def load_settings(stack: str) -> Mapping[str, Mapping[str, Any]]:
     return {rule: choice if isinstance(choice, dict) else {LEVEL: choice} for rule, choice in content.items()}
 
 
-def setting_errors(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
-    """Yields a message for each unknown name, and each exemption without a reason. The engine checks the types."""
+def setting_errors(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, Any]]) -> Iterator[Report]:
+    """Yields a report for each unknown name, and each exemption without a reason. The engine checks the types."""
     allowed = {ALL: [LEVEL]} | {rule.name: [LEVEL, *rule.schema] for rule in rules}
     for name, given in sorted(settings.items()):
         if name not in allowed:
-            yield f"Unknown rule {name!r}. Did you mean {get_close_matches(name, allowed, cutoff=0)[0]!r}?"
-        elif unknown := sorted(given.keys() - allowed[name]):
-            yield f"Unknown setting {unknown[0]!r} of {name}. Allowed settings: {', '.join(allowed[name])}."
-        else:
-            for title, reason in given.get(EXEMPTIONS, {}).items():
-                if not reason.strip():
-                    yield f"The exemption of {title!r} from {name} needs a reason."
+            closest = get_close_matches(name, allowed, cutoff=0)[0]
+            yield Report("", f"Unknown rule {name!r}. The closest name is {closest!r}.", edition=2)
+            continue
+        for unknown in sorted(given.keys() - allowed[name]):
+            text = f"Unknown setting {unknown!r} of {name}. Allowed settings: {', '.join(allowed[name])}."
+            yield Report("", text, edition=2)
+        for title, reason in given.get(EXEMPTIONS, {}).items():
+            if not reason.strip():
+                yield Report("", f"The exemption of {title!r} from {name} needs a reason.")

@@ -79,7 +79,7 @@ def protect_data(stack: Stack, kinds: list[str]) -> Violations:
     maybe_shared = {space.title for space in annotations if space.get("metadata.annotations") is UNKNOWN}
     for resource in stack.resources_of_kind(*kinds):
         if not resource.protected and resource.title not in leaving | shared | maybe_shared:
-            yield resource.make_violation("protect", "true", False)
+            yield resource.make_violation("protect", "true", False).since_edition(1 if resource.kind in DATA else 2)
 
 
 @rule(POSTGRES, remedy="Declare it with the PostgreSQL component")

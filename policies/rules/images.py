@@ -4,7 +4,7 @@ import re
 from fnmatch import fnmatchcase
 
 from ..resources import UNKNOWN, Part, Resource, Stack
-from ..rule import EnforcementLevel, Setting, Violations, rule
+from ..rule import EnforcementLevel, Setting, Violations, is_named, rule
 from ..workloads import CLUSTER, POSTGRES, WORKLOADS, Pods
 from .aws import REPOSITORY
 
@@ -13,6 +13,7 @@ WANTED = "a digest, @sha256:…"
 CATALOGS = ("ImageCatalog", "ClusterImageCatalog")
 ECR = re.compile(r"\d{12}\.dkr\.ecr\.[a-z0-9-]+\.amazonaws\.com/(?P<name>.+)")
 WITH_IMAGES = (*WORKLOADS, *CATALOGS)
+ANY_ECR_APP = "*.dkr.ecr.*.amazonaws.com/eco2-app"
 
 
 def list_images(resource: Resource) -> list[Part]:
@@ -71,6 +72,11 @@ def is_approved(name: str, patterns: list[str]) -> bool:
     return False
 
 
+def first_rejecting_edition(name: str, patterns: list[str]) -> int:
+    """The first edition let a ``*`` in the host match a ``/``, and approved Eco²'s app from every ECR account."""
+    return 2 if is_named(name, [*patterns, ANY_ECR_APP]) else 1
+
+
 def limit_ecr_accounts(stack: Stack, repositories: list[str], own: list[str]) -> Violations:
     """Requires an ECR repository that is not listed to be one of the stack's, because any account can use any name."""
     approved = [*repositories, *own]
@@ -84,7 +90,8 @@ def limit_ecr_accounts(stack: Stack, repositories: list[str], own: list[str]) ->
             declared = [] if match["name"] in listed else stack.resources_of_kind(REPOSITORY)
             urls = [ecr.outputs.get("repositoryUrl", UNKNOWN) for ecr in declared if ecr.get("name") == match["name"]]
             if match[0] not in urls:
-                yield image.make_violation("", "an ECR repository that is listed, or that this stack creates")
+                violation = image.make_violation("", "an ECR repository that is listed, or that this stack creates")
+                yield violation.since_edition(first_rejecting_edition(match[0], approved))
 
 
 @rule(
@@ -119,4 +126,5 @@ def limit_image_registries(resource: Resource, repositories: list[str], own: lis
     for image in list_images(resource):
         name = full_repository_name(str(image.value))
         if not is_approved(name, repositories) and not ECR.fullmatch(name):
-            yield image.make_violation("", f"one of {', '.join(repositories)}")
+            violation = image.make_violation("", f"one of {', '.join(repositories)}")
+            yield violation.since_edition(first_rejecting_edition(name, repositories))

@@ -94,7 +94,8 @@ def test_properties_are_decoded_lazily(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_rule_names_are_unique_and_start_with_verb() -> None:
     names = [rule.name for rule in RULES]
     assert len(set(names)) == len(names)
-    assert all(re.fullmatch(r"(require|forbid|limit|protect|keep|spread|cover)(-[a-z0-9]+)+", name) for name in names)
+    verbs = "require|forbid|limit|protect|keep|spread|cover|enforce"
+    assert all(re.fullmatch(rf"({verbs})(-[a-z0-9]+)+", name) for name in names)
 
 
 def test_every_rule_has_description_and_fix() -> None:
@@ -115,7 +116,7 @@ def test_every_rule_has_passing_and_failing_case() -> None:
         importlib.import_module(f"tests.unit.policies.{file.stem}") for file in Path(__file__).parent.glob("test_*")
     ]
     cases = [case for module in modules for case in getattr(module, "CASES", [])]
-    assert {case.rule for case in cases} == {rule.name for rule in RULES}
+    assert {"enforce-edition", *(case.rule for case in cases)} == {rule.name for rule in RULES}
 
 
 def test_every_exemption_is_needed() -> None:

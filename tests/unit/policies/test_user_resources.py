@@ -8,7 +8,7 @@ from policies.judging import evaluate_rule, find_stale_exemptions
 from policies.registry import RULES
 from policies.resources import UNKNOWN, Resource, Stack
 from policies.stack_settings import setting_errors
-from tests.unit.policies.conftest import aws, make_resource, messages, reports, rule, violations_by_rule
+from tests.unit.policies.conftest import aws, changed, make_resource, messages, reports, rule, violations_by_rule
 
 LABELS = {"app": "web"}
 OWN_ECR = "111122223333.dkr.ecr.eu-west-1.amazonaws.com/eco2-app"
@@ -165,11 +165,42 @@ def test_exemption_without_a_resource_gets_a_notice() -> None:
 @pytest.mark.parametrize(
     ("settings", "expected"),
     [
-        ({"require-probe": {}}, "Did you mean 'require-probes'?"),
+        ({"require-probe": {}}, "The closest name is 'require-probes'."),
         ({"limit-image-registries": {"onw": []}}, "Unknown setting 'onw' of limit-image-registries"),
         ({"require-probes": {"exempt": {"Deployment shop/web": " "}}}, "needs a reason"),
     ],
 )
 def test_invalid_settings_are_named(settings: dict[str, Any], expected: str) -> None:
-    [message] = setting_errors(RULES, {"all": {}, **settings})
-    assert expected in message
+    [report] = setting_errors(RULES, {"all": {}, **settings})
+    assert expected in report.message
+
+
+SCALER = declared("autoscaling/v2:HorizontalPodAutoscaler", spec={"scaleTargetRef": {"name": "web"}, "maxReplicas": 5})
+REPLICATED = changed(deployment(), "spec.replicas", 2)
+LARGE = deployment(resources={"requests": {"cpu": "1500m"}})
+SURGING = changed(LARGE, "spec.strategy", {"rollingUpdate": {"maxSurge": 1}})
+
+
+@pytest.mark.parametrize(
+    ("name", "resources", "settings", "edition"),
+    [
+        ("forbid-privileges", [deployment(kind="DeploymentPatch", securityContext={"privileged": True})], {}, 2),
+        ("forbid-privileges", [deployment(securityContext={"privileged": True})], {}, 1),
+        ("spread-replicas", [deployment(), SCALER], {}, 2),
+        ("spread-replicas", [REPLICATED, SCALER], {}, 1),
+        ("require-disruption-budgets", [deployment(), SCALER], {}, 2),
+        ("require-disruption-budgets", [REPLICATED, SCALER], {}, 1),
+        ("limit-image-registries", [deployment(image=f"{OTHER_ECR}:1")], {}, 2),
+        ("limit-image-registries", [deployment(image=f"{OTHER_ECR}-other:1")], {}, 1),
+        ("limit-image-registries", [deployment(image="ghcr.io/team/web:1")], {"own": ["*/web"]}, 2),
+        ("limit-image-registries", [deployment(image="ghcr.io/team/web:1")], {"own": ["*/api"]}, 1),
+        ("limit-requests-to-nodes", [SURGING], {"nodes": {"other": "1"}}, 2),
+        ("limit-requests-to-nodes", [SURGING, LARGE], {"nodes": {"other": "1"}}, 1),
+        ("protect-data", [declared("core/v1:Secret")], {"kinds": ["Secret"]}, 2),
+        ("protect-data", [declared("core/v1:Namespace")], {}, 1),
+    ],
+)
+def test_violation_has_the_first_edition_that_reported_it(
+    name: str, resources: list[Resource], settings: dict[str, Any], edition: int
+) -> None:
+    assert {report.edition for report in reports(rule(name), Stack(tuple(resources)), settings)} == {edition}
