@@ -71,19 +71,6 @@ def _format_value(value: object) -> str:
     return "the default" if value is None else str(int(value) if isinstance(value, float) else value)
 
 
-def original_name(name: str, opts: pulumi.ResourceOptions | None) -> str:
-    """Returns the name for a component's objects: that of its first alias that has one, or else ``name``.
-
-    Neither Kubernetes nor RabbitMQ can rename an object, so a renamed component keeps its data only under the old name.
-    """
-    for alias in (opts and opts.aliases) or ():
-        if isinstance(alias, str):
-            return alias.rpartition("::")[2]
-        if isinstance(alias, pulumi.Alias) and isinstance(alias.name, str):
-            return alias.name
-    return name
-
-
 def with_fixed_location(
     opts: pulumi.ResourceOptions | None, **location: object
 ) -> tuple[Inputs, pulumi.ResourceOptions]:
@@ -100,6 +87,6 @@ def with_fixed_location(
 
 def _check_location(old: Inputs, new: Inputs) -> None:
     change = Change("this component", old.get("location", old), new["location"])
-    remedy = f"{MOVE} If you renamed the component, its first alias must have the name that its objects have now."
+    remedy = f"{MOVE} If you renamed the component, keep an alias with the name that its objects have now."
     for key in sorted(change.old.keys() & change.new.keys()):
         change.require_unchanged(key, key, "its data would be deleted", remedy)

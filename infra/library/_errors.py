@@ -30,6 +30,13 @@ async def log_refusal(check: Awaitable[_T]) -> _T:
         raise
 
 
+def warn_once(message: str) -> None:
+    """Logs a warning, unless the program has already done so."""
+    if message not in (logged := current_program().errors):
+        logged.add(message)
+        pulumi.log.warn(message)
+
+
 def hide_secrets(message: str, secrets: Iterable[object]) -> str:
     """Removes the secrets from an error message, and the former value of a secret that has changed."""
     spellings = {text for secret in map(str, secrets) for text in (secret, repr(secret)[1:-1]) if text}

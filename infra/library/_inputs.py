@@ -13,8 +13,9 @@ from types import UnionType
 from typing import Any, TypeAlias, TypeGuard, TypeVar, TypeVarTuple, Union, cast, get_args, get_origin
 
 import pulumi
+from pulumi_kubernetes.core.v1 import AffinityArgs, TolerationArgs
 
-from ._errors import SettingsError, hide_secrets, log_refusal
+from ._errors import SettingsError, hide_secrets, log_refusal, warn_once
 from ._program import current_program
 
 T = TypeVar("T")
@@ -25,6 +26,8 @@ InputList: TypeAlias = pulumi.Input[Sequence[pulumi.Input[T]]]
 InputMap: TypeAlias = pulumi.Input[Mapping[str, pulumi.Input[T]]]
 
 _FORMATTED_OUTPUTS = ("Calling __str__ on an Output", "<pulumi.output.Output object")
+_PASSED_ON = {AffinityArgs, TolerationArgs}
+"""The types that reach the Kubernetes provider as they are. It also accepts dicts and Outputs for them."""
 _TYPE_NAMES = {str: "a string", int: "a whole number", Sequence: "a list", Mapping: "a dict"}
 
 
@@ -114,6 +117,8 @@ def accepts_inputs(target: _Callable) -> _Callable:
 def _accept(label: str, annotation: Any, value: Any, within: type | None = None) -> Any:
     """Returns the value, with each Output converted to its annotated type. ``within`` is the enclosing collection."""
     kinds = _list_alternatives(annotation)
+    if kinds.keys() & _PASSED_ON:
+        return value
     if isinstance(value, pulumi.Output | Awaitable):
         if Awaitable not in kinds:
             raise SettingsError(_describe_plain_argument(label, kinds, within))
@@ -126,7 +131,7 @@ def _accept(label: str, annotation: Any, value: Any, within: type | None = None)
 
         return output.apply(lambda known: log_refusal(convert(known)))
     if isinstance(value, str) and any(text in value for text in _FORMATTED_OUTPUTS):
-        raise SettingsError(f"{label} contains an Output that was formatted as a string: use pulumi.Output.format.")
+        warn_once(f"{label} contains an Output that was formatted as a string: use pulumi.Output.format.")
     if isinstance(value, Mapping):
         accept = partial(_accept, label, kinds.get(Mapping, (None,))[-1], within=Mapping)
         return {_accept(label, str, key, Mapping): accept(item) for key, item in value.items()}

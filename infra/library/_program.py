@@ -4,6 +4,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 
 import pulumi
+from pulumi.runtime.mocks import MockMonitor
 from pulumi.runtime.settings import get_monitor
 
 
@@ -28,7 +29,9 @@ class Program:
     secrets: list[object] = field(default_factory=list, repr=False)
     """The values of the secret arguments, which errors must omit."""
     errors: set[str] = field(default_factory=set)
-    """The errors that have been logged. An Output passes its error on to all of its consumers."""
+    """The errors and warnings that have been logged. An Output passes its error on to all of its consumers."""
+    deployed_urns: list[str] | None = None
+    """The resources in the stack's state, once a renamed component has asked for them."""
 
 
 _current: ContextVar[Program] = ContextVar("program")
@@ -40,3 +43,8 @@ def current_program() -> Program:
     if program is None or program.engine != engine:
         _current.set(program := Program(engine))
     return program
+
+
+def has_engine() -> bool:
+    """Returns False in unit tests, which use Pulumi's mocks."""
+    return get_monitor() is not None and not isinstance(get_monitor(), MockMonitor)

@@ -14,6 +14,9 @@ DIGEST = re.compile(r"[^@\s]+@sha256:[0-9a-f]{64}")
 _PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
 """Matches passwords that need no quoting in a configuration file and are too long to guess from a digest."""
 _DNS_LABEL = re.compile(r"[a-z]([a-z0-9-]*[a-z0-9])?")
+_FIXED_VERSION = (
+    "a tag other than latest, or a digest: otherwise nodes can run different versions, and you cannot roll back."
+)
 
 Check = Callable[[str, Any], object]
 """A function that takes a setting's name and value, and raises ``SettingsError`` if the value is invalid."""
@@ -57,12 +60,16 @@ def _as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.In
 @when_known
 def check_image(name: str, image: str) -> None:
     """Requires a fixed tag or a digest. An empty string is valid: it selects the image in the operator's manifest."""
-    tag = image.rpartition("/")[2].partition(":")[2]
-    if image and "@" not in image and tag in ("", "latest"):
-        raise SettingsError(
-            f"{name} {image!r} needs a tag other than latest, or a digest: otherwise nodes can run different "
-            "versions, and you cannot roll back."
-        )
+    if _is_floating(image):
+        raise SettingsError(f"{name} {image!r} needs {_FIXED_VERSION}")
+    _check_digest(name, image)
+
+
+def _is_floating(image: str) -> bool:
+    return bool(image) and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest")
+
+
+def _check_digest(name: str, image: str) -> None:
     if "@" in image and DIGEST.fullmatch(image) is None:
         raise SettingsError(f"{name} {image!r} needs a whole digest after its @: sha256: and 64 characters 0-9 a-f.")
 

@@ -9,7 +9,7 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import when_known
-from ..checks import SettingsError
+from ..checks import _FIXED_VERSION, SettingsError, _is_floating, check_image
 from ..kubernetes.resources import amount
 
 LAUNCHER_FOLDER = "/etc/eco2-celery"
@@ -56,6 +56,19 @@ def check_strings(name: str, values: object) -> None:
     """Requires a list of strings. Rejects a single string, which Python would treat as a list of letters."""
     if isinstance(values, str) or not isinstance(values, Sequence) or not all(isinstance(v, str) for v in values):
         raise SettingsError(f'{name} must be a list of strings, such as ["one", "two"] (got {values!r}).')
+
+
+def check_image_version(app: str, image: pulumi.Input[str]) -> None:
+    """Requires a fixed version. An Output only gets a warning, because version 0.1.0 deployed it unchecked."""
+
+    def warn_if_floating(known: str) -> None:
+        if _is_floating(known):
+            pulumi.log.warn(f"The image of {app} should have {_FIXED_VERSION}")
+
+    if isinstance(image, pulumi.Output):
+        image.apply(warn_if_floating)
+    else:
+        check_image("image", image)
 
 
 def parse_duration(name: str, duration: object) -> int:

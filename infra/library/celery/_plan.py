@@ -10,7 +10,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, validated
 from .._stores import Store, Variable
-from ..checks import SettingsError, check_image, check_name
+from ..checks import SettingsError, _check_digest, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes.labels import metadata_of
@@ -122,9 +122,9 @@ class AppPlan:
             raise SettingsError(f'app must be what celery --app takes, such as "shop.tasks:app" (got {self.app!r}).')
         if isinstance(self.image, pulumi.Output):
             return
-        if not isinstance(self.image, str) or not self.image:
+        if not isinstance(self.image, str) or not re.fullmatch(r"\S+", self.image):
             raise SettingsError(f'image must be a name such as "registry.example/shop:1.4" (got {self.image!r}).')
-        check_image("image", self.image)
+        _check_digest("image", self.image)
 
     def _check_workers(self) -> None:
         if not isinstance(self.workers, Mapping) or not self.workers:

@@ -8,11 +8,12 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from .. import _volumes
-from .._changes import original_name, with_fixed_location
+from .._changes import with_fixed_location
 from .._children import when_ready
 from .._data import GENERATED_SECRET
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, merge_maps, validated
 from .._job import Job, find_rolled_back_image
+from .._renames import choose_object_name
 from .._stores import Store, Variable
 from ..checks import SettingsError, check_name
 from ..kubernetes._passwords import persistent_password
@@ -36,6 +37,7 @@ from ._plan import MAX_PART_LENGTH, AppPlan
 from .arguments import Beat, Egress, Migration, Pod, RedisResults, ResultsFromSecret, Scale, SharedVolume, Worker
 from .web import Flower, Web
 
+_TYPE = "eco2:celery:CeleryApp"
 _ANY_POD = Pod()
 _WEB_CPU_PERCENT = 70
 _GENERATED_LENGTH = 64
@@ -131,7 +133,8 @@ class CeleryApp(pulumi.ComponentResource):
             name: The app's name, up to 26 characters. It is the prefix of each object's name.
             broker: A ``RabbitMQ``, or the result of ``RabbitMQ.existing``. The app uses the broker's ``cluster``, and
                 its provider unless ``opts`` has one.
-            image: The app's image, with a digest or a tag other than ``latest``.
+            image: The app's image, with a digest or a tag other than ``latest``. An Output without either gets a
+                warning.
             app: The value for ``celery --app``, such as ``"shop.tasks:app"``.
             workers: The worker sets, keyed by names of up to 20 characters. Each becomes the Deployment
                 ``NAME-worker-KEY``. ``None`` means ``{"default": Worker()}``.
@@ -160,7 +163,7 @@ class CeleryApp(pulumi.ComponentResource):
                 arguments. A list of words is prepended to every command instead.
             shared: A volume that all pods of the app mount.
         """
-        resource_name, name = name, original_name(name, opts)
+        resource_name, name = name, choose_object_name(_TYPE, name, opts)
         self._plan = plan = AppPlan(
             name=name,
             namespace=namespace or name,
@@ -186,10 +189,11 @@ class CeleryApp(pulumi.ComponentResource):
             entrypoint=entrypoint,
             shared=shared,
         )
+        _checks.check_image_version(resource_name, image)
         servers = [*([] if broker._is_on_any_cluster else [broker]), *plan.stores]
         opts = on_cluster_of(servers, resource_name, opts)
         super().__init__(
-            "eco2:celery:CeleryApp",
+            _TYPE,
             resource_name,
             *with_fixed_location(opts, namespace=plan.namespace, vhost=plan.vhost),
         )

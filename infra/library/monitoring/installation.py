@@ -5,9 +5,10 @@ from dataclasses import replace
 
 import pulumi
 
-from .._changes import original_name, with_fixed_location
+from .._changes import with_fixed_location
 from .._children import Named, name_child, when_ready
 from .._inputs import InputList, accepts_inputs, derive, is_plain, validated
+from .._renames import choose_object_name
 from ..checks import SettingsError, at_least, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
@@ -26,6 +27,7 @@ from .prometheus import PORT, Prometheus, PrometheusArgs, PrometheusSettings
 from .receivers import AlertReceivers
 from .targets import _ALERTMANAGER, OPERATOR, PROMETHEUS
 
+_TYPE = "eco2:monitoring:Monitoring"
 _CLUSTER = Cluster()
 _RESOURCES = Resources(cpu_request="100m", cpu_limit="1", memory_request="256Mi", memory_limit="1Gi")
 
@@ -73,7 +75,7 @@ class Monitoring(pulumi.ComponentResource):
             receivers: Where to send alerts. Setting this also installs Alertmanager.
             replicas: The number of Prometheus pods and of Alertmanager pods. Replicas run on different nodes.
         """
-        resource_name, name = name, original_name(name, opts)
+        resource_name, name = name, choose_object_name(_TYPE, name, opts)
         _, storage, retention_days, resources, metrics_ports = validated(
             _check_arguments, name, storage, retention_days, resources, metrics_ports
         )
@@ -88,7 +90,7 @@ class Monitoring(pulumi.ComponentResource):
             **vars(resources),
         )
         pinned = operator_args(settings, cluster.images, name, alertmanager=receivers is not None)
-        super().__init__("eco2:monitoring:Monitoring", resource_name, *with_fixed_location(opts, namespace=name))
+        super().__init__(_TYPE, resource_name, *with_fixed_location(opts, namespace=name))
         own_class = _priority.priority_class_to_create(cluster, name)
         volumes = _priority.with_default_priority_class(cluster, own_class)
         namespace_args = NamespacesArgs(names=(name,), protect=cluster.protect_data, priority_class=own_class)

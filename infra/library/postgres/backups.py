@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 import pulumi
 
+from .._errors import warn_once
 from .._inputs import InputList, accepts_inputs, is_plain, when_known
 from ..checks import SettingsError, at_least, check_name
 from ..cluster import _are_all_parsable
@@ -23,6 +24,15 @@ _CRON_PART = re.compile(r"(?:\*|([0-9]{1,2})(?:-([0-9]{1,2}))?)(?:/[1-9][0-9]?)?
 def _check_url(name: str, url: str) -> None:
     if not _URL.fullmatch(str(url)):
         raise SettingsError(f"{name} must be a bucket and a path such as s3://my-backups/prod (got {url!r}).")
+
+
+@when_known
+def _check_bucket_url(url: str) -> None:
+    """Only warns about a URL that S3 may accept, because version 0.1.0 deployed an Output unchecked."""
+    if _URL.fullmatch(str(url)) or not re.fullmatch(r"s3://[\w.-]{3,}(/.*)?", str(url)):
+        _check_url("url", url)
+    else:
+        warn_once("A Bucket's url has unusual characters. Check that it is like s3://my-backups/prod.")
 
 
 @when_known
@@ -95,7 +105,7 @@ class Bucket:
     """
 
     def __post_init__(self) -> None:
-        _check_url("url", self.url)
+        _check_bucket_url(self.url)
         _check_endpoint("endpoint", self.endpoint)
         _check_role("role_arn", self.role_arn)
         if (self.access_key_id == "") != (self.secret_access_key == ""):

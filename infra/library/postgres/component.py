@@ -8,9 +8,10 @@ import pulumi
 from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._changes import original_name, with_fixed_location
+from .._changes import with_fixed_location
 from .._children import when_ready
 from .._inputs import InputMap, accepts_inputs, derive, validated
+from .._renames import choose_object_name
 from .._stores import Store
 from ..checks import SettingsError, _as_tuple, check_name
 from ..cluster import Cluster
@@ -29,6 +30,7 @@ from ..monitoring._stores import POSTGRES_METRICS_PORT, monitor_postgres
 from . import _flows, _operator, _spec, _updates
 from .backups import Backups, Restore
 
+_TYPE = "eco2:postgres:PostgreSQL"
 _COMPONENT = "postgres"
 _ANY_CLUSTER = Cluster()
 _RESOURCES = Resources(cpu_request="200m", cpu_limit="1", memory_request="1Gi", memory_limit="1Gi")
@@ -127,7 +129,7 @@ class PostgreSQL(Store):
                 extension that you remove from the list stays in the database. If the update times out, ``eco2 doctor``
                 shows PostgreSQL's error.
         """
-        resource_name, name = name, original_name(name, opts)
+        resource_name, name = name, choose_object_name(_TYPE, name, opts)
         self.name, self.namespace, clients, operator_namespace = validated(
             _check_names, name, namespace or name, clients, operator_namespace
         )
@@ -151,7 +153,7 @@ class PostgreSQL(Store):
             backups=backups,
             source=restore or self._import_source(),
         )
-        super().__init__("eco2:postgres:PostgreSQL", resource_name, *with_fixed_location(opts, host=self.host))
+        super().__init__(_TYPE, resource_name, *with_fixed_location(opts, host=self.host))
         closed = [self._isolate_namespaces(clients, install_operator, operator_namespace)] if create_namespaces else []
         installed = self._install_operator(closed) if install_operator else []
         self.password = self._generate_password(closed) if password is None else pulumi.Output.secret(password)

@@ -6,10 +6,11 @@ from itertools import chain, count
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
-from .._changes import original_name, with_fixed_location
+from .._changes import with_fixed_location
 from .._children import name_child, name_shared, when_ready
 from .._inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
 from .._program import current_program
+from .._renames import choose_object_name
 from ..checks import SettingsError, _as_tuple, check_certificates, check_name, without_mark
 from ..cluster import Cluster
 from ..kubernetes import _priority
@@ -124,7 +125,7 @@ class RabbitMQ(pulumi.ComponentResource):
             create_namespaces: Creates the namespaces of the brokers and the operators, with their NetworkPolicies. If
                 ``False``, they must exist, and their owner must allow the traffic.
         """
-        resource_name, name = name, original_name(name, opts)
+        resource_name, name = name, choose_object_name(_TYPE, name, opts)
         self._set_connection_details(name, namespace or name, cluster, tls_ca)
         self._allowed, operators_namespace = validated(_check_namespaces, allowed_namespaces, operators_namespace)
         self._has_policies = create_namespaces

@@ -4,9 +4,10 @@ from collections.abc import Iterator, Sequence
 
 import pulumi
 
-from .._changes import original_name, with_fixed_location
+from .._changes import with_fixed_location
 from .._children import when_ready
 from .._inputs import accepts_inputs, derive, validated, when_known
+from .._renames import choose_object_name
 from .._stores import Store, Variable
 from ..checks import _PASSWORD, SettingsError, _as_tuple, check_name
 from ..cluster import Cluster
@@ -21,6 +22,7 @@ from ..kubernetes.resources import quantity
 from ..monitoring._stores import monitor_redis
 from . import redis, replicated
 
+_TYPE = "eco2:redis:Installation"
 _ANY_CLUSTER = Cluster()
 _MIN_MEMORY = "64Mi"
 
@@ -82,14 +84,14 @@ class Redis(Store):
             storage: The volume size of each server, at least twice ``memory``.
             create_namespace: If ``False``, the namespace must exist, and only Redis' own pods get NetworkPolicies.
         """
-        resource_name, name = name, original_name(name, opts)
+        resource_name, name = name, choose_object_name(_TYPE, name, opts)
         _, self.namespace, clients = validated(_check_names, name, namespace or name, clients)
         memory, storage = validated(_check_sizes, memory, storage)
         self.host, self.port = derive("{}.{}.svc".format, name, self.namespace), redis.PORT
         if isinstance(password, str):
             _validate_password(password)
         own_class = _priority.priority_class_to_create(cluster, self.namespace) if create_namespace else ""
-        super().__init__("eco2:redis:Installation", resource_name, *with_fixed_location(opts, host=self.host))
+        super().__init__(_TYPE, resource_name, *with_fixed_location(opts, host=self.host))
         space = NamespacesArgs(
             names=[self.namespace], home=self.namespace, protect=cluster.protect_data, priority_class=own_class
         )

@@ -138,7 +138,7 @@ def test_examples_set_every_argument_that_accepts_outputs(run: Run, used: dict[A
     assert set().union(*used.values()) == INPUTS
 
 
-@pytest.mark.parametrize("name", sorted(ARGUMENTS.keys() - INPUTS))
+@pytest.mark.parametrize("name", sorted(ARGUMENTS.keys() - INPUTS - {"Pod.affinity", "Pod.tolerations"}))
 def test_plain_argument_rejects_an_output_by_name(name: str) -> None:
     target, parameter = ARGUMENTS[name]
     others = dict.fromkeys(inspect.signature(target).parameters)
@@ -199,7 +199,6 @@ def test_each_output_is_used_and_validated_like_its_value(run: Run, used: dict[A
         (lambda: Output.from_input(None), "host of Web is an Output without a value"),
         (lambda: Output.from_input(""), "host of Web is an Output without a value"),
         (lambda: Output.from_input(["a"]), "host of Web needs a string, but its Output has the type list"),
-        (lambda: f"www.{Output.from_input('a')!r}", "host of Web contains an Output that was formatted"),
     ],
 )
 def test_invalid_output_is_reported_beside_an_unknown_one(host: Callable[[], Any], message: str) -> None:
@@ -217,3 +216,36 @@ def test_invalid_output_reaches_no_consumer() -> None:
 def test_numeric_output_becomes_a_variable() -> None:
     stack = record(lambda: plain_app(secret_env={"PORT": pulumi.Output.from_input(5432.0)}))
     assert stack.one("Secret", "shop-worker-default").inputs["data"]["PORT"] == "NTQzMg=="
+
+
+def test_placement_passes_outputs_to_the_provider() -> None:
+    def program() -> None:
+        parts: Any = {"tolerations": [{"key": from_engine("gpu")}], "affinity": from_engine({"podAffinity": {}})}
+        plain_app(pod=eco2.Pod(**parts))
+
+    pod = record(program).one("Deployment", "shop-worker-default").inputs["spec"]["template"]["spec"]
+    assert (pod["tolerations"], pod["affinity"]) == ([{"key": "gpu"}], {"podAffinity": {}})
+
+
+@pytest.mark.parametrize(
+    ("program", "warning"),
+    [
+        (lambda: plain_app(image=Output.secret("hidden:latest")), "image of shop should have a tag other than latest"),
+        (lambda: plain_app(image=Output.from_input("hidden")), "image of shop should have a tag other than latest"),
+        (lambda: plain_app(env={"A": f"{Output.from_input('a')!r}"}), "contains an Output that was formatted"),
+        (lambda: eco2.Bucket(url=Output.secret("s3://hidden/team+shop")), "url has unusual characters"),
+    ],
+)
+def test_doubtful_output_that_a_release_deployed_gets_a_warning(
+    program: Callable[[], Any], warning: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    warnings: list[str] = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda message, *_: warnings.append(message))
+    record(program)
+    assert warning in str(warnings)
+    assert "hidden" not in str(warnings)
+
+
+def test_image_output_with_a_broken_digest_is_refused() -> None:
+    with pytest.raises(SettingsError, match="needs a whole digest"):
+        record(lambda: plain_app(image=Output.from_input("shop@sha256:12")))

@@ -1,0 +1,86 @@
+"""Chooses the name of a renamed component's objects.
+
+Neither Kubernetes nor RabbitMQ can rename an object, so a component keeps its data only under the deployed name.
+Version 0.1.0 renamed the objects with their component, and later versions do not. Only the state tells which happened.
+"""
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor, wait
+from typing import Any
+
+import grpc
+import pulumi
+from pulumi.runtime.proto import resource_pb2
+from pulumi.runtime.settings import get_monitor
+from pulumi.runtime.sync_await import _sync_await
+
+from ._errors import warn_once
+from ._program import current_program, has_engine
+from .checks import _DNS_LABEL
+
+_BLOCKING_SECONDS = 5
+
+
+def choose_object_name(type_: str, name: str, opts: pulumi.ResourceOptions | None) -> str:
+    """Returns the name under which a component's objects are deployed. New ones get the name of its first alias."""
+    candidates = list(dict.fromkeys([*_list_alias_names(opts), name]))
+    if len(candidates) == 1 or not has_engine():
+        return candidates[0]
+    try:
+        urns = _list_deployed_urns()
+    except grpc.RpcError as error:
+        warn_once(
+            f"Cannot read the stack's state, so {name} assumes that its objects have the name {candidates[0]}. If they "
+            f"have the name {name}, put pulumi.Alias(name={name!r}) first in its aliases. Cause: {error.details()}"
+        )
+        return candidates[0]
+    parent = opts.parent.pulumi_resource_type if opts and opts.parent else ""
+    return _find_deployed_name(urns, type_, parent, candidates) or candidates[0]
+
+
+def _list_alias_names(opts: pulumi.ResourceOptions | None) -> list[str]:
+    """Skips the names that no object can have, such as that of a user's own component that this one has replaced."""
+    names = [
+        alias.rpartition("::")[2] if isinstance(alias, str) else alias.name
+        for alias in (opts and opts.aliases) or ()
+        if isinstance(alias, str | pulumi.Alias)
+    ]
+    return [name for name in names if isinstance(name, str) and _DNS_LABEL.fullmatch(name)]
+
+
+def _find_deployed_name(urns: list[str], type_: str, parent: str, candidates: list[str]) -> str | None:
+    """Every component has a child with the name of its objects. Components below other parents can have the same."""
+    children = []
+    for urn in urns:
+        _, _, path, name = urn.split("::", 3)
+        *_, its_parent, component, _ = ["", "", *path.split("$")]
+        if component == type_ and name in candidates:
+            children.append((its_parent != parent, candidates.index(name)))
+    return candidates[min(children)[1]] if children else None
+
+
+def _list_deployed_urns() -> list[str]:
+    program = current_program()
+    if program.deployed_urns is None:
+        # A backend without organizations may not accept the full name.
+        organization, stack = pulumi.get_organization(), pulumi.get_stack()
+        full_name = stack if organization == "organization" else f"{organization}/{pulumi.get_project()}/{stack}"
+        with ThreadPoolExecutor(1) as thread:
+            urns = thread.submit(_read_urns, get_monitor(), full_name)
+            # Block first, because ``name_child`` expects no Output to resolve before all components are declared.
+            # An engine whose workers all wait for hooks answers only while the event loop runs.
+            wait([urns], _BLOCKING_SECONDS)
+            program.deployed_urns = urns.result() if urns.done() else _sync_await(asyncio.wrap_future(urns))
+    return program.deployed_urns
+
+
+def _read_urns(monitor: Any, stack: str) -> list[str]:
+    """``pulumi.runtime.invoke`` would also look up every resource that an output refers to, and fail for some."""
+    request = resource_pb2.ResourceInvokeRequest(tok="pulumi:pulumi:readStackResourceOutputs")
+    request.args["stackName"] = stack
+    try:
+        response = monitor.Invoke(request)
+    except grpc.RpcError:
+        # A file backend can fail to read a state that the update is just writing.
+        response = monitor.Invoke(request)
+    return list(getattr(response, "return")["outputs"])
