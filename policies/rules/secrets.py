@@ -36,7 +36,7 @@ def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
         # The Kubernetes plugin marks a whole list as secret if any value in it is, so the value cannot be named.
         if any(is_within_path(path, pods.property_path(field)) for path in pods.resource.properties.secrets):
             wanted = "no secret Output in env, command, args or image: the cluster stores them in plain text"
-            yield pods.make_violation(field, wanted, "secret")
+            yield pods.make_violation(field, wanted, "secret").since_edition(2)
     for container in pods.containers:
         for entry in container.list_items("env"):
             name, value = str(entry.get("name", "")), entry.get("value")

@@ -88,7 +88,7 @@ _REPLACING = re.compile(
     r"|keyUsage|\w*keySpec|cidrBlock|ami"
 )
 """The properties that identify a resource, or that are fixed when it is created."""
-_IDENTITY = re.compile(r"spec\.(name|topicName|vhost|type|rabbitmqClusterReference)\b")
+_IDENTITY = re.compile(r"(name|namespace|chart)$|spec\.(name|topicName|vhost|type|rabbitmqClusterReference)\b")
 _STORAGE = re.compile(r"(?i)persist|storage|volume")
 _SIZES = ("allocatedStorage", "size")
 _GENERATORS = ("random:", "tls:")

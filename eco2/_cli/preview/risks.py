@@ -8,7 +8,7 @@ from eco2._cli.preview import access, data, differences, failures, safeguards
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
-from eco2._cli.render.plan import UNKNOWN
+from eco2._cli.render.plan import SECRET, UNKNOWN
 from eco2._engine.events import Events, Step, is_default_provider
 from infra.library._data import holds_data
 
@@ -36,7 +36,7 @@ def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) 
     """
     failed = {error.urn for error in events.errors}
     steps = [step for step in events.steps.values() if not step.is_component]
-    changed = [step for step in steps if step.urn not in failed and _is_change(step)]
+    changed = [step for step in steps if step.urn not in failed and _is_change(step, has_stand_ins=has_stand_ins)]
     report.hide_secrets([events.outputs, *([step.old, step.new] for step in changed)])
     for step in steps:
         _add_options(report, step)
@@ -50,8 +50,10 @@ def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) 
         report.add(Section.OTHER, "update the stack's outputs", outputs)
 
 
-def _is_change(step: Step) -> bool:
-    """A provider may report a change only because a value is unknown on both sides."""
+def _is_change(step: Step, *, has_stand_ins: bool) -> bool:
+    """A provider may report a change only because a value is unknown, or because no update has completed the state."""
+    if has_stand_ins and step.operation == "update" and SECRET not in str(step.new):
+        return bool(differences.diff_step(step))
     if step.operation in ("update", "replace") and UNKNOWN in str(step.old):
         return bool(differences.diff_step(step))
     return step.operation != "same"

@@ -7,6 +7,7 @@ import pytest
 
 from eco2._cli.preview.report import Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
+from eco2._cli.render.plan import SECRET, SPECIAL
 from tests.unit.cli.preview.steps import pod, report_of, step
 
 DATABASE, DEPLOYMENT, POLICY = "aws:rds/instance:Instance", "apps/v1:Deployment", "aws:iam/policy:Policy"
@@ -136,6 +137,12 @@ def test_removed_deny_statement_is_new_access() -> None:
 def test_real_provider_decides_about_replacements() -> None:
     rename = step("update", DATABASE, {"identifier": "a"}, {"identifier": "b"})
     assert report_of(rename, has_stand_ins=False).entries.keys() == {Section.OTHER}
+
+
+def test_update_without_a_difference_is_no_change_unless_it_may_be_secret() -> None:
+    plain, secret = {"values": 1}, {"values": {SPECIAL: SECRET}}
+    assert not report_of(step("update", "helm.sh/v3:Release", plain, plain)).entries
+    assert report_of(step("update", "helm.sh/v3:Release", secret, secret)).entries
 
 
 def test_new_plugin_version_is_no_change() -> None:
