@@ -47,6 +47,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Repository:
     repository = Repository(tmp_path_factory.mktemp("checkout"))
     unused = shutil.ignore_patterns(".*", "__pycache__", "tests", "docs")
     shutil.copytree(ROOT, repository.folder, ignore=unused, dirs_exist_ok=True)
+    repository.write(".gitignore", ".lab\n.venv\n__pycache__\n")
     repository.shell(f"git init --quiet --initial-branch=main && {COMMIT} && ln -s {sys.prefix} .venv")
     return repository
 
