@@ -1,8 +1,12 @@
-"""Python imports this module at its start. It adapts only the process that runs the Pulumi program."""
+"""Python imports this module at its start. It adapts the process that runs the Pulumi program."""
 
+import gc
 import os
 import sys
 from contextlib import suppress
+
+# The processes of a preview are short-lived, and keep most objects that they create.
+gc.set_threshold(100_000)
 
 sys.path.remove(_FOLDER := os.path.dirname(__file__))
 if any(word.endswith(("pulumi-language-python-exec", "lab/pulumi/program.py")) for word in sys.orig_argv):
