@@ -1,7 +1,9 @@
 """Each side of `eco2 preview --base` runs its own code and settings, whatever the repository's layout is."""
 
+import os
 import sys
 import sysconfig
+from importlib import metadata
 from pathlib import Path
 
 import pytest
@@ -160,3 +162,17 @@ def test_changed_policy_code_is_a_changed_safeguard(tmp_path: Path) -> None:
     assert repository.shell(PREVIEW).startswith("No changes")
     repository.edit("policies/__main__.py", "\nrun()", "\nimport os\nrun()")
     assert "policies/__main__.py" in section(repository.shell(PREVIEW), Section.SAFEGUARDS)
+
+
+def test_queue_removed_in_a_package_of_a_uv_project_blocks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "uv").symlink_to(UV)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setenv("UV_SYSTEM_CERTS", "true")
+    repository = create_queues(tmp_path, "from common import QUEUES")
+    write_library(repository, BOTH)
+    repository.edit("Pulumi.yaml", f"pip, virtualenv: {sys.prefix}", "uv")
+    sdks = " ".join(f"{name}=={metadata.version(name)}" for name in ("pulumi", "pulumi-kubernetes"))
+    repository.shell(f"uv init --bare --python={sys.executable} && uv add {sdks} && uv add --editable ../libs/common")
+    repository.shell(COMMIT)
+    write_library(repository, ONE)
+    assert_reports_are_protected(repository)
