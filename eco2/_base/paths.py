@@ -21,9 +21,6 @@ FOLDER = "ECO2_FOLDER"
 NO_GUESSING = "ECO2_LAB_IGNORE_LOCK_FILES"
 """With this variable, the lab's Pulumi uses pip for a project that names no toolchain, regardless of lock files."""
 
-OLDEST_PULUMI = (3, 187)
-"""Older versions reject a Pulumi.yaml that declares settings of the type ``object``."""
-
 EXAMPLES = {"stack": ".", "celery": "examples/celery", "django": "examples/django", "queues": "examples/queues"}
 """The folder of each project template, relative to the product's root."""
 

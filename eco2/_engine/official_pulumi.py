@@ -10,13 +10,13 @@ from pathlib import Path
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
-from eco2._base.paths import OLDEST_PULUMI
 from eco2._base.processes import CommandError, run
+from infra.library._versions import OLDEST_PULUMI, format_version
 
 LANGUAGE_HOST = "pulumi-language-python"
 WRAPPER_FOLDER = "pulumi-wrapper"
 """The folder of the script `pulumi` that `eco2 env` puts on PATH."""
-WANTED = f"Pulumi {OLDEST_PULUMI[0]}.{OLDEST_PULUMI[1]} or later"
+WANTED = f"Pulumi {format_version(OLDEST_PULUMI)} or later"
 
 _WITHOUT_CLOUD = {"PULUMI_SKIP_UPDATE_CHECK": "true", "PULUMI_DISABLE_REGISTRY_RESOLVE": "true"}
 """Without these, Pulumi contacts its cloud to check for updates and to locate plugins."""

@@ -56,6 +56,7 @@ LAST = (
     "test_routes.py",
     "test_load_balancers.py",
     "test_several_stacks.py",
+    "test_adoption.py",
     "test_own_cluster.py",
     "test_upgrade.py",
 )

@@ -1,4 +1,4 @@
-"""Small stacks beside the lab's stack. Each runs a plain ``pulumi up``, with its preview, as a user does."""
+"""Small stacks beside the lab's stack. Each runs a plain ``pulumi up``, with its preview, and finds no kubectl."""
 
 import json
 import shutil
@@ -12,16 +12,19 @@ import yaml
 
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
+from tests.cluster.second_cluster import second_cluster
 from tests.common.clients import ROOT
 
 HEADER = """
+import os
 import pulumi
 import pulumi_kubernetes as k8s
-from infra import Resources, cluster_from_config
+from infra import CeleryApp, RabbitMQ, Resources, cluster_from_config
 from infra.library.kubernetes.namespaces import Namespaces, NamespacesArgs
 from infra.library.kubernetes.probes import Port
 from infra.library.kubernetes.workload import Exposure, Workload, WorkloadArgs, _PortProbes
 
+os.environ["PATH"] = ""
 cluster_from_config()
 
 def namespace(name, resource="namespaces", **options):
@@ -134,6 +137,46 @@ def test_failed_rollout_is_reported_when_the_provider_misses_it(project: Project
     output = project.up("first", f"server(namespace('guest'), command={crash}, annotations={annotations})", fails=True)
     assert "The rollout of Deployment guest/server has failed" in output
     assert "No module named 'missing_module'" in output
+
+
+@pytest.mark.long
+def test_secret_kubeconfig_mapping_with_a_credential_plugin_is_read(
+    project: Project, shell: Shell, tmp_path: Path
+) -> None:
+    """pulumi-eks returns such a mapping."""
+    kubeconfig = json.loads(shell.kubectl("config", "view", "--minify", "--flatten", "--output=json"))
+    shell.kubectl("create", "clusterrolebinding", "guest", "--clusterrole=view", "--serviceaccount=guest:default")
+    status = {"token": shell.kubectl("create", "token", "default", "--namespace=guest").strip()}
+    version = {"apiVersion": "client.authentication.k8s.io/v1beta1"}
+    (tmp_path / "credential").write_text(json.dumps({**version, "kind": "ExecCredential", "status": status}))
+    plugin = {"command": shutil.which("cat"), "args": [str(tmp_path / "credential")], "provideClusterInfo": True}
+    kubeconfig["users"][0]["user"] = {"exec": version | plugin}
+    program = f"namespace('scan', providers=[k8s.Provider('eks', kubeconfig=pulumi.Output.secret({kubeconfig!r}))])"
+    try:
+        output = project.up("second", program, "KUBECONFIG=/dev/null", fails=True)
+    finally:
+        shell.kubectl("delete", "clusterrolebinding", "guest")
+    assert "Namespace scan belongs to the stack eco2/dev" in output
+    assert status["token"] not in output
+
+
+@pytest.mark.long
+def test_own_resource_without_data_takes_over_an_object_with_a_warning(project: Project, shell: Shell) -> None:
+    shell.kubectl("create", "configmap", "prepared", "--namespace=guest")
+    program = "k8s.core.v1.ConfigMap('map', metadata={'name': 'prepared', 'namespace': 'guest'})"
+    assert "This stack takes it over" in project.up("second", program)
+
+
+@pytest.mark.long
+def test_app_on_another_cluster_than_its_broker_is_refused(project: Project, tmp_path: Path) -> None:
+    program = f"""
+other = k8s.Provider("other", kubeconfig={str(tmp_path / "kubeconfig")!r})
+options = pulumi.ResourceOptions(provider=other)
+broker = RabbitMQ.existing("mq", namespace="mq")
+CeleryApp("blog", broker=broker, image="r.example/blog:1", app="blog:app", opts=options)
+"""
+    with second_cluster(tmp_path, "other"):
+        assert "give both the same provider" in project.up("second", program, fails=True)
 
 
 @pytest.mark.long

@@ -5,8 +5,11 @@ from pathlib import Path
 
 import pytest
 
+from eco2._base.paths import Checkout
+from eco2._cli.preview.planning import ensure_pulumi_programs
 from tests.common.clients import ROOT
 from tests.common.package import Package, UvTool, build_wheel
+from tests.preview.offline_stack import UP, offline_stack
 from tests.preview.test_package import assert_passes_the_policies
 
 pytestmark = pytest.mark.long
@@ -14,6 +17,22 @@ pytestmark = pytest.mark.long
 RANGES = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
 LOWEST = [requirement.replace(">=", "==") for requirement in RANGES]
 NEWEST = ["pulumi-aws>=7", "protobuf>=6"]
+WITH_SECRETS = """
+import asyncio, json, pulumi, pulumi_kubernetes as k8s
+from infra import Bucket, Backups, PostgreSQL
+from infra.library import _versions
+from infra.library.kubernetes._live import LiveCluster
+
+async def read_kubeconfig(provider):
+    return json.loads((await LiveCluster.from_settings_of(provider)).kubeconfig)
+
+_versions.RECOMMENDED_PULUMI = (99, 0)
+mapping = pulumi.Output.secret({{"kind": "Config"}})
+pulumi.export("kubeconfig", asyncio.ensure_future(read_kubeconfig(k8s.Provider("eks", kubeconfig=mapping))))
+files = pulumi.ResourceOptions(provider=k8s.Provider("files", kubeconfig="", render_yaml_to_directory="files"))
+backups = Backups(bucket=Bucket(url=pulumi.Output.secret("s3://backups/shop")))
+PostgreSQL("db", install_operator=False, backups=backups, storage={storage!r}, opts=files)
+"""
 
 
 @pytest.mark.parametrize(
@@ -30,6 +49,25 @@ def test_stack_and_django_example_pass_policies(tmp_path: Path, versions: list[s
     assert on_aws in package.run_shell("eco2 preview --stack prod 2>&1", check=versions is NEWEST).stdout
     package.run_shell("eco2 init site --example django")
     assert_passes_the_policies(package.run_shell("eco2 preview", "site").stdout)
+
+
+@pytest.mark.parametrize("versions", [LOWEST, NEWEST], ids=["lowest", "newest"])
+def test_hooks_read_secrets_and_log_in(tmp_path: Path, versions: list[str]) -> None:
+    """One secret wraps the database's whole spec. The program also pretends that the CLI is too old."""
+    (requirements := tmp_path / "requirements.txt").write_text("\n".join([*RANGES, *versions, "pytest-timeout"]))
+    package = Package(tmp_path, f"--requirement={requirements}")
+    logins = ROOT / "tests/unit/infra/library/test_live_cluster.py"
+    package.run_shell(f"pytest --noconftest -p no:cacheprovider --basetemp=logins {logins}")
+    with offline_stack(package.folder, PULUMI_PYTHON_CMD=str(package.environment / "bin/python")) as stack:
+        # On PATH, the lab's plugin serves every version of the SDK.
+        for program in ensure_pulumi_programs(Checkout(ROOT)).values():
+            stack.environment["PATH"] += f":{program.parent}"
+        (package.folder / "change_cases.py").write_text("")
+        assert "Before version 99.0" in str(stack.run(UP, WITH_SECRETS.format(storage="20Gi")).diagnostics)
+        assert '"Config"' in stack.pulumi("stack", "output", "kubeconfig")
+        stack.run("preview", WITH_SECRETS.format(storage="30Gi"))
+        refused = stack.run("preview", WITH_SECRETS.format(storage="10Gi"), fails=True)
+        assert "cannot change from 20Gi to 10Gi" in str(refused.diagnostics)
 
 
 def test_updated_project_keeps_older_sdks_than_the_command(tmp_path: Path) -> None:

@@ -152,9 +152,9 @@ def test_protected_app_can_change_a_secret_with_its_own_provider(stack: OfflineS
 
 
 @pytest.mark.long
-def test_app_on_another_cluster_than_its_broker_is_refused(stack: OfflineStack) -> None:
+def test_app_and_broker_may_render_to_different_folders(stack: OfflineStack) -> None:
     program = """
 broker = eco2.RabbitMQ("mq", install_operators=False, opts=on("eu"))
 eco2.CeleryApp("shop", broker=broker, image="r.example/shop:1", app="shop:app", opts=on("us"))
 """
-    assert "must run on one cluster" in str(stack.run("preview", SETUP + program, fails=True).diagnostics)
+    assert "cannot check whether they do" in str(stack.run("preview", SETUP + program).diagnostics)

@@ -1,11 +1,13 @@
 """Tests that the table in docs/reference/versions.md matches the code."""
 
 import re
+import tomllib
 
 import pytest
 import yaml
 
 from app._version import VERSION
+from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
 from lab.builder import debian
 from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE
 from lab.deploy.stack_file import _ALERTMANAGER_VERSION, _PLAIN_VALUES
@@ -79,6 +81,15 @@ def test_versions_table_matches_defaults_and_lab() -> None:
     table = page.split("|---|---|---|---|\n")[1].partition("\n\n")[0]
     rows = [[cell.strip() for cell in line.split("|")[1:]] for line in table.splitlines()]
     assert {row[0]: (row[1], row[2]) for row in rows} == expected
+
+
+def test_requirements_table_matches_the_code() -> None:
+    page = (ROOT / "docs" / "reference" / "versions.md").read_text()
+    ranges = "\n".join(tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"])
+    for package in ("pulumi", "pulumi-kubernetes", "kubernetes"):
+        [oldest] = re.findall(rf"(?m)^{package}>=([\d.]+)", ranges)
+        assert f"`{package}` | {oldest} or later" in page
+    assert f"| Pulumi | {format_version(RECOMMENDED_PULUMI)} or later. From {format_version(OLDEST_PULUMI)} " in page
 
 
 @pytest.mark.parametrize(

@@ -6,13 +6,14 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from eco2._base.paths import OLDEST_PULUMI, Checkout
+from eco2._base.paths import Checkout
 from eco2._base.subprocesses import ProgramError, call_program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
 from eco2._project import requirements
 from eco2._project.stack_file import read_stack_file
+from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, describe_old_pulumi, format_version
 
 CONTEXT = "context"
 
@@ -23,10 +24,6 @@ def parse_major_minor(text: str) -> tuple[int, ...]:
     """Returns the first two numbers of a version such as v1.33.4-eks-1a2b, or () if the text has none."""
     match = re.search(r"(\d+)\.(\d+)", text)
     return tuple(map(int, match.groups())) if match else ()
-
-
-def _format_version(version: tuple[int, ...]) -> str:
-    return ".".join(map(str, version))
 
 
 def check_python(stack: Stack) -> Finding:
@@ -45,7 +42,7 @@ def check_python(stack: Stack) -> Finding:
     if not options and (on_path is None or Path(on_path).parent != Path(sys.executable).parent):
         text = f"Pulumi would run {on_path or 'no Python'}. Run `eco2 init --update`, or activate {sys.prefix}."
         return warning_finding("python", text)
-    return ok_finding("python", f"Python is {_format_version(sys.version_info[:3])}.")
+    return ok_finding("python", f"Python is {format_version(sys.version_info[:3])}.")
 
 
 def check_pulumi() -> Finding:
@@ -54,7 +51,9 @@ def check_pulumi() -> Finding:
     except ProgramError as error:
         return failed_finding("pulumi", str(error))
     if () < parse_major_minor(version) < OLDEST_PULUMI:
-        return failed_finding("pulumi", f"Pulumi is {version}. Install {_format_version(OLDEST_PULUMI)} or later.")
+        return failed_finding("pulumi", f"Pulumi is {version}. Install {format_version(RECOMMENDED_PULUMI)} or later.")
+    if () < parse_major_minor(version) < RECOMMENDED_PULUMI:
+        return warning_finding("pulumi", f"Pulumi is {version}. {describe_old_pulumi()}")
     return ok_finding("pulumi", f"Pulumi is {version}.")
 
 

@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 
 import pulumi
 from pulumi.runtime.mocks import MockMonitor
+from pulumi.runtime.rpc import unwrap_rpc_secret
 from pulumi.runtime.settings import get_monitor
 
 from .._errors import SettingsError, hide_secrets
@@ -20,33 +21,38 @@ _registered: WeakKeyDictionary[Any, dict[str, pulumi.ResourceHook]] = WeakKeyDic
 """The hooks of each running program, by its monitor. The engine accepts a name only once."""
 
 
+def has_engine() -> bool:
+    """Whether Pulumi's engine runs the program, rather than its mocks."""
+    return get_monitor() is not None and not isinstance(get_monitor(), MockMonitor)
+
+
 def create_before_update_hook(name: str, check: Callable[[Inputs, Inputs], None]) -> pulumi.ResourceHookBinding | None:
     """Runs ``check`` on the old and new inputs before an update or preview. Returns None under Pulumi's mocks.
 
     ``check`` rejects the update by raising an error. It sees secrets in plain text, and does not run for a replacement.
     If the resource had no inputs, it gets the old outputs instead. Resources that use the same name share one check.
     """
-    if (monitor := get_monitor()) is None or isinstance(monitor, MockMonitor):
+    if not has_engine():
         return None
 
     secrets = current_program().secrets
 
     async def run_check(update: pulumi.ResourceHookArgs) -> None:
-        old = await _unwrap_secrets(update.old_inputs or update.old_outputs)
+        old = await unwrap_secrets(update.old_inputs or update.old_outputs)
         try:
-            check(old, await _unwrap_secrets(update.new_inputs))
+            check(old, await unwrap_secrets(update.new_inputs))
         except SettingsError as error:
             raise SettingsError(hide_secrets(str(error), secrets)) from None
 
-    hooks = _registered.setdefault(monitor, {})
+    hooks = _registered.setdefault(get_monitor(), {})
     if name not in hooks:
         hooks[name] = pulumi.ResourceHook(name, run_check, pulumi.ResourceHookOptions(on_dry_run=True))
     return pulumi.ResourceHookBinding(before_update=[hooks[name]])
 
 
-async def _unwrap_secrets(inputs: Inputs | None) -> Inputs:
-    """Unwraps secrets. One secret value turns the whole ``spec`` into an Output."""
+async def unwrap_secrets(inputs: Inputs | None) -> Inputs:
+    """One secret value turns the whole ``spec`` into an Output, or into a wrapper before version 3.204 of the SDK."""
     return {
-        key: await value.future(with_unknowns=True) if isinstance(value, pulumi.Output) else value
+        key: await value.future(with_unknowns=True) if isinstance(value, pulumi.Output) else unwrap_rpc_secret(value)
         for key, value in (inputs or {}).items()
     }

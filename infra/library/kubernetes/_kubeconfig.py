@@ -1,4 +1,4 @@
-"""Points kubectl at the cluster that the settings of Pulumi's Kubernetes provider select."""
+"""Finds the kubeconfig that the settings of Pulumi's Kubernetes provider select, and points kubectl at it."""
 
 import os
 import tempfile
@@ -7,9 +7,15 @@ from contextlib import contextmanager
 from pathlib import Path
 
 
-def _is_content(kubeconfig: str) -> bool:
+def is_content(kubeconfig: str) -> bool:
     """The provider's ``kubeconfig`` is either a path or the file's content."""
-    return "\n" in kubeconfig or kubeconfig.startswith("{")
+    return "\n" in kubeconfig or kubeconfig.lstrip().startswith("{")
+
+
+def list_ambient_files() -> list[Path]:
+    """Returns the existing files that a provider without a ``kubeconfig`` reads."""
+    names = (os.environ.get("KUBECONFIG") or "~/.kube/config").split(os.pathsep)
+    return [file for name in names if (file := Path(name).expanduser()).is_file()]
 
 
 @contextmanager
@@ -20,7 +26,7 @@ def kubectl_options(
     options = [f"--{name}={value}" for name, value in (("context", context), ("cluster", cluster)) if value]
     if not kubeconfig:
         yield options
-    elif not _is_content(kubeconfig):
+    elif not is_content(kubeconfig):
         yield [*options, f"--kubeconfig={(folder or Path()) / os.path.expanduser(kubeconfig)}"]
     else:
         with tempfile.TemporaryDirectory() as private:

@@ -10,12 +10,20 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 import pulumi
-from pulumi.runtime.mocks import MockMonitor
-from pulumi.runtime.settings import get_monitor
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from .._versions import warn_if_pulumi_is_old
+from ._hooks import has_engine, unwrap_secrets
 from ._live import LiveCluster
-from ._ownership import OWNER, Declared, check_creation, check_shared_update, current_stack_name, get_annotation
+from ._ownership import (
+    OWNER,
+    Creations,
+    Declared,
+    check_creation,
+    check_shared_update,
+    current_stack_name,
+    get_annotation,
+)
 from ._rollout import wait_for_rollout, warn_if_unschedulable
 from ._shared import SHARED
 from .labels import PART_OF
@@ -30,7 +38,7 @@ def with_live_checks(opts: pulumi.ResourceOptions | None) -> pulumi.ResourceOpti
 
 def check_whole_stack() -> None:
     """Checks all resources that the program declares from now on, because upserts also apply to the user's own."""
-    if _has_engine():
+    if has_engine():
         pulumi.runtime.register_stack_transformation(_add_checks)
 
 
@@ -43,7 +51,7 @@ class _ProviderHooks:
         """An empty dependency that holds resources back, so that they leave a thread free for reading the provider."""
         if provider:
             self.is_ready = pulumi.Output.from_input(self._wait_for_cluster())
-        self._new_namespaces: set[str] = set()
+        self._creations = Creations()
         self.declared_namespaces: set[pulumi.Input[str]] = set()
         suffix, in_preview = f"-{number}" if number else "", pulumi.ResourceHookOptions(on_dry_run=True)
         self.owner = pulumi.ResourceHook(f"eco2-owner{suffix}", self._check_object_before_create, in_preview)
@@ -61,7 +69,7 @@ class _ProviderHooks:
 
     async def _check_object_before_create(self, step: pulumi.ResourceHookArgs) -> None:
         if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
-            await check_creation(cluster, new, self._new_namespaces, step.urn)
+            await check_creation(cluster, new, self._creations, step.urn)
 
     async def _check_object_before_update(self, step: pulumi.ResourceHookArgs) -> None:
         old, new = await _parse_declared_object(step.old_inputs), await _parse_declared_object(step.new_inputs)
@@ -109,10 +117,6 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
     return pulumi.ResourceTransformationResult(props, opts)
 
 
-def _has_engine() -> bool:
-    return get_monitor() is not None and not isinstance(get_monitor(), MockMonitor)
-
-
 def _creates_object(resource: pulumi.ResourceTransformationArgs) -> bool:
     is_object = isinstance(resource.resource, pulumi.CustomResource) and resource.type_.startswith("kubernetes:")
     return is_object and not resource.type_.endswith("Patch") and resource.opts.id is None
@@ -120,11 +124,13 @@ def _creates_object(resource: pulumi.ResourceTransformationArgs) -> bool:
 
 def _get_provider_hooks(resource: pulumi.ResourceTransformationArgs) -> _ProviderHooks | None:
     """Returns the hooks of the resource's provider, or None if the program runs without a cluster."""
-    if not (root := pulumi.runtime.get_root_resource()) or not _has_engine():
+    if not (root := pulumi.runtime.get_root_resource()) or not has_engine():
         return None
     provider = resource.opts.provider or (resource.opts.parent or root).get_provider(resource.type_)
     by_provider = _hooks.setdefault(root, {})
     if provider not in by_provider and (provider or LiveCluster.from_default_provider().is_configured):
+        if not by_provider:
+            warn_if_pulumi_is_old()
         by_provider[provider] = _ProviderHooks(provider, len(by_provider))
     return by_provider.get(provider)
 
@@ -146,10 +152,7 @@ async def _parse_declared_object(inputs: Mapping[str, Any] | None) -> Declared |
     """Returns None for a resource that is no single object, and for a name that a preview does not know."""
     if not inputs or "kind" not in inputs:
         return None
-    metadata = inputs.get("metadata")
-    # Metadata that contains a secret arrives as an Output.
-    if isinstance(metadata, pulumi.Output):
-        metadata = await metadata.future(with_unknowns=True)
+    metadata = (await unwrap_secrets(inputs)).get("metadata")
     if not isinstance(metadata, Mapping):
         return None
     is_known = isinstance(metadata.get("name"), str) and isinstance(metadata.get("namespace", ""), str)

@@ -5,17 +5,20 @@ changes to an object that it has created without an upsert. The provider then no
 would later delete it with the stack. These checks refuse it instead.
 """
 
+import asyncio
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import pulumi
 
 from .._rollback import UNRECORDED_VARIABLE
 from ..checks import SettingsError
-from ._live import UPSERT_VARIABLE, KubectlError, LiveCluster, Object
+from ._api import ClusterReadError
+from ._live import UPSERT_VARIABLE, LiveCluster, Object
 from ._shared import SHARED
+from .labels import PART_OF
 
 OWNER = "eco2.dev/owner"
 """Names the stack that owns an object. Objects in a namespace of their own stack do not repeat it."""
@@ -26,7 +29,24 @@ _USE_EXISTING = (
     "use the installed operator: pass install_operators=False to RabbitMQ or install_operator=False to PostgreSQL, "
     "or, in Eco²'s own stack, set eco2:rabbitmqOperators or eco2:postgresOperator to existing"
 )
-_AUTOMATIC_CONTENTS = {"configmap/kube-root-ca.crt", "configmap/istio-ca-root-cert"}
+_AUTOMATIC_CONFIG_MAPS = ("kube-root-ca.crt", "istio-ca-root-cert")
+_CONTENTS = {
+    "configmaps": ",".join(f"metadata.name!={name}" for name in _AUTOMATIC_CONFIG_MAPS),
+    "secrets": "type!=kubernetes.io/dockerconfigjson",
+    **dict.fromkeys(("pods", "services", "persistentvolumeclaims", "replicationcontrollers"), ""),
+    **dict.fromkeys(("deployments.v1.apps", "statefulsets.v1.apps", "daemonsets.v1.apps", "replicasets.v1.apps"), ""),
+    **dict.fromkeys(("jobs.v1.batch", "cronjobs.v1.batch"), ""),
+    **dict.fromkeys(("rabbitmqclusters.rabbitmq.com", "queues.rabbitmq.com"), ""),
+}
+"""The resources that show that a namespace is in use, each with its field selector."""
+_DATA_KINDS = (
+    "Namespace",
+    "Secret",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+    "StatefulSet",
+    "CustomResourceDefinition",
+)
 
 
 def current_stack_name() -> str:
@@ -49,6 +69,17 @@ class Declared:
     def namespace(self) -> str:
         return str(self.metadata.get("namespace", ""))
 
+    @property
+    def may_hold_data(self) -> bool:
+        """Any custom resource may, because its operator can delete data with it."""
+        group = self.api_version.rpartition("/")[0]
+        return self.kind in _DATA_KINDS or ("." in group and not group.endswith(".k8s.io"))
+
+    @property
+    def is_from_component(self) -> bool:
+        labels = self.metadata.get("labels")
+        return isinstance(labels, Mapping) and labels.get("app.kubernetes.io/part-of") == PART_OF
+
     def __str__(self) -> str:
         return f"{self.kind} {'/'.join(filter(None, (self.namespace, self.name)))}"
 
@@ -63,32 +94,51 @@ def get_annotation(metadata: Mapping[str, Any], key: str) -> str:
     return str(annotations.get(key, "")) if isinstance(annotations, Mapping) else ""
 
 
-async def check_creation(cluster: LiveCluster, declared: Declared, new_namespaces: set[str], urn: str = "") -> None:
-    """Raises ``SettingsError`` unless the object is missing or may be adopted.
+@dataclass
+class Creations:
+    """What the checks of one provider's new objects have found so far."""
 
-    ``new_namespaces`` collects the namespaces that this update creates, whose objects need no check.
-    """
-    if declared.namespace in new_namespaces:
+    new_namespaces: set[str] = field(default_factory=set)
+    """The namespaces that this update creates. Their objects need no check."""
+    has_warned: bool = False
+
+
+async def check_creation(cluster: LiveCluster, declared: Declared, creations: Creations, urn: str = "") -> None:
+    """Raises ``SettingsError`` unless the object is missing or may be adopted."""
+    if declared.namespace in creations.new_namespaces:
         return
     try:
         if (live := await declared.fetch_live_metadata(cluster)) is None:
             if declared.kind == "Namespace":
-                new_namespaces.add(declared.name)
+                creations.new_namespaces.add(declared.name)
         elif get_annotation(declared.metadata, SHARED):
             _check_shared(cluster, declared, live)
         else:
             await _check_exclusive(cluster, declared, live, urn)
-    except KubectlError as error:
-        # A preview changes nothing, and a provider without upserts refuses existing objects itself.
-        if cluster.upserts and not pulumi.runtime.is_dry_run():
-            raise SettingsError(f"Cannot check whether {declared} belongs to another stack: {error}.") from None
+    except ClusterReadError as error:
+        # A provider without upserts refuses existing objects itself.
+        if cluster.upserts:
+            _report_unchecked(declared, error, creations)
+
+
+def _report_unchecked(declared: Declared, error: ClusterReadError, creations: Creations) -> None:
+    message = (
+        f"Cannot check whether {declared} belongs to another stack: {error}. Until the cluster is readable, an update "
+        f"creates no object that may hold data, and checks no others. {_GUIDE}"
+    )
+    if declared.may_hold_data and not pulumi.runtime.is_dry_run():
+        raise SettingsError(message) from None
+    if not creations.has_warned:
+        creations.has_warned = True
+        pulumi.log.warn(message)
 
 
 async def check_shared_update(cluster: LiveCluster, old: Declared, new: Declared) -> None:
     """Raises ``SettingsError`` if the update would undo another stack's upgrade of an operator."""
     try:
         installed = get_annotation(await new.fetch_live_metadata(cluster) or {}, SHARED)
-    except KubectlError:
+    except ClusterReadError as error:
+        pulumi.log.warn(f"Cannot check whether another stack has upgraded {new}: {error}.")
         return
     if (
         installed not in ("", get_annotation(old.metadata, SHARED), get_annotation(new.metadata, SHARED))
@@ -133,12 +183,16 @@ async def _check_exclusive(cluster: LiveCluster, declared: Declared, live: Objec
         owner = get_annotation((await cluster.get("namespace", declared.namespace) or {}).get("metadata", {}), OWNER)
     if owner in ("", current_stack_name()) and cluster.upserts and _is_left_by_killed_update(urn, live):
         return
+    if cluster.upserts and not (declared.may_hold_data or declared.is_from_component or _is_from_pulumi(live)):
+        pulumi.log.warn(f"{declared} belongs to {_describe_owner(live)}. This stack takes it over, and can delete it.")
+        return
     if owner != current_stack_name():
         raise _conflict_error(declared, f"the stack {owner}" if owner else _describe_owner(live))
     raise SettingsError(
         f"{declared} already exists, and a stack named {owner} owns it. If you have renamed or moved a resource, give "
         "it an alias, or the update would delete the object. If the object is left from an interrupted update of this "
-        f"stack, or was retained, adopt it with {_ADOPT}. {_GUIDE}"
+        f"stack, or was retained, adopt it with {_ADOPT}. If it belongs to a stack of the same name in another "
+        f"backend or organization, do not adopt it: choose other names or namespaces. {_GUIDE}"
     )
 
 
@@ -164,17 +218,15 @@ async def _has_only_pull_secrets(cluster: LiveCluster, namespace: Object) -> boo
         name.startswith("kubectl") for name in _list_field_managers(namespace) or [""]
     ):
         return False
-    listing = ("get", "--output=name", f"--namespace={namespace['name']}")
-    contents = await cluster.run_kubectl(*listing, "all,persistentvolumeclaims,configmaps")
-    contents += await cluster.run_kubectl(*listing, "secrets", "--field-selector=type!=kubernetes.io/dockerconfigjson")
-    return set(contents.split()) <= _AUTOMATIC_CONTENTS
+    listings = (cluster.list_objects(resource, namespace["name"], fields) for resource, fields in _CONTENTS.items())
+    return not any(await asyncio.gather(*listings))
 
 
 def _describe_owner(live: Object) -> str:
     """Describes the owner of an object without the ``OWNER`` annotation."""
     if release := get_annotation(live, "meta.helm.sh/release-name"):
         return f"the Helm release {release}"
-    if any(name.startswith("pulumi") for name in _list_field_managers(live)):
+    if _is_from_pulumi(live):
         return "another Pulumi stack"
     return f"someone else (written by {', '.join(_list_field_managers(live)) or 'an unknown tool'})"
 
@@ -183,9 +235,17 @@ def _list_field_managers(live: Object) -> list[str]:
     return sorted({entry.get("manager", "") for entry in live.get("managedFields", ())})
 
 
+def _is_from_pulumi(live: Object) -> bool:
+    return any(name.startswith("pulumi") for name in _list_field_managers(live))
+
+
 def _is_left_by_killed_update(urn: str, live: Object) -> bool:
-    is_from_pulumi = any(name.startswith("pulumi") for name in _list_field_managers(live))
-    return is_from_pulumi and urn in os.environ.get(UNRECORDED_VARIABLE, "").splitlines()
+    return _is_from_pulumi(live) and urn in os.environ.get(UNRECORDED_VARIABLE, "").splitlines()
+
+
+def may_adopt_objects() -> bool:
+    """Whether ``check_creation`` lets this update take over objects of the stack that its state lacks."""
+    return _is_adopting() or bool(os.environ.get(UNRECORDED_VARIABLE))
 
 
 def _is_adopting() -> bool:

@@ -11,7 +11,8 @@ Object = dict[str, Any]
 
 RESOURCES = "pods,replicasets,deployments,statefulsets,events"
 """The resources that the functions of this module expect in ``objects``."""
-SCALE_UPS = ("events", "--all-namespaces", "--field-selector=reason=TriggeredScaleUp")
+SCALE_UP_FIELDS = "reason=TriggeredScaleUp"
+SCALE_UPS = ("events", "--all-namespaces", f"--field-selector={SCALE_UP_FIELDS}")
 """kubectl's arguments for further ``objects``: a pod may wait for a node that another namespace has requested."""
 NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError")
 POLL_SECONDS = 10

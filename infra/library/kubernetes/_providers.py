@@ -7,7 +7,7 @@ import pulumi
 from .._errors import log_refusal
 from .._program import InstalledOperators, current_program
 from ..checks import SettingsError
-from ._live import are_different_clusters
+from ._live import LiveCluster
 
 _ANY_TYPE = "kubernetes:core/v1:Namespace"
 
@@ -30,11 +30,16 @@ def on_cluster_of(
         added.providers = [provider]
 
     async def check_cluster(server: pulumi.Resource) -> pulumi.Resource:
-        if await are_different_clusters(provider, provider_of(server)):
-            raise SettingsError(
-                f"{client} uses {_describe_provider(provider)}, but {server.pulumi_resource_name} uses "
-                f"{_describe_provider(provider_of(server))}. They must run on one cluster: give both the same provider."
-            )
+        own, other = [await LiveCluster.from_settings_of(source) for source in (provider, provider_of(server))]
+        if not own or not other or (is_same := await own.is_same_as(other)):
+            return server
+        difference = (
+            f"{client} uses {_describe_provider(provider)}, but {server.pulumi_resource_name} uses "
+            f"{_describe_provider(provider_of(server))}. They must run on one cluster"
+        )
+        if is_same is False:
+            raise SettingsError(f"{difference}: give both the same provider.")
+        pulumi.log.warn(f"{difference}, and Eco² cannot check whether they do.")
         return server
 
     others = [server for server in servers if provider_of(server) is not provider]

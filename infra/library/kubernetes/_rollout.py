@@ -5,41 +5,65 @@ avoid that, but it replaces that wait, which also reports the pods' errors. The 
 """
 
 import asyncio
-import json
-import re
 import time
 from contextlib import suppress
 
 import pulumi
 
-from ._live import KubectlError, LiveCluster, Object, has_kubectl
+from ._api import ALL_NAMESPACES, ClusterReadError
+from ._live import LiveCluster, Object
 from ._ownership import Declared, get_annotation
-from ._pod_failures import POLL_SECONDS, RESOURCES, SCALE_UPS, Cause, FailureDetector, Problem, list_problems
+from ._pod_failures import POLL_SECONDS, RESOURCES, SCALE_UP_FIELDS, Cause, FailureDetector, Problem, list_problems
 
 _DEFAULT_SECONDS = 600
 """The provider's default timeout."""
 _SCHEDULING_POLL_SECONDS = 30
-_TIMED_OUT = re.compile("timed out|context deadline|did not finish")
+_STATUS_POLL_SECONDS = 1
 
 
 async def wait_for_rollout(cluster: LiveCluster, deployment: Declared) -> None:
     """Raises ``pulumi.RunError``, with the pods' errors, if the rollout does not finish."""
-    if not has_kubectl() or get_annotation(deployment.metadata, "pulumi.com/skipAwait") in ("true", "ready"):
+    if get_annotation(deployment.metadata, "pulumi.com/skipAwait") in ("true", "ready"):
         return
     seconds = int(get_annotation(deployment.metadata, "pulumi.com/timeoutSeconds") or _DEFAULT_SECONDS)
     deadline, detector = time.monotonic() + seconds, FailureDetector()
-    target = (f"deployment/{deployment.name}", f"--namespace={deployment.namespace}")
-    while True:
-        try:
-            await cluster.run_kubectl("rollout", "status", *target, f"--timeout={POLL_SECONDS}s")
-            return
-        except KubectlError as error:
+    try:
+        while not _is_rolled_out(live := await _watch_status(cluster, deployment)):
             problems, objects = await _read_problems(cluster, deployment)
             if failure := detector.find_failure(problems, objects, time.monotonic()):
-                raise pulumi.RunError(f"The rollout of {deployment} has failed. {failure}") from None
-            if not _TIMED_OUT.search(str(error)) or time.monotonic() > deadline:
-                lines = [f"The rollout of {deployment} has failed: {error}.", *map(str, problems)]
-                raise pulumi.RunError("\n".join(lines)) from None
+                raise pulumi.RunError(f"The rollout of {deployment} has failed. {failure}")
+            if _is_stalled(live) or time.monotonic() > deadline:
+                lines = [f"The rollout of {deployment} has failed: it did not finish in time.", *map(str, problems)]
+                raise pulumi.RunError("\n".join(lines))
+    except ClusterReadError as error:
+        pulumi.log.warn(f"Cannot confirm the rollout of {deployment}: {error}.")
+
+
+async def _watch_status(cluster: LiveCluster, deployment: Declared) -> Object:
+    """Returns the Deployment as soon as it is rolled out, or else after ``POLL_SECONDS``."""
+    end = time.monotonic() + POLL_SECONDS
+    while live := await cluster.get("deployments.v1.apps", deployment.name, deployment.namespace):
+        if _is_rolled_out(live) or time.monotonic() >= end:
+            return live
+        await asyncio.sleep(_STATUS_POLL_SECONDS)
+    raise ClusterReadError("it no longer exists")
+
+
+def _get_current_status(live: Object) -> Object:
+    """Returns an empty status while the controller has not seen the update."""
+    status: Object = live.get("status", {})
+    return status if status.get("observedGeneration", 0) >= live["metadata"]["generation"] else {}
+
+
+def _is_rolled_out(live: Object) -> bool:
+    status = _get_current_status(live)
+    updated, total, available = (status.get(key, 0) for key in ("updatedReplicas", "replicas", "availableReplicas"))
+    return bool(status) and max(live["spec"]["replicas"], total) <= updated <= available
+
+
+def _is_stalled(live: Object) -> bool:
+    conditions = _get_current_status(live).get("conditions", ())
+    return any(condition.get("reason") == "ProgressDeadlineExceeded" for condition in conditions)
 
 
 async def warn_if_unschedulable(cluster: LiveCluster, deployment: Declared) -> None:
@@ -54,11 +78,11 @@ async def warn_if_unschedulable(cluster: LiveCluster, deployment: Declared) -> N
 
 async def _read_problems(cluster: LiveCluster, deployment: Declared) -> tuple[list[Problem], list[Object]]:
     objects = []
-    with suppress(KubectlError):
-        listing = await cluster.run_kubectl("get", RESOURCES, f"--namespace={deployment.namespace}", "--output=json")
-        objects = json.loads(listing)["items"]
+    with suppress(ClusterReadError):
+        for resource in RESOURCES.split(","):
+            objects += await cluster.list_objects(resource, deployment.namespace)
     problems = list_problems("Deployment", deployment.namespace, deployment.name, objects)
     if any(problem.cause is Cause.SCHEDULING for problem in problems):
-        with suppress(KubectlError):
-            objects += json.loads(await cluster.run_kubectl("get", *SCALE_UPS, "--output=json"))["items"]
+        with suppress(ClusterReadError):
+            objects += await cluster.list_objects("events", ALL_NAMESPACES, SCALE_UP_FIELDS)
     return problems, objects

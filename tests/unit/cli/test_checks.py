@@ -7,7 +7,7 @@ import pytest
 from eco2._cli.findings import Severity, failed_finding
 from eco2._cli.manifests import check_manifests, required_manifest_keys
 from eco2._cli.setup.plan import SHIPPED_AWS, SHIPPED_NODES
-from eco2._cli.subjects import network, settings
+from eco2._cli.subjects import network, settings, tools
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, data_nodes, k8s_object, node, state_resource
@@ -54,6 +54,16 @@ def test_dev_settings_adapt_to_cluster(
 ) -> None:
     assert planned_settings(stack(), cluster()) == expected
     assert remaining_problems(stack(), cluster()) == {}
+
+
+@pytest.mark.parametrize(
+    ("version", "severity"), [("v3.186.0", Severity.FAILED), ("v3.237.1", Severity.WARNING), ("v3.238.0", Severity.OK)]
+)
+def test_older_pulumi_that_works_gets_a_warning(
+    monkeypatch: pytest.MonkeyPatch, version: str, severity: Severity
+) -> None:
+    monkeypatch.setattr(tools, "call_program", lambda *_, **__: version)
+    assert tools.check_pulumi().severity is severity
 
 
 def test_prod_on_gke_disables_aws_and_enables_high_availability(stack: Stacks) -> None:

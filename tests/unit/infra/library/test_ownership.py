@@ -1,16 +1,23 @@
 """Tests which existing objects a stack may adopt. tests/cluster/test_ownership.py runs the checks in the engine."""
 
 import asyncio
+import base64
 from dataclasses import dataclass
 
 import pulumi
 import pytest
+from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from infra.library._rollback import UNRECORDED_VARIABLE
 from infra.library.checks import SettingsError
 from infra.library.kubernetes import _ownership
+from infra.library.kubernetes._api import ClusterReadError
 from infra.library.kubernetes._live import UPSERT_VARIABLE, LiveCluster
-from infra.library.kubernetes._ownership import OWNER, Declared, check_creation, check_shared_update
+from infra.library.kubernetes._ownership import OWNER, Creations, Declared, check_creation, check_shared_update
+from infra.library.kubernetes._passwords import persistent_password
 from infra.library.kubernetes._shared import SHARED
+from infra.library.kubernetes.labels import PART_OF
+from tests.unit.conftest import record
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -20,6 +27,23 @@ class ClusterWithObject(LiveCluster):
 
     async def get(self, resource, name, namespace=""):
         return {"metadata": {"name": name, "annotations": self.annotations}}
+
+
+class UnreadableCluster(LiveCluster):
+    async def get(self, resource, name, namespace=""):
+        raise ClusterReadError("forbidden")
+
+
+class ClusterWithPassword(LiveCluster):
+    async def get(self, resource, name, namespace=""):
+        return {"data": {"password": base64.b64encode(b"old").decode()}} if name == "kept" else None
+
+
+@pytest.fixture
+def warnings(monkeypatch):
+    logged = []
+    monkeypatch.setattr(pulumi.log, "warn", logged.append)
+    return logged
 
 
 @pytest.fixture(autouse=True)
@@ -57,7 +81,7 @@ def outcome(check):
 )
 def test_only_a_shared_operator_of_the_same_release_is_joined(annotations, upserts, expected):
     cluster = ClusterWithObject(annotations=annotations, upserts=upserts)
-    assert expected in outcome(check_creation(cluster, operator("operator:2"), set()))
+    assert expected in outcome(check_creation(cluster, operator("operator:2"), Creations()))
 
 
 @pytest.mark.parametrize(
@@ -72,15 +96,68 @@ def test_operator_update_cannot_undo_an_upgrade_by_another_stack(installed, old,
 @pytest.mark.parametrize(("owner", "expected"), [("shop/dev", "allowed"), ("shop/prod", "the stack shop/prod")])
 def test_adoption_skips_objects_of_other_stacks(monkeypatch, owner, expected):
     monkeypatch.setenv(UPSERT_VARIABLE, "true")
-    assert expected in outcome(check_creation(ClusterWithObject(annotations={OWNER: owner}), JOB, set()))
+    assert expected in outcome(check_creation(ClusterWithObject(annotations={OWNER: owner}), JOB, Creations()))
 
 
 def test_preview_allows_replacing_an_own_object(monkeypatch):
     monkeypatch.setattr(pulumi.runtime, "is_dry_run", lambda: True)
-    assert outcome(check_creation(ClusterWithObject(annotations={OWNER: "shop/dev"}), JOB, set())) == "allowed"
+    assert outcome(check_creation(ClusterWithObject(annotations={OWNER: "shop/dev"}), JOB, Creations())) == "allowed"
 
 
-@pytest.mark.parametrize(("upserts", "expected"), [(True, "kubectl is not on PATH"), (False, "allowed")])
-def test_kubectl_is_required_only_with_upserts(monkeypatch, tmp_path, upserts, expected):
-    monkeypatch.setenv("PATH", str(tmp_path))
-    assert expected in outcome(check_creation(LiveCluster(upserts=upserts), JOB, set()))
+@pytest.mark.parametrize(
+    ("api_version", "kind", "upserts", "expected", "warns"),
+    [
+        ("v1", "Secret", True, "Cannot check", 0),
+        ("rabbitmq.com/v1beta1", "Queue", True, "Cannot check", 0),
+        ("networking.k8s.io/v1", "Ingress", True, "allowed", 1),
+        ("v1", "Secret", False, "allowed", 0),
+    ],
+)
+def test_unreadable_cluster_stops_only_upserts_of_data(warnings, api_version, kind, upserts, expected, warns):
+    declared, creations = Declared(api_version, kind, {"name": "shop"}), Creations()
+    for _ in range(2):
+        assert expected in outcome(check_creation(UnreadableCluster(upserts=upserts), declared, creations))
+    assert len(warnings) == warns
+
+
+@pytest.mark.parametrize(
+    ("kind", "labels", "expected"),
+    [
+        ("ConfigMap", {}, "allowed"),
+        ("Secret", {}, "belongs to someone else"),
+        ("ConfigMap", {"app.kubernetes.io/part-of": PART_OF}, "belongs to someone else"),
+    ],
+)
+def test_only_own_resource_without_data_takes_over_an_unowned_object(warnings, kind, labels, expected):
+    declared = Declared("v1", kind, {"name": "aws-auth", "labels": labels})
+    assert expected in outcome(check_creation(ClusterWithObject(annotations={}), declared, Creations()))
+    assert bool(warnings) == (expected == "allowed")
+
+
+def declare_passwords(monkeypatch, cluster):
+    async def from_provider(provider):
+        return cluster
+
+    def program():
+        for name in ("kept", "new"):
+            password = persistent_password(name, ObjectMetaArgs(name=name, namespace="shop"), pulumi.ResourceOptions())
+            password.apply(lambda value, name=name: values.update({name: value}))
+
+    values = {}
+    monkeypatch.setattr(LiveCluster, "from_provider", from_provider)
+    record(program)
+    return values
+
+
+@pytest.mark.parametrize("variable", [UPSERT_VARIABLE, UNRECORDED_VARIABLE])
+def test_adoption_keeps_generated_passwords(monkeypatch, variable):
+    monkeypatch.setenv(variable, "true")
+    values = declare_passwords(monkeypatch, ClusterWithPassword())
+    assert (values["kept"], len(values["new"])) == ("old", 48)
+
+
+def test_only_an_adoption_needs_to_read_generated_passwords(monkeypatch):
+    assert declare_passwords(monkeypatch, UnreadableCluster())
+    monkeypatch.setenv(UPSERT_VARIABLE, "true")
+    with pytest.raises(SettingsError, match="would overwrite its generated value"):
+        declare_passwords(monkeypatch, UnreadableCluster())

@@ -26,13 +26,17 @@ def test_app_waits_for_the_dependencies_of_an_existing_broker() -> None:
     assert stack.one("ConfigMap", "chart") in stack.dependencies_of(*stack.of_kind("Vhost"))
 
 
-def test_store_must_be_on_the_cluster_of_its_app() -> None:
+def test_store_that_may_be_on_another_cluster_gets_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    warnings: list[str] = []
+    monkeypatch.setattr(pulumi.log, "warn", warnings.append)
+
     def program(folder: str) -> None:
         plain_app(uses={"CACHE": eco2.Redis("cache", opts=on("other", folder))}, opts=on("eu"))
 
     assert record(lambda: program("eu")).of_kind("Deployment")
-    with pytest.raises(SettingsError, match=r"shop uses the Kubernetes provider 'eu', but cache uses .* 'other'"):
-        record(lambda: program("us"))
+    assert not warnings
+    assert record(lambda: program("us")).of_kind("Deployment")
+    assert "shop uses the Kubernetes provider 'eu', but cache uses the Kubernetes provider 'other'" in warnings[0]
 
 
 def test_each_unit_test_gets_its_own_operators() -> None:
