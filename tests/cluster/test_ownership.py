@@ -172,7 +172,7 @@ def test_app_on_another_cluster_than_its_broker_is_refused(project: Project, tmp
     program = f"""
 other = k8s.Provider("other", kubeconfig={str(tmp_path / "kubeconfig")!r})
 options = pulumi.ResourceOptions(provider=other)
-broker = RabbitMQ.existing("mq", namespace="mq")
+broker = RabbitMQ.existing("mq", namespace="mq", opts=pulumi.ResourceOptions(provider=k8s.Provider("lab")))
 CeleryApp("blog", broker=broker, image="r.example/blog:1", app="blog:app", opts=options)
 """
     with second_cluster(tmp_path, "other"):

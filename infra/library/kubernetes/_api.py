@@ -108,7 +108,11 @@ class ApiServer:
 
     def _log_in(self, expired: "Session | None" = None) -> "Session":
         # The client libraries load slowly, and most previews read nothing.
-        from ._login import LoginError, log_in
+        try:
+            from ._login import LoginError, log_in
+        except ImportError as error:
+            advice = "Run `pulumi install`, and rename any module of yours that is named kubernetes"
+            raise ClusterReadError(f"{error}. {advice}") from None
 
         with self._lock:
             if self._session is None or self._session is expired:

@@ -60,7 +60,7 @@ def log_in(kubeconfig: str, context: str, cluster: str) -> Session:
         return Session(_create_http_client(selected, credentials), selected.namespace)
     except (ConfigException, OSError) as error:
         raise LoginError(str(error)) from None
-    except (yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError):
+    except (yaml.YAMLError, httpx.InvalidURL, AttributeError, LookupError, TypeError, ValueError):
         # These errors quote the file.
         raise LoginError("the kubeconfig is malformed") from None
 

@@ -170,6 +170,13 @@ def test_token_is_not_sent_to_an_unverified_server(server: Server) -> None:
     assert read_namespace(connect(server.kubeconfig())) == NAMESPACE
 
 
+def test_module_that_hides_the_client_is_reported(server: Server, monkeypatch) -> None:
+    monkeypatch.delitem(sys.modules, _login.__name__)
+    monkeypatch.setitem(sys.modules, "kubernetes.client", None)
+    with pytest.raises(ClusterReadError, match="rename any module"):
+        read_namespace(connect(server.kubeconfig()))
+
+
 def test_errors_omit_credentials(server: Server) -> None:
     for kubeconfig in (f"users:\n- token: {TOKEN}: [", server.kubeconfig({"token": f"{TOKEN}\nmore"})):
         with pytest.raises(ClusterReadError, match="malformed") as raised:
