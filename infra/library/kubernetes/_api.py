@@ -1,11 +1,13 @@
 """Reads objects from a Kubernetes API server. Its methods block, and any thread may call them."""
 
+import json
 import re
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from http import HTTPStatus
+from http.client import responses
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
@@ -41,7 +43,7 @@ class ApiServer:
         self._types: dict[str, _Type] = {}
 
     def find_address(self) -> str:
-        return str(self._log_in().http.base_url)
+        return self._log_in().server
 
     def get(self, resource: str, name: str, namespace: str) -> Object | None:
         found = self._find_type(resource)
@@ -50,7 +52,7 @@ class ApiServer:
     def list_objects(self, resource: str, namespace: str, fields: str) -> list[Object]:
         if not (found := self._find_type(resource)):
             return []
-        listing = self._read(self._build_path(found, namespace), {"fieldSelector": fields}) or {}
+        listing = self._read(f"{self._build_path(found, namespace)}?fieldSelector={quote(fields)}") or {}
         return [{"kind": found.kind, **item} for item in listing.get("items") or ()]
 
     def _build_path(self, found: _Type, namespace: str) -> str:
@@ -81,28 +83,26 @@ class ApiServer:
             if qualifier in ("", entry["name"]):
                 yield from (f"/apis/{served['groupVersion']}" for served in entry["versions"])
 
-    def _read(self, path: str, query: Mapping[str, str] | None = None) -> Object | None:
+    def _read(self, path: str) -> Object | None:
         """Returns None if the path does not exist. Logs in again when the credentials have expired."""
-        import httpx
-
         expired, problem = None, ""
         for pause in _PAUSES:
             time.sleep(pause)
             session = self._log_in(expired)
             try:
-                response = session.http.get(path, params=query)
-                if response.status_code in (HTTPStatus.OK, HTTPStatus.NOT_FOUND):
-                    return dict(response.json()) if response.is_success else None
-            except (httpx.LocalProtocolError, ValueError):
-                # The first of these errors quotes the invalid header, which may be the token.
-                raise ClusterReadError(f"the request for {path} or its answer is malformed") from None
-            except httpx.HTTPError as error:
-                problem = f"{session.http.base_url.host} is unreachable ({error})"
+                status, body = session.get(path)
+                if status in (HTTPStatus.OK, HTTPStatus.NOT_FOUND):
+                    return dict(json.loads(body)) if status == HTTPStatus.OK else None
+            except ConnectionError as error:
+                problem = str(error)
                 continue
-            problem = f"the API server answered {response.status_code} {response.reason_phrase} to GET {path}"
-            if response.status_code == HTTPStatus.UNAUTHORIZED:
+            except ValueError:
+                # The error quotes an invalid header, which may be the token.
+                raise ClusterReadError(f"the request for {path} or its answer is malformed") from None
+            problem = f"the API server answered {status} {responses.get(status, 'Error')} to GET {path}"
+            if status == HTTPStatus.UNAUTHORIZED:
                 expired = session
-            elif response.status_code != HTTPStatus.TOO_MANY_REQUESTS and not response.is_server_error:
+            elif status != HTTPStatus.TOO_MANY_REQUESTS and status < HTTPStatus.INTERNAL_SERVER_ERROR:
                 break
         raise ClusterReadError(problem)
 

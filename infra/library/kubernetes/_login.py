@@ -6,25 +6,29 @@ files in another order than the provider. It does not send the requests either: 
 
 import json
 import os
+import re
 import ssl
+import warnings
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 from urllib.request import getproxies_environment
 
-import httpx
+import urllib3
 import yaml
 from kubernetes.client import Configuration
 from kubernetes.config import ConfigException, load_incluster_config, load_kube_config_from_dict
 from requests.utils import should_bypass_proxies
+from urllib3.contrib.socks import SOCKSProxyManager
 
 from ._kubeconfig import is_content, list_ambient_files
 
 Entry = dict[str, Any]
 
 _SECONDS = 30
+_CONNECTIONS = 8
 _FILE_KEYS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 _IMPERSONATION = {"as": "Impersonate-User", "as-uid": "Impersonate-Uid"}
 _LOOPBACK = "localhost,127.0.0.0/8,::1"
@@ -36,9 +40,19 @@ class LoginError(Exception):
 
 @dataclass(frozen=True)
 class Session:
-    http: httpx.Client
+    server: str
     namespace: str
     """The context's namespace."""
+    headers: urllib3.HTTPHeaderDict = field(repr=False)
+    pool: urllib3.PoolManager
+
+    def get(self, path: str) -> tuple[int, bytes]:
+        """Returns the status and the body. Raises ``ConnectionError``."""
+        try:
+            response = self.pool.request("GET", self.server + path, headers=self.headers, retries=False, redirect=False)
+        except urllib3.exceptions.HTTPError as error:
+            raise ConnectionError(f"{urlsplit(self.server).hostname} is unreachable ({error})") from None
+        return response.status, response.data
 
 
 @dataclass(frozen=True)
@@ -57,10 +71,11 @@ def log_in(kubeconfig: str, context: str, cluster: str) -> Session:
         else:
             load_incluster_config(credentials)
             selected = _Context({}, {})
-        return Session(_create_http_client(selected, credentials), selected.namespace)
+        headers, pool = _build_headers(selected.user, credentials), _create_pool(selected.cluster, credentials)
+        return Session(credentials.host, selected.namespace, headers, pool)
     except (ConfigException, OSError) as error:
         raise LoginError(str(error)) from None
-    except (yaml.YAMLError, httpx.InvalidURL, AttributeError, LookupError, TypeError, ValueError):
+    except (yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError):
         # These errors quote the file.
         raise LoginError("the kubeconfig is malformed") from None
 
@@ -126,23 +141,24 @@ def _load_credentials(selected: _Context, credentials: Configuration) -> None:
         raise LoginError(f"the credential plugin {user['exec']['command']} has failed")
 
 
-def _create_http_client(selected: _Context, credentials: Configuration) -> httpx.Client:
+def _build_headers(user: Entry, credentials: Configuration) -> urllib3.HTTPHeaderDict:
     headers = [("Authorization", token.strip()) for token in set(credentials.api_key.values())]
-    headers += [(header, selected.user[key]) for key, header in _IMPERSONATION.items() if key in selected.user]
-    headers += [("Impersonate-Group", group) for group in selected.user.get("as-groups", ())]
+    headers += [(header, user[key]) for key, header in _IMPERSONATION.items() if key in user]
+    headers += [("Impersonate-Group", group) for group in user.get("as-groups", ())]
+    return urllib3.HTTPHeaderDict(headers)
 
-    def set_server_name(request: httpx.Request) -> None:
-        request.extensions = {**request.extensions, "sni_hostname": selected.cluster.get("tls-server-name")}
 
-    return httpx.Client(
-        base_url=credentials.host,
-        headers=headers,
-        verify=_create_tls_context(credentials),
-        proxy=_find_proxy(selected.cluster, credentials.host),
-        trust_env=False,
-        timeout=_SECONDS,
-        event_hooks={"request": [set_server_name]},
-    )
+def _create_pool(cluster: Entry, credentials: Configuration) -> urllib3.PoolManager:
+    options: Entry = {"timeout": _SECONDS, "maxsize": _CONNECTIONS, "block": True}
+    if credentials.host.startswith("https:"):
+        options |= {"ssl_context": _create_tls_context(credentials), "server_hostname": cluster.get("tls-server-name")}
+    if not (proxy := _find_proxy(cluster, credentials.host)):
+        return urllib3.PoolManager(**options)
+    if proxy.startswith("socks5"):
+        # As in Go, the proxy resolves the server's name.
+        return SOCKSProxyManager(proxy.replace("socks5:", "socks5h:", 1), **options)
+    login = unquote(urlsplit(proxy).netloc.rpartition("@")[0]) or None
+    return urllib3.ProxyManager(proxy, proxy_headers=urllib3.make_headers(proxy_basic_auth=login), **options)
 
 
 def _create_tls_context(credentials: Configuration) -> ssl.SSLContext:
@@ -151,6 +167,9 @@ def _create_tls_context(credentials: Configuration) -> ssl.SSLContext:
     context.verify_flags = (context.verify_flags & ~ssl.VERIFY_X509_STRICT) | ssl.VERIFY_X509_PARTIAL_CHAIN
     if not credentials.verify_ssl:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        # The kubeconfig asks for this, and the provider does not warn either.
+        host = re.escape(repr(urlsplit(credentials.host).hostname))
+        warnings.filterwarnings("ignore", f".*{host}", urllib3.exceptions.InsecureRequestWarning)
     if credentials.cert_file:
         context.load_cert_chain(credentials.cert_file, credentials.key_file)
     return context

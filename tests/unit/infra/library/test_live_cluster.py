@@ -18,6 +18,7 @@ from infra.library.kubernetes._live import LiveCluster
 from infra.library.kubernetes._ownership import Declared
 from infra.library.kubernetes._rollout import wait_for_rollout
 from tests.certificates import Authority
+from tests.common.platforms import closed_port
 from tests.common.servers import ScriptedApi
 
 TOKEN = "unreal-token"
@@ -161,6 +162,7 @@ def test_openid_token_and_impersonation_are_sent(server: Server) -> None:
     assert server.headers[-1].get_all("Impersonate-Group") == ["a", "b"]
 
 
+@pytest.mark.filterwarnings("error::urllib3.exceptions.InsecureRequestWarning")
 def test_token_is_not_sent_to_an_unverified_server(server: Server) -> None:
     del server.cluster["certificate-authority-data"]
     with pytest.raises(ClusterReadError, match="CERTIFICATE_VERIFY_FAILED"):
@@ -197,6 +199,14 @@ def test_proxy_is_chosen_as_the_provider_does(monkeypatch, cluster: dict, addres
     monkeypatch.setenv("https_proxy", "proxy.example:3128")
     monkeypatch.setenv("no_proxy", "10.0.0.0/8")
     assert _login._find_proxy(cluster, address) == expected
+
+
+@pytest.mark.parametrize("scheme", ["http", "socks5"])
+def test_unreachable_proxy_is_not_bypassed(server: Server, scheme: str) -> None:
+    server.cluster["proxy-url"] = f"{scheme}://me:{TOKEN}@127.0.0.1:{closed_port()}"
+    with pytest.raises(ClusterReadError, match="is unreachable") as raised:
+        read_namespace(connect(server.kubeconfig()))
+    assert TOKEN not in str(raised.value)
 
 
 @pytest.mark.parametrize("resource", ["Deployment.v1.apps", "deployments.apps", "deployment"])
