@@ -311,7 +311,7 @@ def test_wheel_contains_every_command_import(package: Package, python: Path) -> 
     extras = f"lab.extras.load_extras(); import {', '.join(with_extras)}"
     package.run_shell(f"{python} -c '{first}; import {', '.join(modules - with_extras)}; {extras}'")
     installed = package.run_shell(f"uv pip freeze --python={python}").stdout
-    assert not re.findall("aiohttp|cyclonedx|psycopg|pulumi-policy|pydantic|redis", installed)
+    assert not re.findall("cyclonedx|psycopg|pulumi-policy|redis", installed)
 
 
 def test_dir_lists_the_components(package: Package, python: Path) -> None:

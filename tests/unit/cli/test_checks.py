@@ -63,7 +63,7 @@ def test_older_pulumi_that_works_gets_a_warning(
     monkeypatch: pytest.MonkeyPatch, version: str, severity: Severity
 ) -> None:
     monkeypatch.setattr(tools, "call_program", lambda *_, **__: version)
-    assert tools.check_pulumi().severity is severity
+    assert tools.check_pulumi().state is severity
 
 
 def test_prod_on_gke_disables_aws_and_enables_high_availability(stack: Stacks) -> None:
