@@ -6,9 +6,10 @@ import pulumi
 
 from .._changes import get_value_at_path
 from .._errors import SettingsError
+from .._program import has_engine
+from ..kubernetes._api import ClusterReadError
 from ..kubernetes._hooks import Inputs, create_before_update_hook
-from ..kubernetes._live import KubectlError, LiveCluster
-from ..kubernetes._live_checks import _has_engine
+from ..kubernetes._live import LiveCluster
 from ..kubernetes._providers import provider_of
 from . import _https
 from .web import HTTPRoute, Ingress
@@ -23,7 +24,7 @@ def decide_https_only(
     route: Ingress | HTTPRoute, name: str, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions
 ) -> tuple[pulumi.Input[bool], pulumi.ResourceOptions]:
     """Returns whether the route refuses plain HTTP, and the route's options."""
-    if route.https_only is not None or not _has_engine():
+    if route.https_only is not None or not has_engine():
         return route.https_only is not False, opts
     kind = "Ingress" if isinstance(route, Ingress) else "HTTPRoute"
     decision = _decide_from_cluster(kind, name, namespace, provider_of(opts))
@@ -40,7 +41,7 @@ async def _decide_from_cluster(
         return True
     try:
         live = await cluster.get(_TYPES[kind], name, known)
-    except KubectlError:
+    except ClusterReadError:
         return True
     if not live or not _accepts_http(live):
         return True

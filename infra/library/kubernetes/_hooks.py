@@ -8,22 +8,16 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 import pulumi
-from pulumi.runtime.mocks import MockMonitor
 from pulumi.runtime.rpc import unwrap_rpc_secret
 from pulumi.runtime.settings import get_monitor
 
 from .._errors import SettingsError, hide_secrets
-from .._program import current_program
+from .._program import current_program, has_engine
 
 Inputs = Mapping[str, Any]
 
 _registered: WeakKeyDictionary[Any, dict[str, pulumi.ResourceHook]] = WeakKeyDictionary()
 """The hooks of each running program, by its monitor. The engine accepts a name only once."""
-
-
-def has_engine() -> bool:
-    """Whether Pulumi's engine runs the program, rather than its mocks."""
-    return get_monitor() is not None and not isinstance(get_monitor(), MockMonitor)
 
 
 def create_before_update_hook(name: str, check: Callable[[Inputs, Inputs], None]) -> pulumi.ResourceHookBinding | None:

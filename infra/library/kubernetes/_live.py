@@ -12,10 +12,10 @@ from typing import Any
 import pulumi
 from pulumi.output import contains_unknowns
 
+from .._program import has_engine
 from .._versions import provider_always_upserts
 from ._api import ApiServer, ClusterReadError
 from ._api import Object as Object
-from ._hooks import has_engine
 from ._kubeconfig import list_ambient_files
 
 UPSERT_VARIABLE = "PULUMI_K8S_UPSERT_EXISTING_OBJECTS"

@@ -12,8 +12,9 @@ from weakref import WeakKeyDictionary
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from .._program import has_engine
 from .._versions import warn_if_pulumi_is_old
-from ._hooks import has_engine, unwrap_secrets
+from ._hooks import unwrap_secrets
 from ._live import LiveCluster
 from ._ownership import (
     OWNER,
