@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from eco2._cli.preview import grants
 from eco2._cli.preview.differences import Difference, diff_values, get_value_at_path
 from eco2._cli.preview.report import Report
+from eco2._cli.render.plan import SECRET
 from eco2._engine.events import Step
 
 _GRANTING_GROUPS = ("gateway.networking.k8s.io/", "networking.istio.io/", "security.istio.io/", "traefik.io/")
@@ -50,6 +51,9 @@ def changes_access(step: Step, change: Difference) -> bool:
         return False
     if _is_granting_kind(step):
         return not _is_own_annotation(change)
+    if is_listed_as_grant(change) and SECRET in str(change.new):
+        # Two hidden lists of permissions look alike.
+        return True
     if not step.is_kubernetes:
         return bool(_CLOUD_FIELDS.search(change.path))
     if step.kind == "core/ServiceAccount" or get_value_at_path(step.new, "spec.type") == "LoadBalancer":

@@ -130,6 +130,11 @@ def test_only_a_wider_permission_is_new(kind: str, wide: Any, narrow: Any) -> No
     assert report_of(step("update", kind, narrow, wide)).entries.keys() == {Section.ACCESS}
 
 
+def test_change_within_a_secret_network_policy_needs_a_review() -> None:
+    hidden = {"spec": {SPECIAL: SECRET}}
+    assert Section.ACCESS in report_of(step("update", NETWORK, hidden, hidden, paths=("spec.ingress[0]",))).entries
+
+
 def test_removed_deny_statement_is_new_access() -> None:
     assert Section.ACCESS in report_of(step("update", POLICY, iam("s3:*", Effect="Deny"), iam("s3:*"))).entries
 
