@@ -6,16 +6,14 @@ Version 0.1.0 renamed the objects with their component, and later versions do no
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor, wait
-from typing import Any
 
 import grpc
 import pulumi
-from pulumi.runtime.proto import resource_pb2
-from pulumi.runtime.settings import get_monitor
 from pulumi.runtime.sync_await import _sync_await
 
 from ._errors import warn_once
 from ._program import current_program, has_engine
+from ._state import create_state_reader
 from .checks import _DNS_LABEL
 
 _BLOCKING_SECONDS = 5
@@ -62,25 +60,10 @@ def _find_deployed_name(urns: list[str], type_: str, parent: str, candidates: li
 def _list_deployed_urns() -> list[str]:
     program = current_program()
     if program.deployed_urns is None:
-        # A backend without organizations may not accept the full name.
-        organization, stack = pulumi.get_organization(), pulumi.get_stack()
-        full_name = stack if organization == "organization" else f"{organization}/{pulumi.get_project()}/{stack}"
         with ThreadPoolExecutor(1) as thread:
-            urns = thread.submit(_read_urns, get_monitor(), full_name)
+            state = thread.submit(create_state_reader())
             # Block first, because ``name_child`` expects no Output to resolve before all components are declared.
             # An engine whose workers all wait for hooks answers only while the event loop runs.
-            wait([urns], _BLOCKING_SECONDS)
-            program.deployed_urns = urns.result() if urns.done() else _sync_await(asyncio.wrap_future(urns))
+            wait([state], _BLOCKING_SECONDS)
+            program.deployed_urns = list(state.result() if state.done() else _sync_await(asyncio.wrap_future(state)))
     return program.deployed_urns
-
-
-def _read_urns(monitor: Any, stack: str) -> list[str]:
-    """``pulumi.runtime.invoke`` would also look up every resource that an output refers to, and fail for some."""
-    request = resource_pb2.ResourceInvokeRequest(tok="pulumi:pulumi:readStackResourceOutputs")
-    request.args["stackName"] = stack
-    try:
-        response = monitor.Invoke(request)
-    except grpc.RpcError:
-        # A file backend can fail to read a state that the update is just writing.
-        response = monitor.Invoke(request)
-    return list(getattr(response, "return")["outputs"])

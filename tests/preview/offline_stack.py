@@ -59,7 +59,8 @@ class OfflineStack:
             text=True,
             check=False,
         )
-        assert (done.returncode != 0) == fails, "".join(done.stdout.rpartition("error: ")[1:])[:5000] + done.stderr
+        errors = dict.fromkeys(text[:2000] for text in done.stdout.split("error: ")[1:])
+        assert (done.returncode != 0) == fails, "\n\nerror: ".join(["", *errors]) + done.stderr
         return done.stdout
 
 

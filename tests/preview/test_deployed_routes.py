@@ -11,6 +11,7 @@ from tests.preview.offline_stack import UP, Json, OfflineStack, Result, offline_
 pytestmark = pytest.mark.long
 
 WITH_HTTP, HTTPS_ONLY = RELEASES[3], RELEASES[4]
+UNREADABLE_STATE = 'pulumi.get_organization = lambda: "missing"'
 PROGRAM = """
 app(
     web=eco2.Web(host="shop.example", route=eco2.Ingress({0})),
@@ -34,17 +35,29 @@ def count_remedies(result: Result) -> int:
     return sum("pass https_only=False" in diagnostic["message"] for diagnostic in result.diagnostics)
 
 
-def test_route_with_plain_http_changes_only_after_a_decision(stack: OfflineStack) -> None:
-    stack.run(UP, PROGRAM.format(""), root=WITH_HTTP.root)
-    released = read_routes(stack)
-    assert count_remedies(stack.run("preview", PROGRAM.format(""))) == 2
-    assert count_remedies(stack.run(UP, PROGRAM.format(""), fails=True))
-    assert read_routes(stack) == released
-
-    assert not count_remedies(stack.run(UP, PROGRAM.format("https_only=False")))
+def assert_http_is_kept(stack: OfflineStack, released: dict[str, Json]) -> None:
     kept = read_routes(stack)
     assert kept["HTTPRoute"]["spec"] == released["HTTPRoute"]["spec"]
     assert "traefik.ingress.kubernetes.io/router.tls" not in kept["Ingress"]["metadata"]["annotations"]
+
+
+def test_route_with_plain_http_is_found_in_the_state(stack: OfflineStack) -> None:
+    stack.run(UP, PROGRAM.format(""), root=WITH_HTTP.root)
+    released = read_routes(stack)
+    for _ in range(2):
+        assert count_remedies(stack.run(UP, PROGRAM.format(""))) == 2
+        assert_http_is_kept(stack, released)
+
+
+def test_route_that_cannot_be_read_changes_only_after_a_decision(stack: OfflineStack) -> None:
+    stack.run(UP, PROGRAM.format(""), root=WITH_HTTP.root)
+    released = read_routes(stack)
+    assert count_remedies(stack.run("preview", UNREADABLE_STATE + PROGRAM.format(""))) == 2
+    assert count_remedies(stack.run(UP, UNREADABLE_STATE + PROGRAM.format(""), fails=True))
+    assert read_routes(stack) == released
+
+    assert not count_remedies(stack.run(UP, PROGRAM.format("https_only=False")))
+    assert_http_is_kept(stack, released)
 
 
 def test_https_only_route_stays_unchanged(stack: OfflineStack) -> None:

@@ -1,12 +1,18 @@
 """Keeps plain HTTP on a route that already accepts it, because TLS may end in front of its proxy."""
 
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
+import grpc
 import pulumi
+from google.protobuf.json_format import MessageToDict
 
 from .._changes import get_value_at_path
 from .._errors import SettingsError
 from .._program import has_engine
+from .._state import create_state_reader
 from ..kubernetes._api import ClusterReadError
 from ..kubernetes._hooks import Inputs, create_before_update_hook
 from ..kubernetes._live import LiveCluster
@@ -27,29 +33,42 @@ def decide_https_only(
     if route.https_only is not None or not has_engine():
         return route.https_only is not False, opts
     kind = "Ingress" if isinstance(route, Ingress) else "HTTPRoute"
-    decision = _decide_from_cluster(kind, name, namespace, provider_of(opts))
+    decision = _decide_from_deployment(kind, name, namespace, provider_of(opts))
     checked = pulumi.ResourceOptions(hooks=create_before_update_hook("eco2-plain-http", _check_http_is_kept))
     return pulumi.Output.from_input(decision), pulumi.ResourceOptions.merge(opts, checked)
 
 
-async def _decide_from_cluster(
+async def _decide_from_deployment(
     kind: str, name: str, namespace: pulumi.Input[str], provider: pulumi.ProviderResource | None
 ) -> bool:
     """Returns True if the route cannot be read. ``_check_http_is_kept`` then protects a deployed one."""
-    cluster, known = await LiveCluster.from_provider(provider), await pulumi.Output.from_input(namespace).future()
-    if not cluster or not cluster.is_configured or not known:
-        return True
-    try:
-        live = await cluster.get(_TYPES[kind], name, known)
-    except ClusterReadError:
-        return True
-    if not live or not _accepts_http(live):
+    known = await pulumi.Output.from_input(namespace).future()
+    deployed = await _read_route(kind, name, known, provider) if known else []
+    if not deployed or not all(map(_accepts_http, deployed)):
         return True
     pulumi.log.warn(
         f"The {kind} {name} keeps accepting plain HTTP. To refuse it, pass https_only=True to {kind}(). If TLS ends "
         f"in front of your proxy, pass https_only=False. {_GUIDE}"
     )
     return False
+
+
+async def _read_route(kind: str, name: str, namespace: str, provider: pulumi.ProviderResource | None) -> list[Inputs]:
+    """Returns the cluster's route. Without access to the cluster, it returns those of that name in the state."""
+    if (cluster := await LiveCluster.from_provider(provider)) and cluster.is_configured:
+        with suppress(ClusterReadError):
+            live = await cluster.get(_TYPES[kind], name, namespace)
+            return [live] if live else []
+    # The event loop's own threads can all be busy with registrations.
+    with suppress(grpc.RpcError), ThreadPoolExecutor(1) as thread:
+        state = await asyncio.wrap_future(thread.submit(create_state_reader()))
+        routes = (MessageToDict(found["outputs"]) for found in state.values() if found["type"].endswith(f":{kind}"))
+        return [route for route in routes if _get_location(route) == (namespace, name)]
+    return []
+
+
+def _get_location(route: Inputs) -> tuple[object, object]:
+    return get_value_at_path(route, "metadata.namespace"), get_value_at_path(route, "metadata.name")
 
 
 def _accepts_http(route: Inputs) -> bool:

@@ -6,7 +6,7 @@ import grpc
 import pulumi
 import pytest
 
-from infra.library import _renames
+from infra.library import _renames, _state
 from tests.unit.conftest import record
 
 TYPE = "eco2:redis:Installation"
@@ -56,7 +56,7 @@ def test_unreadable_state_gets_a_warning_with_the_remedy(monkeypatch: pytest.Mon
         raise Unavailable
 
     warnings: list[str] = []
-    monkeypatch.setattr(_renames, "_read_urns", fail)
+    monkeypatch.setattr(_state, "_read_resources", fail)
     monkeypatch.setattr(pulumi.log, "warn", warnings.append)
     record(lambda: pulumi.export("name", _renames.choose_object_name(TYPE, "third", RENAMED)))
     [warning] = warnings
