@@ -1,9 +1,11 @@
 """Pulumi components for message-driven services. Users import them with ``from eco2 import ...``."""
 
-import runpy
 from importlib import import_module
-from pathlib import Path
 from typing import TYPE_CHECKING
+
+from eco2 import _top_level
+
+from . import _former_names
 
 if TYPE_CHECKING:
     from ._public import *  # noqa: F403
@@ -19,4 +21,4 @@ else:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
-runpy.run_path(str(Path(__file__).parents[1] / "app" / "_former_names.py"))["install"](__name__)
+_top_level.add_moves(__name__, _former_names.MOVED)

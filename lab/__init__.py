@@ -1,6 +1,7 @@
 """The lab: Kubernetes on one machine, with its builds and fault injection."""
 
-import runpy
-from pathlib import Path
+from eco2._top_level import add_moves
 
-runpy.run_path(str(Path(__file__).parents[1] / "app" / "_former_names.py"))["install"](__name__)
+from ._former_names import MOVED
+
+add_moves(__name__, MOVED)

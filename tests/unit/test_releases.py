@@ -78,12 +78,14 @@ def modules(root: Path) -> griffe.ModulesCollection:
 
 def moved_modules(root: Path) -> dict[str, list[str]]:
     """Maps each former module to the modules that now hold its names."""
-    table = root / "app" / "_former_names.py"
+    tables = {file.parent.name: runpy.run_path(str(file))["MOVED"] for file in root.glob("*/_former_names.py")}
+    if "app" in tables.get("app", {}):  # Earlier releases keep the tables of all packages in one file.
+        tables = tables["app"]
     return {
         f"{package}.{former}": [
             part if part.startswith(("eco2.", "infra.")) else f"{package}.{part}" for part in parts.split()
         ]
-        for package, rows in (runpy.run_path(str(table))["MOVED"] if table.exists() else {}).items()
+        for package, rows in tables.items()
         for former, parts in rows.items()
     }
 
@@ -189,6 +191,12 @@ def test_released_modules_are_importable(release: Release) -> None:
     assert not {name for name in names if "._" not in name and importlib.util.find_spec(name) is None}
 
 
+def test_import_hooks_serve_only_released_modules() -> None:
+    paths = {file.relative_to(release.root) for release in RELEASES for file in release.root.rglob("*.py")}
+    released = {".".join(path.with_suffix("").parts).removesuffix(".__init__") for path in paths}
+    assert moved_modules(ROOT).keys() - released == set()
+
+
 def test_every_released_database_schema_has_a_commit_that_writes_it() -> None:
     def schema(release: Release) -> int:
         return len(list(release.root.glob("app/*/migrations/versions/m[0-9]*.py")))
@@ -247,7 +255,7 @@ def test_breaking_change_in_moved_module_is_detected(tmp_path: Path) -> None:
         shutil.copytree(ROOT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
     for file, before, after in (
         ("app/runtime/health.py", "def serve(", "def serve(first, "),
-        ("app/_former_names.py", " placement probes", " placement"),
+        ("infra/_former_names.py", " placement probes", " placement"),
         ("infra/library/checks.py", "def at_least(least", "def at_least(minimum"),
         ("infra/library/kubernetes/workload.py", "    surge: int\n", "    surge: int\n    pause: int\n"),
         ("infra/library/kubernetes/workload.py", "NEVER_TWO =", "RECREATE ="),
