@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import grpc
 import pulumi
-from pulumi.runtime.sync_await import _sync_await
 
 from ._errors import warn_once
 from ._program import current_program, has_engine
@@ -64,6 +63,10 @@ def _list_deployed_urns() -> list[str]:
             state = thread.submit(create_state_reader())
             # Block first, because ``name_child`` expects no Output to resolve before all components are declared.
             # An engine whose workers all wait for hooks answers only while the event loop runs.
-            wait([state], _BLOCKING_SECONDS)
-            program.deployed_urns = list(state.result() if state.done() else _sync_await(asyncio.wrap_future(state)))
+            if wait([state], _BLOCKING_SECONDS).not_done:
+                # The SDK has no public way to run its loop here. Only this rare case depends on the private one.
+                from pulumi.runtime.sync_await import _sync_await
+
+                _sync_await(asyncio.wrap_future(state))
+            program.deployed_urns = list(state.result())
     return program.deployed_urns

@@ -1,6 +1,7 @@
 """The package works with the real engine at both ends of its dependency ranges."""
 
 import tomllib
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,7 @@ from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs
 from tests.common.clients import ROOT
 from tests.common.package import Package, UvTool, build_wheel
-from tests.preview.offline_stack import UP, offline_stack
+from tests.preview.offline_stack import UP, OfflineStack, offline_stack
 from tests.preview.test_package import assert_passes_the_policies
 
 pytestmark = pytest.mark.long
@@ -33,6 +34,15 @@ files = pulumi.ResourceOptions(provider=k8s.Provider("files", kubeconfig="", ren
 backups = Backups(bucket=Bucket(url=pulumi.Output.secret("s3://backups/shop")))
 PostgreSQL("db", install_operator=False, backups=backups, storage={storage!r}, opts=files)
 """
+WITH_EXISTING_BROKER = """
+import asyncio, pulumi, pulumi_kubernetes as k8s
+from infra import RabbitMQ
+
+late = pulumi.Output.from_input(asyncio.sleep(2, {"slow": "yes"}))
+chart = k8s.core.v1.ConfigMap("chart", data=late)
+broker = RabbitMQ.existing("mq", namespace="mq", opts=pulumi.ResourceOptions(depends_on=[chart]))
+k8s.core.v1.ConfigMap("client", opts=pulumi.ResourceOptions(depends_on=[broker]))
+"""
 
 
 @pytest.mark.parametrize(
@@ -51,23 +61,41 @@ def test_stack_and_django_example_pass_policies(tmp_path: Path, versions: list[s
     assert_passes_the_policies(package.run_shell("eco2 preview", "site").stdout)
 
 
-@pytest.mark.parametrize("versions", [LOWEST, NEWEST], ids=["lowest", "newest"])
-def test_hooks_read_secrets_and_log_in(tmp_path: Path, versions: list[str]) -> None:
-    """One secret wraps the database's whole spec. The program also pretends that the CLI is too old."""
-    (requirements := tmp_path / "requirements.txt").write_text("\n".join([*RANGES, *versions, "pytest-timeout"]))
-    package = Package(tmp_path, f"--requirement={requirements}")
-    logins = ROOT / "tests/unit/infra/library/test_live_cluster.py"
-    package.run_shell(f"pytest --noconftest -p no:cacheprovider --basetemp=logins {logins}")
-    with offline_stack(package.folder, PULUMI_PYTHON_CMD=str(package.environment / "bin/python")) as stack:
+@pytest.fixture(scope="module", params=[LOWEST, NEWEST], ids=["lowest", "newest"])
+def sdks(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Package:
+    folder = tmp_path_factory.mktemp("sdks")
+    (requirements := folder / "requirements.txt").write_text("\n".join([*RANGES, *request.param, "pytest-timeout"]))
+    return Package(folder, f"--requirement={requirements}")
+
+
+@pytest.fixture
+def stack(sdks: Package, tmp_path: Path) -> Iterator[OfflineStack]:
+    with offline_stack(tmp_path, PULUMI_PYTHON_CMD=str(sdks.environment / "bin/python")) as stack:
         # On PATH, the lab's plugin serves every version of the SDK.
         for program in ensure_pulumi_programs(Checkout(ROOT)).values():
             stack.environment["PATH"] += f":{program.parent}"
-        (package.folder / "change_cases.py").write_text("")
-        assert "Before version 99.0" in str(stack.run(UP, WITH_SECRETS.format(storage="20Gi")).diagnostics)
-        assert '"Config"' in stack.pulumi("stack", "output", "kubeconfig")
-        stack.run("preview", WITH_SECRETS.format(storage="30Gi"))
-        refused = stack.run("preview", WITH_SECRETS.format(storage="10Gi"), fails=True)
-        assert "cannot change from 20Gi to 10Gi" in str(refused.diagnostics)
+        (tmp_path / "change_cases.py").write_text("")
+        yield stack
+
+
+def test_hooks_read_secrets_and_log_in(sdks: Package, stack: OfflineStack) -> None:
+    """One secret wraps the database's whole spec. The program also pretends that the CLI is too old."""
+    logins = ROOT / "tests/unit/infra/library/test_live_cluster.py"
+    sdks.run_shell(f"pytest --noconftest -p no:cacheprovider --basetemp=logins {logins}")
+    assert "Before version 99.0" in str(stack.run(UP, WITH_SECRETS.format(storage="20Gi")).diagnostics)
+    assert '"Config"' in stack.pulumi("stack", "output", "kubeconfig")
+    stack.run("preview", WITH_SECRETS.format(storage="30Gi"))
+    refused = stack.run("preview", WITH_SECRETS.format(storage="10Gi"), fails=True)
+    assert "cannot change from 20Gi to 10Gi" in str(refused.diagnostics)
+
+
+def test_client_of_existing_broker_follows_the_brokers_dependencies(stack: OfflineStack) -> None:
+    def list_order(command: str) -> list[str]:
+        names = (step["urn"].rpartition("::")[2] for step in stack.run(command, WITH_EXISTING_BROKER).steps)
+        return [name for name in names if name in ("chart", "client")]
+
+    assert list_order(UP) == ["chart", "client"]
+    assert list_order("destroy --yes --skip-preview") == ["client", "chart"]
 
 
 def test_updated_project_keeps_older_sdks_than_the_command(tmp_path: Path) -> None:

@@ -191,16 +191,7 @@ class RabbitMQ(pulumi.ComponentResource):
                 with ``RabbitMQ``. Each app then adds a policy that allows it. Otherwise leave it off, because the first
                 policy would block all other clients.
         """
-        broker = RabbitMQ.__new__(RabbitMQ)
-        broker._set_connection_details(name, namespace, cluster, tls_ca)
-        broker._allowed = None
-        broker._has_policies = network_policies
-        pulumi.ComponentResource.__init__(broker, _TYPE, _name_reference(name, namespace), None, opts)
-        broker._is_on_any_cluster = provider_of(broker) is None
-        # The SDK turns a dependency on a local component into dependencies on its children, and this one has none.
-        broker._remote = True
-        broker._export_outputs()
-        return broker
+        return _ExistingRabbitMQ(name, namespace, cluster, tls_ca, network_policies, opts)
 
     @accepts_inputs
     def admit(
@@ -301,8 +292,41 @@ class RabbitMQ(pulumi.ComponentResource):
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
 
 
+class _ExistingRabbitMQ(RabbitMQ):
+    """Has a broker's connection details, and declares no Kubernetes object."""
+
+    def __init__(
+        self,
+        name: pulumi.Input[str],
+        namespace: pulumi.Input[str],
+        cluster: Cluster,
+        tls_ca: pulumi.Input[str | None],
+        has_policies: bool,
+        opts: pulumi.ResourceOptions | None,
+    ) -> None:
+        self._set_connection_details(name, namespace, cluster, tls_ca)
+        self._allowed, self._has_policies = None, has_policies
+        resource_name = _name_reference(name, namespace)
+        pulumi.ComponentResource.__init__(self, _TYPE, resource_name, None, opts)
+        self._is_on_any_cluster = provider_of(self) is None
+        if opts and (opts.depends_on or opts.parent):
+            _Ready(resource_name, self)
+        self._export_outputs()
+
+
+class _Ready(pulumi.Resource):
+    """Makes the clients of an existing broker wait for the broker's own dependencies.
+
+    Pulumi replaces a dependency on a component with dependencies on its children, so the broker needs a child that is
+    no component.
+    """
+
+    def __init__(self, name: str, broker: RabbitMQ) -> None:
+        super().__init__("eco2:rabbitmq:Ready", name, custom=False, opts=pulumi.ResourceOptions(parent=broker))
+
+
 def _name_reference(name: pulumi.Input[str], namespace: pulumi.Input[str]) -> str:
-    """Returns an unused Pulumi name for an existing broker. It has no children, so another name changes no object."""
+    """Returns an unused Pulumi name for an existing broker. It has no objects, so its name may change."""
     usual = "/".join(part if isinstance(part, str) else "existing" for part in (namespace, name))
     taken = current_program().names
     candidates = chain([usual], (f"{usual}/{number}" for number in count(2)))
