@@ -26,6 +26,8 @@ from eco2._project.stack_file import (
 from infra.config.keys import defaults
 from infra.library.checks import SettingsError
 
+SCAN, CELERY_APP = "eco2:scan:Scan", "eco2:celery:CeleryApp"
+"""The types of the components that tell Eco²'s own stack from a Celery app's."""
 _ENCRYPTED = {"secure": ""}
 
 
@@ -64,7 +66,7 @@ class Stack:
         return self.get(key).lower() == "true"
 
     def get_int(self, key: str) -> int:
-        """Raises ``SettingsError``."""
+        """Returns the value as a number. Raises ``SettingsError`` if it is none."""
         if not self.get(key).isdecimal():
             raise SettingsError(f"{key} must be a number (got {self.get(key)!r}).")
         return int(self.get(key))
@@ -97,6 +99,9 @@ class Stack:
     def uses_name(self, name: str) -> bool:
         """Returns whether the program's code uses this name, for example a component's."""
         return uses_name(self.folder, name)
+
+    def has_resource(self, type_: str) -> bool:
+        return any(resource["type"] == type_ for resource in self.resources)
 
     @property
     def is_deployed(self) -> bool:
@@ -162,20 +167,27 @@ def load_stack(folder: Path, name: str, file: Path | None = None) -> Stack:
     project = read_stack_file(root / "Pulumi.yaml")
     file = Path(os.path.abspath(file or find_stack_file(root, name)))
     content = read_stack_file(file) if file.is_file() else {}
-    declared = read_declared_settings(project)
-    if uses_name(root, "cluster_from_config"):
-        declared = dict.fromkeys(_LIBRARY_DEFAULTS, "") | declared
     stack = Stack(
         name=name,
         folder=root,
         file=file,
         config=qualify_keys(content.get("config") or {}, project["name"]),
-        declared=declared,
-        is_eco2=uses_name(root, "settings.load") and uses_name(root, "ScanArgs"),
+        declared=read_declared_settings(project),
         image_key=image_key(root),
     )
-    stack = _attach_deployed_state(stack)
+    stack = _identify_program(_attach_deployed_state(stack))
     return _merge_esc_environments(stack) if stack.exists and content.get("environment") else stack
+
+
+def _identify_program(stack: Stack) -> Stack:
+    """Finds the program's kind in the state, or before the first deployment in the program's code."""
+    if stack.has_resource(SCAN) or stack.has_resource(CELERY_APP):
+        is_eco2 = has_eco2_defaults = stack.has_resource(SCAN)
+    else:
+        has_eco2_defaults = stack.uses_name("settings.load")
+        is_eco2 = has_eco2_defaults and stack.uses_name("ScanArgs")
+    library_defaults = {} if has_eco2_defaults else dict.fromkeys(_LIBRARY_DEFAULTS, "")
+    return replace(stack, is_eco2=is_eco2, declared={**library_defaults, **stack.declared})
 
 
 def _attach_deployed_state(stack: Stack) -> Stack:

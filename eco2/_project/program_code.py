@@ -1,4 +1,8 @@
-"""Inspects the names and calls in a project's Pulumi program without running it."""
+"""Inspects the names and calls in a project's Pulumi program without running it.
+
+`eco2 setup`, `doctor`, `preview` and `up` supply the manifests and images without which a program cannot run, so they
+cannot run it to learn which ones it needs. Ask a stack's state instead wherever the question is about what is deployed.
+"""
 
 import ast
 from collections.abc import Iterator
@@ -46,12 +50,16 @@ def required_autoscalers(folder: Path) -> set[str]:
     """Returns ``hpa`` if a ``Web`` may have a ``Scale``, and ``keda`` if a ``Worker`` may."""
     if not uses_name(folder, "Scale"):
         return set()
-    program_calls = list(find_calls(folder))
-    web_replicas = [keywords.get("replicas", "1") for callee, keywords in program_calls if callee == "Web"]
-    is_only_for_web = (
-        0 < sum("Scale(" in code for code in web_replicas) == sum(callee == "Scale" for callee, _ in program_calls)
-    )
-    return ({"hpa"} if not all(map(str.isdecimal, web_replicas)) else set()) | (set() if is_only_for_web else {"keda"})
+    calls = list(find_calls(folder))
+    web_replicas = [keywords.get("replicas", "1") for callee, keywords in calls if callee == "Web"]
+    all_scales = sum(callee == "Scale" for callee, _ in calls)
+    web_scales = sum("Scale(" in code for code in web_replicas)
+    needed = set()
+    if not all(code.isdecimal() for code in web_replicas):
+        needed.add("hpa")
+    if web_scales == 0 or web_scales != all_scales:
+        needed.add("keda")
+    return needed
 
 
 def _parse_program_files(folder: Path) -> list[ast.AST]:

@@ -17,7 +17,7 @@ from eco2._cli.doctor.snapshot import (
     namespaced_name,
 )
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
-from eco2._cli.stack import Stack
+from eco2._cli.stack import CELERY_APP, Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 
 CONSUMES = "eco2.dev/consumes"
@@ -142,7 +142,7 @@ class BrokerChecker:
             app = "" if self.stack.is_eco2 else f" --app {vhost}"
             command = f"eco2 dead-letters list --stack {self.stack.name}{app}"
             yield warning_finding(
-                "queues", text, command=command if not app or self.stack.uses_name("CeleryApp") else ""
+                "queues", text, command=command if not app or self.stack.has_resource(CELERY_APP) else ""
             )
 
     def _find_queue_consumers(self, broker: str, vhost: str) -> dict[str, list[Object]]:
