@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .exceptions import is_exempt
-from .resources import UNKNOWN, Resource, Stack, Violation, format_value, has_unknown
+from .resources import Resource, Stack, Violation, format_value, has_unknown, watch_unknown
 from .rule import EXEMPTIONS, Rule
 
 LONGEST_VALUE = 160
@@ -26,15 +26,15 @@ class Report:
 
 def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any]) -> list[Report]:
     """Returns the rule's reports for a resource or a stack."""
-    uses = UNKNOWN.uses
     try:
-        violations = list(rule.find_violations(subject, given))
+        with watch_unknown() as unknown:
+            violations = list(rule.find_violations(subject, given))
     except Exception as error:
         # A rule that crashes must stop the update, but the other rules must still run.
         urn, edition = (subject.urn, subject.first_edition) if isinstance(subject, Resource) else ("", 1)
         return [Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}", edition=edition)]
     # In a stack rule, an unknown value of one resource can look like a mistake in another.
-    is_guess = isinstance(subject, Stack) and UNKNOWN.uses > uses
+    is_guess = isinstance(subject, Stack) and unknown.is_used
     reports = [
         Report(found.resource.urn, format_violation(rule, found), edition=found.find_first_edition())
         for found in violations

@@ -29,7 +29,6 @@ MAX_MESSAGE_BYTES = 400 * 2**20
 
 def run() -> None:
     """Serves the pack until the engine ends the process."""
-    # One thread, because ``UNKNOWN.uses`` must count for one rule at a time.
     server = grpc.server(ThreadPoolExecutor(1), options=[("grpc.max_receive_message_length", MAX_MESSAGE_BYTES)])
     analyzer_pb2_grpc.add_AnalyzerServicer_to_server(Analyzer(RULES), server)
     port = server.add_insecure_port("127.0.0.1:0")

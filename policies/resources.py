@@ -1,6 +1,8 @@
 """Resources as the rules see them: plain data, with markers for unknown and secret values."""
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from functools import cached_property
 from types import MappingProxyType
@@ -19,17 +21,34 @@ AMBIGUOUS = ("Cluster.postgresql.cnpg.io", "Binding.core")
 """Kinds of known API groups whose short name commonly means something else."""
 
 
+@dataclass
+class UnknownUsage:
+    """Whether a rule has treated an unknown value as an ordinary one, which makes the rule's result a guess."""
+
+    is_used: bool = False
+
+
+_usage: ContextVar[UnknownUsage] = ContextVar("usage")
+
+
+@contextmanager
+def watch_unknown() -> Iterator[UnknownUsage]:
+    token = _usage.set(UnknownUsage())
+    try:
+        yield _usage.get()
+    finally:
+        _usage.reset(token)
+
+
 class Unknown:
     """A value that is known only after the update has created a resource.
 
-    All comparisons with it are false, so that rules do not crash on it. ``uses`` counts how often a rule has treated it
-    as an ordinary value, which makes the rule's result a guess. ``is UNKNOWN`` and ``has_unknown`` do not count.
+    All comparisons with it are false, so that rules do not crash on it. Comparing it, or using it as a key or as text,
+    tells the enclosing ``watch_unknown``. ``is UNKNOWN`` and ``has_unknown`` do not.
     """
 
-    uses = 0
-
     def record_use(self, *_: object) -> bool:
-        self.uses += 1
+        _usage.get(UnknownUsage()).is_used = True
         return False
 
     __bool__ = __eq__ = __lt__ = __gt__ = __le__ = __ge__ = record_use
@@ -38,8 +57,11 @@ class Unknown:
         self.record_use()
         return 0
 
-    def __repr__(self) -> str:
+    def __str__(self) -> str:
         self.record_use()
+        return repr(self)
+
+    def __repr__(self) -> str:
         return "unknown"
 
 

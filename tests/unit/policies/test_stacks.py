@@ -8,7 +8,7 @@ import pytest
 
 from policies.judging import evaluate_rule
 from policies.registry import RULES
-from policies.resources import UNKNOWN, Resource, Stack
+from policies.resources import UNKNOWN, Resource, Stack, watch_unknown
 from policies.stack_settings import list_stack_names, load_settings, setting_errors
 from tests.unit.conftest import STORES
 from tests.unit.policies.conftest import HA_SETTINGS, make_resource, recorded_stack, violations_by_rule
@@ -140,6 +140,6 @@ def test_unknown_images_and_variables_leave_no_stack_rule_undecided() -> None:
 
     stack = Stack(tuple(map(with_unknown_values, recorded_stack("prod", **STORES).resources)))
     for rule in RULES:
-        uses = UNKNOWN.uses
-        evaluate_rule(rule, stack, {})
-        assert UNKNOWN.uses == uses, rule.name
+        with watch_unknown() as unknown:
+            list(rule.find_violations(stack, {}))
+        assert not unknown.is_used, rule.name
