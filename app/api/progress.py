@@ -98,7 +98,7 @@ async def events(
 
 
 async def _open_stream(services: Services, task_id: str, seen_version: int) -> Response:
-    """Raises ``TooManyStreams``."""
+    """Streams the scan's progress after ``seen_version``. Raises ``TooManyStreams``."""
     # Watch before reading, so that no change is missed. A change in between arrives twice but is sent once.
     watch = services.hub.watch_scan(task_id)
     try:

@@ -23,7 +23,7 @@ class State:
 
     @classmethod
     def read(cls, pulumi: Pulumi, *options: str) -> "State":
-        """Raises ``ProgramError``."""
+        """Exports the stack's state. Raises ``ProgramError`` if Pulumi fails."""
         deployment = json.loads(pulumi.run("stack", "export", *options)).get("deployment") or {}
         return cls(tuple(deployment.get("resources") or ()), tuple(deployment.get("pending_operations") or ()))
 

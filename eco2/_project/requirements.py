@@ -124,7 +124,7 @@ def install_requirements(folder: Path) -> None:
 
 
 def run_installer(virtualenv: Path, folder: Path, *arguments: str | Path) -> None:
-    """Raises ``CommandError``."""
+    """Installs packages into the environment. Raises ``CommandError``."""
     run([*installer_command(virtualenv), *arguments], cwd=folder, timeout_seconds=_INSTALL_SECONDS)
 
 

@@ -1,7 +1,7 @@
 """What the components have to know about the Kubernetes cluster that they are deployed to."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
 from ipaddress import ip_network
 from typing import Any
@@ -195,18 +195,27 @@ class Cluster(Storage):
         for argument in ("webhook_namespace", "keda_namespace", "prometheus_namespace"):
             if getattr(self, argument):
                 check_name(argument, getattr(self, argument))
-        if not _are_all_parsable(ip_network, self.api_cidrs):
+        if not _are_all_valid(_is_cidr, self.api_cidrs):
             raise SettingsError(f"api_cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.api_cidrs!r}).")
-        if not _are_all_parsable(range(1, 65536).index, self.api_ports):
+        if not _are_all_valid(_is_port, self.api_ports):
             raise SettingsError(f"api_ports must be a list of numbers from 1 to 65535 (got {self.api_ports!r}).")
         for argument in ("prometheus_version", "alertmanager_version"):
             if not re.fullmatch(r"\d+\.\d+\.\d+", getattr(self, argument)):
                 raise SettingsError(f"{argument} must be like 3.5.0 (got {getattr(self, argument)!r}).")
 
 
-def _are_all_parsable(parse: Callable[[Any], object], values: Any) -> bool:
-    """Returns whether the list is not empty and ``parse`` accepts each value. In a NetworkPolicy, empty means all."""
+def _are_all_valid(is_valid: Callable[[Any], bool], values: Any) -> bool:
+    """An empty list is invalid, because it would make a NetworkPolicy allow everything."""
+    return not is_plain(values) or (isinstance(values, Iterable) and bool(values) and all(map(is_valid, values)))
+
+
+def _is_port(value: object) -> bool:
+    return value in range(1, 65536)
+
+
+def _is_cidr(value: Any) -> bool:
     try:
-        return not is_plain(values) or bool([parse(value) for value in values])
+        ip_network(value)
     except (TypeError, ValueError):
         return False
+    return True

@@ -12,12 +12,16 @@ from typing import Any
 
 import yaml
 
+from docs._generators.effects import COMPONENTS, SETTINGS
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
 from eco2._engine.workspace import Workspace
 from tests.unit.conftest import ROOT, read_config
 
 Json = dict[str, Any]
+EFFECTS = {**COMPONENTS, "settings": SETTINGS}
+ONLY_WARN = "pulumi.ResourceHookOptions = partial(pulumi.ResourceHookOptions, ignore_errors=True)"
+"""Makes one preview report all refusals. It would otherwise stop at the first."""
 UP = "up --yes --skip-preview"
 _ENGINE = {"PULUMI_DEBUG_COMMANDS": "true", "PULUMI_EXPERIMENTAL": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
 """Enables the event log, and saves the state only at the end."""

@@ -5,20 +5,17 @@ from pathlib import Path
 
 import pytest
 
-from docs._generators.effects import COMPONENTS, SETTINGS, Effect
+from docs._generators.effects import Effect
 from infra.library._changes import get_value_at_path
 from infra.library._data import holds_data
 from tests.certificates import Authority
 from tests.common.releases import Release
 from tests.preview.change_cases import CASES, Case
-from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
+from tests.preview.offline_stack import EFFECTS, ONLY_WARN, UP, Json, OfflineStack, offline_stack
 from tests.unit.conftest import ROOT
 
-EFFECTS = {**COMPONENTS, "settings": SETTINGS}
 WITHOUT_CHECKS = Release("5c7961f6d1f8e272787d49eb48b86ce8cb684734")
 """The last release whose state records neither locations nor requested volumes."""
-ONLY_WARN = "pulumi.ResourceHookOptions = partial(pulumi.ResourceHookOptions, ignore_errors=True)"
-"""Makes one preview report all refusals. It would otherwise stop at the first."""
 NUMBER_HOOKS = """
 import itertools
 hook, numbers = pulumi.ResourceHook, itertools.count()

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from docs._generators.effects import COMPONENTS, SETTINGS, Effect
+from docs._generators.effects import Effect
 from eco2._base.paths import Checkout
 from eco2._cli.preview import comparison, offline, risks
 from eco2._cli.preview.report import Report, Section
@@ -15,14 +15,11 @@ from eco2._engine.events import Events
 from tests.certificates import Authority
 from tests.preview import change_cases
 from tests.preview.change_cases import CASES
-from tests.preview.offline_stack import UP, offline_stack
+from tests.preview.offline_stack import EFFECTS, ONLY_WARN, UP, offline_stack
 from tests.preview.repository import COMMIT, create_small_project
 from tests.unit.conftest import ROOT, read_config
 
 SEED = 1
-EFFECTS = {**COMPONENTS, "settings": SETTINGS}
-ONLY_WARN = "pulumi.ResourceHookOptions = partial(pulumi.ResourceHookOptions, ignore_errors=True)"
-"""Makes one preview report all refusals."""
 REMOVALS = {"delete": "delete", "stop": "delete", "replace": "replace", "rerun": "replace"}
 """The engine's operation for each first word of an entry."""
 

@@ -65,7 +65,7 @@ class Catalogue:
 
     @property
     def snapshot(self) -> Snapshot:
-        """Raises NotLoaded."""
+        """The catalogue that was loaded last. Raises ``NotLoaded`` before the first one."""
         if self._snapshot is None:
             raise NotLoaded
         return self._snapshot

@@ -77,7 +77,7 @@ class Reference:
 
     @classmethod
     def parse(cls, text: str) -> "Reference":
-        """Raises ``CliError``."""
+        """Splits an image name into its parts. Raises ``CliError`` if it is invalid."""
         host = registry_host(text)
         match = _REST.fullmatch(text.partition("/")[2] if host else text)
         if match is None or (host and not _HOST.fullmatch(host)):

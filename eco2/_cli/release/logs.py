@@ -55,7 +55,7 @@ class _Log:
 
 
 def show_logs(stack: Stack, processes: Sequence[str], *, tail: int, follow: bool) -> None:
-    """Raises ``CliError``."""
+    """Prints the logs of the pods that run these processes. Raises ``CliError``."""
     cluster = stack.cluster()
     workloads = read_workloads(stack, cluster, "Deployment", "Job", "StatefulSet")
     chosen = [

@@ -26,7 +26,7 @@ from infra.library._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 
 
 def roll_back(stack: Stack, *, yes: bool) -> None:
-    """Raises ``CliError``."""
+    """Returns the stack to its previous images, without running migrations. Raises ``CliError``."""
     key, keys, updates = require_app_image_key(stack), list_image_keys(stack), history.read_updates(stack.pulumi)
     objects = live_images.find_live_objects(stack, updates, keys)
     workloads = [obj for obj in objects if obj.resource["type"] != JOB]

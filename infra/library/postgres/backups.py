@@ -3,7 +3,6 @@
 import re
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from ipaddress import ip_network
 from urllib.parse import urlsplit
 
 import pulumi
@@ -11,7 +10,7 @@ import pulumi
 from .._errors import warn_once
 from .._inputs import InputList, accepts_inputs, is_plain, when_known
 from ..checks import SettingsError, at_least, check_name
-from ..cluster import _are_all_parsable
+from ..cluster import _are_all_valid, _is_cidr
 from ..kubernetes.flows import ANYWHERE
 
 _URL = re.compile(r"s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._=-]+)*/?")
@@ -114,7 +113,7 @@ class Bucket:
             raise SettingsError("A bucket takes either keys or role_arn, and it has both.")
         if self.pod_identity and not self._may_use_pod_identity:
             raise SettingsError("A bucket with pod_identity takes neither keys nor role_arn. Remove them.")
-        if not _are_all_parsable(ip_network, self.cidrs):
+        if not _are_all_valid(_is_cidr, self.cidrs):
             raise SettingsError(f"cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
 
     @property
