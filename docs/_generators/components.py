@@ -1,4 +1,4 @@
-"""Writes docs/reference/components.md from the signatures and docstrings of the names that ``eco2`` exports."""
+"""Writes the component reference from the signatures and docstrings of the names that ``eco2`` exports."""
 
 import ast
 import dataclasses
@@ -13,16 +13,11 @@ from typing import Any
 
 import infra
 from docs._generators import effects
+from docs._generators.component_pages import PAGES, Page
 
-PAGE = Path(__file__).parents[1] / "reference" / "components.md"
+INDEX = Path(__file__).parents[1] / "reference" / "components.md"
+FOLDER = INDEX.with_suffix("")
 
-SECTIONS = {
-    "Celery apps": "CeleryApp Publisher Worker Scale Beat RedisResults ResultsFromSecret Egress Pod SharedVolume",
-    "Web processes and migrations": "Web Ingress HTTPRoute Migration Flower",
-    "Broker and stores": "RabbitMQ Redis PostgreSQL Backups Restore Bucket",
-    "Kubernetes cluster": "cluster_from_config Cluster Images Operators Resources",
-    "Alerts and metrics": "Monitoring AlertReceivers",
-}
 LOWER_LEVEL = {
     "Topology": "rabbitmq.topology",
     "User": "rabbitmq.users",
@@ -38,21 +33,15 @@ LOWER_LEVEL = {
 _RETURNED_BY_METHODS = ("Egress", "Publisher")
 """Users do not call these classes, so their fields are listed as attributes."""
 
+_GENERATED = "<!-- Generated from the docstrings by docs/_generators/components.py. Do not edit. -->"
 _INTRODUCTION = """\
-<!-- Generated from the docstrings by docs/_generators/components.py. Do not edit. -->
-
 # Components
 
-This page describes everything that you can import from `eco2`. For a walkthrough, see
-[Deploy your own Celery app](../how-to/celery.md).
+These pages describe everything that you can import from `eco2`. Each starts with a complete program. For a walkthrough,
+see [Deploy your own Celery app](../how-to/celery.md)."""
 
-```python
-from eco2 import CeleryApp, Monitoring, RabbitMQ, cluster_from_config
-
-cluster = Monitoring("monitoring", cluster=cluster_from_config()).cluster
-broker = RabbitMQ("mq", cluster=cluster, replicas=3)
-CeleryApp("shop", broker=broker, image="registry.example/shop:1.4", app="shop.tasks:app")
-```
+_CONVENTIONS = """\
+## Arguments
 
 Arguments after `*` in a signature are keyword-only. Every component also accepts Pulumi's resource options as `opts`.
 An invalid argument stops the preview with an error that names it.
@@ -74,22 +63,31 @@ _SETTINGS_INTRODUCTION = """\
 ## Settings that affect stored data
 
 In Eco²'s own stack, these [settings](settings.md) change the brokers and stores. Its other settings for RabbitMQ,
-backups and Prometheus have the same effects as the matching arguments above."""
+backups and Prometheus have the same effects as the matching arguments of the components."""
 
 
-def render_page() -> str:
-    """Returns the page's Markdown. Raises ``ValueError`` if a public name or argument has no description."""
-    blocks = [_INTRODUCTION]
-    for title, names in SECTIONS.items():
-        blocks += [
-            f"## {title}",
-            *(block for name in names.split() for block in _reference_entry(name, getattr(infra, name))),
-        ]
+def render_pages() -> dict[Path, str]:
+    """Returns each file's Markdown. Raises ``ValueError`` if a public name or argument has no description."""
+    pages = {INDEX: _render_index(), **{FOLDER / page.file: _render_page(page) for page in PAGES}}
+    return {file: "\n\n".join([_GENERATED, *filter(None, blocks)]) + "\n" for file, blocks in pages.items()}
+
+
+def _render_page(page: Page) -> list[str]:
+    entries = (block for name in page.names.split() for block in _reference_entry(name, getattr(infra, name)))
+    hint = "[Components](../components.md#arguments) explains the types and columns below."
+    return [f"# {page.title} reference", f"```python\n{page.example}```", hint, *entries]
+
+
+def _render_index() -> list[str]:
+    pages = (
+        (f"[{page.title}](components/{page.file})", page.summary, f"`{page.names.replace(' ', '`, `')}`")
+        for page in PAGES
+    )
+    blocks = [_INTRODUCTION, _format_table(("Page", "Subject", "Names"), pages), _CONVENTIONS]
     rows = ((f"`{name}`", f"`{module}`", _summary(name, module)) for name, module in LOWER_LEVEL.items())
     blocks += [_LOWER_LEVEL_INTRODUCTION, _format_table(("Component", "Module", "Description"), rows)]
     settings = ((f"`eco2:{key}`", effects.describe_effect(value)) for key, value in sorted(effects.SETTINGS.items()))
-    blocks += [_SETTINGS_INTRODUCTION, _format_table(("Setting", "On change"), settings)]
-    return "\n\n".join(filter(None, blocks)) + "\n"
+    return [*blocks, _SETTINGS_INTRODUCTION, _format_table(("Setting", "On change"), settings)]
 
 
 def _summary(name: str, module: str) -> str:
@@ -99,7 +97,7 @@ def _summary(name: str, module: str) -> str:
 def _reference_entry(name: str, item: Any) -> Iterator[str]:
     """Yields the blocks for a function or class, followed by those for its methods."""
     is_called = name not in _RETURNED_BY_METHODS
-    yield f"{'####' if '.' in name else '###'} `{name}`"
+    yield f"{'###' if '.' in name else '##'} `{name}`"
     if is_called:
         yield f"`{name}({_format_signature(item)})`"
     for paragraph in _paragraphs(name, item):
@@ -227,7 +225,7 @@ def _format_type(annotation: ast.expr) -> str:
 def _to_markdown(docstring: str) -> str:
     """Converts a docstring's paragraph to one line, and its paths of manual pages to links."""
     text = " ".join(docstring.replace("``", "`").split())
-    return re.sub(r"\bdocs/([\w/-]+\.md)", r"[\1](../\1)", text)
+    return re.sub(r"\bdocs/([\w/-]+\.md)", r"[\1](../../\1)", text)
 
 
 def _format_table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
@@ -237,4 +235,5 @@ def _format_table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> s
 
 
 if __name__ == "__main__":
-    PAGE.write_text(render_page(), encoding="utf-8")
+    for path, markdown in render_pages().items():
+        path.write_text(markdown, encoding="utf-8")

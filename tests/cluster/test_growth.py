@@ -39,7 +39,7 @@ def test_scaling_to_three_brokers_keeps_messages(broker: Broker, lab: Lab, docs_
     assert {decoded(message) for message in broker.messages(QUEUE)} == bodies
     broker.purge(QUEUE)
 
-    # As docs/how-to/operations.md says, queue leaders do not move until they are rebalanced.
+    # As docs/how-to/change-a-stack.md says, queue leaders do not move until they are rebalanced.
     docs_reader("kubectl -n rabbitmq exec eco2-rabbitmq-server-0 -- rabbitmq-queues rebalance quorum")
     wait_for("leaders on every broker", lambda: len(leaders(broker)) == GROUP_SIZE, 30)
 

@@ -127,7 +127,7 @@ class PostgreSQL(Store):
             extensions: Extensions that the superuser creates before any app starts, such as ``["cube",
                 "earthdistance"]``. List each one after those that it requires. The image must contain them. An
                 extension that you remove from the list stays in the database. If the update times out, ``eco2 doctor``
-                shows PostgreSQL's error.
+                shows PostgreSQL's error. This needs CloudNativePG 1.26 or later. The default image lacks PostGIS.
         """
         resource_name, name = name, choose_object_name(_TYPE, name, opts)
         self.name, self.namespace, clients, operator_namespace = validated(

@@ -112,7 +112,8 @@ class RabbitMQ(pulumi.ComponentResource):
             resources: The CPU and memory of each broker.
             plugins: Plugins in addition to management and metrics, such as ``rabbitmq_shovel``.
             tls_secret: A Secret in the brokers' namespace with ``tls.crt`` and ``tls.key`` for ``NAME.NAMESPACE.svc``.
-                You create and renew it. AMQP then accepts only TLS.
+                You create and renew it. AMQP then accepts only TLS. The management API, metrics and traffic between
+                brokers stay unencrypted.
             tls_ca: The PEM certificates of the CA that signed ``tls.crt``. Clients trust only these.
             delay_start_seconds: How long a broker waits for its DNS name before it starts.
             termination_grace_seconds: How long a stopping broker may take to hand over its queues. The minimum is 30.
@@ -180,6 +181,9 @@ class RabbitMQ(pulumi.ComponentResource):
 
         Both operators must be installed. The RabbitmqCluster's annotation ``rabbitmq.com/topology-allowed-namespaces``
         must list the apps' namespaces, or be ``*``.
+
+        The broker is not monitored. Its apps are monitored only with RabbitMQ 4, and only if Prometheus can reach the
+        brokers' port 15692 without TLS.
 
         Args:
             name: The RabbitmqCluster's name.

@@ -77,7 +77,7 @@ class Redis(Store):
                 the Secret ``NAME-password``.
             clients: The namespaces whose pods may connect, in addition to the apps that list this Redis in ``uses``.
             high_availability: Runs three servers and three Sentinels on three nodes, with alerts if the cluster has a
-                Prometheus. Turning it on or off keeps the data.
+                Prometheus. Turning it on or off keeps the data. The volumes then contain the password.
             cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images.
             namespace: The namespace of the servers. It defaults to ``name``.
             memory: The memory of each server. Redis refuses writes when the data fills half of it.

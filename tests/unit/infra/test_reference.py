@@ -9,16 +9,23 @@ import pytest
 
 import infra
 from docs._generators import components
-from tests.unit.conftest import read_config
+from docs._generators.component_pages import PAGES
+from tests.unit.conftest import read_config, record, stack_config
 
 
 def test_component_reference_is_up_to_date() -> None:
-    committed = components.PAGE.read_text(encoding="utf-8")
-    assert committed == components.render_page(), "Run `python -m docs._generators.components`."
+    committed = {file: file.read_text(encoding="utf-8") for file in (components.INDEX, *components.FOLDER.iterdir())}
+    assert committed == components.render_pages(), "Run `make reference`."
 
 
-def test_each_public_name_is_in_exactly_one_section() -> None:
-    assert sorted(" ".join(components.SECTIONS.values()).split()) == sorted(infra.__all__)
+def test_each_public_name_is_on_exactly_one_page() -> None:
+    assert sorted(name for page in PAGES for name in page.names.split()) == sorted(infra.__all__)
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.title)
+def test_example_is_a_complete_program(page) -> None:
+    config = stack_config("dev") | {"eco2:slackUrl": "https://hooks.example/services/1"}
+    assert record(lambda: exec(page.example, {}), config).of_kind("RabbitmqCluster")
 
 
 def resize(width: int, height: int = 1) -> None:
@@ -41,14 +48,14 @@ class Size:
 @pytest.mark.parametrize("incomplete", [resize, Size])
 def test_argument_without_a_description_is_an_error(incomplete, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(infra, "Resources", incomplete)
-    monkeypatch.setattr(components, "SECTIONS", {"Sizes": "Resources"})
+    monkeypatch.setattr(components, "PAGES", [dataclasses.replace(PAGES[0], names="Resources")])
     monkeypatch.setattr(components, "_infra_base_classes", lambda cls: [cls])
     with pytest.raises(ValueError, match=r"Resources does not describe height\."):
-        components.render_page()
+        components.render_pages()
 
 
 def test_documented_settings_exist() -> None:
-    listed = set(re.findall(r"`eco2:(\w+)`", components.PAGE.read_text(encoding="utf-8")))
+    listed = set(re.findall(r"`eco2:(\w+)`", "".join(components.render_pages().values())))
     assert listed
     assert listed <= read_config("Pulumi.yaml").keys()
 

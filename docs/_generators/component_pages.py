@@ -1,0 +1,147 @@
+"""The pages of the component reference: which names each describes, and the example that it starts with."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, kw_only=True)
+class Page:
+    file: str
+    title: str
+    summary: str
+    names: str
+    """The public names, separated by spaces."""
+    example: str
+    """A complete Pulumi program. A unit test runs it."""
+
+
+PAGES = (
+    Page(
+        file="celery-app.md",
+        title="CeleryApp",
+        summary="A Celery app's queues, workers, beat and results",
+        names="CeleryApp Publisher Worker Scale Beat RedisResults ResultsFromSecret Egress Pod SharedVolume",
+        example="""\
+from eco2 import Beat, CeleryApp, Egress, RabbitMQ, RedisResults, Worker, cluster_from_config
+
+CeleryApp(
+    "shop",
+    broker=RabbitMQ("mq", cluster=cluster_from_config()),
+    image="registry.example/shop:1.4",
+    app="shop.tasks:app",
+    workers={
+        "default": Worker(queues=["celery"], replicas=2),
+        "reports": Worker(queues=["reports"], longest_task="45m"),
+    },
+    beat=Beat(),
+    results=RedisResults(),
+    egress=[Egress.internet(443)],
+)
+""",
+    ),
+    Page(
+        file="web.md",
+        title="Web",
+        summary="An app's web process, route, migration and Flower",
+        names="Web Ingress HTTPRoute Migration Flower",
+        example="""\
+from eco2 import CeleryApp, Flower, Ingress, RabbitMQ, Web, cluster_from_config
+
+CeleryApp(
+    "shop",
+    broker=RabbitMQ("mq", cluster=cluster_from_config()),
+    image="registry.example/shop:1.4",
+    app="config.celery:app",
+    migrate=["python", "manage.py", "migrate", "--no-input"],
+    web=Web(
+        ["gunicorn", "config.wsgi", "--bind=:8000"],
+        replicas=2,
+        health_path="/",
+        host="shop.example",
+        route=Ingress(class_name="traefik", issuer="letsencrypt"),
+    ),
+    flower=Flower(),
+)
+""",
+    ),
+    Page(
+        file="rabbitmq.md",
+        title="RabbitMQ",
+        summary="A broker with its operators, or an existing broker",
+        names="RabbitMQ",
+        example="""\
+import pulumi
+from eco2 import RabbitMQ, cluster_from_config
+
+broker = RabbitMQ("mq", cluster=cluster_from_config(), replicas=3, storage="20Gi", allowed_namespaces=["shop"])
+pulumi.export("administrator_secret", broker.secret_name)
+""",
+    ),
+    Page(
+        file="redis.md",
+        title="Redis",
+        summary="A persistent Redis, with optional failover",
+        names="Redis",
+        example="""\
+from eco2 import CeleryApp, RabbitMQ, Redis, cluster_from_config
+
+cluster = cluster_from_config()
+cache = Redis("cache", cluster=cluster, memory="1Gi")
+CeleryApp(
+    "shop",
+    broker=RabbitMQ("mq", cluster=cluster),
+    image="registry.example/shop:1.4",
+    app="shop.tasks:app",
+    uses={"REDIS_URL": cache},
+)
+""",
+    ),
+    Page(
+        file="postgresql.md",
+        title="PostgreSQL",
+        summary="A database with standbys and backups",
+        names="PostgreSQL Backups Restore Bucket",
+        example="""\
+from eco2 import Backups, Bucket, CeleryApp, PostgreSQL, RabbitMQ, cluster_from_config
+
+cluster = cluster_from_config()
+bucket = Bucket(url="s3://my-backups/shop", pod_identity=True)
+db = PostgreSQL("db", cluster=cluster, instances=3, backups=Backups(bucket=bucket))
+CeleryApp(
+    "shop",
+    broker=RabbitMQ("mq", cluster=cluster),
+    image="registry.example/shop:1.4",
+    app="shop.tasks:app",
+    uses={"DATABASE_URL": db},
+)
+""",
+    ),
+    Page(
+        file="monitoring.md",
+        title="Monitoring",
+        summary="Prometheus and Alertmanager, for a cluster that has neither",
+        names="Monitoring AlertReceivers",
+        example="""\
+import pulumi
+from eco2 import AlertReceivers, Monitoring, RabbitMQ, cluster_from_config
+
+receivers = AlertReceivers(slack_url=pulumi.Config().require_secret("slackUrl"))
+monitoring = Monitoring("monitoring", cluster=cluster_from_config(), receivers=receivers, replicas=2)
+RabbitMQ("mq", cluster=monitoring.cluster)
+""",
+    ),
+    Page(
+        file="cluster.md",
+        title="Cluster",
+        summary="The Kubernetes cluster's properties, images and operators",
+        names="cluster_from_config Cluster Images Operators Resources",
+        example="""\
+from dataclasses import replace
+
+from eco2 import RabbitMQ, Redis, cluster_from_config
+
+cluster = cluster_from_config()
+RabbitMQ("mq", cluster=cluster)
+Redis("cache", cluster=replace(cluster, storage_class="fast"))
+""",
+    ),
+)
