@@ -9,6 +9,15 @@ import httpx
 
 Json = dict[str, Any]
 
+_MANAGEMENT_IDLE_SECONDS = 2
+"""RabbitMQ closes an idle HTTP connection after 5 s. httpx's default is also 5 s, so a request could meet the close."""
+
+
+def open_management_client(url: str, login: tuple[str, str]) -> httpx.Client:
+    """Returns a client for RabbitMQ's management API that drops idle connections before the broker does."""
+    limits = httpx.Limits(keepalive_expiry=_MANAGEMENT_IDLE_SECONDS)
+    return httpx.Client(base_url=url, auth=login, timeout=30, limits=limits)
+
 
 @dataclass(frozen=True)
 class BrokerApi:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import httpx
 
 from app import topology
-from lab.clients.apis import Json
+from lab.clients.apis import Json, open_management_client
 from lab.clients.shell import Shell
 
 FANOUTS = {exchange for service in topology.SERVICES for exchange in service.listens}
@@ -36,5 +36,4 @@ def connect_management_api(shell: Shell) -> httpx.Client:
     """Returns a client for the current brokers. A stack that is created again has another address."""
     user = shell.read_secret("rabbitmq", "eco2-rabbitmq-default-user")
     address = shell.get_cluster_ip("rabbitmq", "eco2-rabbitmq")
-    login = (user["username"], user["password"])
-    return httpx.Client(base_url=f"http://{address}:15672", auth=login, timeout=30)
+    return open_management_client(f"http://{address}:15672", (user["username"], user["password"]))

@@ -29,6 +29,7 @@ from eco2._base.processes import run
 from eco2._cli.containers import project, variables
 from eco2._cli.containers.application import launch_containers, remove_containers
 from eco2._cli.containers.engine import find_engine
+from lab.clients.apis import open_management_client
 from lab.clients.brokers import count_listeners
 from lab.clients.processes import find_cgroup_processes, kill_processes
 from lab.clients.processes import find_processes as running_in
@@ -165,15 +166,16 @@ class Application:
     @cached_property
     def broker(self) -> Broker:
         login = (ADMINISTRATOR, self._variables[password_variable(ADMINISTRATOR)])
-        return Broker(self._http("rabbitmq", 15672, auth=login), topology.VHOST)
+        http = open_management_client(self.url("rabbitmq", 15672), login)
+        return Broker(self._clients.enter_context(http), topology.VHOST)
 
     @cached_property
     def _plain(self) -> httpx.Client:
         """Returns a shared client without keep-alive, as services may restart. Creating a client costs 0.2 s of CPU."""
         return self._clients.enter_context(httpx.Client(timeout=5, limits=httpx.Limits(max_keepalive_connections=0)))
 
-    def _http(self, service: str, port: int, **options: Any) -> httpx.Client:
-        client = httpx.Client(base_url=self.url(service, port), timeout=30, **options)
+    def _http(self, service: str, port: int) -> httpx.Client:
+        client = httpx.Client(base_url=self.url(service, port), timeout=30)
         return self._clients.enter_context(client)
 
     def url(self, service: str, port: int) -> str:

@@ -15,6 +15,7 @@ from app.rules.advice import advice_for_item
 from eco2._base.paths import Checkout
 from eco2._cli.containers import env_file, project, variables
 from eco2._cli.containers.engine import find_engine
+from lab.clients.apis import open_management_client
 from tests.common import manual
 from tests.common.clients import ROOT, Broker, Scans, wait_for
 from tests.common.pages import ScanPage, chromium
@@ -115,7 +116,7 @@ def test_documented_inspection_commands_work(run: Run, checkout: Path, ports: di
     assert run("make logs SERVICE=scan-worker")
     passwords = variables.read_variables(checkout / variables.NAME)
     login = (ADMINISTRATOR, passwords[password_variable(ADMINISTRATOR)])
-    with httpx.Client(base_url=f"http://localhost:{ports['MANAGEMENT_PORT']}", auth=login, timeout=30) as http:
+    with open_management_client(f"http://localhost:{ports['MANAGEMENT_PORT']}", login) as http:
         Broker(http, topology.VHOST).publish(topology.SCAN.name, "nobody.wants.this", "without a queue")
     assert "unrouted" in run("python3 -m eco2 compose exec reward-worker python -m app.deadletters list")
     assert "char-" in run("python3 -m eco2 compose exec character python -m app.character.catalogue list")
