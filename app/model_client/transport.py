@@ -20,8 +20,9 @@ from typing import Any, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
-_IDLE_SECONDS = 5
-"""A connection that has been idle for longer is dropped, because the server may close it just as it is reused."""
+_IDLE_SECONDS = 4
+"""A connection that has been idle for longer is dropped, because the server may close it just as it is reused. Servers
+that run on uvicorn close theirs after 5 s by default."""
 
 _SILENCE_SECONDS = 15
 """A connection fails when the server's kernel has acknowledged nothing for this long, as after its node's death. The

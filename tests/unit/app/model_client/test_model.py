@@ -12,11 +12,13 @@ from contextlib import closing
 from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from pydantic import BaseModel, ConfigDict
 
+from app.model_client import transport
 from app.model_client.chat import MISCONFIGURED, ModelClient
 from app.model_client.errors import Cause, ModelMisconfigured, ModelRejected, ModelUnavailable
 from tests.certificates import Authority
@@ -333,6 +335,18 @@ def test_connection_is_reused_until_closed(server: FakeModelServer) -> None:
             client.complete(**question)
             time.sleep(0.1)
         assert len(server.callers) == 3, "a call over a closed connection would cost the scan a retry"
+
+
+def test_connection_is_not_reused_near_uvicorns_idle_timeout(
+    server: FakeModelServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server.behaviour = respond_with(200, completion('{"text": "hello"}'))
+    start = time.monotonic()
+    with closing(ModelClient(base_url=server.url, api_key="key", timeout_seconds=PATIENT_SECONDS)) as client:
+        for now in (start, start + 4.9):
+            monkeypatch.setattr(transport, "time", SimpleNamespace(monotonic=lambda now=now: now))
+            client.complete(model="m", name="said", messages=[], answer=Reply)
+    assert len(server.callers) == 2
 
 
 def test_tls_certificate_is_verified(server: FakeModelServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
