@@ -19,6 +19,7 @@ import uuid
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
+from itertools import pairwise
 
 VHOST = "eco2"
 
@@ -29,6 +30,10 @@ WORK_DELIVERY_LIMIT = 10
 """The limit is high because one worker crash counts against all 500 messages that the worker holds."""
 
 MIB = 1024 * 1024
+
+_SCAN_TTL = timedelta(hours=1)
+"""Redis keeps a photo for one hour, so an older message could only fail."""
+_REWARD_TTL = timedelta(hours=24)
 
 
 class ExchangeType(StrEnum):
@@ -105,6 +110,17 @@ class Task:
     exchange: str
     queue: str
     ladder: tuple["RetryDelay", ...]
+    worker: str = "scan-worker"
+    """The service that runs the task. Its queues and its permissions follow from this."""
+    waits: tuple["RetryDelay", ...] = ()
+    """Further delays, for a task that is told how long to wait."""
+    message_ttl: timedelta | None = _REWARD_TTL
+    """A message that stays in the queue for longer is dead-lettered."""
+
+    @property
+    def delays(self) -> tuple["RetryDelay", ...]:
+        """The retry queues that the task can use, shortest first."""
+        return tuple(sorted({*self.ladder, *self.waits}, key=lambda retry: retry.delay))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -150,19 +166,53 @@ _REWARD_RETRIES = tuple(retry for retry, times in zip(REWARD_LADDER, (12, 3, 1),
 WEBHOOK_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (5, 120, 900, 3600, 10800, 21600, 50400))
 """The delays add up to about a day, which is how long a receiver may be unavailable."""
 
-VISION = Task(name="scan.vision", exchange=SCAN.name, queue="scan.vision", ladder=SCAN_LADDER)
-RULE = Task(name="scan.rule", exchange=SCAN.name, queue="scan.rule", ladder=SCAN_LADDER)
-ANSWER = Task(name="scan.answer", exchange=SCAN.name, queue="scan.answer", ladder=SCAN_LADDER)
-REWARD_TASK = Task(name="scan.reward", exchange=REWARD.name, queue="scan.reward", ladder=_REWARD_RETRIES)
-WEBHOOK_TASK = Task(name="scan.webhook", exchange=WEBHOOK.name, queue="scan.webhook", ladder=WEBHOOK_LADDER)
+
+def scan_step(name: str, *, worker: str = "scan-worker") -> Task:
+    """Returns a step of a scan, whose queue has the same name. Add it to ``SCAN_TASKS``."""
+    return Task(
+        name=name,
+        exchange=SCAN.name,
+        queue=name,
+        ladder=SCAN_LADDER,
+        worker=worker,
+        waits=SCAN_WAITS,
+        message_ttl=_SCAN_TTL,
+    )
+
+
+VISION = scan_step("scan.vision")
+RULE = scan_step("scan.rule")
+ANSWER = scan_step("scan.answer")
+REWARD_TASK = Task(
+    name="scan.reward", exchange=REWARD.name, queue="scan.reward", ladder=_REWARD_RETRIES, worker="reward-worker"
+)
+WEBHOOK_TASK = Task(
+    name="scan.webhook",
+    exchange=WEBHOOK.name,
+    queue="scan.webhook",
+    ladder=WEBHOOK_LADDER,
+    worker="webhook-worker",
+    message_ttl=timedelta(days=2),
+)
 
 SCAN_TASKS = (VISION, RULE, ANSWER)
+"""The steps of a scan, in order."""
+if SCAN_TASKS[-1] != ANSWER:
+    raise ValueError(f"Move {SCAN_TASKS[-1].name} before ANSWER in SCAN_TASKS, because ANSWER completes the scan.")
 CHAIN = (*SCAN_TASKS, REWARD_TASK)
 """The tasks of every scan, in order."""
 TASKS = (*CHAIN, WEBHOOK_TASK)
+"""The tasks that have their own queue."""
 
 DEFAULT_QUEUE = "celery"
-REPLAY_TASK = Task(name="deadletters.replay", exchange=CELERY.name, queue=DEFAULT_QUEUE, ladder=())
+REPLAY_TASK = Task(
+    name="deadletters.replay",
+    exchange=CELERY.name,
+    queue=DEFAULT_QUEUE,
+    ladder=(),
+    worker="reward-worker",
+    message_ttl=None,
+)
 """The task that replays dead letters. celery-beat schedules it."""
 SAVE_OWNERSHIP = "character.save_ownership"
 SAVE_CHARACTER = "users.save_character"
@@ -173,11 +223,7 @@ DEAD_SCANS = "scan.dead"
 The originals stay in their dead-letter queues for operators.
 """
 
-_LADDERS = (*SCAN_LADDER, *SCAN_WAITS, *REWARD_LADDER, *WEBHOOK_LADDER)
-_SCAN_TTL = timedelta(hours=1)
-"""Redis keeps a photo for one hour, so an older message could only fail."""
-_REWARD_TTL = timedelta(hours=24)
-_WEBHOOK_TTL = timedelta(days=2)
+_LADDERS = tuple(dict.fromkeys(retry for task in TASKS for retry in task.delays))
 _DEAD_TTL = timedelta(days=7)
 _ARCHIVE_TTL = timedelta(days=30)
 _WORK_BYTES = 256 * MIB
@@ -228,12 +274,10 @@ def _retry_queue(retry: RetryDelay) -> Queue:
 
 
 WORK_QUEUES = (
-    _define_work_queue(DEFAULT_QUEUE, None),
-    *(_define_work_queue(task.queue, _SCAN_TTL) for task in SCAN_TASKS),
-    _define_work_queue(REWARD_TASK.queue, _REWARD_TTL),
+    *(_define_work_queue(task.queue, task.message_ttl) for task in (REPLAY_TASK, *CHAIN)),
     _define_work_queue(SAVE_OWNERSHIP, _REWARD_TTL),
     _define_work_queue(SAVE_CHARACTER, _REWARD_TTL),
-    _define_work_queue(WEBHOOK_TASK.queue, _WEBHOOK_TTL),
+    *(_define_work_queue(task.queue, task.message_ttl) for task in TASKS if task not in CHAIN),
 )
 RETRY_QUEUES = tuple(_retry_queue(retry) for retry in _LADDERS)
 _DEAD_SOURCES = (*(queue.name for queue in WORK_QUEUES), "unrouted")
@@ -456,13 +500,25 @@ def any_of(names: tuple[str, ...], patterns: tuple[str, ...] = ()) -> str:
     return f"^({'|'.join(alternatives)})$" if alternatives else NOTHING
 
 
+def worker_queues(worker: str) -> tuple[str, ...]:
+    """Returns the queues of the tasks that name this worker."""
+    return tuple(task.queue for task in (*TASKS, REPLAY_TASK) if task.worker == worker)
+
+
+def worker_exchanges(worker: str) -> tuple[str, ...]:
+    """Returns the exchanges through which a worker continues a scan's chain and retries its tasks."""
+    onward = [following.exchange for task, following in pairwise(CHAIN) if task.worker == worker]
+    retries = [retry.name for task in TASKS if task.worker == worker for retry in task.delays]
+    return tuple(dict.fromkeys((*onward, *retries)))
+
+
 SERVICES = (
     Service(name="scan-api", namespace="scan", publishes=(SCAN.name, WEBHOOK.name), consumes=(DEAD_SCANS,)),
     Service(
         name="scan-worker",
         namespace="scan",
-        publishes=(SCAN.name, REWARD.name, *(retry.name for retry in (*SCAN_LADDER, *SCAN_WAITS))),
-        consumes=tuple(task.queue for task in SCAN_TASKS),
+        publishes=worker_exchanges("scan-worker"),
+        consumes=worker_queues("scan-worker"),
     ),
     Service(
         name="reward-worker",
@@ -470,7 +526,7 @@ SERVICES = (
         # Manual and automatic moves of dead letters also use this user (app/deadletters).
         publishes=(
             REWARD_EVENTS.name,
-            *(retry.name for retry in REWARD_LADDER),
+            *worker_exchanges("reward-worker"),
             SCAN.name,
             REWARD.name,
             WEBHOOK.name,
@@ -479,8 +535,7 @@ SERVICES = (
             DLX.name,
         ),
         consumes=(
-            REWARD_TASK.queue,
-            DEFAULT_QUEUE,
+            *worker_queues("reward-worker"),
             *(queue.name for queue in DEAD_LETTER_QUEUES),
             *(queue.name for queue in ARCHIVES),
         ),
@@ -490,8 +545,8 @@ SERVICES = (
     Service(
         name="webhook-worker",
         namespace="scan",
-        publishes=tuple(retry.name for retry in WEBHOOK_LADDER),
-        consumes=(WEBHOOK_TASK.queue,),
+        publishes=worker_exchanges("webhook-worker"),
+        consumes=worker_queues("webhook-worker"),
     ),
     Service(name="celery-beat", namespace="scan", publishes=(CELERY.name,)),
     Service(
