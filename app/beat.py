@@ -4,13 +4,15 @@ The message has no expiry, because workers reject that option (app/messaging/uns
 while no worker is running are harmless, because the task takes a lock.
 """
 
-import sys
 from typing import Any
 
+from celery.apps import beat
 from celery.beat import PersistentScheduler
 
 from app import topology
-from app.messaging.configuration import create_celery
+from app.celery import app
+from app.messaging import command_line
+from app.messaging.configuration import check_config
 from app.runtime import _dns
 from app.runtime.health import LoopHealth, serve
 from app.runtime.logs import configure_logging
@@ -39,26 +41,33 @@ def build_beat_schedule(replay_seconds: int) -> dict[str, Any]:
     return {"replay-dead-letters": {"task": topology.REPLAY_TASK.name, "schedule": replay_seconds}}
 
 
-def main(**overrides: Any) -> int:
-    """Runs until SIGTERM. ``overrides`` take precedence over settings from the environment."""
-    settings = BeatSettings(**overrides)
-    configure_logging(settings.log_level)
-    _dns.install()
-    celery = create_celery(settings, name="celery-beat", publishing_connections=1)
-    celery.conf.beat_schedule = build_beat_schedule(settings.deadletter_replay_seconds)
-    health = LoopHealth()
-    serve(health, settings.metrics_port)
-    beat = celery.Beat(
-        scheduler_cls=make_health_reporting_scheduler(health),
-        schedule=settings.schedule_file,
-        max_interval=_LONGEST_SLEEP_SECONDS,
-        loglevel=settings.log_level,
-        quiet=True,
-    )
-    freeze_gc()
-    beat.run()
-    return 0
+class Beat(beat.Beat):
+    """The scheduler of ``celery -A app beat``. Its options override the corresponding environment variables."""
+
+    def __init__(self, **options: Any) -> None:
+        check_config(self.app.conf, self.app.settings)
+        self.settings = BeatSettings(**command_line.options_to_settings(command_line.drop_defaults(options)))
+        self.health = LoopHealth()
+        # Import the tasks first, because they may assign a schedule of their own.
+        self.app.finalize()
+        replay = build_beat_schedule(self.settings.deadletter_replay_seconds)
+        self.app.conf.beat_schedule = self.app.conf.beat_schedule | replay
+        super().__init__(
+            scheduler_cls=make_health_reporting_scheduler(self.health),
+            schedule=self.settings.schedule_file,
+            max_interval=_LONGEST_SLEEP_SECONDS,
+            loglevel=self.settings.log_level,
+            quiet=True,
+        )
+
+    def run(self) -> None:
+        """Runs until SIGTERM."""
+        configure_logging(self.settings.log_level)
+        _dns.install()
+        serve(self.health, self.settings.metrics_port)
+        freeze_gc()
+        super().run()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    app.Beat().run()

@@ -1,103 +1,80 @@
-"""The application that ``celery -A app`` finds, and that scripts import to send tasks.
+"""The Celery application, which ``celery -A app`` finds. Its tasks are in app/tasks.py.
 
-It reads the environment on first use. Its ``worker`` and ``beat`` commands run the same programs as ``python -m
-app.worker`` and ``python -m app.beat``. Command-line options override the corresponding variables.
+It needs the broker's environment variables only to send or consume tasks, so unit tests can run tasks without them.
 """
 
-import os
-import sys
+from contextlib import suppress
 from functools import cached_property
-from types import SimpleNamespace
-from typing import Any, NoReturn
+from typing import Any
 
-from celery.backends.base import DisabledBackend
+from celery import Celery
 from click import ClickException
 from pydantic import ValidationError
 
 from app.messaging import command_line
-from app.messaging.configuration import build_celery_config, create_publishing_connection
-from app.messaging.confirms import PublisherPool
-from app.messaging.publishing import ConfirmingCelery
-from app.messaging.unsupported import NO_CONTROL, NO_EVENTS, NO_RESULTS, TASKS, Unsupported
+from app.messaging._routes import build_publish_options
+from app.messaging.configuration import build_broker_config, build_task_config
+from app.messaging.messages import check_call, check_chain
+from app.messaging.publishing import Publisher
 from app.settings import BrokerSettings
 
-_CELERY_VARIABLES = {
-    "CELERY_BROKER_URL": "--broker",
-    "CELERY_BROKER_READ_URL": "--broker",
-    "CELERY_BROKER_WRITE_URL": "--broker",
-    "CELERY_RESULT_BACKEND": "--result-backend",
-    "CELERY_CONFIG_MODULE": "--config",
-    "CELERY_LOADER": "--loader",
-}
-_SET_BY_CELERY = {"deprecated_settings", "worker_disable_prefetch"}
 
+class Application(Celery):
+    """Sends each task along its route in app/topology.py, and waits for the broker's confirm."""
 
-class NoResults(DisabledBackend):  # type: ignore[misc]
-    """Rejects requests for results. Celery's own error suggests configuring a backend, which would stay empty."""
-
-    def _raise_unsupported(self, *_: Any, **__: Any) -> NoReturn:
-        raise Unsupported(NO_RESULTS)
-
-    get_task_meta = wait_for_pending = get_many = forget = ensure_chords_allowed = _raise_unsupported
-
-
-class Application(ConfirmingCelery):
-    """Registers all tasks of the topology, and sends them as the RabbitMQ user that the environment configures."""
-
-    backend_cls = f"{__name__}:NoResults"
+    task_cls = "app._base_tasks:BaseTask"
+    backend_cls = "app.messaging._disabled:NoResults"
+    control_cls = "app.messaging._disabled:NoControl"
 
     def __init__(self) -> None:
-        super().__init__(
-            "app", publishers=PublisherPool(lambda: create_publishing_connection(self.settings), connections=1)
-        )
+        super().__init__("app", include=["app.tasks"])
         self.user_options["preload"].add(command_line.CHECK)
-        for task in TASKS.values():
-            self.add_task(task)
+
+    def on_configure(self) -> None:
+        self.add_defaults(build_task_config())
+        with suppress(ClickException):
+            self.add_defaults(build_broker_config(self.settings))
+
+    def finalize(self, auto: bool = False) -> None:
+        """Also imports the tasks, which Celery does only for a worker or beat."""
+        if not self.finalized:
+            self.loader.import_default_modules()
+        super().finalize(auto)
 
     @cached_property
     def settings(self) -> BrokerSettings:
-        for variable, option in _CELERY_VARIABLES.items():
-            if os.environ.get(variable):
-                raise Unsupported(f"{option} and {variable} are not supported. The settings are in app/settings.py.")
+        """The process's settings. A worker replaces them with its own."""
         try:
             return BrokerSettings()
         except ValidationError as error:
             faults = "; ".join(f"{str(fault['loc'][0]).upper()}: {fault['msg']}" for fault in error.errors())
             raise ClickException(f"The environment does not name a broker. {faults}.") from None
 
-    def on_configure(self) -> None:
-        self.add_defaults(build_celery_config(self.settings))
+    @cached_property
+    def publisher(self) -> Publisher:
+        return Publisher(self.settings)
 
-    def Worker(self, **_: Any) -> SimpleNamespace:
-        """Returns the object that ``celery worker`` starts. The local import keeps worker code out of senders."""
-        from app.worker.kinds import choose_kind_and_queues
+    def use_publisher(self, publisher: Publisher) -> None:
+        """Replaces the default publisher, and loads the parts of Celery for which the first message would wait."""
+        self.publisher = publisher
+        _ = (self.tasks, self.backend, self.AsyncResult, self.amqp.send_task_message)
 
-        options = self._options()
-        kind, queues = choose_kind_and_queues(
-            self.settings.rabbitmq_username, options.get("queues"), options.get("exclude_queues", ())
-        )
-        settings = command_line.options_to_settings(options)
-        return SimpleNamespace(start=lambda: sys.exit(kind.run(queues, options.get("hostname"), **settings)))
+    def send_task(self, name: str, args: Any = None, kwargs: Any = None, countdown: Any = None, **options: Any) -> Any:
+        """Sends a task, also for ``delay()``, ``retry()`` and chains. Raises ``Unsupported`` or a broker error."""
+        route = check_call(name, args, kwargs, options, self.tasks)
+        check_chain(options.get("chain") or [], self.tasks)
+        options |= build_publish_options(route, countdown)
+        # Celery would copy the arguments, which include user IDs, into headers that tools display.
+        options |= {"producer": self.publisher, "argsrepr": "(...)", "kwargsrepr": "{...}"}
+        return super().send_task(name, args, kwargs, **options)
 
-    def Beat(self, **_: Any) -> SimpleNamespace:
-        from app.beat import main
+    @cached_property
+    def Worker(self) -> Any:
+        return self.subclass_with_self("app.worker._worker:Worker")
 
-        settings = command_line.options_to_settings(self._options())
-        return SimpleNamespace(run=lambda: main(**settings))
-
-    def _options(self) -> dict[str, Any]:
-        options = command_line.explicit_options()
-        if changed := sorted(set(self.conf.changes) - _SET_BY_CELERY):
-            raise Unsupported(f"Celery's setting {changed[0]} cannot be changed. The settings are in app/settings.py.")
-        return options
-
-    @property
-    def control(self) -> NoReturn:
-        raise Unsupported(NO_CONTROL)
-
-    @property
-    def events(self) -> NoReturn:
-        raise Unsupported(NO_EVENTS)
+    @cached_property
+    def Beat(self) -> Any:
+        return self.subclass_with_self("app.beat:Beat")
 
 
 app = Application()

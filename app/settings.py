@@ -174,7 +174,7 @@ class WorkerSettings(BrokerSettings):
 
     metrics_port: Port = 9000
 
-    worker_concurrency: PositiveInt
+    worker_concurrency: PositiveInt = 16
     """The number of tasks that a worker runs concurrently, each in its own thread."""
 
     broker_pool_size: PositiveInt = 2

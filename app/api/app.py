@@ -20,8 +20,9 @@ from app.api.services import MemoryWatch, Services
 from app.api.uploads import Uploads
 from app.api.users import UsersClient
 from app.api.webhooks import WebhookRelay, Webhooks
+from app.celery import app as celery
 from app.messaging.broker import broker_connection
-from app.messaging.configuration import create_celery
+from app.messaging.publishing import Publisher
 from app.runtime.startup import freeze_gc
 from app.settings import ApiSettings
 from app.state.connection import connect_async, connect_redis
@@ -84,11 +85,11 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             erasure=ErasureStore(redis, ttl_seconds=settings.state_ttl_seconds),
         )
         app.state.hub = services.hub
-        celery = create_celery(settings, name="scan-api", publishing_connections=_BROKER_CONNECTIONS)
+        celery.use_publisher(Publisher(settings, _BROKER_CONNECTIONS))
         outbox = connect_redis(settings, 2, repeats=False)
-        relays = [Relay(outbox, celery, threads=settings.publisher_threads)]
+        relays = [Relay(outbox, threads=settings.publisher_threads)]
         if services.webhooks.is_enabled:
-            relays.append(WebhookRelay(outbox, celery, threads=_WEBHOOK_THREADS))
+            relays.append(WebhookRelay(outbox, threads=_WEBHOOK_THREADS))
         dead_letters = DeadLetterConsumer(
             broker_connection(settings, heartbeat_seconds=HEARTBEAT_SECONDS, awaits_confirms=False),
             _threadsafe_fail_scan(scans),

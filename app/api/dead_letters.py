@@ -17,7 +17,7 @@ from app import topology
 from app.api.metrics import DEAD_LETTERS
 from app.deadletters.message import DeadLetter
 from app.messaging.broker import open_connection
-from app.state.record import STEP_OF_QUEUE, FinishResult, Reason, Step
+from app.state.record import STEP_OF_QUEUE, FinishResult, Reason, step_name
 
 logger = logging.getLogger(__name__)
 
@@ -28,7 +28,7 @@ HEARTBEAT_SECONDS = 15
 """After two missed heartbeats, the broker redelivers this process's messages. The interval exceeds the longest wait for
 Redis, during which no heartbeats are sent."""
 
-FailScan = Callable[[str, Step, Reason], FinishResult]
+FailScan = Callable[[str, str, Reason], FinishResult]
 """Fails a scan unless another message is still advancing it. Raises ``redis.RedisError``."""
 
 
@@ -98,7 +98,7 @@ class DeadLetterConsumer:
         While Redis is unavailable, only one letter a second is tried. A timeout for each of a hundred letters would
         delay the heartbeats to the broker.
         """
-        step = STEP_OF_QUEUE.get(letter.work_queue or "")
+        step = _find_step(letter)
         if step is None or letter.task_id is None:
             logger.warning("a dead letter names no scan")
             return None
@@ -116,3 +116,13 @@ class DeadLetterConsumer:
                 "scan %s has failed: its message for %s was dead-lettered: %s", letter.task_id, step, letter.reason
             )
         return ending
+
+
+def _find_step(letter: DeadLetter) -> str | None:
+    """Returns the letter's step, even if only a newer release has it, as during an update or after a rollback."""
+    if letter.work_queue is not None:
+        return STEP_OF_QUEUE.get(letter.work_queue)
+    # Only the dead letters of steps are copied to this consumer, and a step's task is named like its queue.
+    if letter.task is not None and letter.routing_key == topology.dead_letter_queue(letter.task):
+        return step_name(letter.task)
+    return None

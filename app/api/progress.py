@@ -8,13 +8,14 @@ from fastapi import APIRouter, Header, Path, Request
 from pydantic import BaseModel, ConfigDict, Field
 from redis.exceptions import RedisError
 from starlette.responses import Response, StreamingResponse
+from typing_extensions import TypeAliasType
 
 from app.api.event_stream import DOCUMENTED_EVENT, EventStream
 from app.api.hub import ScanChange, TooManyStreams
 from app.api.problems import RETRY_SECONDS, Problem, error_responses
 from app.api.services import Services, ServicesOfApp
 from app.api.shedding import ConcurrencyLimiter
-from app.state.record import Record, Status, Step
+from app.state.record import STAGES, Record, Status
 
 router = APIRouter()
 
@@ -26,6 +27,11 @@ TaskId = Annotated[str, Path(description="The `task_id` of an accepted scan.", j
 LastEventId = Annotated[
     str | None, Header(alias="Last-Event-ID", description="The id of the last event that the client has received.")
 ]
+
+# The schema lists the steps of this release. The value is not checked, because a newer worker may report another one.
+Step = TypeAliasType(
+    "Step", Annotated[str, Field(description="The stages of a scan, in order.", json_schema_extra={"enum": [*STAGES]})]
+)
 
 
 class TaskStatus(BaseModel):

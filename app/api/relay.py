@@ -18,9 +18,8 @@ from redis import Redis
 from redis.exceptions import OutOfMemoryError, RedisError, ResponseError
 
 from app.messaging.confirms import FAILURES
-from app.messaging.messages import TaskMessage
-from app.messaging.publishing import ConfirmingCelery
 from app.state.record import OUTBOX, OUTBOX_FIELD, TRACE_LINK_FIELD, TRACE_PARENT_FIELD
+from app.tasks import scan_chain
 from app.tracing import names
 from app.tracing.spans import SpanBlock, start_span
 
@@ -52,9 +51,8 @@ class Relay:
     kind = "scans"
     """The name of the stream's entries in log messages."""
 
-    def __init__(self, redis: Redis, celery: ConfirmingCelery, *, threads: int) -> None:
+    def __init__(self, redis: Redis, *, threads: int) -> None:
         self._redis = redis
-        self._celery = celery
         self._name = f"{socket.gethostname()}:{uuid.uuid4()}"
         self._threads = ThreadPoolExecutor(threads, thread_name_prefix="relay")
         self._has_own = True
@@ -92,7 +90,7 @@ class Relay:
 
     def publish(self, task_id: str) -> None:
         """Publishes a scan and waits for the confirm. Raises one of ``app.messaging.confirms.FAILURES``."""
-        self._celery.publish(TaskMessage.for_scan(task_id))
+        scan_chain(task_id).apply_async(retry=False)
 
     def _ensure_consumer_group(self) -> None:
         """Creates the consumer group if it is missing, as on the first start or after Redis has lost its data."""

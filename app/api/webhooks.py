@@ -5,10 +5,9 @@ from http import HTTPStatus
 from app.addresses import AddressRefused, check_receiver, read_networks
 from app.api.problems import Problem
 from app.api.relay import Relay
-from app.messaging.messages import TaskMessage
 from app.settings import WebhookSettings
 from app.state.record import WEBHOOKS
-from app.topology import WEBHOOK_TASK
+from app.tasks import webhook_send
 from app.webhooks.secrets import signing_secret
 
 NO_WEBHOOKS = "This service sends no webhooks. Poll the scan's status or use its event stream."
@@ -48,5 +47,4 @@ class WebhookRelay(Relay):
 
     def publish_entry(self, fields: dict[str, str]) -> None:
         # The entry's fields are those of ``app.webhooks.sending.Webhook``.
-        message = TaskMessage(task=WEBHOOK_TASK, id=fields["id"], root_id=fields["task_id"], argument=fields)
-        self._celery.publish(message)
+        webhook_send.apply_async([fields], task_id=fields["id"], root_id=fields["task_id"], retry=False)

@@ -8,14 +8,14 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import Any
 
-from celery.exceptions import InvalidTaskError
 from pydantic import ValidationError
 
 from app import topology
 from app.character.rewards import RewardRequest
 from app.events import RewardGranted, UnreadableEvent, read_event
-from app.messaging.messages import TaskMessage
+from app.messaging.messages import check_message
 from app.messaging.publishing import PUBLISHED_AT
+from app.messaging.unsupported import Unsupported
 from app.state.record import STEP_OF_QUEUE
 
 REPLAYS = "eco2-replays"
@@ -153,11 +153,11 @@ class DeadLetter:
     def _is_task(self) -> bool:
         """Whether a worker can parse the message as a task."""
         # Tasks are named like their queues.
-        if self.headers.get("task") != self.work_queue or not isinstance(self.headers.get("id"), str):
+        if self.headers.get("task") != self.work_queue:
             return False
         try:
-            TaskMessage.from_document(self.headers, self.document)
-        except InvalidTaskError:
+            check_message(self.headers, self.document)
+        except Unsupported:
             return False
         return (
             self.properties.get("content_type") == "application/json"

@@ -4,12 +4,12 @@ Dead letters of scan steps are left to an operator, because the client has alrea
 """
 
 import logging
+import threading
 import time
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import compress
-from typing import Any
 
 from prometheus_client import Counter, Gauge
 from redis.exceptions import LockError, RedisError
@@ -28,11 +28,8 @@ from app.deadletters.broker import (
 )
 from app.deadletters.message import REPLAYS_RUN, DeadLetter
 from app.messaging.confirms import Publication
-from app.messaging.publishing import ConfirmingCelery
 from app.settings import RewardWorkerSettings
 from app.state.connection import connect_redis
-from app.state.record import STEP_OF_QUEUE
-from app.steps.running import Decision, Succeeded
 
 logger = logging.getLogger(__name__)
 
@@ -41,8 +38,7 @@ ARCHIVED = Counter("deadletters_archived_total", "Dead letters archived after th
 UNREADABLE = Gauge("deadletters_unreadable", "Unreadable dead letters that need an operator.", ["queue"])
 STOPPED = Counter("deadletters_replay_stopped_total", "Replays that stopped early, by cause.", ["queue", "by"])
 
-_MANUAL_REPLAY_QUEUES = {topology.DEFAULT_QUEUE, topology.WEBHOOK_TASK.queue, *STEP_OF_QUEUE}
-QUEUES = tuple(queue.name for queue in topology.WORK_QUEUES if queue.name not in _MANUAL_REPLAY_QUEUES)
+QUEUES = (topology.REWARD_TASK.queue, topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER)
 """The work queues whose dead letters are replayed."""
 
 MAX_REPLAYS = 3
@@ -134,31 +130,33 @@ def _record_stop(queue: str, cause: str, complaint: str) -> None:
     STOPPED.labels(queue, cause).inc()
 
 
-def make_replay_task(celery: ConfirmingCelery, settings: RewardWorkerSettings) -> Callable[[Any, int], Decision]:
-    """Returns the function for ``topology.REPLAY_TASK``. It replays all queues, unless another run holds the lock.
+class Replayer:
+    """Holds the connections that the runs of one worker share. A run stops once ``going_down`` is set."""
 
-    If the broker or Redis is unavailable, the run ends and the next scheduled run takes over.
-    """
-    redis = connect_redis(settings, connections=1)
-    character = CharacterClient(
-        settings.character_host, settings.character_port, timeout_seconds=settings.character_timeout_seconds
-    )
+    def __init__(self, settings: RewardWorkerSettings, going_down: threading.Event) -> None:
+        self._settings = settings
+        self._going_down = going_down
+        self._redis = connect_redis(settings, connections=1)
+        self._character = CharacterClient(
+            settings.character_host, settings.character_port, timeout_seconds=settings.character_timeout_seconds
+        )
 
-    def replay(argument: Any, retries_left: int) -> Decision:
-        lock = redis.lock(LOCK, timeout=_LOCK_SECONDS, blocking=False)
+    def run(self) -> None:
+        """Replays all queues, unless another run holds the lock.
+
+        If the broker or Redis is unavailable, the run ends and the next scheduled run takes over.
+        """
+        lock = self._redis.lock(LOCK, timeout=_LOCK_SECONDS, blocking=False)
 
         def extend_lock_or_stop() -> None:
-            if celery.going_down.is_set():
+            if self._going_down.is_set():
                 raise ReplayStopped("the worker is shutting down")
             lock.extend(_LOCK_SECONDS, replace_ttl=True)
 
         try:
-            with lock, connect_to_broker(settings) as browse:
-                run = Replay(browse, character, extend_lock_or_stop)
+            with lock, connect_to_broker(self._settings) as browse:
+                run = Replay(browse, self._character, extend_lock_or_stop)
                 for queue in QUEUES:
                     run.replay_queue(queue)
         except (BrokerUnavailable, NotAllowed, ReplayStopped, LockError, RedisError) as reason:
             logger.warning("the replay of dead letters stopped early: %s", reason)
-        return Succeeded(is_news=True)
-
-    return replay

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 
 from app import topology
+from app._failures import PermanentFailure, TemporaryFailure
 from app.character.rewards import RewardRequest
 from app.db.database import create_database
 from app.events import ScanCompleted
@@ -18,7 +19,6 @@ from app.runtime import startup
 from app.runtime.health import serve
 from app.settings import EventsWorkerSettings
 from app.steps.reward import create_reward_step
-from app.steps.running import Decision, Reject, Retry
 from app.tracing import close as close_tracing
 
 _DATABASE_CONNECTIONS = 2
@@ -43,16 +43,17 @@ class WorkerHealth:
         return "kafka: not connected" if self.is_alive else "a loop stands still"
 
 
-def make_reward_saver(run: Callable[[object, int], Decision], threads: int) -> Save:
-    """Returns a ``Save`` function that rewards scans in ``threads`` threads. ``run`` is the Celery task's function."""
+def make_reward_saver(run: Callable[[object], object], threads: int) -> Save:
+    """Returns a ``Save`` function that rewards scans in ``threads`` threads. ``run`` is ``RewardStep.run``."""
     pool = ThreadPoolExecutor(threads, thread_name_prefix="reward")
 
     def reward_scan(scan: ScanCompleted) -> None:
-        match run({name: getattr(scan, name) for name in RewardRequest.model_fields}, 1):
-            case Retry(reason):
-                raise Outage(reason)
-            case Reject(reason):
-                raise ValueError(reason)
+        try:
+            run({name: getattr(scan, name) for name in RewardRequest.model_fields})
+        except TemporaryFailure as failure:
+            raise Outage(str(failure)) from failure
+        except PermanentFailure as failure:
+            raise ValueError(str(failure)) from failure
 
     def reward_scans(scans: Sequence[ScanCompleted]) -> None:
         list(pool.map(reward_scan, scans))

@@ -1,6 +1,7 @@
 """Checks which subcommands and options of the ``celery`` command this application supports."""
 
 import logging
+import os
 from collections.abc import Mapping
 from typing import Any
 
@@ -24,37 +25,48 @@ _REASONS = {
     "result": NO_RESULTS,
     "purge": "It would lose accepted scans.",
 }
+_CELERY_VARIABLES = {
+    "CELERY_BROKER_URL": "--broker",
+    "CELERY_BROKER_READ_URL": "--broker",
+    "CELERY_BROKER_WRITE_URL": "--broker",
+    "CELERY_RESULT_BACKEND": "--result-backend",
+    "CELERY_CONFIG_MODULE": "--config",
+    "CELERY_LOADER": "--loader",
+}
 _SETTINGS = {"concurrency": "worker_concurrency", "loglevel": "log_level", "schedule": "schedule_file"}
 """Maps options to the fields in app/settings.py that they override."""
 
 
-def explicit_options() -> dict[str, Any]:
-    """Returns the options that were set explicitly for the running command."""
+def drop_defaults(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Removes the options that the running ``celery`` command, if any, has filled with its own defaults."""
     context = click.get_current_context(silent=True)
     if context is None:
-        raise Unsupported("Workers and beat are started by the celery command, or by app.start() with its arguments.")
+        return dict(options)
     return {
         name: value
-        for name, value in context.params.items()
+        for name, value in options.items()
         if context.get_parameter_source(name) in (ParameterSource.COMMANDLINE, ParameterSource.ENVIRONMENT)
     }
 
 
 def options_to_settings(options: Mapping[str, Any]) -> dict[str, Any]:
     settings = {field: options[name] for name, field in _SETTINGS.items() if name in options}
-    if "log_level" in settings:
+    if isinstance(settings.get("log_level"), int):
         settings["log_level"] = logging.getLevelName(settings["log_level"])
     return settings
 
 
 def _check_command(context: click.Context, *_: object) -> None:
+    for variable, flag in _CELERY_VARIABLES.items():
+        if os.environ.get(variable):
+            raise Unsupported(f"{flag} and {variable} are not supported. The settings are in app/settings.py.")
     command = str(context.command.name)
     if command not in _COMMANDS:
         reason = _REASONS.get(command, f"Supported commands: {', '.join(_COMMANDS)}.")
         raise Unsupported(f"The command {command} is not supported. {reason}")
     if command in _OPTIONS:
         flags = {str(option.name): max(option.opts, key=len) for option in context.command.params}
-        _check_options(command, explicit_options(), flags)
+        _check_options(command, drop_defaults(context.params), flags)
 
 
 def _check_options(command: str, options: Mapping[str, Any], flags: Mapping[str, str]) -> None:

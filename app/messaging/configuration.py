@@ -4,42 +4,29 @@ Celery declares nothing. Its queues and exchanges are ``no_declare`` and have no
 the broker's (error 406), and Celery never creates its delayed-delivery queues.
 """
 
-from functools import partial
+from collections.abc import Mapping
 from typing import Any
 
 from celery import signals
-from kombu import Connection
 from kombu.entity import Exchange, Queue
 
 from app import topology
-from app.messaging.broker import CONNECT_SECONDS, TRANSPORT_OPTIONS, broker_connection, broker_tls, build_broker_url
-from app.messaging.confirms import PublisherPool
-from app.messaging.publishing import ConfirmingCelery
-from app.messaging.unsupported import TASKS
+from app.messaging._routes import TASKS
+from app.messaging.broker import CONNECT_SECONDS, TRANSPORT_OPTIONS, broker_tls, build_broker_url
+from app.messaging.unsupported import Unsupported
 from app.settings import BrokerSettings
 
 _HEARTBEAT_SECONDS = 30
 
 
-def create_celery(settings: BrokerSettings, *, name: str, publishing_connections: int) -> ConfirmingCelery:
-    """Returns a Celery application for this broker and topology. It has no tasks or open connections yet."""
-    publishers = PublisherPool(partial(create_publishing_connection, settings), publishing_connections)
-    celery = ConfirmingCelery(name, set_as_current=False, publishers=publishers)
-    signals.setup_logging.connect(_skip_celery_logging_setup)
-    celery.conf.update(build_celery_config(settings))
-    return celery
+def check_config(config: Mapping[str, Any], settings: BrokerSettings) -> None:
+    """Raises ``Unsupported`` if a setting of this module was changed. All other Celery settings are free."""
+    for name, value in (build_broker_config(settings) | build_task_config()).items():
+        if config[name] != value:
+            raise Unsupported(f"Celery's setting {name} cannot be changed. See app/messaging/configuration.py.")
 
 
-def create_publishing_connection(settings: BrokerSettings) -> Connection:
-    """Returns a connection for a ``PublisherPool``. Heartbeats are off, because no thread serves an idle connection."""
-    return broker_connection(settings, heartbeat_seconds=0, awaits_confirms=False)
-
-
-def build_celery_config(settings: BrokerSettings) -> dict[str, Any]:
-    return _build_broker_config(settings) | _build_routing_config()
-
-
-def _build_broker_config(settings: BrokerSettings) -> dict[str, Any]:
+def build_broker_config(settings: BrokerSettings) -> dict[str, Any]:
     return {
         "broker_url": build_broker_url(settings),
         "broker_use_ssl": broker_tls(settings),
@@ -53,8 +40,7 @@ def _build_broker_config(settings: BrokerSettings) -> dict[str, Any]:
     }
 
 
-def _build_routing_config() -> dict[str, Any]:
-    """Returns the routing settings. app/worker/tasks.py handles acknowledgements, retries and rejections."""
+def build_task_config() -> dict[str, Any]:
     types = {exchange.name: exchange.type for exchange in topology.EXCHANGES}
     exchanges = {name: Exchange(name, type.value, durable=True, no_declare=True) for name, type in types.items()}
     return {
@@ -65,15 +51,28 @@ def _build_routing_config() -> dict[str, Any]:
         # Given only a queue, Celery would publish to the default exchange, which no service may write to.
         "task_routes": {task.name: {"exchange": task.exchange, "routing_key": task.queue} for task in TASKS.values()},
         "task_create_missing_queues": False,
+        "task_acks_late": True,
+        # By default, Celery acknowledges the message of a failed task, which would never become a dead letter.
+        "task_acks_on_failure": False,
         "worker_prefetch_multiplier": 1,
-        # Remote control declares an exclusive queue. After a broken connection, that queue stays locked until the
-        # broker detects the break.
+        # After a reconnect, Celery would lower the prefetch count, and could not raise it again on a quorum queue.
+        "worker_enable_prefetch_count_reduction": False,
+        # WORKER_CONCURRENCY or --concurrency sets the number of threads, and a thread cannot be stopped.
+        "worker_concurrency": None,
+        "task_time_limit": None,
+        "task_soft_time_limit": None,
+        # Whoever can ping a worker can also revoke its tasks, whose scans would never end.
         "worker_enable_remote_control": False,
+        "worker_send_task_events": False,
+        "task_send_sent_event": False,
         "accept_content": ["json"],
         # No results are stored, so beat need not schedule their cleanup.
+        "task_ignore_result": True,
+        "result_backend": None,
         "result_expires": None,
     }
 
 
+@signals.setup_logging.connect
 def _skip_celery_logging_setup(**_: Any) -> None:
     """Does nothing. Celery leaves logging alone if ``setup_logging`` has a receiver."""

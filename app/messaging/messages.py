@@ -1,25 +1,22 @@
-"""Task messages in Celery's protocol: https://docs.celeryq.dev/en/stable/internals/protocol.html
+"""Validates task calls and task messages. Senders and workers apply the same rules.
 
-This module bypasses Celery's signatures, requests and signals, which cost CPU time for every message.
+Celery's protocol is described at https://docs.celeryq.dev/en/stable/internals/protocol.html
 """
 
-import json
-import uuid
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Any, Self
-
-from celery.exceptions import InvalidTaskError
-from kombu.message import Message
+from collections.abc import Container, Mapping
+from typing import Any
 
 from app import topology
-from app.messaging.unsupported import TASKS, Unsupported, check_call, check_chain
+from app.messaging._routes import TASKS, find_route
+from app.messaging.unsupported import Unsupported, check_options
 
-_WRITTEN = ("lang", "task", "id", "root_id", "parent_id", "group", "retries")
-_EMPTY = ("shadow", "eta", "expires", "group_index", "timelimit", "argsrepr", "kwargsrepr", "origin", "ignore_result")
-_NESTED = ("replaced_task_nesting", "stamped_headers", "stamps")
-_CELERY_HEADERS = frozenset((*_WRITTEN, *_EMPTY, *_NESTED))
-"""The headers of Celery's protocol. Those that would always be empty are not written."""
+_CELERY_HEADERS = frozenset(
+    (
+        *("lang", "task", "id", "root_id", "parent_id", "shadow", "origin", "argsrepr", "kwargsrepr"),
+        *("retries", "eta", "expires", "timelimit", "ignore_result", "compression"),
+        *("group", "group_index", "replaced_task_nesting", "stamped_headers", "stamps"),
+    )
+)
 
 DELIVERY_COUNT = "x-delivery-count"
 """The broker's count of failed deliveries. The header is absent on the first delivery."""
@@ -28,148 +25,93 @@ DELIVERY_HEADERS = (DELIVERY_COUNT, "x-acquired-count")
 DEATHS = ("x-death", "x-first-death-", "x-last-death-")
 """The prefixes of the headers in which the broker records dead-lettering."""
 
-_OPTIONS_IN_HEADERS = ("eta", "expires", "group", "timelimit")
-_OPTIONS_IN_BODY = ("callbacks", "errbacks", "chord")
+_OPTIONS_IN_HEADERS = ("eta", "expires", "group", "timelimit", "compression")
 
-Signature = Mapping[str, Any]
-"""A task in a chain, as Celery serialises it."""
+_ONE_ARGUMENT_TASKS = (
+    topology.VISION,
+    topology.RULE,
+    topology.ANSWER,
+    topology.REWARD_TASK,
+    topology.WEBHOOK_TASK,
+    topology.REPLAY_TASK,
+)
+"""Workers up to version 0.3.0 also run these tasks, and dead-letter a message that has other arguments."""
 
 
-@dataclass(frozen=True, kw_only=True, slots=True)
-class TaskMessage:
-    """A request to run one task with at most one argument, together with the rest of its chain."""
+def check_call(
+    name: object, args: object, kwargs: object, options: Mapping[str, Any], registered: Container[str]
+) -> topology.Task:
+    """Validates a call and returns its route. ``options`` are those of ``apply_async``. Raises ``Unsupported``."""
+    route = _resolve_route(str(name), options, registered)
+    has_other_arguments = kwargs or (args and not (isinstance(args, list | tuple) and len(args) == 1))
+    if has_other_arguments and route in _ONE_ARGUMENT_TASKS:
+        raise Unsupported(
+            f"{route.name} takes one positional argument or none, and no keyword arguments, "
+            "because workers of earlier releases reject other calls."
+        )
+    check_options(route, options)
+    if reserved := sorted(_CELERY_HEADERS.intersection(options.get("headers") or ())):
+        raise Unsupported(f"The header {reserved[0]!r} belongs to Celery's protocol, and cannot be set.")
+    return route
 
-    task: topology.Task
-    id: str
-    root_id: str
-    """The id of the chain's first message."""
-    parent_id: str | None = None
-    argument: Any = None
-    retries: int = 0
-    following: Sequence[Signature] = ()
-    """The remaining tasks in reverse order: the next task is last."""
-    headers: Mapping[str, Any] = field(default_factory=dict)
-    """The headers that are not part of Celery's protocol."""
 
-    @classmethod
-    def for_scan(cls, task_id: str) -> Self:
-        """Returns the first message of a scan's chain. The scan's id is both the message id and each step's argument.
+def _resolve_route(name: str, options: Mapping[str, Any], registered: Container[str]) -> topology.Task:
+    if name in TASKS or (name in registered and not is_built_in(name)):
+        return find_route(name)
+    match options:
+        case {"exchange": str(exchange), "routing_key": str(queue)} if exchange and queue:
+            # A newer release has added this task to a chain.
+            return topology.Task(name=name, exchange=exchange, queue=queue, ladder=())
+    raise Unsupported(f"There is no task {name!r:.60} in app/tasks.py. app/topology.py has {', '.join(TASKS)}.")
 
-        The last task, scan.reward, instead receives the result of ``Answer`` in app/steps/chain.py.
-        """
-        first, *others = topology.CHAIN
-        return cls(
-            task=first,
-            id=task_id,
-            root_id=task_id,
-            argument=task_id,
-            following=[*map(_build_celery_signature, reversed(others))],
+
+def is_built_in(name: str) -> bool:
+    """Returns whether this is one of the tasks with which Celery implements groups, chords and results."""
+    return name.startswith("celery.")
+
+
+def check_chain(following: object, registered: Container[str]) -> None:
+    """Validates the signatures that follow a task in a chain. Raises ``Unsupported``."""
+    if not isinstance(following, list | tuple):
+        raise Unsupported("A chain is a list of signatures.")
+    for link in following:
+        if not isinstance(link, dict) or not isinstance(link.get("options") or {}, dict) or link.get("subtask_type"):
+            raise Unsupported("A chain is made of single tasks, without groups and chords.")
+        _check_link(link, registered)
+
+
+def _check_link(link: Mapping[str, Any], registered: Container[str]) -> None:
+    options = dict(link.get("options") or {})
+    countdown = options.pop("countdown", None)
+    route = check_call(link.get("task"), (), {}, options, registered)
+    if (link.get("args") or link.get("kwargs") or link.get("immutable") or countdown) and route in _ONE_ARGUMENT_TASKS:
+        raise Unsupported(
+            f"In a chain, {route.name} receives the result of the previous task. "
+            "Its signature must be .s() without arguments or a countdown, and not .si()."
         )
 
-    @classmethod
-    def from_call(cls, name: str, args: Any, kwargs: Any, options: Mapping[str, Any]) -> Self:
-        """Builds a message from the arguments of Celery's ``apply_async``. Raises ``Unsupported``."""
-        others = dict(options)
-        following, headers = others.pop("chain", None) or [], others.pop("headers", None) or {}
-        task = check_call(name, args, kwargs, others)
-        check_chain(following)
-        if reserved := sorted(_CELERY_HEADERS.intersection(headers)):
-            raise Unsupported(f"The header {reserved[0]!r} belongs to Celery's protocol, and cannot be set.")
-        message_id = str(options.get("task_id") or uuid.uuid4())
-        return cls(
-            task=task,
-            id=message_id,
-            root_id=options.get("root_id") or message_id,
-            parent_id=options.get("parent_id"),
-            argument=args[0] if args else None,
-            following=following,
-            headers=headers,
-        )
 
-    @classmethod
-    def read(cls, message: Message) -> Self:
-        """Parses a delivered message. Raises ``InvalidTaskError``."""
-        if (message.content_type, message.content_encoding) != ("application/json", "utf-8"):
-            raise InvalidTaskError("its body is not UTF-8 JSON")
-        try:
-            document = json.loads(message.body)
-        except (ValueError, RecursionError) as error:
-            raise InvalidTaskError("its body is not JSON") from error
-        return cls.from_document(message.headers, document)
+def check_message(headers: Mapping[str, Any], document: object, registered: Container[str] = ()) -> None:
+    """Validates a message whose JSON body is already decoded. Raises ``Unsupported``.
 
-    @classmethod
-    def from_document(cls, headers: Mapping[str, Any], document: object) -> Self:
-        """Parses a message whose JSON body is already decoded. Raises ``InvalidTaskError``."""
-        match document:
-            case [list() as arguments, dict() as named, dict() as more]:
-                following, retries = more.get("chain") or [], headers.get("retries") or 0
-            case _:
-                raise InvalidTaskError("its body is not in Celery's task format")
-        if not isinstance(following, list) or not isinstance(retries, int):
-            raise InvalidTaskError("its chain or its count of retries cannot be read")
-        options = {name: headers[name] for name in _OPTIONS_IN_HEADERS if name in headers}
-        options |= {name: more[name] for name in _OPTIONS_IN_BODY if more.get(name)}
-        try:
-            task = check_call(headers.get("task"), arguments, named, options)
-            check_chain(following)
-        except Unsupported as refusal:
-            raise InvalidTaskError(refusal.message) from None
-        return cls(
-            task=task,
-            id=str(headers["id"]),
-            root_id=str(headers.get("root_id") or headers["id"]),
-            parent_id=headers.get("parent_id"),
-            argument=arguments[0] if arguments else None,
-            retries=retries,
-            following=following,
-            headers={name: value for name, value in headers.items() if name not in _CELERY_HEADERS},
-        )
-
-    def next_in_chain(self, argument: Any) -> "TaskMessage | None":
-        """Returns the message for the next task in the chain, or None if this is the last task."""
-        if not self.following:
-            return None
-        *others, signature = self.following
-        return TaskMessage(
-            task=TASKS[signature["task"]],
-            id=(signature.get("options") or {}).get("task_id") or str(uuid.uuid4()),
-            root_id=self.root_id,
-            parent_id=self.id,
-            argument=argument,
-            following=others,
-        )
-
-    def copy_for_retry(self, retries: int) -> "TaskMessage":
-        """Returns a copy for another attempt, without the headers that the broker added."""
-        kept_headers = {
-            name: value for name, value in self.headers.items() if not name.startswith((*DELIVERY_HEADERS, *DEATHS))
-        }
-        return replace(self, retries=retries, headers=kept_headers)
-
-    @property
-    def protocol_headers(self) -> dict[str, Any]:
-        return {
-            "lang": "py",
-            "task": self.task.name,
-            "id": self.id,
-            "root_id": self.root_id,
-            "parent_id": self.parent_id,
-            "group": None,
-            "retries": self.retries,
-        }
-
-    @property
-    def body(self) -> bytes:
-        embedded = {"callbacks": None, "errbacks": None, "chain": self.following or None, "chord": None}
-        return json.dumps([[] if self.argument is None else [self.argument], {}, embedded]).encode()
+    Celery would acknowledge an expired message without running it, and hold one with an ETA in the worker.
+    """
+    match document:
+        case [list(args), dict(kwargs), dict(embedded)]:
+            options = embedded | {name: headers.get(name) for name in _OPTIONS_IN_HEADERS}
+        case _:
+            raise Unsupported("The message's body is not in Celery's task format.")
+    retries = headers.get("retries") or 0
+    if not isinstance(headers.get("id"), str) or not isinstance(retries, int) or retries < 0:
+        raise Unsupported("The message's ID or its count of retries cannot be read.")
+    check_call(headers.get("task"), args, kwargs, options, registered)
+    check_chain(embedded.get("chain") or [], registered)
 
 
-def _build_celery_signature(task: topology.Task) -> Signature:
+def select_custom_headers(headers: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the headers that a retry keeps, which are those that neither Celery nor the broker has added."""
     return {
-        "task": task.name,
-        "args": [],
-        "kwargs": {},
-        "options": {"task_id": str(uuid.uuid4())},
-        "subtask_type": None,
-        "immutable": False,
+        name: value
+        for name, value in headers.items()
+        if name not in _CELERY_HEADERS and not name.startswith((*DELIVERY_HEADERS, *DEATHS))
     }

@@ -12,18 +12,19 @@ import random
 import threading
 import time
 from collections.abc import Iterator
-from typing import Any, NoReturn
+from typing import Any
 
 from amqp import Message
-from amqp.exceptions import MessageNacked
-from celery import Celery
+from amqp.exceptions import AccessRefused, MessageNacked
 from celery.exceptions import Reject
 from kombu.entity import PERSISTENT_DELIVERY_MODE
+from kombu.serialization import dumps
 
+from app import topology
+from app.messaging.broker import broker_connection
 from app.messaging.confirms import FAILURES, Publication, PublisherPool
-from app.messaging.messages import TaskMessage
-from app.messaging.unsupported import NO_DECORATOR, TASKS, Unsupported
-from app.topology import RetryDelay, Task
+from app.messaging.unsupported import Unsupported
+from app.settings import BrokerSettings, WorkerSettings
 from app.tracing.messages import publish_span, with_traceparent
 
 logger = logging.getLogger(__name__)
@@ -35,104 +36,90 @@ _FIRST_WAIT_SECONDS = 0.1
 _LONGEST_WAIT_SECONDS = 5.0
 
 
-class ConfirmingCelery(Celery):
-    """A Celery application whose publishes return only after the broker confirms them.
+class Publisher:
+    """Takes the place of kombu's ``Producer`` for Celery. A failed publish raises one of ``FAILURES``.
 
-    Outside a worker, a failed publish raises one of ``FAILURES``. A worker retries until it succeeds. Once
-    ``going_down`` is set, the next failure raises ``Reject``, which requeues the task's message.
+    kombu's would need a connection for each thread, and would report an unroutable message as sent.
     """
 
-    def __init__(self, *args: Any, publishers: PublisherPool, **kwargs: Any) -> None:
-        super().__init__(*args, **kwargs)
-        self._publishers = publishers
-        self.is_worker = False
+    def __init__(self, settings: BrokerSettings, connections: int = 1) -> None:
+        # Heartbeats are off, because no thread serves an idle connection.
+        self.connection = broker_connection(settings, heartbeat_seconds=0, awaits_confirms=False)
+        """The pool opens copies of this connection. Celery reads only its error classes."""
         self.going_down = threading.Event()
-        self.waits_for_room = True
-        """Whether a task waits for room in a full queue. If False, the task's own message is dead-lettered."""
+        self._pool = PublisherPool(self.connection.clone, connections)
 
-    def add_task(self, task: Task, **options: Any) -> None:
-        """Registers a task of the topology. A worker passes a ``Strategy`` that runs it."""
-        super().task(name=task.name, shared=False, typing=False, **options)(_refuse_call)
+    def publish(self, body: object, *, exchange: str, routing_key: str, retry: bool, **options: Any) -> None:
+        """Publishes a task's message. Celery calls this between its two publish signals."""
+        content_type, _, text = dumps(body, "json")
+        properties = {"content_type": content_type, "correlation_id": options["correlation_id"]}
+        if seconds := options.get("expiration"):
+            properties["expiration"] = str(int(seconds * 1000))
+        with publish_span(exchange, routing_key) as span:
+            message = _build_message(text.encode(), with_traceparent(options["headers"], span), **properties)
+            self._send(Publication(exchange, routing_key, message), retry=retry)
 
-    def task(self, *args: Any, **options: Any) -> Any:
-        """Celery's decorator. Only Celery itself may use it, for its built-in tasks."""
-        if not str(options.get("name")).startswith("celery."):
-            raise Unsupported(f"@app.task is not supported. {NO_DECORATOR}")
-        return super().task(*args, **options)
+    def publish_event(self, exchange: str, body: bytes, *, content_type: str, message_id: str) -> None:
+        """Publishes an event to a fanout exchange."""
+        message = _build_message(body, {}, content_type=content_type, message_id=message_id)
+        self._send(Publication(exchange, "", message), retry=True)
 
-    def send_task(
-        self,
-        name: str,
-        args: Any = None,
-        kwargs: Any = None,
-        *,
-        retry: bool = True,
-        task_type: Any = None,
-        result_cls: Any = None,
-        **options: Any,
-    ) -> Any:
-        """Sends a task, also for ``delay()``, ``apply_async()`` and chains. Raises ``Unsupported`` or ``FAILURES``."""
-        routed = self.amqp.router.route(options, name, args, kwargs, task_type) if name in TASKS else options
-        message = TaskMessage.from_call(name, args, kwargs, routed)
+    def _send(self, publication: Publication, *, retry: bool) -> None:
         try:
-            self.publish(message)
+            self._send_once(publication)
         except FAILURES as failure:
             if not retry:
                 raise
             # The pooled connection may have broken while idle, because nothing reads from it between publishes.
             logger.info("retrying the publish on a new connection: %r", failure)
-            self.publish(message)
-        return (result_cls or self.AsyncResult)(message.id)
+            self._send_once(publication)
 
-    def publish(self, message: TaskMessage, delay: RetryDelay | None = None) -> None:
-        """Publishes to the task's queue. With ``delay``, the message first waits in that retry queue."""
-        exchange, key = delay.name if delay else message.task.exchange, message.task.queue
-        with publish_span(exchange, key) as span:
-            headers = message.protocol_headers | with_traceparent(message.headers, span)
-            self._publish_with_retries(
-                message.body,
-                exchange,
-                key,
-                headers=headers,
-                content_type="application/json",
-                correlation_id=message.id,
-                **({"expiration": str(int(delay.delay.total_seconds() * 1000))} if delay else {}),
-            )
+    def _send_once(self, publication: Publication) -> None:
+        publication.message.headers[PUBLISHED_AT] = time.time()
+        self._pool.publish(publication)
 
-    def publish_event(self, exchange: str, body: bytes, *, content_type: str, message_id: str) -> None:
-        """Publishes an event to a fanout exchange."""
-        self._publish_with_retries(body, exchange, "", headers={}, content_type=content_type, message_id=message_id)
 
-    def _publish_with_retries(self, body: bytes, exchange: str, key: str, **properties: Any) -> None:
+class WorkerPublisher(Publisher):
+    """Retries until it succeeds. Once ``going_down`` is set, the next failure requeues the task's message.
+
+    If ``waits_for_room`` is False, a full queue dead-letters the task's message instead.
+    """
+
+    def __init__(self, settings: WorkerSettings, *, waits_for_room: bool = True) -> None:
+        super().__init__(settings, settings.broker_pool_size)
+        self._waits_for_room = waits_for_room
+        self._user = settings.rabbitmq_username
+
+    def _send(self, publication: Publication, *, retry: bool) -> None:
+        target = publication.routing_key or publication.exchange
         for attempt, wait in enumerate(_retry_delays(), start=1):
             try:
-                return self._publish_once(body, exchange, key, **properties)
+                return self._send_once(publication)
             except FAILURES as failure:
-                if not self.is_worker:
-                    raise
-                if isinstance(failure, MessageNacked) and not self.waits_for_room:
-                    raise Reject(f"the queue of {key or exchange} is full", requeue=False) from failure
+                if isinstance(failure, AccessRefused):
+                    self._check_permission(publication.exchange)
+                if isinstance(failure, MessageNacked) and not self._waits_for_room:
+                    raise Reject(f"the queue of {target} is full", requeue=False) from failure
                 if attempt == 3:
-                    logger.warning("publishing to %s failed three times, still retrying: %r", key or exchange, failure)
+                    logger.warning("publishing to %s failed three times, still retrying: %r", target, failure)
                 if self.going_down.wait(wait):
-                    reason = f"the worker shut down before a message to {key or exchange} could be published"
+                    reason = f"the worker shut down before a message to {target} could be published"
                     raise Reject(reason, requeue=True) from failure
 
-    def _publish_once(
-        self, body: bytes, exchange: str, key: str, *, headers: dict[str, Any], **properties: Any
-    ) -> None:
-        message = Message(
-            body,
-            content_encoding="utf-8",
-            application_headers=headers | {PUBLISHED_AT: time.time()},
-            delivery_mode=PERSISTENT_DELIVERY_MODE,
-            **properties,
-        )
-        self._publishers.publish(Publication(exchange, key, message))
+    def _check_permission(self, exchange: str) -> None:
+        """Raises ``Unsupported`` if the topology does not grant the permission, because waiting would not help."""
+        if any(service.name == self._user and exchange not in service.publishes for service in topology.SERVICES):
+            raise Unsupported(f"{self._user} may not publish to {exchange}. Add it to `publishes` in app/topology.py.")
 
 
-def _refuse_call(*_: Any, **__: Any) -> NoReturn:
-    raise Unsupported("A task runs only in a worker. Send it with delay().")
+def _build_message(body: bytes, headers: dict[str, Any], **properties: str) -> Message:
+    return Message(
+        body,
+        content_encoding="utf-8",
+        application_headers=headers,
+        delivery_mode=PERSISTENT_DELIVERY_MODE,
+        **properties,
+    )
 
 
 def _retry_delays() -> Iterator[float]:

@@ -10,12 +10,14 @@ current_task_id: ContextVar[str | None] = ContextVar("current_task_id", default=
 
 _NOISY_LOGGERS = (
     "amqp",
+    "celery.pool",
+    "celery.worker.strategy",
     "kombu",
     "opentelemetry",
     "py.warnings",
     "python_multipart",
 )
-"""Loggers that write a line for every message or call. app.worker.tasks already logs each step."""
+"""Loggers that write a line for every message or call. app/worker/_telemetry.py already logs each task."""
 
 
 class JsonFormatter(logging.Formatter):
@@ -42,3 +44,5 @@ def configure_logging(level: str) -> None:
     logging.basicConfig(level=level.upper(), handlers=[handler], force=True)
     for name in _NOISY_LOGGERS:
         logging.getLogger(name).setLevel(logging.ERROR)
+    # Celery logs return values, and the causes of expected failures. Both can contain user data.
+    logging.getLogger("celery.app.trace").setLevel(logging.CRITICAL)

@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import quote
 
 from app._languages import DEFAULT_LANGUAGE, Language, Text
-from app.topology import ANSWER, RULE, VISION
+from app.topology import ANSWER, RULE, SCAN_TASKS, VISION
 
 CHANGES_CHANNEL = "task-changes"
 """The scripts publish each change here as ``<task id> <version> <status> <status document as JSON>``."""
@@ -86,7 +86,7 @@ FINAL = frozenset({Status.COMPLETED, Status.FAILED})
 
 
 class Step(StrEnum):
-    """The stages of a scan, in order. The values appear in the API."""
+    """The built-in stages of a scan. The values appear in the API, as do the names of added steps."""
 
     PENDING = "pending"
     VISION = "scan"
@@ -95,11 +95,24 @@ class Step(StrEnum):
     COMPLETE = "complete"
 
 
-STEP_OF_QUEUE = {VISION.queue: Step.VISION, RULE.queue: Step.RULE, ANSWER.queue: Step.ANSWER}
+_BUILT_IN_STEPS = {VISION.queue: Step.VISION, RULE.queue: Step.RULE, ANSWER.queue: Step.ANSWER}
+
+
+def step_name(queue: str) -> str:
+    """Returns the name under which a queue's step appears in the API, such as ``check`` for ``scan.check``."""
+    return _BUILT_IN_STEPS.get(queue) or queue.removeprefix("scan.")
+
+
+STEP_OF_QUEUE = {task.queue: step_name(task.queue) for task in SCAN_TASKS}
 """The step that each queue's messages ask for."""
 
 WORKER_STEPS = tuple(STEP_OF_QUEUE.values())
 """The steps that workers run and whose outputs are stored."""
+
+STAGES = (Step.PENDING, *WORKER_STEPS, Step.COMPLETE)
+"""All stages that this release knows, in order."""
+if len(set(STAGES)) < len(STAGES):
+    raise ValueError(f"Two stages of a scan have the same name: {', '.join(STAGES)}. Rename one in app/topology.py.")
 
 
 class FinishResult(StrEnum):
@@ -191,7 +204,8 @@ class Record:
     task_id: str
     version: int
     status: Status
-    step: Step
+    step: str
+    """During an update, this may be a step that only a newer release knows."""
     progress: int
     partial_result: Any = None
     result: Any = None
@@ -214,7 +228,7 @@ def read_record(fields: Mapping[bytes, bytes]) -> Record:
         task_id=fields[b"id"].decode(),
         version=int(fields[b"version"]),
         status=Status(fields[b"status"].decode()),
-        step=Step(fields[b"step"].decode()),
+        step=fields[b"step"].decode(),
         progress=int(fields[b"progress"]),
         partial_result=json.loads(fields.get(b"partial_result", b"null")),
         result=_result_with_reward(fields),

@@ -16,6 +16,7 @@ from app.state.record import (
     CALLBACK_FIELD,
     LANGUAGE_FIELD,
     OUTBOX,
+    STAGES,
     TRACE_PARENT_FIELD,
     FinishResult,
     Reason,
@@ -171,9 +172,10 @@ class ScanStore:
             raise NotOnDisk
         return cast(bytes, answer)
 
-    async def fail_scan(self, task_id: str, step: Step, reason: Reason) -> FinishResult:
+    async def fail_scan(self, task_id: str, step: str, reason: Reason) -> FinishResult:
         """Fails a scan whose message for ``step`` was dead-lettered, unless another message is advancing it."""
-        later = list(Step)[list(Step).index(step) + 1 :]
+        # Of a newer release's step, we know only that it precedes the answer.
+        later = STAGES[STAGES.index(step) + 1 :] if step in STAGES else (Step.ANSWER,)
         language = get_stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         answer = await self._fail_scan(
             keys=[task_key(task_id), step_key(task_id, step)],

@@ -1,6 +1,7 @@
 """Stores the leases and outputs of steps, and their changes to a scan's record, for the workers."""
 
 import json
+import logging
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,7 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, cast
 
-from redis import Redis, TimeoutError
+from redis import Redis, RedisError, TimeoutError
 from redis.commands.core import Script
 
 from app._languages import DEFAULT_LANGUAGE, Language, get_stored_language
@@ -19,7 +20,6 @@ from app.state.record import (
     QUARANTINE,
     WORKER_STEPS,
     FinishResult,
-    Step,
     erased_scan_key,
     photo_key,
     step_key,
@@ -27,6 +27,8 @@ from app.state.record import (
     worker_heartbeat_key,
 )
 from app.state.replicas import NotReplicated
+
+logger = logging.getLogger(__name__)
 
 LEASE_SECONDS = 120
 """A lease outlasts the longest step (a 60 s model call). It expires only if a thread hangs in a live process."""
@@ -70,7 +72,7 @@ class LeaseResult(StrEnum):
 class StepInput:
     """A step's input: the user's request, and the outputs of the earlier steps that have not expired.
 
-    Only the first step gets the photo (a JPEG). If it gets neither a photo nor a URL, the photo has expired.
+    Only a step with ``needs_photo`` gets the photo (a JPEG). If it gets neither that nor a URL, the photo has expired.
     """
 
     user: str
@@ -78,7 +80,7 @@ class StepInput:
     image_url: str | None = None
     user_input: str | None = None
     language: Language = DEFAULT_LANGUAGE
-    outputs: Mapping[Step, dict[str, Any]]
+    outputs: Mapping[str, dict[str, Any]]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -90,7 +92,7 @@ class Lease:
     """
 
     task_id: str
-    step: Step
+    step: str
     fence: int
     losses: int = 0
     given: StepInput
@@ -104,14 +106,16 @@ class StepStore:
         self._owner = owner
         self._ttl_seconds = ttl_seconds
         self._lock = threading.Lock()
-        self._running: set[tuple[str, Step]] = set()
+        self._running: set[tuple[str, str]] = set()
         self._begin = redis.register_script(load_script("begin"))
         self._finish = redis.register_script(load_script("finish"))
         self._wait = redis.register_script(load_script("wait"))
         self._fail_scan = redis.register_script(load_script("fail_scan"))
 
     @contextmanager
-    def lease(self, task_id: str, step: Step, progress: int) -> Iterator[Lease | LeaseResult]:
+    def lease(
+        self, task_id: str, step: str, progress: int, *, with_photo: bool = False
+    ) -> Iterator[Lease | LeaseResult]:
         """Yields the step's lease and shows the step in the record, or yields the reason why it cannot start.
 
         The lease includes the step's input, so a step needs only two Redis calls: this one and ``finish``.
@@ -123,18 +127,18 @@ class StepStore:
             yield LeaseResult.BUSY
             return
         try:
-            yield self._take_lease(task_id, step, progress)
+            yield self._take_lease(task_id, step, progress, with_photo)
         finally:
             self._running.discard((task_id, step))
 
-    def _take_lease(self, task_id: str, step: Step, progress: int) -> Lease | LeaseResult:
+    def _take_lease(self, task_id: str, step: str, progress: int, with_photo: bool) -> Lease | LeaseResult:
         before = WORKER_STEPS[: WORKER_STEPS.index(step)]
         answer = self._begin(
             keys=[
                 task_key(task_id),
                 step_key(task_id, step),
                 QUARANTINE,
-                "-" if before else photo_key(task_id),
+                photo_key(task_id) if with_photo else "-",
                 *(step_key(task_id, earlier_step) for earlier_step in before),
             ],
             args=[
@@ -206,7 +210,7 @@ class StepStore:
         keys = [task_key(lease.task_id), step_key(lease.task_id, lease.step), photo_key(lease.task_id)]
         return FinishResult(run(keys=keys, args=[lease.fence, *args]).decode())
 
-    def output(self, task_id: str, step: Step) -> dict[str, Any] | None:
+    def output(self, task_id: str, step: str) -> dict[str, Any] | None:
         """Returns a step's stored output, or None if there is none or it has expired."""
         output = cast(bytes | None, self._redis.hget(step_key(task_id, step), "output"))
         return json.loads(output) if output is not None else None
@@ -218,6 +222,19 @@ class StepStore:
     def send_heartbeat(self) -> None:
         """Keeps this process' leases valid for another ``HEARTBEAT_TTL_SECONDS``."""
         self._redis.set(worker_heartbeat_key(self._owner), 1, ex=HEARTBEAT_TTL_SECONDS)
+
+    def send_heartbeats(self) -> None:
+        """Sends heartbeats until the process exits, and logs each outage once."""
+        is_failing = False
+        while True:
+            try:
+                self.send_heartbeat()
+                is_failing = False
+            except RedisError as error:
+                if not is_failing:
+                    logger.warning("cannot write the worker's heartbeat to Redis: %r", error)
+                is_failing = True
+            time.sleep(HEARTBEAT_TTL_SECONDS / 6)
 
 
 class RewardStore:

@@ -1,1 +1,1 @@
-"""The steps of a scan and its reward. app/worker/tasks.py runs them as Celery tasks."""
+"""The steps of a scan and its reward. app/tasks.py runs them as Celery tasks."""

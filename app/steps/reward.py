@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 from redis import RedisError
 
+from app._failures import PermanentFailure, TemporaryFailure
 from app._languages import Language
 from app.character._translations import localize_character
 from app.character.client import CharacterClient, CharacterRefused, CharacterUnavailable
@@ -20,7 +21,6 @@ from app.events import RewardGranted
 from app.settings import RewardSettings
 from app.state.connection import connect_redis
 from app.state.steps import RewardStore
-from app.steps.running import Decision, Reject, Retry, Succeeded
 
 logger = logging.getLogger(__name__)
 
@@ -37,31 +37,30 @@ class RewardStep:
     characters: CharacterClient
     publish: Callable[[RewardGranted], None]
     rewards: RewardStore
+    only_records: bool = False
+    """Whether to only store the scan's event. With Kafka, the consumer of that event decides the reward."""
 
-    def run(self, argument: Any, retries_left: int) -> Decision:
-        """Rewards a completed scan."""
-        return self._process_request(self._grant_reward, argument, retries_left)
+    def run(self, argument: object) -> bool:
+        """Rewards a completed scan, and returns whether its record changed.
 
-    def record_scan_event(self, argument: Any, retries_left: int) -> Decision:
-        """Only stores the scan's event. The consumer of that event decides the reward."""
-        return self._process_request(self._record_scan, argument, retries_left)
-
-    def _process_request(self, ask: Callable[[RewardRequest], bool], argument: Any, retries_left: int) -> Decision:
+        Raises ``TemporaryFailure`` or ``PermanentFailure``.
+        """
+        ask = self._record_scan if self.only_records else self._grant_reward
         try:
             request = RewardRequest.model_validate(argument)
         except ValidationError as error:
-            return Reject(f"it asks for no reward: {describe_validation_errors(error)}")
+            raise PermanentFailure(f"it asks for no reward: {describe_validation_errors(error)}") from None
         try:
             # A scan that cannot earn anything is settled first, so that it does not stay pending while Character is
             # unavailable.
             is_news = not request.may_earn and self.rewards.store_reward(request.task_id, {"status": RewardStatus.NONE})
-            return Succeeded(ask(request) or is_news)
+            return ask(request) or is_news
         except CharacterRefused as error:
-            return Reject(f"Character refuses: {error}")
+            raise PermanentFailure(f"Character refuses: {error}") from error
         except CharacterUnavailable as error:
-            return _retry_or_reject(f"Character: {error}", retries_left)
+            raise TemporaryFailure(f"Character: {error}") from error
         except RedisError as error:
-            return _retry_or_reject(f"Redis: {error!r}", retries_left)
+            raise TemporaryFailure(f"Redis: {error!r}") from error
 
     def _grant_reward(self, request: RewardRequest) -> bool:
         """Grants the reward, and returns whether the scan's record changed."""
@@ -85,13 +84,15 @@ class RewardStep:
         return False
 
 
-def create_reward_step(settings: RewardSettings, publish: Callable[[RewardGranted], None]) -> RewardStep:
+def create_reward_step(
+    settings: RewardSettings, publish: Callable[[RewardGranted], None], *, only_records: bool = False
+) -> RewardStep:
     """Creates the step from the settings. It connects on first use."""
     characters = CharacterClient(
         settings.character_host, settings.character_port, timeout_seconds=settings.character_timeout_seconds
     )
     store = RewardStore(connect_redis(settings, settings.worker_concurrency), ttl_seconds=settings.state_ttl_seconds)
-    return RewardStep(characters=characters, publish=publish, rewards=store)
+    return RewardStep(characters=characters, publish=publish, rewards=store, only_records=only_records)
 
 
 def _call_character(ask: Callable[[RewardRequest], T], request: RewardRequest) -> T:
@@ -103,10 +104,6 @@ def _call_character(ask: Callable[[RewardRequest], T], request: RewardRequest) -
     except Exception as error:
         logger.exception("unhandled error while asking Character")
         raise CharacterUnavailable(repr(error)) from error
-
-
-def _retry_or_reject(reason: str, retries_left: int) -> Decision:
-    return Retry(reason) if retries_left > 0 else Reject(reason)
 
 
 def _build_reward_field(reward: Reward, language: Language) -> dict[str, Any]:

@@ -1,19 +1,27 @@
-"""Runs a step under its lease, and decides what happens to its message.
+"""Runs a step of a scan under its lease, so that it takes effect once however often its message is delivered."""
 
-This module is independent of Celery. app/worker/tasks.py carries out the decisions on the broker.
-"""
-
+import json
 import logging
-from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, NamedTuple, NoReturn
 
+from celery.exceptions import Ignore, Reject, Retry
 from redis import RedisError
 
-from app.state.record import STEP_OF_QUEUE, FinishResult, Reason, Step, encode_error_field, encode_waiting_notice
+from app._failures import PermanentFailure, Postponed, RateLimited, ScanFailed, TemporaryFailure
+from app.state.record import (
+    REWARD_PENDING,
+    WORKER_STEPS,
+    FinishResult,
+    Reason,
+    Status,
+    Step,
+    encode_error_field,
+    encode_waiting_notice,
+)
 from app.state.steps import Change, Lease, LeaseResult, StepInput, StepStore
-from app.topology import SCAN_LADDER, SCAN_WAITS, WORK_DELIVERY_LIMIT, Task
+from app.topology import SCAN_LADDER, SCAN_WAITS, WORK_DELIVERY_LIMIT
 
 logger = logging.getLogger(__name__)
 
@@ -22,6 +30,8 @@ _LONGEST_WAIT_SECONDS = SCAN_WAITS[-1].delay.total_seconds()
 
 _OUTAGE_SECONDS = SCAN_LADDER[-1].delay.total_seconds()
 """The delay for a message that is blocked by an outage, and not just by another copy."""
+
+_PROGRESS_PER_STEP = 99 // len(WORKER_STEPS)
 
 
 class StepFailed(Exception):
@@ -39,168 +49,138 @@ class StepFailed(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class StepOutcome:
-    """A step's JSON output, and the changes to the record that clients see, in order."""
+    """What a step has found out. All values must be JSON."""
 
-    output: Mapping[str, Any]
-    changes: Sequence[Change]
+    output: dict[str, Any]
+    """The data for later steps."""
+    partial_result: Mapping[str, Any] | None = None
+    """What clients see while the scan is running."""
+    result: Mapping[str, Any] | None = None
+    """The answer. It completes the scan and deletes the photo, so only the last step sets it."""
 
 
-class ScanStep(ABC):
-    """The work of one of the scan's tasks."""
+Work = Callable[[str, StepInput], StepOutcome]
+"""Does a step's work for the scan with this ID. It raises ``StepFailed``. Any other exception is retried."""
 
-    task: Task
-    progress: int
-    """The scan's progress when the step starts."""
-    ends_scan = False
-    """Whether the step completes the scan and deletes the photo. The next task then gets the step's output instead of
-    the scan's id, because it may run after the scan's state has expired."""
+
+@dataclass(frozen=True, kw_only=True)
+class ScanStep:
+    name: str
+    """The step's name in the scan's status."""
+    work: Work
+    needs_photo: bool = False
 
     @property
-    def step(self) -> Step:
-        return STEP_OF_QUEUE[self.task.queue]
-
-    @abstractmethod
-    def run(self, task_id: str, inputs: StepInput) -> StepOutcome:
-        """Does the step's work. Raises ``StepFailed``."""
+    def progress(self) -> int:
+        """The scan's progress when the step starts."""
+        return WORKER_STEPS.index(self.name) * _PROGRESS_PER_STEP
 
 
-@dataclass(frozen=True)
-class Succeeded:
-    """The step is done: publish the next task with ``argument``, then acknowledge."""
-
-    is_news: bool
+class StoredOutput(NamedTuple):
+    output: dict[str, Any]
+    is_new: bool
     """False if another copy of the message had already done the step."""
-    argument: Any = None
-
-    @property
-    def end(self) -> str:
-        """The decision's name in metrics and spans."""
-        return "succeeded" if self.is_news else "repeated"
 
 
-@dataclass(frozen=True)
-class Duplicate:
-    """Acknowledge; another copy of this message does the work, or none is left to do."""
+def run_step(step: ScanStep, store: StepStore, scan_id: str, *, may_retry: bool) -> StoredOutput:
+    """Runs the step if it is this message's turn.
 
-    reason: str = "another copy has the step"
-    end: ClassVar[str] = "dropped"
-
-
-@dataclass(frozen=True)
-class Defer:
-    """Redeliver the message after a delay. This does not count as an attempt."""
-
-    reason: str
-    seconds: float = 0
-    end: ClassVar[str] = "stepped_back"
-
-
-class Wait(Defer):
-    """Defer a step that the model has told to wait."""
-
-    end = "told_to_wait"
-
-
-class WaitForSlot(Defer):
-    """Defer a webhook whose user or receiver already uses its share of the worker's slots."""
-
-    end = "waited_for_slot"
-
-
-@dataclass(frozen=True)
-class Retry:
-    """Redeliver the message after the next delay of the retry ladder."""
-
-    reason: str
-    end: ClassVar[str] = "retried"
-
-
-@dataclass(frozen=True)
-class Reject:
-    """Dead-letter the message; its scan has failed or is gone."""
-
-    reason: str
-    is_news: bool = False
-    """True if this message made the scan fail."""
-    end: ClassVar[str] = "failed"
-
-
-Decision = Succeeded | Duplicate | Defer | Retry | Reject
-
-_EXPIRED = Reject("the scan's state has expired")
-
-
-def run_step(step: ScanStep, store: StepStore, task_id: str, retries_left: int) -> Decision:
-    """Runs ``step`` of the scan ``task_id`` if it is this message's turn."""
+    Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if nothing is left for this message to do.
+    """
     try:
-        with store.lease(task_id, step.step, step.progress) as lease:
-            if isinstance(lease, LeaseResult):
-                decision = _decide_without_lease(lease, step, task_id, store)
-            else:
-                decision = _run_with_lease(step, lease, store, retries_left)
-        if isinstance(decision, Reject) and not decision.is_news and store.is_erased(task_id):
-            return Duplicate("the scan was erased")
-        return decision
+        return _run_unless_erased(step, store, scan_id, may_retry)
     except RedisError as error:
-        return Defer(f"Redis: {error!r}", _OUTAGE_SECONDS)
+        raise Postponed(f"Redis: {error!r}", _OUTAGE_SECONDS) from error
 
 
-def _decide_without_lease(beginning: LeaseResult, step: ScanStep, task_id: str, store: StepStore) -> Decision:
-    match beginning:
-        case LeaseResult.DONE if step.ends_scan:
-            output = store.output(task_id, step.step)
-            return _EXPIRED if output is None else Succeeded(is_news=False, argument=output)
-        case LeaseResult.DONE:
-            return Succeeded(is_news=False, argument=task_id)
-        case LeaseResult.BUSY:
-            return Defer("another copy of the message runs the step")
-        case LeaseResult.SUSPECT:
-            return Defer("this step is delayed because workers died while running it", _OUTAGE_SECONDS)
-        case LeaseResult.FAILED:
-            return Reject("the scan has failed")
-        case _:
-            return _EXPIRED
-
-
-def _run_with_lease(step: ScanStep, lease: Lease, store: StepStore, retries_left: int) -> Decision:
-    if lease.losses >= WORK_DELIVERY_LIMIT:
-        # The broker's delivery count cannot detect this: it restarts whenever a message is deferred for a dead worker's
-        # lease.
-        killer = StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it", retryable=False)
-        return _outcome_after_failure(killer, lease, store, retries_left)
+def _run_unless_erased(step: ScanStep, store: StepStore, scan_id: str, may_retry: bool) -> StoredOutput:
     try:
-        outcome = step.run(lease.task_id, lease.given)
+        with store.lease(scan_id, step.name, step.progress, with_photo=step.needs_photo) as lease:
+            if isinstance(lease, LeaseResult):
+                return StoredOutput(_read_output(lease, step, store, scan_id), is_new=False)
+            return StoredOutput(_run_with_lease(lease, step, store, may_retry), is_new=True)
+    except PermanentFailure as failure:
+        if not isinstance(failure, ScanFailed) and store.is_erased(scan_id):
+            raise Ignore("the scan was erased") from None
+        raise
+
+
+def _read_output(refusal: LeaseResult, step: ScanStep, store: StepStore, scan_id: str) -> dict[str, Any]:
+    """Returns the output of a step that is already done, or raises the reason why it cannot start."""
+    match refusal:
+        case LeaseResult.DONE if (output := store.output(scan_id, step.name)) is not None:
+            return output
+        case LeaseResult.BUSY:
+            raise Postponed("another copy of the message runs the step")
+        case LeaseResult.SUSPECT:
+            raise Postponed("this step is delayed because workers died while running it", _OUTAGE_SECONDS)
+        case LeaseResult.FAILED:
+            raise PermanentFailure("the scan has failed")
+    raise PermanentFailure("the scan's state has expired")
+
+
+def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: bool) -> dict[str, Any]:
+    try:
+        if lease.losses >= WORK_DELIVERY_LIMIT:
+            # The broker's delivery count cannot detect this: it restarts whenever a message is deferred for a dead
+            # worker's lease.
+            raise StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it", retryable=False)
+        outcome = step.work(lease.task_id, lease.given)
+        changes = list_changes(step, outcome)
+        ending = store.finish(lease, outcome.output, changes, drops_photo=outcome.result is not None)
     except StepFailed as failure:
-        return _outcome_after_failure(failure, lease, store, retries_left)
+        _record_failure(failure, lease, store, may_retry)
     except RedisError:
         raise
+    except (Retry, Reject):
+        # The work has already decided what happens to its message, for example by calling self.retry().
+        store.release(lease)
+        raise
     except Exception as error:
-        logger.exception("unhandled error in step %s", step.step)
-        return _outcome_after_failure(
-            StepFailed(Reason.INTERNAL, repr(error), retryable=True), lease, store, retries_left
-        )
-    return _outcome_after_success(step, outcome, lease, store)
+        logger.exception("unhandled error in step %s", step.name)
+        retryable = not isinstance(error, PermanentFailure)
+        _record_failure(StepFailed(Reason.INTERNAL, repr(error), retryable=retryable), lease, store, may_retry)
+    _stop_if_lease_is_lost(ending)
+    if ending is not FinishResult.STORED:
+        raise PermanentFailure(f"its output came too late: {ending}")
+    return outcome.output
 
 
-def _outcome_after_success(step: ScanStep, outcome: StepOutcome, lease: Lease, store: StepStore) -> Decision:
-    ending = store.finish(lease, outcome.output, outcome.changes, drops_photo=step.ends_scan)
-    match ending:
-        case FinishResult.STORED:
-            return Succeeded(is_news=True, argument=outcome.output if step.ends_scan else lease.task_id)
-        case FinishResult.LOST:
-            return Duplicate()
-        case _:
-            return Reject(f"its output came too late: {ending}")
+def list_changes(step: ScanStep, outcome: StepOutcome) -> list[Change]:
+    """Returns the changes to the scan's record that clients see after the step, in order."""
+    advance: dict[str, str | int] = {"progress": step.progress + _PROGRESS_PER_STEP}
+    if outcome.partial_result is not None:
+        advance["partial_result"] = json.dumps(outcome.partial_result, ensure_ascii=False)
+    if outcome.result is None:
+        return [advance]
+    completion: Change = {
+        "status": Status.COMPLETED,
+        "step": Step.COMPLETE,
+        "progress": 100,
+        "result": json.dumps(outcome.result, ensure_ascii=False),
+        "reward": json.dumps(REWARD_PENDING),
+    }
+    return [advance, completion]
 
 
-def _outcome_after_failure(failure: StepFailed, lease: Lease, store: StepStore, retries_left: int) -> Decision:
+def _record_failure(failure: StepFailed, lease: Lease, store: StepStore, may_retry: bool) -> NoReturn:
+    """Ends the lease, and raises whether the step waits, is retried, or has failed its scan."""
     if failure.retry_after_seconds > 0:
         seconds = min(failure.retry_after_seconds, _LONGEST_WAIT_SECONDS)
         ending = store.wait(lease, seconds, encode_waiting_notice(lease.given.language))
+        _stop_if_lease_is_lost(ending)
         if ending is not FinishResult.LATE:
-            return Duplicate() if ending is FinishResult.LOST else Wait(str(failure), seconds)
-    elif failure.retryable and retries_left > 0:
+            raise RateLimited(str(failure), seconds)
+    elif failure.retryable and may_retry:
         store.release(lease)
-        return Retry(str(failure))
+        raise TemporaryFailure(str(failure))
     ending = store.fail(lease, encode_error_field(failure.reason, lease.given.language))
-    return Duplicate() if ending is FinishResult.LOST else Reject(str(failure), is_news=ending is FinishResult.FAILED)
+    _stop_if_lease_is_lost(ending)
+    if ending is FinishResult.FAILED:
+        raise ScanFailed(str(failure))
+    raise PermanentFailure(str(failure))
+
+
+def _stop_if_lease_is_lost(ending: FinishResult) -> None:
+    if ending is FinishResult.LOST:
+        raise Ignore("another copy has the step")

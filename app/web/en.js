@@ -63,6 +63,9 @@ export const steps = {
   complete: "Done",
 };
 
+/** The text of a step that is not listed above. */
+export const otherStep = "Working on your photo";
+
 export const stageStates = { done: "done", active: "in progress", waiting: "waiting" };
 
 export const notices = {

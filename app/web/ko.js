@@ -63,6 +63,8 @@ export const steps = {
   complete: "다 됐어요",
 };
 
+export const otherStep = "사진을 살펴보고 있어요";
+
 export const stageStates = { done: "끝남", active: "진행 중", waiting: "대기" };
 
 export const notices = {

@@ -28,6 +28,8 @@ let offline = false;
 let waiting = "";
 let wantedStage = -1;
 let shownStage = -1;
+/** Whether the scan is in a step that has no stage on the page. */
+let isBetweenStages = false;
 let stageTimer = null;
 let clock = null;
 
@@ -75,18 +77,31 @@ export function showProgress(status) {
   if (status.step !== step) {
     step = status.step;
     stepSince = performance.now();
-    showStage(STAGES.indexOf(step));
+    isBetweenStages = status.status === "processing" && !STAGES.includes(step);
+    if (isBetweenStages) showAddedStep(status);
+    else showStage(STAGES.indexOf(step));
   }
   progress = status.progress;
   waiting = status.waiting?.message ?? "";
   $("bar").setAttribute("aria-valuenow", String(progress));
-  $("bar").setAttribute("aria-valuetext", `${progress}% · ${texts.steps[step]}`);
+  $("bar").setAttribute("aria-valuetext", `${progress}% · ${stepText(step)}`);
   paintBar();
 }
 
 /** Records whether the connection is available. */
 export function showConnection(isThere) {
   offline = !isThere;
+}
+
+function stepText(name) {
+  return texts.steps[name] ?? texts.otherStep;
+}
+
+/** Shows the stages so far as done. After a reload, only a partial result tells that the first one is done. */
+function showAddedStep(status) {
+  shownStage = Math.max(shownStage, wantedStage, status.partial_result ? 0 : -1);
+  announce(step);
+  paintStages();
 }
 
 function showStage(stage) {
@@ -108,15 +123,15 @@ function nextStage() {
 }
 
 function announce(shownStep) {
-  $("scan-title").textContent = texts.steps[shownStep];
+  $("scan-title").textContent = stepText(shownStep);
   // views.js announces the end together with the answer, and this would interrupt it.
-  if (step !== "complete") $("live").textContent = texts.steps[shownStep];
+  if (step !== "complete") $("live").textContent = stepText(shownStep);
 }
 
 function paintStages() {
   for (const item of $("stages").children) {
     const place = STAGES.indexOf(item.dataset.step);
-    const done = place < shownStage || STAGES[shownStage] === "complete";
+    const done = place < shownStage || (place === shownStage && isBetweenStages) || STAGES[shownStage] === "complete";
     const state = done ? "done" : place === shownStage ? "active" : "waiting";
     item.dataset.state = state;
     item.ariaLabel = `${item.textContent}: ${texts.stageStates[state]}`;

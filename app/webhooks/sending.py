@@ -1,4 +1,4 @@
-"""Makes one attempt to deliver a webhook, and decides what happens to its message."""
+"""Makes one attempt to deliver a webhook."""
 
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 from pydantic import BaseModel, Field, ValidationError
 from standardwebhooks.webhooks import Webhook as Signer
 
+from app._failures import PermanentFailure, ReceiverBusy, TemporaryFailure
 from app.addresses import AddressRefused, Network, check_receiver
-from app.steps.running import Decision, Reject, Retry, Succeeded, WaitForSlot
 from app.webhooks.receivers import ReceiverUnavailable, post_webhook
 from app.webhooks.secrets import signing_secret
 from app.webhooks.slots import NoSlot, Slots
@@ -35,36 +35,36 @@ class Sender:
     private: Collection[Network]
     slots: Slots
 
-    def run(self, argument: Any, retries_left: int) -> Decision:
-        """Sends the webhook in ``argument``."""
+    def run(self, argument: Any) -> None:
+        """Sends the webhook in ``argument``. Raises ``TemporaryFailure``, ``PermanentFailure`` or ``ReceiverBusy``."""
         try:
             webhook = Webhook.model_validate(argument)
         except ValidationError as error:
-            return Reject(f"the message is not a webhook: {error.error_count()} validation errors")
+            raise PermanentFailure(f"the message is not a webhook: {error.error_count()} validation errors") from None
         if not self.stack_secret:
             # Anyone could forge a signature that is based on an empty secret.
-            return _retry_or_reject("cannot sign the webhook: WEBHOOK_SECRET is not set", retries_left)
+            raise TemporaryFailure("cannot sign the webhook: WEBHOOK_SECRET is not set")
         try:
             host = (urlsplit(check_receiver(webhook.url, self.private)).hostname or "").removesuffix(".")
             with self.slots.acquire(webhook.user_id, host):
-                return self._send_webhook(webhook, host, retries_left)
+                self._send_webhook(webhook, host)
         except AddressRefused as refused:
-            return Reject(f"the address {refused}")
+            raise PermanentFailure(f"the address {refused}") from None
         except NoSlot as full:
-            return WaitForSlot("its user or its receiver has no free slot", full.wait_seconds)
+            raise ReceiverBusy("its user or its receiver has no free slot", full.wait_seconds) from None
 
-    def _send_webhook(self, webhook: Webhook, host: str, retries_left: int) -> Decision:
+    def _send_webhook(self, webhook: Webhook, host: str) -> None:
         """Sends the webhook. Logged reasons name only the host, because the path or query may contain a secret."""
         headers = build_signed_headers(webhook, signing_secret(webhook.user_id, self.stack_secret), datetime.now(UTC))
         try:
             status = post_webhook(webhook.url, headers, webhook.document.encode(), self.private)
         except ReceiverUnavailable as error:
-            return _retry_or_reject(f"no answer from {host}: {error}", retries_left)
+            raise TemporaryFailure(f"no answer from {host}: {error}") from None
         if 200 <= status < 300:
-            return Succeeded(is_news=True)
+            return
         if status == HTTPStatus.GONE:
-            return Reject(f"{host} wants no more webhooks: 410")
-        return _retry_or_reject(f"{host} answers {status}", retries_left)
+            raise PermanentFailure(f"{host} wants no more webhooks: 410")
+        raise TemporaryFailure(f"{host} answers {status}")
 
 
 def build_signed_headers(webhook: Webhook, secret: str, now: datetime) -> dict[str, str]:
@@ -76,7 +76,3 @@ def build_signed_headers(webhook: Webhook, secret: str, now: datetime) -> dict[s
         "webhook-timestamp": str(int(now.timestamp())),
         "webhook-signature": Signer(secret).sign(webhook.id, now, webhook.document),
     }
-
-
-def _retry_or_reject(reason: str, retries_left: int) -> Decision:
-    return Retry(reason) if retries_left > 0 else Reject(reason)

@@ -3,6 +3,7 @@
 import argparse
 import sys
 
+from app.celery import app
 from app.worker.kinds import KINDS
 
 
@@ -13,7 +14,9 @@ def main() -> int:
         "kind", choices=KINDS, help="what to run: scan steps, rewards and dead-letter replays, or webhooks"
     )
     kind = KINDS[parser.parse_args().kind]
-    return kind.run(kind.queues)
+    worker = app.Worker(queues=kind.queues)
+    worker.start()
+    return worker.exitcode or 0
 
 
 if __name__ == "__main__":

@@ -1,62 +1,55 @@
-"""The three kinds of workers. Each has its own tasks, settings and RabbitMQ user.
+"""The kinds of workers. Each has its own tasks, settings and RabbitMQ user."""
 
-Each kind imports its code when it registers its tasks, before it becomes ready. scan-worker therefore loads neither
-gRPC nor aiohttp, which would add a fifth to its startup CPU time.
-"""
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
 
-import atexit
-import logging
-import socket
-import threading
-import time
-import uuid
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
-from typing import TYPE_CHECKING, Any
+from celery import Task
 
-from redis import RedisError
-
-from app import topology
-from app.messaging.configuration import create_celery
-from app.messaging.publishing import ConfirmingCelery
+from app import clients, topology
+from app._base_tasks import BaseTask
+from app.messaging._routes import TASKS, find_route
+from app.messaging.messages import is_built_in
 from app.messaging.unsupported import Unsupported
-from app.runtime import startup
-from app.settings import EventBus, RewardWorkerSettings, ScanWorkerSettings, WebhookWorkerSettings, WorkerSettings
-from app.state.connection import connect_redis
-from app.state.steps import HEARTBEAT_TTL_SECONDS, StepStore
-from app.steps.running import run_step
-from app.tracing.messages import publish_span
-from app.worker import tasks
-from app.worker.consumer import run_worker
-
-if TYPE_CHECKING:
-    from app.events import RewardGranted
-
-logger = logging.getLogger(__name__)
-
-SCAN_QUEUES = tuple(task.queue for task in topology.SCAN_TASKS)
-REWARD_QUEUES = (topology.REWARD_TASK.queue, topology.DEFAULT_QUEUE)
-WEBHOOK_QUEUES = (topology.WEBHOOK_TASK.queue,)
-_REDIS_CONNECTIONS = 64
+from app.settings import RewardWorkerSettings, ScanWorkerSettings, WebhookWorkerSettings, WorkerSettings
 
 
 @dataclass(frozen=True)
 class WorkerKind:
     service: str
     """The service's name in app/topology.py, which is also its RabbitMQ user."""
-    queues: tuple[str, ...]
-    settings: type[WorkerSettings]
-    register: Callable[[ConfirmingCelery, Any], None]
-    """Registers the worker's tasks. The second argument is its settings."""
+    settings: type[WorkerSettings] = WorkerSettings
+    preloads: tuple[Callable[[], object], ...] = ()
+    """The clients to create before the worker becomes ready, so that no task waits for their imports."""
+    waits_for_room: bool = True
+    """Whether a task waits for room in a full queue. If False, the task's own message is dead-lettered."""
 
-    def run(self, queues: Sequence[str], hostname: str | None = None, **overrides: Any) -> int:
-        """Runs until SIGTERM and returns Celery's exit code. ``overrides`` take precedence over the environment."""
-        settings = self.settings(**overrides)
-        startup.configure_process(self.service, settings)
-        celery = create_celery(settings, name=self.service, publishing_connections=settings.broker_pool_size)
-        self.register(celery, settings)
-        return run_worker(celery, settings, queues, hostname)
+    @property
+    def queues(self) -> tuple[str, ...]:
+        return topology.worker_queues(self.service)
+
+    def select_tasks(self, registered: Mapping[str, Task]) -> list[BaseTask]:
+        """Returns the tasks that this worker may run. Raises ``Unsupported`` if one is missing or could be lost."""
+        names = [name for name in {*TASKS, *registered} if find_route(name).worker == self.service]
+        return [_get_task(name, registered) for name in sorted(names) if not is_built_in(name)]
+
+
+def _get_task(name: str, registered: Mapping[str, Task]) -> BaseTask:
+    task = registered.get(name)
+    if task is None:
+        raise Unsupported(f'app/topology.py declares {name}. Add @app.task(name="{name}") to app/tasks.py.')
+    if not isinstance(task, BaseTask):
+        raise Unsupported(f"The base class of {name} must derive from app.Task, which knows the retry queues.")
+    return task
+
+
+KINDS = {
+    # A worker that needs no settings of its own only has to be named by a task.
+    **{task.worker.removesuffix("-worker"): WorkerKind(task.worker) for task in TASKS.values()},
+    "scan": WorkerKind("scan-worker", ScanWorkerSettings, (clients.models, clients.step_store)),
+    "reward": WorkerKind("reward-worker", RewardWorkerSettings, (clients.rewards, clients.replayer)),
+    # If it waited for room, one receiver's long outage could fill a retry queue and block all other webhooks.
+    "webhook": WorkerKind("webhook-worker", WebhookWorkerSettings, (clients.webhook_sender,), waits_for_room=False),
+}
 
 
 def choose_kind_and_queues(
@@ -75,83 +68,3 @@ def choose_kind_and_queues(
     if user != kind.service and any(service.name == user for service in topology.SERVICES):
         raise Unsupported(f"The broker's user {user} may not read {queues[0]}. {kind.service} may.")
     return kind, queues
-
-
-def _register_steps(celery: ConfirmingCelery, settings: ScanWorkerSettings) -> None:
-    from app.model_client.chat import ModelClient
-    from app.steps.chain import create_scan_steps
-
-    model = ModelClient(
-        base_url=str(settings.model_base_url),
-        api_key=settings.model_api_key.get_secret_value(),
-        timeout_seconds=settings.model_timeout_seconds,
-    )
-    atexit.register(model.close)
-    owner = f"{socket.gethostname()}:{uuid.uuid4()}"
-    store = StepStore(connect_redis(settings, _REDIS_CONNECTIONS), owner=owner, ttl_seconds=settings.state_ttl_seconds)
-    for step in create_scan_steps(settings, model):
-        tasks.register_task(celery, step.task, partial(run_step, step, store))
-    # Heartbeats use their own connection, because a wait for a pooled one could outlast the steps' leases.
-    heartbeat_store = StepStore(
-        connect_redis(settings, connections=1), owner=owner, ttl_seconds=settings.state_ttl_seconds
-    )
-    threading.Thread(target=_send_heartbeats, args=(heartbeat_store,), name="sign-of-life", daemon=True).start()
-
-
-def _send_heartbeats(store: StepStore) -> None:
-    is_silent = False
-    while True:
-        try:
-            store.send_heartbeat()
-            is_silent = False
-        except RedisError as error:
-            if not is_silent:
-                logger.warning("cannot write the worker's heartbeat to Redis: %r", error)
-            is_silent = True
-        time.sleep(HEARTBEAT_TTL_SECONDS / 6)
-
-
-def _register_rewards(celery: ConfirmingCelery, settings: RewardWorkerSettings) -> None:
-    from app.deadletters.replay import make_replay_task
-    from app.steps.reward import create_reward_step
-
-    reward = create_reward_step(settings, create_reward_publisher(celery))
-    # With Kafka, this task only records the scan's event, and events-worker grants the reward.
-    work = reward.record_scan_event if settings.event_bus is EventBus.KAFKA else reward.run
-    tasks.register_task(celery, topology.REWARD_TASK, work)
-    tasks.register_task(celery, topology.REPLAY_TASK, make_replay_task(celery, settings))
-
-
-def _register_webhooks(celery: ConfirmingCelery, settings: WebhookWorkerSettings) -> None:
-    from app.addresses import read_networks
-    from app.webhooks.sending import Sender
-    from app.webhooks.slots import Slots
-
-    # Otherwise, one receiver's long outage could fill a retry queue and block all other webhooks.
-    celery.waits_for_room = False
-    sender = Sender(
-        stack_secret=settings.webhook_secret.get_secret_value(),
-        private=read_networks(settings.webhook_private_cidrs),
-        slots=Slots(settings.worker_concurrency),
-    )
-    tasks.register_task(celery, topology.WEBHOOK_TASK, sender.run)
-
-
-def create_reward_publisher(celery: ConfirmingCelery) -> Callable[["RewardGranted"], None]:
-    """Returns a function that publishes a granted reward to the savers."""
-    from app.events import CONTENT_TYPE, write_event
-
-    def publish_reward(event: "RewardGranted") -> None:
-        exchange = topology.REWARD_EVENTS.name
-        with publish_span(exchange) as span:
-            body = write_event(replace(event, traceparent=span.traceparent))
-            celery.publish_event(exchange, body, content_type=CONTENT_TYPE, message_id=event.task_id)
-
-    return publish_reward
-
-
-KINDS = {
-    "scan": WorkerKind("scan-worker", SCAN_QUEUES, ScanWorkerSettings, _register_steps),
-    "reward": WorkerKind("reward-worker", REWARD_QUEUES, RewardWorkerSettings, _register_rewards),
-    "webhook": WorkerKind("webhook-worker", WEBHOOK_QUEUES, WebhookWorkerSettings, _register_webhooks),
-}

@@ -1,21 +1,21 @@
 """The worker's thread pool, which also batches acknowledgements."""
 
 import logging
+import os
 import socket
+import threading
 import time
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
-from itertools import groupby
-from operator import attrgetter
+from functools import partial
 from typing import Any
 
+from billiard.einfo import ExceptionInfo
 from celery.concurrency.thread import TaskPool
 from kombu.asynchronous.hub import Hub
 from kombu.message import Message
-
-from app.messaging.amqp_io import batched_writes
 
 logger = logging.getLogger(__name__)
 
@@ -35,6 +35,8 @@ class DrainingPool(TaskPool):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
+        self.state_lock = threading.Lock()
+        """Guards Celery's sets of running requests, over which the consumer iterates when it loses its connection."""
         self._hub: Hub = None
         self._running: set[Future[Any]] = set()
         self._done: deque[Message] = deque()
@@ -47,12 +49,26 @@ class DrainingPool(TaskPool):
         self._hub = loop
         self._has_timer = False
 
-    def submit(self, work: Callable[..., None], *args: object) -> None:
-        """Runs ``work`` in a thread. During shutdown it does nothing, and the broker redelivers the message."""
+    def on_apply(self, target: Callable[..., object], args: Any, kwargs: Any, **options: Any) -> None:
+        """Runs a task in a thread. During shutdown it does nothing, and the broker redelivers the message."""
         if not self._is_stopping:
-            running = self.executor.submit(work, *args)
+            running = self.executor.submit(self._run, partial(target, *args, **kwargs), **options)
             self._running.add(running)
             running.add_done_callback(self._running.discard)
+
+    def _run(
+        self, trace: Callable[[], object], *, accept_callback: Any, callback: Any, error_callback: Any, **_: Any
+    ) -> None:
+        try:
+            with self.state_lock:
+                accept_callback(os.getpid(), time.monotonic())
+            result = trace()
+            with self.state_lock:
+                callback(result)
+        except BaseException:
+            # Celery's thread pool drops this error, so the worker would hold the message until it exits.
+            with self.state_lock:
+                error_callback(ExceptionInfo())
 
     def acknowledge(self, message: Message) -> None:
         """Queues an acknowledgement from any thread. Sends it at once if the prefetch window is more than half full."""
@@ -69,14 +85,13 @@ class DrainingPool(TaskPool):
 
     def _send_acknowledgements(self) -> None:
         """Sends the queued acknowledgements. It skips those of a lost connection, whose messages are redelivered."""
-        done = [self._done.popleft() for _ in range(len(self._done))]
-        for connection, messages in groupby(done, attrgetter("channel.connection")):
+        for _ in range(len(self._done)):
+            message = self._done.popleft()
+            connection = message.channel.connection
             if connection is None or not connection.connected:
                 continue
             try:
-                with batched_writes(connection.sock):
-                    for message in messages:
-                        message.ack()
+                message.ack()
             except OSError:
                 # Let the loop see the closed socket and reconnect. Raising here could interrupt its cleanup.
                 with suppress(OSError):

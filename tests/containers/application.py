@@ -94,7 +94,7 @@ _AUTHORITY = "/srv/authority.crt"
 
 WITH_FAULT_HOOKS = {
     API: {"command": ["python", "-m", "fault_hooks", "app.api"]},
-    WORKER: {"command": ["python", "-m", "fault_hooks", "app.worker", "scan"]},
+    WORKER: {"command": ["python", "-m", "fault_hooks", "celery", "-A", "app", "worker"]},
 }
 """Tests request faults through the image URLs of their scans."""
 
@@ -117,6 +117,8 @@ class Application:
         self._ports = {(service, port): next(free) for service, ports in PORTS.items() for port in ports}
         self.collector_port = next(free)
         """The port on ``host`` to which all services send traces. Tests start a collector there on demand."""
+        self.spare_ports = free
+        """Further ports, for services that tests run on this machine."""
         collector = f"http://{HOST_NAME}:{self.collector_port}"
         self._environment = default_environment(collector) if for_tests else {}
         # A copy, because the clone's umask may hide the original from the containers' user.
@@ -194,6 +196,21 @@ class Application:
             password=self._variables[password_variable(ADMINISTRATOR)],
             virtual_host=topology.VHOST,
         )
+
+    def local_variables(self, service: str) -> dict[str, str]:
+        """Returns the environment with which the API or a worker runs on this machine instead of in a container."""
+        return {
+            **dict.fromkeys(("RABBITMQ_HOST", "REDIS_HOST", "CHARACTER_HOST"), "127.0.0.1"),
+            **dict.fromkeys(("MODEL_VISION", "MODEL_ANSWER", "MODEL_API_KEY"), variables.STAND_IN),
+            "RABBITMQ_PORT": str(self.port("rabbitmq", 5672)),
+            "RABBITMQ_USERNAME": service,
+            "RABBITMQ_PASSWORD": self._variables[password_variable(service)],
+            "REDIS_PORT": str(self.port("redis", 6379)),
+            "REDIS_PASSWORD": self._variables["REDIS_PASSWORD"],
+            "CHARACTER_PORT": str(self.port(CHARACTER, 50051)),
+            "MODEL_BASE_URL": f"{self.url('model', 8000)}/v1",
+            "EVENT_BUS": self._compose.environment["EVENT_BUS"],
+        }
 
     @cached_property
     def host(self) -> str:

@@ -1,4 +1,4 @@
-"""Runs an app program with faults injected at exact points of a scan: ``python -m fault_hooks app.worker scan``.
+"""Runs an app program with faults injected at exact points of a scan: ``python -m fault_hooks app.api``.
 
 The test containers mount this file. A scan's image URL selects the fault: ``?fault=<point>&action=<action>&times=<n>``.
 The Redis key ``fault-seen:<scan>:<point>`` counts how often the scan reached that point.
@@ -14,16 +14,15 @@ from functools import cache
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
+from celery import signals, states
 from redis import Redis, RedisError
 
+from app._base_tasks import StepTask
 from app.api.relay import Relay
-from app.messaging.messages import TaskMessage
 from app.settings import Settings
 from app.state.connection import connect_redis
 from app.state.record import STEP_OF_QUEUE, task_key
 from app.state.steps import StepStore
-from app.steps.chain import AnswerStep, RuleStep, VisionStep
-from app.worker import tasks
 
 KILLED = 128 + 9
 """The exit code of a container that was killed by SIGKILL."""
@@ -91,43 +90,49 @@ def inject_fault(scan_id: str, point: str) -> None:
         time.sleep(0.05)
 
 
-def with_fault_points(method: Callable[..., Any], *, before: Point | None = None, after: Point | None = None) -> Any:
-    """Adds fault points to a method of a step, the step store or the relay.
+def with_fault_point(method: Callable[..., Any], *, after: Point) -> Any:
+    """Adds a fault point to a method of the step store or the relay.
 
     Its first argument is a scan ID or a lease.
     """
 
     def struck(self: Any, scan: Any, *args: Any, **kwargs: Any) -> Any:
         scan_id = getattr(scan, "task_id", scan)
-        step = getattr(scan, "step", None) or getattr(self, "step", None)
+        step = getattr(scan, "step", None)
         prefix = f"{step}." if step else ""
-        if before:
-            inject_fault(scan_id, prefix + before)
         result = method(self, scan, *args, **kwargs)
-        if after:
-            inject_fault(scan_id, prefix + after)
+        inject_fault(scan_id, prefix + after)
         return result
 
     return struck
 
 
-def with_publish_point(carry_out: Callable[..., None]) -> Any:
-    """Adds a fault point after the worker method that publishes a step's decision."""
+def with_work_points(run_once: Callable[..., Any]) -> Any:
+    """Adds fault points before and after the work of every step."""
 
-    def struck(self: Any, decision: Any, message: TaskMessage) -> None:
-        carry_out(self, decision, message)
-        inject_fault(message.argument, f"{STEP_OF_QUEUE[message.task.queue]}.{Point.PUBLISHED}")
+    def struck(task: StepTask, work: Callable[..., Any], scan_id: str) -> Any:
+        def work_with_faults(*args: Any) -> Any:
+            inject_fault(scan_id, f"{STEP_OF_QUEUE[task.route.queue]}.{Point.BEGUN}")
+            outcome = work(*args)
+            inject_fault(scan_id, f"{STEP_OF_QUEUE[task.route.queue]}.{Point.ANSWERED}")
+            return outcome
+
+        return run_once(task, work_with_faults, scan_id)
 
     return struck
 
 
+def reach_publish_point(task: StepTask, args: list[str], state: str, **_: Any) -> None:
+    if state != states.FAILURE:
+        inject_fault(args[0], f"{STEP_OF_QUEUE[task.route.queue]}.{Point.PUBLISHED}")
+
+
 def main() -> None:
-    for step in (VisionStep, RuleStep, AnswerStep):
-        step.run = with_fault_points(step.run, before=Point.BEGUN, after=Point.ANSWERED)
-    StepStore.finish = with_fault_points(StepStore.finish, after=Point.STORED)
-    StepStore.release = with_fault_points(StepStore.release, after=Point.RELEASED)
-    Relay.publish = with_fault_points(Relay.publish, after=Point.RELAYED)
-    tasks.TaskRunner.apply_decision = with_publish_point(tasks.TaskRunner.apply_decision)
+    StepTask.run_once = with_work_points(StepTask.run_once)
+    StepStore.finish = with_fault_point(StepStore.finish, after=Point.STORED)
+    StepStore.release = with_fault_point(StepStore.release, after=Point.RELEASED)
+    Relay.publish = with_fault_point(Relay.publish, after=Point.RELAYED)
+    signals.task_postrun.connect(reach_publish_point)
     sys.argv = sys.argv[1:]
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
 

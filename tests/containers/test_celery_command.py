@@ -39,14 +39,19 @@ def test_unsupported_task_options_are_dead_lettered_with_reason(application: App
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "command", ["celery -A app worker", "celery -A app worker -Q scan.vision,scan.rule,scan.answer -c 50 -l info"]
+    "command",
+    [
+        "celery -A app worker",
+        "celery -A app worker -Q scan.vision,scan.rule,scan.answer -c 50 -l info",
+        "python -m app.worker scan",
+    ],
 )
 def test_worker_completes_scans_and_exits_on_sigterm(
     application: Application, scans: Scans, model: ModelControl, command: str
 ) -> None:
     with application.healthy_afterwards(), application.command(WORKER, *command.split()):
         assert scans.settle(scans.submit_url(CAN))["status"] == "completed"
-        assert "bin/celery" in application.exec(WORKER, "cat", "/proc/1/cmdline").stdout
+        assert "\0".join(command.split()) in application.exec(WORKER, "cat", "/proc/1/cmdline").stdout
         application.stop(WORKER)
         assert application.exit_code(WORKER) == 0
         lines = [json.loads(line) for line in application.logs(WORKER).splitlines() if line.startswith("{")]

@@ -13,8 +13,8 @@ from pathlib import Path
 import httpx
 import pytest
 
+from app._failures import Postponed
 from app.steps.chain import ANSWER_FORM, CLASSIFICATION_FORM
-from app.steps.running import Defer
 from lab.clients.processes import kill_processes
 from tests.common.clients import Json, ModelControl, Scans, wait_for
 from tests.common.load import ENDS, Load
@@ -143,7 +143,7 @@ def test_redis_starts_with_damaged_aof_and_saves_its_tail(
 
 @pytest.mark.long
 def test_message_is_redelivered_when_redis_is_unreachable(scans: Scans, photo: Path, application: Application) -> None:
-    deferred = partial(application.metric, WORKER, "scan_tasks_ended_total", Defer.end)
+    deferred = partial(application.metric, WORKER, "scan_tasks_ended_total", Postponed.outcome)
     before = deferred()
     with application.healthy_afterwards(), application.unreachable(6379, WORKER):
         task_id = scans.submit(photo)

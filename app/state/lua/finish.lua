@@ -4,7 +4,7 @@
 local task, step, photo = KEYS[1], KEYS[2], KEYS[3]
 local fence, output, ttl, changes, drops_photo = ARGV[1], ARGV[2], ARGV[3], cjson.decode(ARGV[4]), ARGV[5] == '1'
 
-local status = redis.call('HGET', task, 'status')
+local status, progress = unpack(redis.call('HMGET', task, 'status', 'progress'))
 if not status then
   return 'gone'
 end
@@ -21,6 +21,8 @@ end
 redis.call('HSET', step, 'output', output)
 redis.call('EXPIRE', step, ttl)
 for _, fields in ipairs(changes) do
+  -- During an update, a worker with fewer steps may have reported more progress.
+  fields.progress = math.max(fields.progress or 0, tonumber(progress))
   change(task, fields, ttl)
 end
 if drops_photo then

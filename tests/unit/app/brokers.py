@@ -7,12 +7,17 @@ from typing import Any, Self
 from unittest.mock import Mock
 
 import pytest
+from celery import Celery
+from celery.app.trace import reset_worker_optimizations, setup_worker_optimizations
+from celery.worker import state
 from kombu.exceptions import OperationalError
 from kombu.message import Message
 
-from app.messaging import confirms
+from app.messaging._routes import find_route
 from app.messaging.confirms import Publication, PublisherPool
-from app.messaging.publishing import ConfirmingCelery
+from app.worker.consumer import ReportingConsumer
+from app.worker.kinds import WorkerKind
+from app.worker.pool import DrainingPool
 
 
 @dataclass(frozen=True)
@@ -35,6 +40,7 @@ class Sent:
             headers=self.headers | headers,
             content_type=self.options["content_type"],
             content_encoding=self.options["content_encoding"],
+            delivery_info={"exchange": self.place[0], "routing_key": self.place[1]},
             accept=["application/json"],
         )
 
@@ -63,17 +69,16 @@ class FakeBroker:
 class FakeConnection:
     """A fake connection and channel. Each read gets the next event from ``answers``; after those, none arrives."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, *answers: tuple[Any, ...]) -> None:
+    def __init__(self, *answers: tuple[Any, ...]) -> None:
         self.answers = list(answers)
         self.events: Any = defaultdict(set)
         self.default_channel = self.connection = self
         self.sock, self.send_method, self.confirm_select, self.close, self.collect = (Mock() for _ in range(5))
-        monkeypatch.setattr(confirms, "receive_frames", lambda connection, _: connection.answer())
 
     def channel(self) -> Self:
         return self
 
-    def answer(self) -> None:
+    def drain_events(self, timeout: float) -> None:
         if not self.answers:
             raise TimeoutError
         event, *words = self.answers.pop(0)
@@ -81,21 +86,36 @@ class FakeConnection:
             callback(*words)
 
 
-def work(celery: ConfirmingCelery, message: Message, outcomes: list[str] | None = None) -> str:
-    """Runs the message's task as Celery's consumer does, and returns "acknowledged", "requeued" or "rejected".
+def work(celery: Celery, message: Message, outcomes: list[str] | None = None, worker: str = "") -> str:
+    """Passes the message to the real consumer and pool, and returns "acknowledged", "requeued" or "rejected".
 
     The outcome is also appended to ``outcomes`` at the moment when the broker would receive it.
     """
     ends = [] if outcomes is None else outcomes
-
-    def reject(_: Any, __: Any, requeue: bool) -> None:
-        ends.append("requeued" if requeue else "rejected")
-
-    pool = SimpleNamespace(
-        submit=lambda run, *arguments: run(*arguments), acknowledge=lambda _: ends.append("acknowledged")
+    message.channel = Mock(
+        no_ack_consumers=None,
+        basic_ack=lambda *_, **__: ends.append("acknowledged"),
+        basic_reject=lambda _, requeue: ends.append("requeued" if requeue else "rejected"),
     )
-    consumer = SimpleNamespace(connection_errors=(), channel_errors=(), pool=pool)
-    receive = celery.tasks[message.headers["task"]].start_strategy(celery, consumer)
-    receive(message, None, None, reject, [])
+    loop = Mock(call_soon=lambda callback: callback())
+    pool = DrainingPool(limit=1)
+    pool.register_with_event_loop(loop)
+    kind = WorkerKind(worker or find_route(message.headers["task"]).worker)
+    consumer = ReportingConsumer(
+        lambda request: request.execute_using_pool(pool),
+        app=celery,
+        pool=pool,
+        hub=loop,
+        timer=Mock(),
+        controller=SimpleNamespace(own_tasks=kind.select_tasks(celery.tasks), state=state, use_eventloop=True),
+        without_gossip=True,
+    )
+    setup_worker_optimizations(celery)
+    try:
+        consumer.update_strategies()
+        consumer.create_task_handler()(message)
+        pool.executor.shutdown()
+    finally:
+        reset_worker_optimizations(celery)
     [end] = ends
     return end

@@ -4,24 +4,29 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from fastapi.testclient import TestClient
 from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from app import tracing
+from app import clients, tracing
 from app.api.app import create_app
 from app.api.hub import Hub
 from app.api.services import MemoryWatch, Services, get_services
 from app.api.uploads import Uploads
 from app.api.webhooks import Webhooks
+from app.celery import Application
+from app.celery import app as celery_app
 from app.character import character_pb2
+from app.messaging.publishing import Publisher
 from app.model_client.chat import AnswerForm, Message
 from app.settings import ApiSettings
 from app.state.record import FinishResult, Record, Status, Step
 from app.state.scans import KeyReused, NewScan, UserLimits
 from app.state.steps import Change, Lease, LeaseResult, StepInput
+from app.steps.running import StepOutcome, Work
 from app.tracing.sdk import create_tracer_provider
 
 ENVIRONMENT = {
@@ -72,6 +77,21 @@ class FakeModel:
         return answer.model_validate(reply)
 
 
+def run_with_model(work: Work, model: Any, inputs: StepInput, scan_id: str = "id") -> StepOutcome:
+    """Runs a step's work with ``model`` as its client."""
+    with patch.object(clients, "models", lambda: clients.Models(model, vision="eyes", answer="mouth")):
+        return work(scan_id, inputs)
+
+
+@pytest.fixture
+def celery(environment: Mapping[str, str]) -> Iterator[Application]:
+    """Provides the Celery application with a new publisher. Tasks that the test adds are removed afterwards."""
+    with patch.dict(celery_app.tasks):
+        celery_app.use_publisher(Publisher(ApiSettings()))
+        yield celery_app
+        del celery_app.publisher
+
+
 @dataclass
 class FakeSteps:
     """An in-memory step store. Its fields configure its responses and record its calls."""
@@ -90,7 +110,7 @@ class FakeSteps:
     erased: bool = False
 
     @contextmanager
-    def lease(self, task_id: str, step: Step, progress: int) -> Iterator[Lease | LeaseResult]:
+    def lease(self, task_id: str, step: str, progress: int, *, with_photo: bool) -> Iterator[Lease | LeaseResult]:
         try:
             if self.beginning is LeaseResult.BEGUN:
                 yield Lease(task_id=task_id, step=step, fence=1, losses=self.losses, given=STEP_INPUT)

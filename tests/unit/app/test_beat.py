@@ -1,4 +1,3 @@
-from collections.abc import Mapping
 from typing import Any
 
 import pytest
@@ -7,10 +6,8 @@ from celery.beat import ScheduleEntry, Scheduler
 
 from app import topology
 from app.beat import build_beat_schedule, make_health_reporting_scheduler
-from app.messaging.configuration import create_celery
-from app.messaging.messages import TaskMessage
+from app.celery import Application
 from app.runtime.health import STILL_SECONDS, LoopHealth
-from app.settings import BeatSettings
 from tests.unit.app.brokers import FakeBroker
 from tests.unit.app.conftest import Clock
 
@@ -28,8 +25,7 @@ def health(clock: Clock) -> LoopHealth:
 
 
 @pytest.fixture
-def scheduler(environment: Mapping[str, str], tmp_path: Any, health: LoopHealth) -> Any:
-    celery = create_celery(BeatSettings(), name="test", publishing_connections=1)
+def scheduler(celery: Application, tmp_path: Any, health: LoopHealth) -> Any:
     scheduler_class = make_health_reporting_scheduler(health)
     return scheduler_class(celery, lazy=True, schedule_filename=str(tmp_path / "schedule"))
 
@@ -39,8 +35,7 @@ def test_beat_retries_on_stale_connection(scheduler: Any, monkeypatch: pytest.Mo
     broker = FakeBroker(failures, ConnectionForced()).serve(monkeypatch)
     scheduler.apply_entry(ScheduleEntry("replay", topology.REPLAY_TASK.name, schedule=300, app=scheduler.app))
     [sent] = broker.sent
-    message = TaskMessage.read(sent.delivered())
-    assert (message.task, message.argument) == (topology.REPLAY_TASK, None)
+    assert (sent.headers["task"], sent.delivered().payload[:2]) == (topology.REPLAY_TASK.name, [[], {}])
 
 
 def test_beat_liveness_follows_ticks(

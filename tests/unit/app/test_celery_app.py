@@ -8,18 +8,16 @@ import pytest
 from celery.worker.consumer.tasks import Tasks
 
 from app import topology
-from app.messaging.configuration import create_celery
-from app.messaging.publishing import ConfirmingCelery
-from app.settings import ApiSettings
-from app.worker.kinds import REWARD_QUEUES, SCAN_QUEUES, WEBHOOK_QUEUES
+from app.celery import Application
+from app.worker.kinds import KINDS, WorkerKind
 
 
 @pytest.fixture
-def celery(environment: Mapping[str, str]) -> ConfirmingCelery:
-    return create_celery(ApiSettings(), name="test", publishing_connections=2)
+def celery(environment: Mapping[str, str]) -> Application:
+    return Application()
 
 
-def test_prefetch_is_per_consumer(celery: ConfirmingCelery) -> None:
+def test_prefetch_is_per_consumer(celery: Application) -> None:
     transport = celery.connection_for_read().transport
     broker: Any = SimpleNamespace(server_properties={"product": "RabbitMQ", "version": "4.0.5"})
     connection = SimpleNamespace(
@@ -31,7 +29,7 @@ def test_prefetch_is_per_consumer(celery: ConfirmingCelery) -> None:
     )
 
 
-def test_celery_declares_no_queues(celery: ConfirmingCelery) -> None:
+def test_celery_declares_no_queues(celery: Application) -> None:
     for queue in celery.amqp.queues.values():
         assert queue.no_declare, f"{queue.name}: a declaration with other arguments than the broker's ends in a 406"
         assert queue.exchange.no_declare
@@ -40,33 +38,29 @@ def test_celery_declares_no_queues(celery: ConfirmingCelery) -> None:
     assert not celery.conf.worker_enable_remote_control
 
 
-@pytest.mark.parametrize(
-    ("service", "queues"),
-    [("scan-worker", SCAN_QUEUES), ("reward-worker", REWARD_QUEUES), ("webhook-worker", WEBHOOK_QUEUES)],
-)
-def test_worker_queues_are_configured_and_permitted(
-    celery: ConfirmingCelery, service: str, queues: tuple[str, ...]
-) -> None:
-    [consumes] = [known.consumes for known in topology.SERVICES if known.name == service]
-    assert set(queues) <= set(consumes) & set(celery.amqp.queues)
+@pytest.mark.parametrize("kind", KINDS.values(), ids=list(KINDS))
+def test_worker_queues_are_configured_permitted_and_implemented(celery: Application, kind: WorkerKind) -> None:
+    [consumes] = [known.consumes for known in topology.SERVICES if known.name == kind.service]
+    assert set(kind.queues) <= set(consumes) & set(celery.amqp.queues)
+    assert {task.route.queue for task in kind.select_tasks(celery.tasks)} == set(kind.queues)
 
 
 def test_every_task_queue_has_worker() -> None:
-    assert {*SCAN_QUEUES, *REWARD_QUEUES, *WEBHOOK_QUEUES} == {
+    assert {queue for kind in KINDS.values() for queue in kind.queues} == {
         *(task.queue for task in topology.TASKS),
         topology.DEFAULT_QUEUE,
     }
 
 
-def test_celery_enables_publisher_confirms(celery: ConfirmingCelery) -> None:
+def test_celery_enables_publisher_confirms(celery: Application) -> None:
     assert celery.connection_for_write().transport_options["confirm_publish"]
 
 
-def test_broker_password_allows_special_characters(celery: ConfirmingCelery) -> None:
+def test_broker_password_allows_special_characters(celery: Application) -> None:
     connection = celery.connection_for_write()
     assert (connection.userid, connection.password, connection.virtual_host) == ("scan-api", "b@/ker", topology.VHOST)
 
 
-def test_result_backend_is_disabled(celery: ConfirmingCelery) -> None:
+def test_result_backend_is_disabled(celery: Application) -> None:
     assert not celery.conf.result_backend
     assert not celery.conf.result_expires, "beat would send a task that cleans up results at four in the morning"

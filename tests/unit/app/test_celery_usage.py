@@ -1,28 +1,37 @@
 """Tests the application through Celery's usual interfaces: each call either works or fails with a clear error."""
 
+import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from celery import Celery, _state, chain, chord, group, signature
+from celery import Celery, Task, _state, chain, chord, group, signature
 from celery.bin.celery import celery as command
-from celery.exceptions import InvalidTaskError
 from click.testing import CliRunner, Result
 from kombu import Connection
 from kombu.exceptions import OperationalError
 
 from app import beat, topology
+from app._base_tasks import StepTask
 from app.celery import Application
-from app.messaging.messages import TaskMessage
-from app.messaging.unsupported import TASKS, Unsupported
+from app.messaging._routes import TASKS
+from app.messaging.messages import check_message
+from app.messaging.unsupported import Unsupported
+from app.runtime import startup
 from app.worker import kinds
+from app.worker._worker import Worker
+from tests.common.clients import ROOT
 from tests.unit.app.brokers import FakeBroker
 
+pytestmark = pytest.mark.filterwarnings("ignore:You're running the worker with superuser privileges")
+
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
-VISION, RULE, ANSWER = (task.name for task in topology.SCAN_TASKS)
+VISION, RULE, ANSWER = (task.name for task in (topology.VISION, topology.RULE, topology.ANSWER))
+STEPS = [task.queue for task in topology.SCAN_TASKS]
 REWARD = topology.REWARD_TASK.name
 SCAN_WORKER = {"RABBITMQ_USERNAME": "scan-worker", "MODEL_BASE_URL": "http://model/v1"}
 Call = Callable[[Celery], object]
@@ -32,6 +41,7 @@ Call = Callable[[Celery], object]
 def app(environment: Mapping[str, str]) -> Iterator[Application]:
     yield Application()
     _state._set_current_app(None)
+    _state._set_task_join_will_block(False)
 
 
 @pytest.fixture
@@ -44,10 +54,16 @@ def test_celery_finds_app_without_settings() -> None:
 import sys
 from celery.app.utils import find_app
 [found] = {find_app(name) for name in ("app", "app.celery_app", "app.worker", "app.celery:app")}
-print(type(found).__name__, "app.worker.tasks" in sys.modules)
+found.finalize()
+print(type(found).__name__, "app.worker._telemetry" in sys.modules)
 """
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert result.stdout.split() == ["Application", "False"], "a sender would export the metrics of a worker"
+
+
+def test_documented_unit_test_passes_without_settings() -> None:
+    [example] = re.findall(r"(?ms)^```python\n(.*?)^```$", (ROOT / "docs" / "reference" / "workers.md").read_text())
+    subprocess.run([sys.executable, "-c", f"{example}\ntest_reward_asks_character()"], env={}, cwd=ROOT, check=True)
 
 
 @pytest.mark.parametrize("task", TASKS.values(), ids=list(TASKS))
@@ -58,18 +74,17 @@ def test_task_is_sent_to_its_queue(app: Application, broker: FakeBroker, task: t
         app.signature(task.name, [SCAN], immutable=True).apply_async(queue=task.queue, countdown=0),
     ]
     for result, sent in zip(results, broker.sent, strict=True):
-        message = TaskMessage.read(sent.delivered())
-        assert (sent.place, message.id, message.argument) == ((task.exchange, task.queue), result.id, SCAN)
+        assert (sent.place, sent.headers["id"]) == ((task.exchange, task.queue), result.id)
+        assert sent.delivered().payload[0] == [SCAN]
 
 
 def test_chain_keeps_caller_ids_and_headers(app: Application, broker: FakeBroker) -> None:
     first, second = app.tasks[VISION].s(SCAN).set(task_id=SCAN), app.tasks[RULE].s()
     last = (first | second).apply_async(headers={"tenant": "a"})
-    message = TaskMessage.read(broker.sent[0].delivered())
-    assert (message.id, message.root_id, message.headers["tenant"]) == (SCAN, SCAN, "a")
-    following = message.next_in_chain(SCAN)
-    assert following is not None
-    assert (following.task, following.id, following.following) == (topology.RULE, last.id, [])
+    [sent] = broker.sent
+    assert [sent.headers[name] for name in ("id", "root_id", "tenant")] == [SCAN, SCAN, "a"]
+    [following] = sent.delivered().payload[2]["chain"]
+    assert (following["task"], following["options"]["task_id"]) == (RULE, last.id)
 
 
 def test_send_retries_once_unless_disabled(app: Application, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -89,7 +104,7 @@ def followed_by(*args: Any, **options: Any) -> Call:
 
 
 UNSUPPORTED_IN_MESSAGES: dict[str, tuple[Call, str]] = {
-    "countdown": (with_options(countdown=5), "retry queues"),
+    "long countdown": (with_options(countdown=181), "retry queues"),
     "eta": (with_options(eta=datetime(2999, 1, 1, tzinfo=UTC)), "retry queues"),
     "expires": (with_options(expires=0), "TTL of its queue"),
     "time limit": (with_options(soft_time_limit=5), "cannot be stopped"),
@@ -101,7 +116,7 @@ UNSUPPORTED_IN_MESSAGES: dict[str, tuple[Call, str]] = {
     "si() in a chain": (followed_by(RULE, immutable=True), r"not \.si\(\)"),
     "s(x) in a chain": (followed_by(RULE, ["x"]), "without arguments"),
     "s(x=1) in a chain": (followed_by(RULE, kwargs={"x": 1}), "without arguments"),
-    "countdown in a chain": (followed_by(RULE, countdown=5), "retry queues"),
+    "countdown in a chain": (followed_by(RULE, countdown=5), "or a countdown"),
     "another queue in a chain": (followed_by(RULE, queue=topology.DEFAULT_QUEUE), "its own queue"),
     "unknown task in a chain": (followed_by("scan.nothing"), "no task 'scan.nothing'"),
     "group in a chain": (followed_by(group(signature(RULE), signature(ANSWER))), "groups and chords"),
@@ -119,10 +134,10 @@ UNSUPPORTED_ON_SEND: dict[str, tuple[Call, str]] = {
     "state": (lambda app: app.AsyncResult(SCAN).state, "No results"),
     "revoke": (lambda app: app.AsyncResult(SCAN).revoke(), "no remote control"),
     "inspect": (lambda app: app.control.inspect(), "no remote control"),
-    "events": (lambda app: app.events.Receiver, "no events"),
-    "decorator": (lambda app: app.task(bind=True), r"Retry instead of calling self\.retry"),
-    "direct call": (lambda app: app.tasks[VISION](SCAN), "only in a worker"),
-    "Worker()": (lambda app: app.Worker(), "celery command"),
+    "undeclared step": (
+        lambda app: app.task(name="scan.x", base=StepTask, shared=False, lazy=False)(with_options),
+        "Add it to SCAN_TASKS",
+    ),
 }
 
 
@@ -154,14 +169,16 @@ def test_worker_accepts_plain_celery_chain(app: Application) -> None:
     sent = sent_by_plain_celery(
         lambda plain_app: chain(plain_app.signature(VISION, [SCAN]), *map(plain_app.signature, links))(), app
     )
-    assert [link["task"] for link in reversed(TaskMessage.read(sent).following)] == links
+    check_message(sent.headers, sent.payload)
+    assert [link["task"] for link in reversed(sent.payload[2]["chain"])] == links
 
 
 @pytest.mark.parametrize("what", UNSUPPORTED_IN_MESSAGES)
 def test_worker_rejects_unsupported_celery_options(app: Application, what: str) -> None:
     call, words = UNSUPPORTED_IN_MESSAGES[what]
-    with pytest.raises(InvalidTaskError, match=words):
-        TaskMessage.read(sent_by_plain_celery(call, app))
+    sent = sent_by_plain_celery(call, app)
+    with pytest.raises(Unsupported, match=words):
+        check_message(sent.headers, sent.payload)
 
 
 Type = Callable[..., Result]
@@ -193,29 +210,30 @@ def started_workers(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Any, ...]]:
     """Records workers instead of starting them: name, queues, threads, log level and node name. Each exits with 3."""
     found: list[tuple[Any, ...]] = []
 
-    def run_worker(celery: Celery, settings: Any, queues: list[str], hostname: str | None) -> int:
-        assert set(queues) <= {TASKS[name].queue for name in celery.tasks if name in TASKS}
-        found.append((celery.main, queues, settings.worker_concurrency, settings.log_level, hostname))
-        return 3
+    def start(worker: Worker) -> None:
+        queues = list(worker.app.amqp.queues.consume_from)
+        hostname = None if worker.hostname.startswith("celery@") else worker.hostname
+        found.append((worker.kind.service, queues, worker.concurrency, worker.settings.log_level, hostname))
+        worker.exitcode = 3
 
-    monkeypatch.setattr(kinds, "run_worker", run_worker)
-    monkeypatch.setattr(kinds, "_send_heartbeats", lambda _: None)
-    monkeypatch.setattr(kinds.startup, "configure_process", lambda *_: None)
+    monkeypatch.setattr(Worker, "start", start)
+    monkeypatch.setattr(kinds, "KINDS", {name: replace(kind, preloads=()) for name, kind in kinds.KINDS.items()})
+    monkeypatch.setattr(startup, "configure_process", lambda *_: None)
     return found
 
 
 @pytest.mark.parametrize(
     ("words", "user", "worker"),
     [
-        ("", "scan-worker", ("scan-worker", [VISION, RULE, ANSWER], 500, "INFO", None)),
-        ("", "reward-worker", ("reward-worker", [*kinds.REWARD_QUEUES], 16, "INFO", None)),
+        ("", "scan-worker", ("scan-worker", STEPS, 500, "INFO", None)),
+        ("", "reward-worker", ("reward-worker", [REWARD, topology.DEFAULT_QUEUE], 16, "INFO", None)),
         (
             "-P threads --without-mingle",
             "webhook-worker",
-            ("webhook-worker", [*kinds.WEBHOOK_QUEUES], 100, "INFO", None),
+            ("webhook-worker", [topology.WEBHOOK_TASK.queue], 100, "INFO", None),
         ),
         (f"-Q {RULE} -c 4 -l warning -n a@b", "scan-worker", ("scan-worker", [RULE], 4, "WARNING", "a@b")),
-        (f"-X {RULE}", "scan-worker", ("scan-worker", [VISION, ANSWER], 500, "INFO", None)),
+        (f"-X {RULE}", "scan-worker", ("scan-worker", [step for step in STEPS if step != RULE], 500, "INFO", None)),
         (f"-Q {REWARD}", "admin", ("reward-worker", [REWARD], 16, "INFO", None)),
     ],
 )
@@ -226,11 +244,27 @@ def test_worker_command_selects_worker_by_queues(
     assert (result.exit_code, started_workers) == (3, [worker]), result.output
 
 
-def test_beat_command_starts_scheduler(run_celery: Type, monkeypatch: pytest.MonkeyPatch) -> None:
-    calls: list[dict[str, Any]] = []
-    monkeypatch.setattr(beat, "main", lambda **overrides: calls.append(overrides))
+def test_worker_accepts_settings_that_no_guarantee_needs(
+    run_celery: Type, app: Application, started_workers: list[Any]
+) -> None:
+    app.conf.timezone = "Asia/Seoul"
+    assert run_celery("worker").exit_code == 3
+
+
+@pytest.mark.parametrize(("task", "message"), [(None, f'Add @app.task(name="{RULE}")'), (Task(), "must derive from")])
+def test_worker_refuses_missing_or_unsafe_task(app: Application, task: Any, message: str) -> None:
+    with pytest.raises(Unsupported) as refusal:
+        kinds.KINDS["scan"].select_tasks({**app.tasks, RULE: task})
+    assert message in refusal.value.message
+
+
+def test_beat_command_starts_scheduler(run_celery: Type, app: Application, monkeypatch: pytest.MonkeyPatch) -> None:
+    started: list[tuple[str, str]] = []
+    monkeypatch.setattr(beat.Beat, "run", lambda self: started.append((self.settings.log_level, self.schedule)))
+    app.conf.beat_schedule = {"own": {"task": "app.tasks.own", "schedule": 60}}
     assert run_celery("beat -l debug -s /tmp/other").exit_code == 0
-    assert calls == [{"log_level": "DEBUG", "schedule_file": "/tmp/other"}]
+    assert started == [("DEBUG", "/tmp/other")]
+    assert set(app.conf.beat_schedule) == {"own", "replay-dead-letters"}
 
 
 @pytest.mark.filterwarnings("ignore:The parameter -d is used more than once")  # From Celery's `events` command.
@@ -261,7 +295,7 @@ def test_beat_command_starts_scheduler(run_celery: Type, monkeypatch: pytest.Mon
         (f"result {SCAN}", {}, "No results"),
         ("purge -f", {}, "lose accepted scans"),
         ("list bindings", {}, "Supported commands: worker"),
-        (f"call {VISION} --countdown 5", {}, "retry queues"),
+        (f"call {VISION} --countdown 500", {}, "retry queues"),
     ],
 )
 def test_unsupported_command_prints_one_line_error(

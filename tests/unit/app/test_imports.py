@@ -11,12 +11,11 @@ from tests.unit.conftest import ROOT
 LARGE = {"aiohttp", "alembic", "celery", "confluent_kafka", "fastapi", "grpc", "PIL", "redis", "requests", "sqlalchemy"}
 
 REGISTERED_WORKER = """
-from app.messaging.configuration import create_celery
-from app.worker.kinds import KINDS
+import os
+from app.celery import app
 
-kind = KINDS[{kind!r}]
-settings = kind.settings()
-kind.register(create_celery(settings, name="test", publishing_connections=1), settings)
+os.environ["RABBITMQ_USERNAME"] = "{kind}-worker"
+app.Worker()
 """
 
 PROGRAMS = {
@@ -28,7 +27,7 @@ PROGRAMS = {
     "savers": ("import app.savers.__main__", {"sqlalchemy"}),
     "authz": ("import app.authz.__main__", {"grpc", "redis"}),
     "model": ("import app.builtin_model.__main__", {"aiohttp", "PIL"}),
-    "celery-beat": ("import app.beat", {"celery"}),
+    "celery-beat": ("from app.celery import app; app.Beat()", {"celery", "redis"}),
 }
 
 

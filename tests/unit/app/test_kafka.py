@@ -5,17 +5,18 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 from uuid import uuid4
 
 import pytest
 
 from app import topology
+from app._failures import PermanentFailure, TemporaryFailure
 from app.events import CONTENT_TYPE, FORMS, Event, ScanCompleted, write_event
 from app.events.batch import Outage
 from app.kafka import consumer
 from app.kafka.__main__ import make_reward_saver
 from app.kafka.consumer import TopicConsumer
-from app.steps.running import Reject, Retry, Succeeded
 
 TOPIC = "scan.completed"
 
@@ -158,12 +159,12 @@ def test_consumer_reports_readiness_and_lag(coordinator: str, join_state: str, i
 def test_kafka_consumer_reuses_reward_step() -> None:
     calls = []
     completed = scan("me")
-    make_reward_saver(lambda request, _: calls.append(request) or Succeeded(is_news=True), threads=1)([completed])
+    make_reward_saver(calls.append, threads=1)([completed])
     assert [request["task_id"] for request in calls] == [completed.task_id]
     with pytest.raises(Outage):
-        make_reward_saver(lambda *_: Retry("Character: away"), threads=1)([completed])
+        make_reward_saver(Mock(side_effect=TemporaryFailure("Character: away")), threads=1)([completed])
     with pytest.raises(ValueError, match="refuses"):
-        make_reward_saver(lambda *_: Reject("Character refuses"), threads=1)([completed])
+        make_reward_saver(Mock(side_effect=PermanentFailure("Character refuses")), threads=1)([completed])
 
 
 def test_every_event_type_has_topic() -> None:

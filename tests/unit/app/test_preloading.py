@@ -10,16 +10,17 @@ import pytest
 PHOTO = next((Path(__file__).parents[2] / "data").glob("*.jpg"))
 
 FIRST_PUBLISH = """
-from app.messaging.configuration import create_celery
+from app.celery import app
 from app.messaging.confirms import FAILURES
-from app.messaging.messages import TaskMessage
+from app.messaging.publishing import Publisher
 from app.settings import ApiSettings
+from app.tasks import scan_chain
 
-celery = create_celery(ApiSettings(rabbitmq_host="127.0.0.1", rabbitmq_port=1), name="test", publishing_connections=1)
+app.use_publisher(Publisher(ApiSettings(rabbitmq_host="127.0.0.1", rabbitmq_port=1)))
 
 def use():
     try:
-        celery.publish(TaskMessage.for_scan("1"))
+        scan_chain("1").delay()
     except FAILURES:
         pass
 """

@@ -17,10 +17,11 @@ from app.character import character_pb2
 from app.character.rewards import Character, Reward, RewardStatus
 from app.gateway.replies import build_local_replies
 from app.state.record import Reason, Record, Status, Step, encode_error_field, read_record
-from app.steps.chain import AnswerStep, RuleStep, VisionStep
+from app.steps.chain import classify_photo, look_up_rule, write_answer
 from app.steps.reward import _build_reward_field
+from app.steps.running import ScanStep, list_changes
 from tests.common.clients import ROOT
-from tests.unit.app.conftest import STEP_INPUT, Api, FakeModel
+from tests.unit.app.conftest import STEP_INPUT, Api, FakeModel, run_with_model
 
 PAGE = (ROOT / "docs" / "reference" / "api.md").read_text()
 IDS = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3"
@@ -66,16 +67,17 @@ def records() -> dict[str, Record]:
     """Returns the page's example scans, as the worker's steps store them."""
     fields: dict[str, Any] = {"version": 5, "status": Status.PROCESSING, "step": Step.ANSWER}
     given = replace(STEP_INPUT, language="en")
+    model = FakeModel(SEEN, ADVICE)
     steps = (
-        VisionStep(model=FakeModel(SEEN), model_name="-"),
-        RuleStep(),
-        AnswerStep(model=FakeModel(ADVICE), model_name="-"),
+        ScanStep(name=Step.VISION, work=classify_photo),
+        ScanStep(name=Step.RULE, work=look_up_rule),
+        ScanStep(name=Step.ANSWER, work=write_answer),
     )
     found = {}
     for step in steps:
-        outcome = step.run("-", given)
-        given = replace(given, outputs={**given.outputs, step.step: dict(outcome.output)})
-        for change in outcome.changes:
+        outcome = run_with_model(step.work, model, given)
+        given = replace(given, outputs={**given.outputs, step.name: dict(outcome.output)})
+        for change in list_changes(step, outcome):
             fields |= change
     reward = _build_reward_field(
         Reward(status=RewardStatus.GRANTED, character=METALLY, catalogue_version=1, decided_at=datetime.now(UTC)), "en"

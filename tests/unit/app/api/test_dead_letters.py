@@ -75,6 +75,13 @@ def test_dead_letter_fails_scan_with_step_and_reason(cause: str, reason: Reason)
     assert resulting_failure(FakeDeadLetter(death_headers(RULE, cause))) == (SCAN, Step.RULE, reason)
 
 
+def test_dead_letter_of_a_newer_releases_step_fails_scan() -> None:
+    letter = FakeDeadLetter(
+        death_headers("scan.new") | {"task": "scan.new"}, key=topology.dead_letter_queue("scan.new")
+    )
+    assert resulting_failure(letter) == (SCAN, "new", Reason.UNDELIVERABLE)
+
+
 def test_unrouted_message_step_comes_from_routing_key() -> None:
     assert resulting_failure(FakeDeadLetter({}, key=topology.ANSWER.queue)) == (SCAN, Step.ANSWER, Reason.UNDELIVERABLE)
 

@@ -89,8 +89,7 @@ def _fast_retries(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def make_relay(publish: Any, outbox: Any, *, threads: int) -> Relay:
     """Returns a relay that calls ``publish`` instead of a broker."""
-    no_celery: Any = None
-    outbox_relay = Relay(outbox, no_celery, threads=threads)
+    outbox_relay = Relay(outbox, threads=threads)
     outbox_relay.publish = publish  # type: ignore[method-assign]
     return outbox_relay
 

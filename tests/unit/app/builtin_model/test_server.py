@@ -1,7 +1,6 @@
 """Tests the model service with scan-worker's real steps and client. Only the encoder is replaced."""
 
 import asyncio
-import json
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
@@ -20,9 +19,9 @@ from app.model_client.chat import ModelClient
 from app.photos.pictures import prepare_photo
 from app.rules.advice import Guess, advice_for_item
 from app.state.record import Reason, Step
-from app.steps.chain import AnswerStep, VisionStep
+from app.steps.chain import classify_photo, write_answer
 from app.steps.running import StepFailed
-from tests.unit.app.conftest import STEP_INPUT
+from tests.unit.app.conftest import STEP_INPUT, run_with_model
 
 METAL = "재활용폐기물_금속류"
 CANS = (Guess(item="drink-can", probability=0.45), Guess(item="beer-can", probability=0.4))
@@ -79,10 +78,10 @@ def scan(url):
 
     def run(photo=None, **others):
         given = replace(STEP_INPUT, photo=photo, **others)
-        seen = VisionStep(model=client, model_name="any").run("id", given).output
+        seen = run_with_model(classify_photo, client, given).output
         given = replace(given, outputs={Step.VISION: seen, Step.RULE: {"rule": None}})
-        outcome = AnswerStep(model=client, model_name="any").run("id", given)
-        return json.loads(outcome.changes[-1]["result"]), outcome.output["has_rules"]
+        outcome = run_with_model(write_answer, client, given)
+        return outcome.result, outcome.output["has_rules"]
 
     client = ModelClient(base_url=url, api_key="", timeout_seconds=60)
     yield run

@@ -9,10 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from celery import Celery
 from kombu import Connection
 
 from app.messaging.broker import broker_connection
-from app.messaging.configuration import create_celery
+from app.messaging.configuration import build_broker_config
 from app.settings import BrokerSettings
 from tests.certificates import Authority, Certificate
 
@@ -86,7 +87,7 @@ def settings(port: int, **more: Any) -> BrokerSettings:
 
 
 def celery_connection(settings: BrokerSettings) -> Connection:
-    celery = create_celery(settings, name="test", publishing_connections=1)
+    celery = Celery(set_as_current=False, config_source=build_broker_config(settings))
     return celery.connection_for_write()
 
 

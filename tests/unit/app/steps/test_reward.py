@@ -1,7 +1,7 @@
 """Tests the reward step: the order in which it requests, publishes and shows a reward, and its message's outcome."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -9,12 +9,12 @@ import pytest
 from celery import exceptions
 from redis.exceptions import ConnectionError
 
+from app._failures import PermanentFailure, TemporaryFailure
 from app.character.client import CharacterRefused, CharacterUnavailable
 from app.character.rewards import Character, Reward, RewardRequest, RewardStatus
 from app.events import RewardGranted
 from app.state.record import Status, Step, read_record
 from app.steps.reward import RewardStep
-from app.steps.running import Reject, Retry, Succeeded
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "minor_category": "알루미늄캔"}
@@ -72,13 +72,13 @@ class FakeDependencies:
         return RewardStep(characters=self, publish=self.publish, rewards=self)
 
 
-def run(fakes: FakeDependencies, argument: Any = REQUEST, retries_left: int = 3) -> Any:
-    return fakes.step.run(argument, retries_left)
+def run(fakes: FakeDependencies, argument: Any = REQUEST) -> Any:
+    return fakes.step.run(argument)
 
 
 def test_granted_reward_is_published_before_it_is_shown() -> None:
     fakes = FakeDependencies()
-    assert run(fakes) == Succeeded(is_news=True)
+    assert run(fakes) is True
     event = RewardGranted(task_id=TASK, user_id="u1", character=CANNY, granted_at=NOW)
     assert fakes.calls == [
         ("ask", (TASK, "u1", "금속류")),
@@ -96,28 +96,30 @@ def test_granted_reward_is_published_before_it_is_shown() -> None:
 )
 def test_ungranted_reward_is_shown_without_event(status: RewardStatus, shown: dict[str, Any]) -> None:
     fakes = FakeDependencies(answer=reward(status))
-    assert run(fakes) == Succeeded(is_news=True)
+    assert run(fakes) is True
     assert fakes.calls[1:] == [("show", (TASK, shown))]
 
 
 @pytest.mark.parametrize("fields", [{"has_rules": False}, {"insufficient": True}])
 def test_ineligible_result_is_shown_before_character_call(fields: dict[str, bool]) -> None:
     fakes = FakeDependencies(answer=CharacterUnavailable("away"))
-    assert isinstance(run(fakes, REQUEST | fields), Retry), "its event would be missing"
+    with pytest.raises(TemporaryFailure):
+        run(fakes, REQUEST | fields)
     assert fakes.calls == [("show", (TASK, {"status": "none"})), ("ask", (TASK, "u1", "금속류"))], (
         "an outage would leave hope where there is none"
     )
     fakes = FakeDependencies(answer=reward(RewardStatus.NONE))
-    assert run(fakes, REQUEST | fields) == Succeeded(is_news=True)
+    assert run(fakes, REQUEST | fields) is True
     assert fakes.called == ["show", "ask"]
 
 
 def test_kafka_mode_only_records_scan() -> None:
     fakes = FakeDependencies()
-    assert fakes.step.record_scan_event(REQUEST, 3) == Succeeded(is_news=False)
+    assert replace(fakes.step, only_records=True).run(REQUEST) is False
     assert fakes.calls == [("record", TASK)]
     away = FakeDependencies(answer=CharacterUnavailable("away"))
-    assert isinstance(away.step.record_scan_event(REQUEST, 3), Retry)
+    with pytest.raises(TemporaryFailure):
+        replace(away.step, only_records=True).run(REQUEST)
 
 
 @pytest.mark.parametrize(
@@ -128,9 +130,9 @@ def test_kafka_mode_only_records_scan() -> None:
         FakeDependencies(showing=ConnectionError()),
     ],
 )
-def test_transient_failure_is_retried_then_dead_lettered(fakes: FakeDependencies) -> None:
-    assert isinstance(run(fakes, retries_left=1), Retry)
-    assert isinstance(run(fakes, retries_left=0), Reject)
+def test_transient_failure_is_temporary(fakes: FakeDependencies) -> None:
+    with pytest.raises(TemporaryFailure):
+        run(fakes)
 
 
 def test_shutdown_during_publish_requeues_message() -> None:
@@ -141,7 +143,8 @@ def test_shutdown_during_publish_requeues_message() -> None:
 
 
 def test_character_rejection_is_not_retried() -> None:
-    assert isinstance(run(FakeDependencies(answer=CharacterRefused("INVALID_ARGUMENT"))), Reject)
+    with pytest.raises(PermanentFailure):
+        run(FakeDependencies(answer=CharacterRefused("INVALID_ARGUMENT")))
 
 
 BAD_REQUESTS: dict[str, Any] = {
@@ -161,10 +164,10 @@ BAD_REQUESTS: dict[str, Any] = {
 @pytest.mark.parametrize("fault", BAD_REQUESTS)
 def test_invalid_reward_request_is_dead_lettered(fault: str) -> None:
     fakes = FakeDependencies()
-    decision = run(fakes, BAD_REQUESTS[fault])
-    assert isinstance(decision, Reject)
+    with pytest.raises(PermanentFailure) as failure:
+        run(fakes, BAD_REQUESTS[fault])
     assert fakes.calls == []
-    assert len(decision.reason) < 300, "the log would carry the whole message"
+    assert len(str(failure.value)) < 300, "the log would carry the whole message"
 
 
 def record(**fields: str) -> Any:

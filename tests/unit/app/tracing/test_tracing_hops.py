@@ -3,21 +3,25 @@
 import itertools
 import json
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import grpc
 import pytest
 from opentelemetry.trace import SpanKind
 from pydantic import BaseModel
 
-from app import topology
+from app import clients, topology
+from app._base_tasks import StepTask
+from app._failures import PermanentFailure, TemporaryFailure
 from app.api.relay import Relay
+from app.celery import Application
 from app.character import character_pb2_grpc
 from app.character.client import CharacterClient, CharacterRefused
 from app.character.decisions import Decision as Decided
@@ -26,17 +30,11 @@ from app.character.service import CharacterService
 from app.events import CONTENT_TYPE, RewardGranted, read_event, write_event
 from app.events.my import User
 from app.events.saving import with_tracing
-from app.messaging.configuration import create_celery
-from app.messaging.messages import TaskMessage
-from app.messaging.publishing import ConfirmingCelery
 from app.model_client.chat import ModelClient, ModelUnavailable
-from app.settings import ApiSettings
-from app.steps.running import Decision, Reject, Retry, Succeeded
+from app.tasks import scan_chain
 from app.tracing import names
 from app.tracing.spans import start_span
 from app.tracing.traceparent import read_traceparent
-from app.worker import tasks
-from app.worker.kinds import create_reward_publisher
 from tests.common.collector import NAMES
 from tests.unit.app.brokers import FakeBroker, work
 from tests.unit.app.conftest import Api, SpanRecorder
@@ -91,7 +89,7 @@ def test_disabled_tracing_drops_caller_context(api: Api) -> None:
 
 def relay_entry(entry: dict[bytes, bytes], publish: Any) -> bool:
     nothing: Any = None
-    relay = Relay(nothing, nothing, threads=1)
+    relay = Relay(nothing, threads=1)
     relay.publish = publish  # type: ignore[method-assign]
     return relay._try_publish_entry({b"task_id": SCAN.encode(), **entry}, threading.Event())
 
@@ -125,52 +123,31 @@ def test_relay_starts_linked_trace_for_reopened_scan(span_recorder: SpanRecorder
 class Messages:
     """A fake broker that records published messages, with a worker that processes them."""
 
-    def __init__(self, celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch) -> None:
+    def __init__(self, celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:
         self._celery = celery
-        for task in topology.SCAN_TASKS:
-            tasks.register_task(celery, task, lambda *_: self.decision)
+        self._step = Mock(return_value={"task_id": SCAN})
+        monkeypatch.setattr(StepTask, "run_once", self._step)
+        monkeypatch.setattr(clients, "rewards", lambda: Mock(run=lambda _: clients.publish_reward(event())))
         self.sent = FakeBroker().serve(monkeypatch).sent
 
-    def work(self, decision: Decision, **headers: Any) -> None:
-        """Processes the oldest message, with ``decision`` as the step's outcome."""
-        self.decision = decision
+    def work(self, failure: Exception | None = None, **headers: Any) -> None:
+        """Processes the oldest message. Its step succeeds, or raises ``failure``."""
+        self._step.side_effect = failure
         work(self._celery, self.sent.pop(0).delivered(**headers))
 
 
-class FakeRewardStep:
-    """A reward step that publishes a grant."""
-
-    def __init__(self, celery: ConfirmingCelery) -> None:
-        self._publish = create_reward_publisher(celery)
-
-    def run(self, argument: Any, retries_left: int) -> Decision:
-        self._publish(RewardGranted(task_id=SCAN, user_id="u1", character=CAN, granted_at=datetime.now(UTC)))
-        return Succeeded(is_news=True)
-
-
 @pytest.fixture
-def celery(environment: Mapping[str, str]) -> ConfirmingCelery:
-    celery = create_celery(ApiSettings(), name="test", publishing_connections=2)
-    tasks.register_task(celery, topology.REWARD_TASK, FakeRewardStep(celery).run)
-    return celery
-
-
-@pytest.fixture
-def messages(celery: ConfirmingCelery, monkeypatch: pytest.MonkeyPatch) -> Messages:
+def messages(celery: Application, monkeypatch: pytest.MonkeyPatch) -> Messages:
     return Messages(celery, monkeypatch)
 
 
-def succeed(argument: Any = SCAN) -> Succeeded:
-    return Succeeded(is_news=True, argument=argument)
-
-
 def test_chain_is_one_trace_from_its_first_message_to_its_event(
-    celery: ConfirmingCelery, messages: Messages, span_recorder: SpanRecorder
+    messages: Messages, span_recorder: SpanRecorder
 ) -> None:
     with start_span("relay"):
-        celery.publish(TaskMessage.for_scan(SCAN))
-    for decision in (succeed(), succeed(), succeed({"task_id": SCAN}), succeed()):
-        messages.work(decision)
+        scan_chain(SCAN).delay()
+    for _ in topology.CHAIN:
+        messages.work()
     [sent] = messages.sent
 
     spans = span_recorder.finished()
@@ -190,19 +167,17 @@ def test_chain_is_one_trace_from_its_first_message_to_its_event(
     assert json.loads(sent.body)["traceparent"] == event.traceparent, "as the CloudEvents' extension has it"
 
 
-def test_retry_stays_in_trace_with_attempt_number(
-    celery: ConfirmingCelery, messages: Messages, span_recorder: SpanRecorder
-) -> None:
+def test_retry_stays_in_trace_with_attempt_number(messages: Messages, span_recorder: SpanRecorder) -> None:
     with start_span("relay"):
-        celery.publish(TaskMessage.for_scan(SCAN))
-    messages.work(Retry("the model is away"), **{"x-delivery-count": 2, "x-acquired-count": 3})
+        scan_chain(SCAN).delay()
+    messages.work(TemporaryFailure("the model is away"), **{"x-delivery-count": 2, "x-acquired-count": 3})
     [retry] = messages.sent
     assert not set(retry.headers) & {"x-delivery-count", "x-acquired-count"}, "they tell of the message before"
     assert retry.headers["traceparent"] != TRACEPARENT
 
     spans_before = span_recorder.finished()
     again = SpanRecorder()
-    messages.work(succeed())
+    messages.work()
     first, second = spans_before["process scan.vision"], again.finished()["process scan.vision"]
     assert first.attributes is not None
     assert second.attributes is not None
@@ -217,39 +192,33 @@ def test_retry_stays_in_trace_with_attempt_number(
     assert (first.attributes[names.OUTCOME], second.attributes[names.OUTCOME]) == ("retried", "succeeded")
 
 
-def test_failed_task_records_error_and_publishes_nothing(
-    celery: ConfirmingCelery, messages: Messages, span_recorder: SpanRecorder
-) -> None:
-    celery.publish(TaskMessage.for_scan(SCAN))
-    messages.work(Reject("four tries"))
+def test_failed_task_records_error_and_publishes_nothing(messages: Messages, span_recorder: SpanRecorder) -> None:
+    scan_chain(SCAN).delay()
+    messages.work(PermanentFailure("four tries"))
     assert not messages.sent
     attributes = span_recorder.finished()["process scan.vision"].attributes
     assert attributes is not None
     assert attributes[names.OUTCOME] == "failed"
 
 
-def test_task_span_attributes_are_allowlisted(
-    celery: ConfirmingCelery, messages: Messages, span_recorder: SpanRecorder
-) -> None:
-    celery.publish(TaskMessage.for_scan(SCAN))
-    messages.work(succeed())
+def test_task_span_attributes_are_allowlisted(messages: Messages, span_recorder: SpanRecorder) -> None:
+    scan_chain(SCAN).delay()
+    messages.work()
     for finished in span_recorder.finished().values():
         assert set(finished.attributes or ()) <= NAMES
 
 
-def test_message_with_invalid_trace_is_processed(
-    celery: ConfirmingCelery, messages: Messages, span_recorder: SpanRecorder
-) -> None:
-    celery.publish(TaskMessage.for_scan(SCAN))
-    messages.work(succeed(), traceparent="garbage", **{"eco2-trace-link": {"a": 1}, "x-delivery-count": "many"})
+def test_message_with_invalid_trace_is_processed(messages: Messages, span_recorder: SpanRecorder) -> None:
+    scan_chain(SCAN).delay()
+    messages.work(traceparent="garbage", **{"eco2-trace-link": {"a": 1}, "x-delivery-count": "many"})
     assert span_recorder.finished()["process scan.vision"].parent is None
     assert len(messages.sent) == 1
 
 
-def test_disabled_tracing_adds_no_message_headers(celery: ConfirmingCelery, messages: Messages) -> None:
-    celery.publish(TaskMessage.for_scan(SCAN))
+def test_disabled_tracing_adds_no_message_headers(messages: Messages) -> None:
+    scan_chain(SCAN).delay()
     assert not [name for name in messages.sent[0].headers if "trace" in name]
-    messages.work(succeed())
+    messages.work()
     assert not [name for name in messages.sent[0].headers if "trace" in name]
 
 

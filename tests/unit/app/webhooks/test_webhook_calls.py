@@ -14,8 +14,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from standardwebhooks.webhooks import Webhook as Library
 
+from app._failures import PermanentFailure, TemporaryFailure
 from app.addresses import read_networks
-from app.steps.running import Decision, Reject, Retry, Succeeded
 from app.webhooks import receivers
 from app.webhooks.receivers import ReceiverUnavailable, read_status
 from app.webhooks.secrets import signing_secret
@@ -77,8 +77,13 @@ def receiver(authority: Authority, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     receivers._create_tls_context.cache_clear()
 
 
-def send(url: str = URL, private: str = "127.0.0.0/8") -> Decision:
-    return Sender(stack_secret="stack", private=read_networks(private), slots=Slots(1)).run(WEBHOOK | {"url": url}, 7)
+def send(url: str = URL, private: str = "127.0.0.0/8") -> Exception | None:
+    """Returns the failure, or None if the webhook was delivered."""
+    try:
+        Sender(stack_secret="stack", private=read_networks(private), slots=Slots(1)).run(WEBHOOK | {"url": url})
+    except (TemporaryFailure, PermanentFailure) as failure:
+        return failure
+    return None
 
 
 @pytest.mark.parametrize(
@@ -86,7 +91,7 @@ def send(url: str = URL, private: str = "127.0.0.0/8") -> Decision:
     [("", "/"), (":443/a%2Fb?c=d%20e&f#g", "/a%2Fb?c=d%20e&f"), ("/캔?q=캔", "/%EC%BA%94?q=%EC%BA%94")],
 )
 def test_receiver_gets_signed_status(receiver: Receiver, rest: str, target: str) -> None:
-    assert isinstance(send(f"https://{HOST}{rest}"), Succeeded)
+    assert send(f"https://{HOST}{rest}") is None
     [(path, headers, body)] = receiver.calls
     assert (path, headers["Host"], body) == (target, HOST, WEBHOOK["document"].encode())
     assert Library(signing_secret("minji", "stack")).verify(body, headers)["status"] == "completed"
@@ -110,9 +115,9 @@ ANSWERS = {
 @pytest.mark.parametrize("name", ANSWERS)
 def test_any_2xx_response_is_success(receiver: Receiver, name: str) -> None:
     receiver.answer = ANSWERS[name]
-    assert isinstance(send(), Succeeded)
+    assert send() is None
     receiver.may_close.clear()
-    assert isinstance(send(), Succeeded), "the receiver keeps the connection open"
+    assert send() is None, "the receiver keeps the connection open"
 
 
 @pytest.mark.parametrize(
@@ -133,37 +138,37 @@ def test_failure_names_the_host_and_no_secret(
 ) -> None:
     caplog.set_level("DEBUG")
     receiver.answer = answer
-    decision = send()
-    assert isinstance(decision, Retry | Reject)
-    assert HOST in decision.reason
-    assert reason in decision.reason
+    failure = send()
+    assert isinstance(failure, TemporaryFailure | PermanentFailure)
+    assert HOST in str(failure)
+    assert reason in str(failure)
     [(_, headers, _)] = receiver.calls
     for secret in ("made-up", headers["webhook-signature"], "webhook-timestamp"):
-        assert secret not in decision.reason + caplog.text
+        assert secret not in str(failure) + caplog.text
 
 
 def test_unresponsive_receiver_times_out(receiver: Receiver, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(receivers, "_ANSWER_SECONDS", 0.2)
     receiver.answer = b"HTTP/1.1 2"
     receiver.may_close.clear()
-    assert send() == Retry(f"no answer from {HOST}: timed out after 0.2 s")
+    assert repr(send()) == repr(TemporaryFailure(f"no answer from {HOST}: timed out after 0.2 s"))
 
 
 def test_tls_hostname_mismatch_blocks_webhook(receiver: Receiver) -> None:
-    decision = send(URL.replace(HOST, "other.example"))
-    assert isinstance(decision, Retry)
-    assert "certificate" in decision.reason
-    assert "made-up" not in decision.reason
+    failure = send(URL.replace(HOST, "other.example"))
+    assert isinstance(failure, TemporaryFailure)
+    assert "certificate" in str(failure)
+    assert "made-up" not in str(failure)
     assert not receiver.calls
 
 
 def test_url_credentials_are_neither_sent_nor_logged(receiver: Receiver) -> None:
-    assert send(f"https://me:made-up@{HOST}/") == Reject("the address holds credentials")
+    assert repr(send(f"https://me:made-up@{HOST}/")) == repr(PermanentFailure("the address holds credentials"))
     assert not receiver.connections
 
 
 def test_hostname_resolving_to_private_ip_is_rejected(receiver: Receiver) -> None:
-    assert send(private="") == Reject("the address leads into a private network")
+    assert repr(send(private="")) == repr(PermanentFailure("the address leads into a private network"))
     assert not receiver.connections
     send()
     assert receiver.connections, "the test would not notice a connection"
@@ -173,7 +178,7 @@ def test_webhook_ignores_proxy(receiver: Receiver, monkeypatch: pytest.MonkeyPat
     """If the proxy were used, the receiver would get a CONNECT request and reject it."""
     for name in ("HTTPS_PROXY", "https_proxy"):
         monkeypatch.setenv(name, f"http://127.0.0.1:{receiver.server.server_port}")
-    assert isinstance(send(), Succeeded)
+    assert send() is None
 
 
 def status_of(answer: bytes) -> int:

@@ -4,12 +4,15 @@ import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from standardwebhooks.webhooks import Webhook as Library
 
+from app import clients
+from app._failures import PermanentFailure, ReceiverBusy, TemporaryFailure
 from app.addresses import AddressRefused, check_receiver, read_networks
-from app.steps.running import Decision, Reject, Retry, Succeeded, WaitForSlot
+from app.tasks import webhook_send
 from app.webhooks import receivers, sending
 from app.webhooks.secrets import signing_secret
 from app.webhooks.sending import Sender, Webhook, build_signed_headers
@@ -98,18 +101,18 @@ def test_private_ranges_may_be_allowed() -> None:
 @pytest.mark.parametrize(
     ("answer", "retries_left", "end"),
     [
-        (204, 7, Succeeded),
-        (302, 7, Retry),
-        (500, 7, Retry),
-        (500, 0, Reject),
-        (410, 7, Reject),
-        (receivers.ReceiverUnavailable("away"), 7, Retry),
-        (receivers.ReceiverUnavailable("away"), 0, Reject),
-        (AddressRefused("leads into a private network"), 7, Reject),
+        (204, 7, "SUCCESS"),
+        (302, 7, "RETRY"),
+        (500, 7, "RETRY"),
+        (500, 0, "FAILURE"),
+        (410, 7, "FAILURE"),
+        (receivers.ReceiverUnavailable("away"), 7, "RETRY"),
+        (receivers.ReceiverUnavailable("away"), 0, "FAILURE"),
+        (AddressRefused("leads into a private network"), 7, "FAILURE"),
     ],
 )
 def test_response_status_determines_retry_or_reject(
-    monkeypatch: pytest.MonkeyPatch, answer: int | Exception, retries_left: int, end: type[Decision]
+    monkeypatch: pytest.MonkeyPatch, answer: int | Exception, retries_left: int, end: str
 ) -> None:
     def post(*_: Any) -> int:
         if isinstance(answer, Exception):
@@ -117,25 +120,32 @@ def test_response_status_determines_retry_or_reject(
         return answer
 
     monkeypatch.setattr(sending, "post_webhook", post)
-    assert isinstance(sender().run(WEBHOOK, retries_left), end)
+    monkeypatch.setattr(clients, "webhook_sender", sender)
+    on_retry = Mock()
+    monkeypatch.setattr(webhook_send, "on_retry", on_retry)
+    result = webhook_send.apply([WEBHOOK], retries=webhook_send.max_retries - retries_left)
+    assert ("RETRY" if on_retry.called else result.state) == end
 
 
 def test_nothing_is_sent_without_a_secret(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sending, "post_webhook", None)
-    assert isinstance(sender(secret="").run(WEBHOOK, 7), Retry)
+    with pytest.raises(TemporaryFailure):
+        sender(secret="").run(WEBHOOK)
 
 
 @pytest.mark.parametrize("argument", [{"id": "1"}, WEBHOOK | {"id": "1\r\nHost: a"}, WEBHOOK | {"id": "1\n"}])
 def test_invalid_webhook_message_is_dead_lettered(monkeypatch: pytest.MonkeyPatch, argument: object) -> None:
     monkeypatch.setattr(sending, "post_webhook", None)
-    assert isinstance(sender().run(argument, 7), Reject)
+    with pytest.raises(PermanentFailure):
+        sender().run(argument)
 
 
 @pytest.mark.parametrize("url", ["https://example.com/other?a=b", "https://EXAMPLE.com.:443/"])
-def test_webhook_waits_for_slot_even_on_last_attempt(monkeypatch: pytest.MonkeyPatch, url: str) -> None:
+def test_webhook_waits_for_slot_of_its_host(monkeypatch: pytest.MonkeyPatch, url: str) -> None:
     monkeypatch.setattr(sending, "post_webhook", lambda *_: 204)
     busy = sender(slots=2)
     with busy.slots.acquire("jisu", "example.com"):
-        assert isinstance(busy.run(WEBHOOK | {"url": url}, 0), WaitForSlot)
-        assert isinstance(busy.run(WEBHOOK | {"url": "https://example.org/"}, 0), Succeeded)
-    assert isinstance(busy.run(WEBHOOK | {"url": url}, 0), Succeeded)
+        with pytest.raises(ReceiverBusy):
+            busy.run(WEBHOOK | {"url": url})
+        busy.run(WEBHOOK | {"url": "https://example.org/"})
+    busy.run(WEBHOOK | {"url": url})

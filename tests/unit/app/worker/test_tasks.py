@@ -1,154 +1,267 @@
-"""Tests what the tasks publish and acknowledge for each decision."""
+"""Tests what the tasks publish and acknowledge under Celery's own strategy and tracer."""
 
-from collections.abc import Callable, Mapping
+import sys
 from datetime import timedelta
-from typing import Any
+from unittest.mock import Mock
 
 import pytest
-from celery.exceptions import Reject as GivenBack
+from celery import signals
+from celery.exceptions import Retry
+from prometheus_client import REGISTRY
 
-from app import topology
-from app.messaging.configuration import create_celery
-from app.messaging.messages import TaskMessage
-from app.messaging.publishing import ConfirmingCelery
-from app.settings import ApiSettings
-from app.steps.running import Decision, Defer, Duplicate, Reject, Retry, Succeeded, Wait, WaitForSlot
-from app.worker import tasks
-from tests.unit.app.brokers import FakeBroker, Sent, work
+from app import clients, tasks, topology
+from app._failures import ReceiverBusy, TemporaryFailure
+from app.messaging.confirms import PublisherPool
+from app.messaging.publishing import WorkerPublisher
+from app.settings import WorkerSettings
+from app.state.record import FinishResult, Reason, Step
+from app.state.steps import LeaseResult
+from app.steps.running import StepFailed, StepOutcome
+from tests.unit.app.brokers import FakeBroker, work
+from tests.unit.app.conftest import FakeSteps
 
 TASK = topology.VISION
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
+MODEL_ERROR = StepFailed(Reason.MODEL_UNAVAILABLE, "500", retryable=True)
 
 
 @pytest.fixture
-def celery(environment: Mapping[str, str]) -> ConfirmingCelery:
-    return create_celery(ApiSettings(), name="test", publishing_connections=2)
-
-
-@pytest.fixture
-def broker(monkeypatch: pytest.MonkeyPatch) -> FakeBroker:
+def broker(monkeypatch):
     return FakeBroker().serve(monkeypatch)
 
 
-Decide = Callable[..., tuple[str, list[Sent]]]
+@pytest.fixture
+def store(monkeypatch):
+    steps = FakeSteps()
+    monkeypatch.setattr(clients, "step_store", lambda: steps)
+    return steps
 
 
 @pytest.fixture
-def decide(celery: ConfirmingCelery, broker: FakeBroker) -> Decide:
-    """Returns a function that ends a scan's first task with a decision, and returns the outcome and the publishes."""
-
-    def end(decision: Decision, retries: int = 0) -> tuple[str, list[Sent]]:
-        tasks.register_task(celery, TASK, lambda *_: decision)
-        celery.publish(TaskMessage.for_scan(SCAN).copy_for_retry(retries))
-        return work(celery, broker.sent.pop().delivered()), broker.sent
-
-    return end
+def classify(monkeypatch, store):
+    step = Mock(return_value=StepOutcome(output={}))
+    monkeypatch.setattr(tasks, "classify_photo", step)
+    return step
 
 
-def retry_delay(published: Sent) -> timedelta:
+@pytest.fixture
+def vision(celery, broker, classify):
+    """Provides a message of the task ``vision_scan``, which ``rule_match`` follows."""
+    (tasks.vision_scan.s(SCAN) | tasks.rule_match.s()).delay()
+    return broker.sent.pop()
+
+
+def retry_delay(published):
     """Returns how long the message waits in its retry queue."""
     return timedelta(milliseconds=int(published.options["expiration"]))
 
 
-@pytest.mark.parametrize("is_news", [True, False])
-def test_completed_step_publishes_next_task(decide: Decide, is_news: bool) -> None:
-    end, [published] = decide(Succeeded(is_news=is_news, argument=SCAN))
-    assert end == "acknowledged"
+def metric(name, **labels):
+    return REGISTRY.get_sample_value(name, labels) or 0
+
+
+def test_scan_chain_runs_every_task_with_the_scan_as_its_root(celery, broker, store, monkeypatch):
+    store.beginning = LeaseResult.DONE
+    store.output = lambda _, step: {"step": step}
+    rewards = Mock()
+    monkeypatch.setattr(clients, "rewards", lambda: rewards)
+    tasks.scan_chain(SCAN).delay()
+    assert broker.sent[0].headers["id"] == SCAN
+    parent = None
+    for task in topology.CHAIN:
+        sent = broker.sent.pop()
+        assert sent.place == (task.exchange, task.queue)
+        assert (sent.headers["root_id"], sent.headers["parent_id"]) == (SCAN, parent)
+        assert work(celery, sent.delivered()) == "acknowledged"
+        parent = sent.headers["id"]
+    assert not broker.sent
+    rewards.run.assert_called_once_with({"step": Step.ANSWER})
+
+
+@pytest.mark.parametrize(("beginning", "end"), [(LeaseResult.BEGUN, "succeeded"), (LeaseResult.DONE, "repeated")])
+def test_completed_step_publishes_next_task(celery, broker, vision, store, beginning, end):
+    store.beginning = beginning
+    store.outputs[Step.VISION] = {}
+    before = metric("scan_tasks_ended_total", task=TASK.name, end=end)
+    assert work(celery, vision.delivered()) == "acknowledged"
+    [published] = broker.sent
     assert published.place == (topology.RULE.exchange, topology.RULE.queue)
-    assert TaskMessage.read(published.delivered()).argument == SCAN
+    assert published.delivered().payload[0] == [SCAN]
+    assert metric("scan_tasks_ended_total", task=TASK.name, end=end) == before + 1
+
+
+def test_step_of_a_newer_release_is_forwarded(celery, broker, classify):
+    added = celery.signature("scan.new", exchange=TASK.exchange, routing_key="scan.new")
+    (tasks.vision_scan.s(SCAN) | added).delay()
+    assert work(celery, broker.sent.pop().delivered()) == "acknowledged"
+    assert [sent.place for sent in broker.sent] == [(TASK.exchange, "scan.new")]
 
 
 @pytest.mark.parametrize(("retries", "rung"), list(enumerate(TASK.ladder)))
-def test_retry_uses_next_delay_queue(decide: Decide, retries: int, rung: topology.RetryDelay) -> None:
-    end, [published] = decide(Retry("500"), retries)
-    assert end == "acknowledged"
+def test_retry_uses_next_delay_queue(celery, broker, vision, classify, retries, rung):
+    classify.side_effect = MODEL_ERROR
+    assert work(celery, vision.delivered(retries=retries)) == "acknowledged"
+    [published] = broker.sent
     assert published.place == (rung.name, TASK.queue), "the rung dead-letters by this key: it would not come back"
     assert published.headers["retries"] == retries + 1
     assert retry_delay(published) == rung.delay, "a longer one at its head holds a queue up"
+    assert published.headers["eta"] is None, "workers dead-letter a message with an ETA"
+    assert (published.headers["id"], published.body) == (vision.headers["id"], vision.body)
+
+
+@pytest.mark.parametrize("of_sentry", [{}, {"headers": {"sentry-trace": "a"}}])
+def test_retry_drops_broker_headers_and_keeps_others(celery, broker, vision, classify, of_sentry):
+    classify.side_effect = MODEL_ERROR
+    kept = {"eco2-replays": 1, "x-tenant": "a"} | of_sentry
+    work(celery, vision.delivered(**kept, **{"x-death": [], "x-delivery-count": 2}))
+    assert {name: value for name, value in broker.sent[0].headers.items() if name not in vision.headers} == kept
+
+
+def test_retry_inside_the_lease_is_published_once(celery, broker, vision, classify, store):
+    classify.side_effect = lambda *_: tasks.vision_scan.retry(countdown=2)
+    assert work(celery, vision.delivered()) == "acknowledged"
+    assert ([sent.place[0] for sent in broker.sent], store.released) == ([TASK.ladder[1].name], 1)
 
 
 @pytest.mark.parametrize(("seconds", "wait"), [(0.5, 1), (3, 4), (20, 30), (60, 65), (180, 180)])
-def test_wait_honours_delay_without_using_retry(decide: Decide, seconds: float, wait: float) -> None:
-    _, [published] = decide(Wait("429", seconds), 3)
+def test_wait_honours_delay_without_using_retry(celery, broker, vision, classify, seconds, wait):
+    classify.side_effect = StepFailed(Reason.MODEL_UNAVAILABLE, "429", retryable=True, retry_after_seconds=seconds)
+    assert work(celery, vision.delivered(retries=3)) == "acknowledged"
+    [published] = broker.sent
     assert (retry_delay(published), published.headers["retries"]) == (timedelta(seconds=wait), 3)
 
 
-@pytest.mark.parametrize(("seconds", "rung"), [(0, TASK.ladder[0]), (4, TASK.ladder[-1])])
-def test_deferred_step_costs_no_retry(decide: Decide, seconds: float, rung: topology.RetryDelay) -> None:
-    _, [published] = decide(Defer("busy", seconds), 3)
+@pytest.mark.parametrize(
+    ("lease", "rung"), [(LeaseResult.BUSY, TASK.ladder[0]), (LeaseResult.SUSPECT, TASK.ladder[-1])]
+)
+def test_deferred_step_costs_no_retry(celery, broker, vision, store, lease, rung):
+    store.beginning = lease
+    assert work(celery, vision.delivered(retries=3)) == "acknowledged"
+    [published] = broker.sent
     assert (published.place[0], published.headers["retries"]) == (rung.name, 3)
 
 
-def test_rejected_message_is_dead_lettered_by_the_broker(decide: Decide) -> None:
-    assert decide(Reject("four tries"), 3) == ("rejected", [])
+def test_last_failure_fails_scan_and_is_dead_lettered(celery, broker, vision, classify):
+    classify.side_effect = MODEL_ERROR
+    failed = metric("scans_finished_total", status="failed")
+    buried = metric("scan_messages_buried_total")
+    assert (work(celery, vision.delivered(retries=3)), broker.sent) == ("rejected", [])
+    assert metric("scans_finished_total", status="failed") == failed + 1
+    assert metric("scan_messages_buried_total") == buried, "the alert would count this failure twice"
 
 
-def test_duplicate_is_acknowledged(decide: Decide) -> None:
-    assert decide(Duplicate()) == ("acknowledged", [])
+def test_duplicate_is_acknowledged(celery, broker, vision, store):
+    store.ending = FinishResult.LOST
+    assert (work(celery, vision.delivered()), broker.sent) == ("acknowledged", [])
 
 
-def test_ack_follows_work_and_next_publish(
-    celery: ConfirmingCelery, broker: FakeBroker, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    outcomes: list[str] = []
-    meanwhile: list[list[str]] = []
-
-    def step(*_: Any) -> Decision:
-        meanwhile.append([*outcomes])
-        return Succeeded(is_news=True, argument=SCAN)
-
-    tasks.register_task(celery, TASK, step)
-    celery.publish(TaskMessage.for_scan(SCAN))
-    monkeypatch.setattr(celery, "publish", lambda _: meanwhile.append([*outcomes]))
-    assert work(celery, broker.sent[0].delivered(), outcomes) == "acknowledged"
-    assert meanwhile == [[], []], "a worker that dies in between would lose the scan"
+@pytest.mark.parametrize("failure", [None, MODEL_ERROR])
+def test_ack_follows_work_and_next_publish(celery, vision, classify, monkeypatch, failure):
+    classify.side_effect = failure
+    outcomes = []
+    meanwhile = []
+    monkeypatch.setattr(PublisherPool, "publish", lambda *_: meanwhile.append((classify.called, [*outcomes])))
+    assert work(celery, vision.delivered(), outcomes) == "acknowledged"
+    assert meanwhile == [(True, [])], "a worker that dies in between would lose the scan"
 
 
-def test_unexpected_error_rejects_message_and_worker_survives(celery: ConfirmingCelery, broker: FakeBroker) -> None:
-    def fail(*_: Any) -> Decision:
-        raise LookupError("a fault")
-
-    tasks.register_task(celery, TASK, fail)
-    celery.publish(TaskMessage.for_scan(SCAN))
-    before = tasks.REJECTED._value.get()
-    assert work(celery, broker.sent[0].delivered()) == "rejected"
-    assert tasks.REJECTED._value.get() == before + 1
-
-
-def test_shutdown_before_next_publish_requeues_message(
-    celery: ConfirmingCelery, broker: FakeBroker, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def refuse(*_: Any) -> None:
-        raise GivenBack("the worker goes down", requeue=True)
-
-    tasks.register_task(celery, TASK, lambda *_: Succeeded(is_news=True, argument=SCAN))
-    celery.publish(TaskMessage.for_scan(SCAN))
-    monkeypatch.setattr(celery, "publish", refuse)
-    assert work(celery, broker.sent[0].delivered()) == "requeued"
+FAULTS = {
+    "exception": Mock(side_effect=LookupError),
+    "MemoryError": Mock(side_effect=MemoryError),
+    "bare Retry": Mock(side_effect=Retry),
+    "exit": lambda _: sys.exit(),
+    "countdown without a queue": lambda task: task.retry(countdown=10_000),
+    "result that is not JSON": lambda _: object(),
+}
 
 
-def test_reward_uses_all_retry_delays(celery: ConfirmingCelery, broker: FakeBroker) -> None:
-    tries_left: list[int] = []
+@pytest.mark.parametrize("fault", FAULTS)
+def test_unexpected_error_rejects_message_and_worker_survives(celery, broker, caplog, fault):
+    @celery.task(bind=True, shared=False)
+    def fail(self):
+        return FAULTS[fault](self)
 
-    def reward(argument: Any, retries_left: int) -> Decision:
-        tries_left.append(retries_left)
-        return Retry("Character is away")
+    (fail.s() | tasks.reward_grant.s()).delay()
+    before = metric("scan_messages_buried_total")
+    assert (work(celery, broker.sent.pop().delivered()), broker.sent) == ("rejected", [])
+    assert metric("scan_messages_buried_total") == before + 1
+    assert metric("scan_tasks_in_flight", task=fail.name) == 0
+    assert f"dead-lettering a message of {fail.name}" in caplog.text
 
-    tasks.register_task(celery, topology.REWARD_TASK, reward)
-    celery.publish(TaskMessage(task=topology.REWARD_TASK, id=SCAN, root_id=SCAN, argument={"task_id": SCAN}))
+
+@pytest.mark.parametrize(
+    ("lease", "failure"),
+    [(LeaseResult.BEGUN, None), (LeaseResult.BEGUN, MODEL_ERROR), (LeaseResult.BUSY, None)],
+    ids=["next task", "retry", "deferral"],
+)
+def test_shutdown_before_next_publish_requeues_message(celery, vision, classify, store, monkeypatch, lease, failure):
+    store.beginning = lease
+    classify.side_effect = failure
+    FakeBroker(refusals=99).serve(monkeypatch)
+    celery.use_publisher(WorkerPublisher(WorkerSettings()))
+    celery.publisher.going_down.set()
+    assert work(celery, vision.delivered()) == "requeued"
+
+
+def test_reward_uses_all_retry_delays(celery, broker, monkeypatch):
+    monkeypatch.setattr(clients, "rewards", Mock(side_effect=TemporaryFailure("Character is unavailable")))
+    tasks.reward_grant.delay({"task_id": SCAN, "user_id": "private"})
     for retry_queue in topology.REWARD_TASK.ladder:
         assert work(celery, broker.sent[-1].delivered()) == "acknowledged"
         assert broker.sent[-1].place == (retry_queue.name, topology.REWARD_TASK.queue)
         assert retry_delay(broker.sent[-1]) == retry_queue.delay
-    assert tries_left == list(range(len(topology.REWARD_TASK.ladder), 0, -1)), "the retry after the last rung is none"
+    assert work(celery, broker.sent[-1].delivered()) == "rejected"
+    assert "private" not in str([sent.headers for sent in broker.sent])
 
 
 @pytest.mark.parametrize("seconds", [5, 120])
-def test_webhook_slot_wait_uses_no_retry(celery: ConfirmingCelery, broker: FakeBroker, seconds: int) -> None:
-    task = topology.WEBHOOK_TASK
-    tasks.register_task(celery, task, lambda *_: WaitForSlot("no slot", seconds))
-    celery.publish(TaskMessage(task=task, id=SCAN, root_id=SCAN, argument={}, retries=3))
-    assert work(celery, broker.sent.pop().delivered()) == "acknowledged"
+def test_webhook_slot_wait_uses_no_retry_even_on_last_attempt(celery, broker, monkeypatch, seconds):
+    monkeypatch.setattr(clients, "webhook_sender", Mock(side_effect=ReceiverBusy("no slot", seconds)))
+    retries = len(topology.WEBHOOK_LADDER)
+    tasks.webhook_send.delay({})
+    assert work(celery, broker.sent.pop().delivered(retries=retries)) == "acknowledged"
     [published] = broker.sent
-    assert published.place == (f"retry.{seconds}s", task.queue)
-    assert TaskMessage.read(published.delivered()).retries == 3
+    assert published.place == (f"retry.{seconds}s", topology.WEBHOOK_TASK.queue)
+    assert published.headers["retries"] == retries
+
+
+def test_undeclared_task_takes_keyword_arguments_and_retries_by_default(celery, broker):
+    calls = []
+
+    @celery.task(shared=False, autoretry_for=(OSError,))
+    def greet(name, *, times):
+        calls.append((name, times))
+        raise OSError
+
+    greet.delay("a", times=2)
+    ends = [work(celery, broker.sent[-1].delivered()) for _ in range(4)]
+    assert (ends, calls) == (["acknowledged"] * 3 + ["rejected"], [("a", 2)] * 4)
+    assert [sent.place[0] for sent in broker.sent] == ["celery", *(rung.name for rung in topology.REWARD_LADDER)]
+
+
+@pytest.mark.parametrize(
+    ("name", "failure", "retries"),
+    [
+        *((name, None, 0) for name in ("task_received", "task_prerun", "task_success", "task_postrun")),
+        *((name, None, 0) for name in ("before_task_publish", "after_task_publish")),
+        ("task_retry", MODEL_ERROR, 0),
+        ("task_failure", MODEL_ERROR, 3),
+    ],
+)
+def test_signal_is_sent_once(celery, vision, classify, name, failure, retries):
+    received = []
+
+    def receive(**arguments):
+        received.append(arguments)
+
+    classify.side_effect = failure
+    getattr(signals, name).connect(receive)
+    work(celery, vision.delivered(retries=retries))
+    getattr(signals, name).disconnect(receive)
+    assert len(received) == 1
+
+
+def test_apply_runs_a_step_and_its_retries_without_a_broker(classify, store):
+    classify.side_effect = [MODEL_ERROR, StepOutcome(output={"seen": "can"})]
+    assert tasks.vision_scan.apply([SCAN]).get() == SCAN
+    assert [output for output, *_ in store.stored] == [{"seen": "can"}]

@@ -1,0 +1,118 @@
+"""The clients that tasks share within a process. A unit test replaces these functions.
+
+Each function imports its client on first use. scan-worker therefore loads neither gRPC nor aiohttp, which would add a
+fifth to its startup CPU time.
+"""
+
+import atexit
+import socket
+import threading
+import uuid
+from dataclasses import replace
+from functools import cache
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from app import topology
+from app.celery import app
+from app.settings import (
+    BrokerSettings,
+    EventBus,
+    RewardWorkerSettings,
+    ScanWorkerSettings,
+    Settings,
+    WebhookWorkerSettings,
+)
+from app.state.connection import connect_redis
+from app.state.steps import StepStore
+from app.tracing.messages import publish_span
+
+if TYPE_CHECKING:
+    from app.deadletters.replay import Replayer
+    from app.events import RewardGranted
+    from app.model_client.chat import ModelClient
+    from app.steps.reward import RewardStep
+    from app.webhooks.sending import Sender
+
+_REDIS_CONNECTIONS = 64
+
+_Settings = TypeVar("_Settings", bound=BrokerSettings)
+
+
+class Models(NamedTuple):
+    """The client of the model's API, and the names of the models that the steps ask."""
+
+    client: "ModelClient"
+    vision: str
+    answer: str
+
+
+@cache
+def models() -> Models:
+    from app.model_client.chat import ModelClient
+
+    settings = _read_settings(ScanWorkerSettings)
+    client = ModelClient(
+        base_url=str(settings.model_base_url),
+        api_key=settings.model_api_key.get_secret_value(),
+        timeout_seconds=settings.model_timeout_seconds,
+    )
+    atexit.register(client.close)
+    return Models(client, vision=settings.model_vision, answer=settings.model_answer)
+
+
+@cache
+def step_store() -> StepStore:
+    """Returns the store of leases and outputs, and starts the heartbeats that keep this process's leases valid."""
+    settings = _read_settings(Settings)
+    owner = f"{socket.gethostname()}:{uuid.uuid4()}"
+
+    def connect(connections: int) -> StepStore:
+        return StepStore(connect_redis(settings, connections), owner=owner, ttl_seconds=settings.state_ttl_seconds)
+
+    # Heartbeats use their own connection, because a wait for a pooled one could outlast the steps' leases.
+    threading.Thread(target=connect(1).send_heartbeats, name="heartbeats", daemon=True).start()
+    return connect(_REDIS_CONNECTIONS)
+
+
+@cache
+def rewards() -> "RewardStep":
+    from app.steps.reward import create_reward_step
+
+    settings = _read_settings(RewardWorkerSettings)
+    return create_reward_step(settings, publish_reward, only_records=settings.event_bus is EventBus.KAFKA)
+
+
+def publish_reward(event: "RewardGranted") -> None:
+    """Publishes a granted reward to the savers."""
+    from app.events import CONTENT_TYPE, write_event
+
+    exchange = topology.REWARD_EVENTS.name
+    with publish_span(exchange) as span:
+        body = write_event(replace(event, traceparent=span.traceparent))
+        app.publisher.publish_event(exchange, body, content_type=CONTENT_TYPE, message_id=event.task_id)
+
+
+@cache
+def replayer() -> "Replayer":
+    from app.deadletters.replay import Replayer
+
+    return Replayer(_read_settings(RewardWorkerSettings), app.publisher.going_down)
+
+
+@cache
+def webhook_sender() -> "Sender":
+    from app.addresses import read_networks
+    from app.webhooks.sending import Sender
+    from app.webhooks.slots import Slots
+
+    settings = _read_settings(WebhookWorkerSettings)
+    return Sender(
+        stack_secret=settings.webhook_secret.get_secret_value(),
+        private=read_networks(settings.webhook_private_cidrs),
+        slots=Slots(settings.worker_concurrency),
+    )
+
+
+def _read_settings(kind: type[_Settings]) -> _Settings:
+    """Prefers the running worker's settings to the environment, because they include its command-line options."""
+    return app.settings if isinstance(app.settings, kind) else kind()

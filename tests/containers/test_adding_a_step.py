@@ -1,0 +1,111 @@
+"""Applies the edit of docs/how-to/add-a-step.md to a copy of the application, and rolls it out under load."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+import textwrap
+from contextlib import ExitStack, contextmanager
+
+import pytest
+from playwright.sync_api import expect
+
+from app import topology
+from app.deadletters.broker import ConfirmingPublisher
+from app.definitions import build_broker_definitions
+from app.state.record import OUTBOX, step_key, task_key
+from tests.common.clients import ROOT, wait_for
+from tests.common.load import Load
+from tests.containers.application import API, WORKER
+from tests.containers.local_services import run_locally
+
+pytestmark = pytest.mark.usefixtures("clean_queues")
+
+STEP = "brightness"
+QUEUE = f"scan.{STEP}"
+
+
+def apply_guide(root):
+    guide = (ROOT / "docs" / "how-to" / "add-a-step.md").read_text()
+    diffs = re.findall(r"(?ms)^ *```diff\n *\+\+\+ (\S+)\n(.*?)^ *```$", guide)
+    assert len(diffs) == 3
+    for name, diff in diffs:
+        file = root / name
+        file.touch()
+        for hunk in textwrap.dedent(diff).split("@@\n"):
+            lines = hunk.splitlines(keepends=True)
+            old = "".join(line[1:] for line in lines if line[0] != "+")
+            new = "".join(line[1:] for line in lines if line[0] != "-")
+            assert file.read_text().count(old) == 1, f"the guide's edit does not fit {name}"
+            file.write_text(file.read_text().replace(old, new))
+
+
+@contextmanager
+def topology_of(root, broker):
+    """Gives the broker the queues and permissions of the application in ``root`` during the block."""
+
+    def load(definitions):
+        kinds = ("queues", "bindings", "policies", "permissions")
+        broker.http.post("/api/definitions", json={kind: definitions[kind] for kind in kinds}).raise_for_status()
+
+    load(json.loads(subprocess.check_output([sys.executable, "-m", "app.definitions"], cwd=root)))
+    try:
+        yield
+    finally:
+        for name in (QUEUE, topology.dead_letter_queue(QUEUE), topology.archive_queue(QUEUE)):
+            for kind in ("queues", "policies"):
+                broker.http.delete(f"/api/{kind}/{broker.vhost}/{name}").raise_for_status()
+        load(build_broker_definitions({}))
+
+
+def test_rollout_of_a_new_step_fails_no_scan(application, scans, broker, model, photo, tmp_path):
+    shutil.copytree(ROOT / "app", tmp_path / "app")
+    apply_guide(tmp_path)
+
+    def submit_until_forwarded():
+        """Both versions of the API relay scans from one outbox, so only some scans get the new chain."""
+        others.append(scans.submit(photo))
+        return ConfirmingPublisher(connection).count(QUEUE)[0]
+
+    with application.healthy_afterwards(), application.amqp() as connection, ExitStack() as rollout:
+        others = []
+        load = rollout.enter_context(Load(scans, per_second=3, seconds=30, photo=photo))
+        rollout.enter_context(topology_of(tmp_path, broker))
+        with run_locally(application, API, tmp_path, "app.api"):
+            wait_for("the old worker to forward the new step", submit_until_forwarded)
+        with application.without(WORKER):
+            old_chains = [scans.submit(photo) for _ in range(5)]
+            wait_for("the old API to publish them", lambda: not application.redis().xlen(OUTBOX))
+            rollout.enter_context(run_locally(application, WORKER, tmp_path))
+            assert {scans.settle(scan_id)["status"] for scan_id in old_chains} == {"completed"}
+        rollout.enter_context(run_locally(application, API, tmp_path, "app.api"))
+        application.wait_until_healthy()
+        for _ in range(5):
+            others.append(scans.submit(photo))
+            progress = [event.data["progress"] for event in scans.events(others[-1])]
+            assert progress == sorted(progress)
+        load.wait()
+        assert not load.refused
+        others += [post.task_id for post in load.accepted]
+        assert {scans.settle(scan_id)["status"] for scan_id in others} == {"completed"}
+    with application.redis() as store:
+        assert not store.exists(*(step_key(scan_id, STEP) for scan_id in old_chains))
+        outputs = [json.loads(text) for scan_id in others if (text := store.hget(step_key(scan_id, STEP), "output"))]
+    assert outputs
+    assert all(0 < output["mean"] < 255 for output in outputs)
+
+
+def test_api_and_page_show_a_step_that_they_do_not_know(application, page, model, photo):
+    with application.frozen(WORKER), application.redis() as store:
+        page.ask(photo)
+        expect(page.find("#scan-title")).to_have_text("사진을 받았어요")
+        seen = json.dumps({"classification": {}, "situation_tags": [], "name": "음료캔", "category": "캔과 고철"})
+        fields = {"status": "processing", "step": STEP, "progress": 24, "partial_result": seen, "version": 2}
+        store.hset(task_key(page.status()["task_id"]), mapping=fields)
+        assert page.status()["step"] == STEP
+        page.tab.reload()
+        expect(page.find("#scan-title")).to_have_text("사진을 살펴보고 있어요")
+        expect(page.find("#bar")).to_have_attribute("aria-valuetext", "24% · 사진을 살펴보고 있어요")
+        expect(page.find("#stages [data-state=done]")).to_have_count(1)
+    page.expect_answer()
