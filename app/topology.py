@@ -1,4 +1,4 @@
-"""The single definition of every exchange, queue, binding, TTL, delivery limit and dead-letter route.
+"""The single definition of every service, exchange, queue, binding, TTL, delivery limit and dead-letter route.
 
 This module imports only the standard library, because both Celery's configuration (app/messaging/configuration.py) and
 the Topology Operator's resources (infra/library/rabbitmq/topology.py) are computed from it. No other file hard-codes a
@@ -16,7 +16,7 @@ The design follows from three RabbitMQ rules:
 
 import re
 import uuid
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from enum import StrEnum
 from itertools import pairwise
@@ -447,9 +447,20 @@ NOTHING = "^$"
 """The permission pattern that grants nothing. RabbitMQ treats an empty pattern the same, but this one is explicit."""
 
 
+class Server(StrEnum):
+    """A server other than RabbitMQ that a service can connect to."""
+
+    REDIS = "redis"
+    POSTGRES = "postgres"
+    CHARACTER = "character"
+    MODEL = "model"
+    KAFKA = "kafka"
+    """Its clients run only if Kafka is the event bus."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Service:
-    """A service's permissions on the broker. Its RabbitMQ user has the service's name.
+    """A service, its connections and its permissions on the broker. Its RabbitMQ user has the service's name.
 
     ``publishes`` lists exchanges, and ``consumes`` lists queues. ``listens`` lists fanout exchanges, for each of which
     every process declares one exclusive queue. A service may declare nothing else, so Celery's remote control is
@@ -466,6 +477,23 @@ class Service:
     consumes: tuple[str, ...] = ()
     listens: tuple[str, ...] = ()
     counts: tuple[str, ...] = ()
+    command: tuple[str, ...] = ()
+    """The container's command. It is empty for a third-party image."""
+    uses: tuple[Server, ...] = ()
+    """The servers that the NetworkPolicies let it connect to."""
+    logs_in_as: str | None = None
+    """The service whose RabbitMQ user it shares, if it has no permissions of its own."""
+    traced: bool = True
+    """Whether it sends traces if the stack has a collector."""
+    measured: bool = True
+    """Whether Prometheus scrapes it."""
+    is_job: bool = False
+
+    @property
+    def broker_user(self) -> str | None:
+        """The name of its RabbitMQ user, or None if it does not connect to RabbitMQ."""
+        has_permissions = any((self.publishes, self.consumes, self.listens, self.counts))
+        return self.name if has_permissions else self.logs_in_as
 
     @property
     def configure(self) -> str:
@@ -512,51 +540,142 @@ def worker_exchanges(worker: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys((*onward, *retries)))
 
 
-SERVICES = (
-    Service(name="scan-api", namespace="scan", publishes=(SCAN.name, WEBHOOK.name), consumes=(DEAD_SCANS,)),
-    Service(
-        name="scan-worker",
+def python_module(module: str, *arguments: str) -> tuple[str, ...]:
+    """Returns the command that runs a module."""
+    return ("python", "-m", module, *arguments)
+
+
+def celery_worker(name: str, *, uses: tuple[Server, ...] = (), publishes: tuple[str, ...] = ()) -> Service:
+    """Returns the service that runs the tasks whose ``worker`` is ``name``. Add it to ``ALL_SERVICES``.
+
+    ``publishes`` lists the exchanges that it needs in addition to those for the chain and for retries.
+    """
+    return Service(
+        name=name,
         namespace="scan",
-        publishes=worker_exchanges("scan-worker"),
-        consumes=worker_queues("scan-worker"),
-    ),
-    Service(
-        name="reward-worker",
-        namespace="scan",
-        # Manual and automatic moves of dead letters also use this user (app/deadletters).
-        publishes=(
-            REWARD_EVENTS.name,
-            *worker_exchanges("reward-worker"),
-            SCAN.name,
-            REWARD.name,
-            WEBHOOK.name,
-            CHARACTER.name,
-            CELERY.name,
-            DLX.name,
-        ),
-        consumes=(
-            *worker_queues("reward-worker"),
-            *(queue.name for queue in DEAD_LETTER_QUEUES),
-            *(queue.name for queue in ARCHIVES),
-        ),
+        command=python_module("app.worker", name.removesuffix("-worker")),
+        uses=uses,
+        publishes=(*publishes, *worker_exchanges(name)),
+        consumes=worker_queues(name),
+    )
+
+
+def _with_dead_letter_permissions(service: Service) -> Service:
+    """Lets a service's user move dead letters, both manually and automatically (app/deadletters)."""
+    return replace(
+        service,
+        publishes=(*service.publishes, SCAN.name, REWARD.name, WEBHOOK.name, CHARACTER.name, CELERY.name, DLX.name),
+        consumes=(*service.consumes, *(queue.name for queue in (*DEAD_LETTER_QUEUES, *ARCHIVES))),
         # It replays their dead letters only while their consumers keep up.
         counts=(SAVE_OWNERSHIP, SAVE_CHARACTER),
-    ),
+    )
+
+
+def _character_job(name: str, command: tuple[str, ...], *, logs_in_as: str | None = None) -> Service:
+    return Service(
+        name=name,
+        namespace="character",
+        command=command,
+        uses=(Server.POSTGRES,),
+        logs_in_as=logs_in_as,
+        traced=False,
+        measured=False,
+        is_job=True,
+    )
+
+
+ALL_SERVICES = (
+    Service(name="gateway", namespace="scan"),
     Service(
-        name="webhook-worker",
+        name="scan-api",
         namespace="scan",
-        publishes=worker_exchanges("webhook-worker"),
-        consumes=worker_queues("webhook-worker"),
+        command=python_module("app.api"),
+        uses=(Server.REDIS, Server.CHARACTER),
+        publishes=(SCAN.name, WEBHOOK.name),
+        consumes=(DEAD_SCANS,),
     ),
-    Service(name="celery-beat", namespace="scan", publishes=(CELERY.name,)),
+    celery_worker("scan-worker", uses=(Server.REDIS, Server.MODEL)),
+    _with_dead_letter_permissions(
+        celery_worker("reward-worker", uses=(Server.REDIS, Server.CHARACTER), publishes=(REWARD_EVENTS.name,))
+    ),
+    celery_worker("webhook-worker"),
+    Service(
+        name="celery-beat",
+        namespace="scan",
+        command=python_module("app.beat"),
+        publishes=(CELERY.name,),
+        traced=False,
+    ),
     Service(
         name="character",
         namespace="character",
+        command=python_module("app.character"),
+        uses=(Server.POSTGRES,),
         publishes=(CHARACTER_CACHE.name,),
         listens=(CHARACTER_CACHE.name,),
     ),
-    Service(name="character-worker", namespace="character", consumes=(SAVE_OWNERSHIP,)),
-    Service(name="users-worker", namespace="character", consumes=(SAVE_CHARACTER,)),
-    Service(name="authz", namespace="auth", publishes=(AUTHZ_FANOUT.name,), listens=(AUTHZ_FANOUT.name,)),
+    _character_job("character-migration", python_module("app.character.migrate")),
+    _character_job("character-warm-up", python_module("app.character.catalogue", "reload"), logs_in_as="character"),
+    Service(
+        name="character-worker",
+        namespace="character",
+        command=python_module("app.savers", "character"),
+        uses=(Server.POSTGRES,),
+        consumes=(SAVE_OWNERSHIP,),
+    ),
+    Service(
+        name="users-worker",
+        namespace="character",
+        command=python_module("app.savers", "users"),
+        uses=(Server.POSTGRES,),
+        consumes=(SAVE_CHARACTER,),
+    ),
+    Service(
+        name="authz",
+        namespace="auth",
+        command=python_module("app.authz", "serve"),
+        uses=(Server.REDIS,),
+        publishes=(AUTHZ_FANOUT.name,),
+        listens=(AUTHZ_FANOUT.name,),
+        traced=False,
+    ),
+    Service(
+        name="kafka-connect",
+        namespace="events",
+        uses=(Server.KAFKA, Server.POSTGRES),
+        traced=False,
+        measured=False,
+    ),
+    Service(
+        name="outbox",
+        namespace="events",
+        command=python_module("app.kafka.outbox"),
+        uses=(Server.KAFKA, Server.POSTGRES),
+        traced=False,
+    ),
+    Service(
+        name="events-worker",
+        namespace="events",
+        command=python_module("app.kafka"),
+        uses=(Server.KAFKA, Server.POSTGRES, Server.REDIS, Server.CHARACTER),
+    ),
+    Service(name="builtin-model", namespace="scan", command=python_module("app.builtin_model"), traced=False),
 )
-"""All services. Each gets its own RabbitMQ user with only the permissions that it needs."""
+"""All services and Jobs. Their network flows, ServiceMonitors, tracing and mesh membership follow from this."""
+
+SERVICES = tuple(service for service in ALL_SERVICES if service.broker_user == service.name)
+"""The services that have their own RabbitMQ user. Each user has only the permissions that it needs."""
+
+
+def _check_workers() -> None:
+    """Raises ``ValueError`` if no service would run a task."""
+    consumed = {service.name: service.consumes for service in SERVICES}
+    for task in (*TASKS, REPLAY_TASK):
+        if task.queue not in consumed.get(task.worker, ()):
+            raise ValueError(
+                f"The task {task.name} names the worker {task.worker!r}, which is not declared as a worker. "
+                f"Correct the name, or add celery_worker({task.worker!r}) to ALL_SERVICES."
+            )
+
+
+_check_workers()

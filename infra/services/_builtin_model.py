@@ -2,11 +2,11 @@
 
 from dataclasses import replace
 
-from .._app import topology
 from ..config.services import Model
 from ..library.kubernetes.credentials import plain_env
 from ..library.kubernetes.probes import METRICS, Port
 from ..library.kubernetes.workload import KEEP_ALL, NAMES_SETTLE_SECONDS, Exposure, Probes
+from . import _declared
 from .app_service import AppServiceArgs, OnPlatform
 from .platform import log_env
 
@@ -33,11 +33,12 @@ def base_url(namespace: str, *, high_availability: bool = False) -> str:
 
 def build_server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
     platform = args.platform
+    service = _declared.BY_NAME[SERVICE]
     return AppServiceArgs(
         namespace=args.namespace,
         application=APPLICATION,
         images=replace(platform.images, app=platform.images.model),
-        command=["python", "-m", "app.builtin_model"],
+        command=list(service.command),
         port=METRICS,
         replicas=model.replicas,
         rollout=KEEP_ALL,
@@ -47,6 +48,5 @@ def build_server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
         env=[*plain_env({"MODEL_THREADS": str(model.threads)}), *log_env(platform)],
         pod_annotations={},
         exposure=_build_service_exposure(high_availability=platform.high_availability),
-        # The model does not use RabbitMQ, so app/topology.py does not list it.
-        service=topology.Service(name=SERVICE, namespace=args.namespace),
+        service=service,
     )

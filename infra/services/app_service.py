@@ -57,9 +57,13 @@ class AppService(Workload):
         super().__init__(name, replace(args, annotations={**messages_of(name, args.service), **args.annotations}), opts)
 
 
+def _find_service(name: str) -> topology.Service | None:
+    return next((service for service in topology.SERVICES if service.name == name), None)
+
+
 def messages_of(service: str, known: topology.Service | None = None) -> dict[str, str]:
     """Returns annotations that list the service's queues and exchanges. The policy pack reads them."""
-    definition = known or next((candidate for candidate in topology.SERVICES if candidate.name == service), None)
+    definition = known or _find_service(service)
     if definition is None:
         raise SettingsError(f"AppService {service!r} needs service=Service(...), to declare how it uses RabbitMQ.")
     sent = [f"{task.exchange}/{task.queue}" for task in topology.TASKS if task.exchange in definition.publishes]
@@ -85,16 +89,31 @@ def _with_longer_startup(probes: Probes) -> Probes:
     return replace(probes, startup_seconds=max(probes.startup_seconds, _CROWDED_START_SECONDS))
 
 
+def _declared_command(name: str) -> list[str]:
+    service = _find_service(name)
+    if service is None or not service.command:
+        raise SettingsError(
+            f"app/topology.py has no service {name!r} with a command and RabbitMQ permissions. "
+            "Declare it in ALL_SERVICES, or pass command."
+        )
+    return list(service.command)
+
+
+def _is_traced(name: str) -> bool:
+    service = _find_service(name)
+    return service is None or service.traced
+
+
 def service_args(
     args: OnPlatform,
     application: str,
     name: str,
     settings: Replicated | Beat,
     *,
-    command: Sequence[str],
+    command: Sequence[str] | None = None,
     env: Sequence[core.EnvVarArgs],
     secrets: Sequence[pulumi.Input[str]],
-    traced: bool = True,
+    traced: bool | None = None,
     port: Port = METRICS,
     lives_on: Port | None = None,
     rollout: Rollout | None = REPLACE_ONE,
@@ -105,13 +124,17 @@ def service_args(
 
     ``env`` is added to the broker's connection variables. A change in ``secrets`` restarts the pods. The default
     ``rollout`` applies only if the platform has no ``worker_surge``.
+
+    ``command`` and ``traced`` override the declaration in app/topology.py. ``command`` follows ``python -m``.
     """
+    if traced is None:
+        traced = _is_traced(name)
     platform = args.platform
     return AppServiceArgs(
         namespace=args.namespace,
         application=application,
         images=platform.images,
-        command=["python", "-m", *command],
+        command=_declared_command(name) if command is None else ["python", "-m", *command],
         port=port,
         lives_on=lives_on,
         replicas=settings.replicas,

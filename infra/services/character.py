@@ -6,11 +6,13 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
+from .._app import topology
 from ..config.services import Character as CharacterSettings
 from ..config.services import Savers
 from ..library.kubernetes.credentials import plain_env
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import CACHE, KEEP_ALL, NAMES_SETTLE_SECONDS, ROUTES_SETTLE_SECONDS, Exposure
+from . import _declared
 from .app_job import AppJob, AppJobArgs
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args
 from .platform import Credentials, broker_config_maps, broker_env, bus_env, log_env, postgres_env
@@ -19,7 +21,7 @@ APPLICATION = "character"
 SERVICE = "character"
 MIGRATION = "character-migration"
 WARM_UP = "character-warm-up"
-SAVERS = {"character-worker": "character", "users-worker": "users"}
+SAVERS = {service.name: service.command[-1] for service in topology.SERVICES if "app.savers" in service.command}
 """Maps each saver's name, which is also its RabbitMQ user, to its argument for ``app.savers``."""
 
 GRPC = Port(name="grpc", number=50051)
@@ -54,13 +56,13 @@ class Character(pulumi.ComponentResource):
 
 
 def migration_args(args: CharacterArgs) -> AppJobArgs:
-    return job_args(args, ["app.character.migrate"], postgres_env(args.platform), {})
+    return job_args(args, _declared.module_arguments(MIGRATION), postgres_env(args.platform), {})
 
 
 def warm_up_args(args: CharacterArgs) -> AppJobArgs:
     platform = args.platform
     env = [*broker_env(platform, SERVICE), *postgres_env(platform), *log_env(platform)]
-    return job_args(args, ["app.character.catalogue", "reload"], env, broker_config_maps(platform))
+    return job_args(args, _declared.module_arguments(WARM_UP), env, broker_config_maps(platform))
 
 
 def job_args(
@@ -87,7 +89,6 @@ def character_args(args: CharacterArgs) -> AppServiceArgs:
         APPLICATION,
         SERVICE,
         args.service,
-        command=["app.character"],
         env=[*postgres_env(args.platform), *bus_env(args.platform), *plain_env(retention)],
         secrets=[args.platform.postgres.password],
         rollout=KEEP_ALL,
@@ -102,7 +103,6 @@ def saver_args(args: CharacterArgs, name: str) -> AppServiceArgs:
         APPLICATION,
         name,
         args.savers,
-        command=["app.savers", SAVERS[name]],
         env=postgres_env(args.platform),
         secrets=[args.platform.postgres.password],
     )

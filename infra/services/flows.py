@@ -1,13 +1,15 @@
 """The table of allowed connections, from which every NetworkPolicy is generated.
 
-A connection that no row allows is denied at both the client (egress) and the server (ingress).
+A connection that no row allows is denied at both the client (egress) and the server (ingress). The services'
+rows follow from their declarations in app/topology.py.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import cast
 from urllib.parse import urlsplit
 
+from .._app import topology
 from ..config.cluster import Rabbitmq, _dns_servers
 from ..config.gateway import Gateway
 from ..config.kafka import Kafka, addresses
@@ -40,7 +42,7 @@ from ..library.rabbitmq.flows import (
     pods_of_brokers,
 )
 from ..library.stores import redis, replicated
-from . import _builtin_model, authz, character, gateway, namespaces, rewards, scan, webhooks
+from . import _builtin_model, _declared, _metrics, authz, character, gateway, namespaces, rewards, scan, webhooks
 from .broker import CLUSTER
 from .kafka import clients as kafka_clients
 from .kafka import connect as kafka_connect
@@ -51,54 +53,62 @@ from .postgres import server as postgres
 ISTIOD_PORT = 15012
 """Serves certificates and configuration. https://istio.io/latest/docs/ops/deployment/application-requirements/"""
 
+_PODS = {service.name: pods_of(service.namespace, service.namespace, service.name) for service in topology.ALL_SERVICES}
+"""The pods of each service. Their application label is the name of their namespace."""
 
-GATEWAY = pods_of(namespaces.SCAN, gateway.APPLICATION, gateway.SERVICE)
-API = pods_of(namespaces.SCAN, scan.APPLICATION, scan.API)
-SCAN_WORKER = pods_of(namespaces.SCAN, scan.APPLICATION, scan.WORKER)
-_BUILTIN_MODEL = pods_of(namespaces.SCAN, _builtin_model.APPLICATION, _builtin_model.SERVICE)
-REWARD_WORKER = pods_of(namespaces.SCAN, rewards.APPLICATION, rewards.WORKER)
-WEBHOOK_WORKER = pods_of(namespaces.SCAN, webhooks.APPLICATION, webhooks.WORKER)
-BEAT = pods_of(namespaces.SCAN, rewards.APPLICATION, rewards.BEAT)
-CHARACTER, MIGRATION, WARM_UP = (
-    pods_of(namespaces.CHARACTER, character.APPLICATION, component)
-    for component in (character.SERVICE, character.MIGRATION, character.WARM_UP)
-)
-SAVERS = tuple(pods_of(namespaces.CHARACTER, character.APPLICATION, saver) for saver in character.SAVERS)
-AUTHZ = pods_of(namespaces.AUTH, authz.APPLICATION, authz.SERVICE)
+
+def _select_pods(matches: Callable[[topology.Service], bool]) -> tuple[Pods, ...]:
+    return tuple(_PODS[service.name] for service in topology.ALL_SERVICES if matches(service))
+
+
+def _clients_of(server: topology.Server) -> tuple[Pods, ...]:
+    return _select_pods(lambda service: server in service.uses)
+
+
+def _without_kafka_clients(clients: Iterable[Pods]) -> tuple[Pods, ...]:
+    return tuple(pods for pods in clients if pods not in EVENTS)
+
+
+GATEWAY = _PODS[gateway.SERVICE]
+API = _PODS[scan.API]
+SCAN_WORKER = _PODS[scan.WORKER]
+_BUILTIN_MODEL = _PODS[_builtin_model.SERVICE]
+REWARD_WORKER = _PODS[rewards.WORKER]
+WEBHOOK_WORKER = _PODS[webhooks.WORKER]
+BEAT = _PODS[rewards.BEAT]
+CHARACTER = _PODS[character.SERVICE]
+MIGRATION = _PODS[character.MIGRATION]
+WARM_UP = _PODS[character.WARM_UP]
+SAVERS = tuple(_PODS[saver] for saver in character.SAVERS)
+AUTHZ = _PODS[authz.SERVICE]
 REDIS = pods_of(namespaces.REDIS, redis.COMPONENT, redis.COMPONENT)
 _SENTINELS = replicated.sentinels_of(redis.COMPONENT, namespaces.REDIS)
 POSTGRES = pods_of(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
 BROKERS = pods_of_brokers(CLUSTER, namespaces.RABBITMQ)
 PROMETHEUS = pods_of(namespaces.MONITORING, targets.PROMETHEUS, targets.PROMETHEUS)
 PROMETHEUS_OPERATOR = Pods(namespaces.MONITORING, targets.OPERATOR, (("app.kubernetes.io/name", targets.OPERATOR),))
-CONNECT, OUTBOX, EVENTS_WORKER = EVENTS = tuple(
-    pods_of(namespaces.EVENTS, kafka_connect.APPLICATION, component) for component in kafka_clients.ACCOUNTS
-)
+CONNECT = _PODS[kafka_clients.CONNECT]
+OUTBOX = _PODS[kafka_clients.OUTBOX]
+EVENTS_WORKER = _PODS[kafka_clients.WORKER]
+EVENTS = _clients_of(topology.Server.KAFKA)
 KAFKA, ENTITY_OPERATOR = STRIMZI = tuple(
     Pods(namespaces.EVENTS, name, ((strimzi.NAME_LABEL, name),)) for name in (strimzi.BROKERS, strimzi.ENTITY_OPERATOR)
 )
 """These pods get their labels from the Strimzi operator."""
 ISTIOD = Pods("istio-system", "istiod", (("app", "istiod"),))
 
-USE_BROKER = (API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, WARM_UP, *SAVERS, AUTHZ)
-USE_REDIS = (API, SCAN_WORKER, REWARD_WORKER, AUTHZ)
-USE_POSTGRES = (CHARACTER, MIGRATION, WARM_UP, *SAVERS)
+USE_BROKER = _select_pods(lambda service: service.broker_user is not None)
+USE_REDIS = _without_kafka_clients(_clients_of(topology.Server.REDIS))
+USE_POSTGRES = _without_kafka_clients(_clients_of(topology.Server.POSTGRES))
 USE_KUBERNETES = (CLUSTER_OPERATOR, TOPOLOGY_OPERATOR, BROKERS)
 """The brokers discover each other through their StatefulSet's Endpoints."""
-TRACED = (GATEWAY, API, SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, CHARACTER, *SAVERS)
-"""The services that handle a scan and therefore send traces."""
-IN_MESH = (*TRACED, BEAT, AUTHZ, _BUILTIN_MODEL, EVENTS_WORKER)
-"""The pods that get Istio sidecars. Jobs are excluded, because a sidecar would keep them from finishing."""
-
-
+_SEND_TRACES = _select_pods(lambda service: service.traced)
+TRACED = _without_kafka_clients(_SEND_TRACES)
+"""The services that send traces in a stack without Kafka."""
+IN_MESH = _select_pods(_declared.is_in_mesh)
+"""The pods that get Istio sidecars."""
 MEASURED = (
-    (GATEWAY, (gateway.METRICS.number,)),
-    (API, (scan.HTTP.number,)),
-    *(
-        (pods, (METRICS.number,))
-        for pods in (SCAN_WORKER, REWARD_WORKER, WEBHOOK_WORKER, BEAT, CHARACTER, *SAVERS, AUTHZ)
-    ),
-    *((pods, (METRICS.number,)) for pods in (OUTBOX, EVENTS_WORKER, _BUILTIN_MODEL)),
+    *((_PODS[service.name], (port.number,)) for service, port in _metrics.PORTS.items()),
     *((pods, (METRICS.number,)) for pods in (REDIS, _SENTINELS, POSTGRES)),
     (BROKERS, (rabbitmq.METRICS_PORT,)),
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
@@ -144,7 +154,7 @@ def flows(
     rows = (
         *broker_flows(network, USE_BROKER, amqp_port=amqp_port, topology_webhooks=topology_webhooks, releases=releases),
         *_store_flows(network, postgres_host, own_redis=own_redis, own_postgres=own_postgres),
-        *(Flow(client, CHARACTER, (character.GRPC.number,)) for client in (API, REWARD_WORKER, EVENTS_WORKER)),
+        *(Flow(client, CHARACTER, (character.GRPC.number,)) for client in _clients_of(topology.Server.CHARACTER)),
         *(_list_event_flows(network, events, pods_pass_requests_on=high_availability) if events else ()),
         *_list_model_flows(network, model),
         *_list_webhook_flows(webhook_private_cidrs),
@@ -200,10 +210,10 @@ def broker_flows(
 
 def _store_flows(network: Network, postgres_host: str, *, own_redis: bool, own_postgres: bool) -> Iterator[Flow]:
     outside = Addresses(cidrs("storeCidrs", network.store_cidrs))
-    for client in (*USE_REDIS, EVENTS_WORKER):
+    for client in _clients_of(topology.Server.REDIS):
         yield Flow(client, REDIS if own_redis else outside, (redis.PORT,))
         yield Flow(client, _SENTINELS, (replicated.SENTINEL_PORT,))
-    for client in (*USE_POSTGRES, *EVENTS):
+    for client in _clients_of(topology.Server.POSTGRES):
         yield Flow(
             client, POSTGRES if own_postgres else _peer_for_host(postgres_host, outside), (postgres_config.PORT,)
         )
@@ -211,13 +221,14 @@ def _store_flows(network: Network, postgres_host: str, *, own_redis: bool, own_p
 
 def _list_model_flows(network: Network, model: Model) -> Iterator[Flow]:
     """Yields the model's connections. The built-in model needs the internet to download photos submitted by URL."""
+    clients = _clients_of(topology.Server.MODEL)
     if model.is_builtin:
-        yield Flow(SCAN_WORKER, _BUILTIN_MODEL, (_builtin_model.HTTP.number,))
+        for client in clients:
+            yield Flow(client, _BUILTIN_MODEL, (_builtin_model.HTTP.number,))
         yield Flow(_BUILTIN_MODEL, INTERNET, (443,))
     else:
-        yield _flow_to_url(
-            SCAN_WORKER, model.base_url, cidrs("modelCidrs", network.model_cidrs), network.model_pod_port
-        )
+        for client in clients:
+            yield _flow_to_url(client, model.base_url, cidrs("modelCidrs", network.model_cidrs), network.model_pod_port)
 
 
 def _list_webhook_flows(private: str) -> Iterator[Flow]:
@@ -314,5 +325,5 @@ def _flow_to_url(client: Pods, address: str, outside: tuple[str, ...], pod_port:
 def _list_tracing_flows(network: Network, tracing: Tracing) -> Iterator[Flow]:
     """Yields the connections to the trace collector, if one is set."""
     if tracing.endpoint:
-        for client in (*TRACED, EVENTS_WORKER):
+        for client in _SEND_TRACES:
             yield _flow_to_url(client, tracing.endpoint, cidrs("otlpCidrs", network.otlp_cidrs), network.otlp_pod_port)

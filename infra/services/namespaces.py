@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 import pulumi
 
+from .._app import topology
 from ..library.kubernetes import _priority, namespaces
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
 
@@ -21,7 +22,7 @@ MONITORING = "monitoring"
 RULES = "eco2-monitoring"
 """Replaces ``MONITORING`` if the cluster has its own Prometheus, which usually occupies that namespace."""
 
-APP = (SCAN, CHARACTER, AUTH)
+APP = tuple(dict.fromkeys(service.namespace for service in topology.ALL_SERVICES if service.namespace != EVENTS))
 ALL = (OPERATORS, RABBITMQ, REDIS, POSTGRES, *APP, MONITORING)
 """The namespaces of a stack with the default settings."""
 

@@ -43,7 +43,6 @@ def worker_args(args: RewardsArgs) -> AppServiceArgs:
         APPLICATION,
         WORKER,
         args.worker,
-        command=["app.worker", "reward"],
         env=[*redis_env(args.platform), *plain_env(character), *state_env(args.api), *bus_env(args.platform)],
         secrets=[args.platform.redis.password],
     )
@@ -55,9 +54,7 @@ def beat_args(args: RewardsArgs) -> AppServiceArgs:
         APPLICATION,
         BEAT,
         args.beat,
-        command=["app.beat"],
         env=plain_env({"DEADLETTER_REPLAY_SECONDS": str(args.beat.deadletter_replay_seconds)}),
         secrets=[],
-        traced=False,
         rollout=NEVER_TWO,
     )

@@ -127,7 +127,6 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
         APPLICATION,
         API,
         args.api,
-        command=["app.api"],
         env=[
             *redis_env(args.platform),
             *plain_env(about_users | limits),
@@ -161,7 +160,6 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
         APPLICATION,
         WORKER,
         args.worker,
-        command=["app.worker", "scan"],
         env=[
             *redis_env(args.platform),
             *model_env(args.model, args.namespace, high_availability=args.platform.high_availability),

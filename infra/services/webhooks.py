@@ -53,7 +53,6 @@ def worker_args(args: WebhooksArgs) -> AppServiceArgs:
         APPLICATION,
         WORKER,
         args.worker,
-        command=["app.worker", "webhook"],
         env=webhooks_env(args.worker),
         secrets=[args.worker.secret],
     )

@@ -228,7 +228,8 @@ class TestProd:
 
     @pytest.mark.long
     def test_changed_components_show_network_paths_and_aws_updates(self, checkout: Repository) -> None:
-        checkout.edit("infra/services/flows.py", "USE_POSTGRES = (", "USE_POSTGRES = (API, ")
+        api_uses = '"app.api"),\n        uses=('
+        checkout.edit("app/topology.py", api_uses, f"{api_uses}Server.POSTGRES, ")
         checkout.edit("infra/services/aws/nodes.py", 'http_endpoint="enabled"', 'http_endpoint="disabled"')
         report = preview_prod(checkout)
         assert re.search(r"allows ingress from .*scan-api.* on TCP 5432", section(report, Section.ACCESS))

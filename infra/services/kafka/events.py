@@ -15,7 +15,7 @@ from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_en
 from ...library.kubernetes.placement import _fast_eviction_tolerations
 from ...library.kubernetes.probes import METRICS
 from ...library.kubernetes.workload import CONSUMER, REPLACE_ONE, _worker_rollout
-from .. import flows
+from .. import _declared, flows
 from ..app_service import AppService, AppServiceArgs
 from ..character import GRPC
 from ..platform import Credentials, log_env, postgres_env, redis_env, tracing_env
@@ -65,24 +65,26 @@ class Kafka(pulumi.ComponentResource):
 
 def outbox_args(args: KafkaArgs, connect_url: str) -> AppServiceArgs:
     settings = {"KAFKA_CONNECT_URL": connect_url, "KAFKA_REPLICAS": str(args.kafka.copies)}
-    return client_args(args, OUTBOX, "app.kafka.outbox", [*plain_env(settings), password_env()])
+    return _declared_client_args(args, OUTBOX, [*plain_env(settings), password_env()])
 
 
 def worker_args(args: KafkaArgs) -> AppServiceArgs:
     character = {"CHARACTER_HOST": args.character_host, "CHARACTER_PORT": str(GRPC.number)}
-    env = [
-        *plain_env(character),
-        *redis_env(args.platform),
-        *state_env(args.api),
-        *tracing_env(args.platform),
-    ]
-    # Character may require mutual TLS. The namespace stays outside the mesh, because it also holds Kafka's brokers.
-    sidecar = {"sidecar.istio.io/inject": "true"} if args.platform.in_mesh else {}
-    return replace(
-        client_args(args, WORKER, "app.kafka", env, replicas=args.worker.replicas),
-        pod_labels=sidecar,
-        rollout=_worker_rollout(args.platform.worker_surge),
-    )
+    env = [*plain_env(character), *redis_env(args.platform), *state_env(args.api)]
+    worker = _declared_client_args(args, WORKER, env, replicas=args.worker.replicas)
+    return replace(worker, rollout=_worker_rollout(args.platform.worker_surge))
+
+
+def _declared_client_args(args: KafkaArgs, name: str, env: Sequence[EnvVarArgs], replicas: int = 1) -> AppServiceArgs:
+    """Returns ``client_args`` with the command, tracing and mesh membership from app/topology.py."""
+    service = _declared.BY_NAME[name]
+    [module] = _declared.module_arguments(name)
+    tracing = tracing_env(args.platform) if service.traced else []
+    client = client_args(args, name, module, [*env, *tracing], replicas)
+    if args.platform.in_mesh and _declared.is_in_mesh(service):
+        # The namespace stays outside the mesh, because it also holds Kafka's brokers.
+        return replace(client, pod_labels={"sidecar.istio.io/inject": "true"})
+    return client
 
 
 def client_args(

@@ -26,10 +26,7 @@ from ...library.monitoring.targets import (
 from ...library.rabbitmq._operators import DEFAULT_RELEASES, OperatorReleases
 from ...library.rabbitmq.cluster import METRICS_PORT_NAME
 from ...library.stores import redis
-from .. import _builtin_model, character, gateway, namespaces, rewards, scan, webhooks
-from .. import authz as auth
-from ..kafka import clients as kafka_clients
-from ..kafka import connect as kafka_connect
+from .. import _builtin_model, _metrics, gateway, namespaces
 from ..postgres import server as postgres
 
 BROKER = "rabbitmq"
@@ -57,25 +54,18 @@ def _rabbitmq_operator_targets(releases: OperatorReleases) -> tuple[Target, ...]
     )
 
 
-APPS = (
-    of_app(namespaces.SCAN, scan.APPLICATION, scan.API, scan.HTTP.name),
-    of_app(namespaces.SCAN, scan.APPLICATION, scan.WORKER),
-    of_app(namespaces.SCAN, rewards.APPLICATION, rewards.WORKER),
-    of_app(namespaces.SCAN, webhooks.APPLICATION, webhooks.WORKER),
-    of_app(namespaces.SCAN, rewards.APPLICATION, rewards.BEAT),
-    of_app(namespaces.CHARACTER, character.APPLICATION, character.SERVICE),
-    *(of_app(namespaces.CHARACTER, character.APPLICATION, saver) for saver in character.SAVERS),
-    of_app(namespaces.AUTH, auth.APPLICATION, auth.SERVICE),
-)
+_SERVICES = {
+    service.name: of_app(service.namespace, service.namespace, service.name, port.name)
+    for service, port in _metrics.PORTS.items()
+}
+GATEWAY = _SERVICES[gateway.SERVICE]
+_BUILTIN_MODEL = _SERVICES[_builtin_model.SERVICE]
+EVENTS = tuple(_SERVICES[service.name] for service in _metrics.PORTS if topology.Server.KAFKA in service.uses)
+APPS = tuple(target for target in _SERVICES.values() if target not in (GATEWAY, _BUILTIN_MODEL, *EVENTS))
+"""The services that every stack runs."""
 OPERATORS = _rabbitmq_operator_targets(DEFAULT_RELEASES)
-GATEWAY = of_app(namespaces.SCAN, gateway.APPLICATION, gateway.SERVICE)
-_BUILTIN_MODEL = of_app(namespaces.SCAN, _builtin_model.APPLICATION, _builtin_model.SERVICE)
 REDIS = of_app(namespaces.REDIS, redis.COMPONENT, redis.COMPONENT)
 POSTGRES = of_app(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
-EVENTS = tuple(
-    of_app(namespaces.EVENTS, kafka_connect.APPLICATION, component)
-    for component in (kafka_clients.OUTBOX, kafka_clients.WORKER)
-)
 OURSELVES = (
     of_app(namespaces.MONITORING, PROMETHEUS, PROMETHEUS, "web"),
     of_operator(OPERATOR, PROMETHEUS_OPERATOR_PORT, namespaces.MONITORING),

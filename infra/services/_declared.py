@@ -1,0 +1,22 @@
+"""Looks up the services that app/topology.py declares."""
+
+from .._app import topology
+from . import namespaces
+
+BY_NAME = {service.name: service for service in topology.ALL_SERVICES}
+
+
+def module_arguments(name: str) -> tuple[str, ...]:
+    """Returns the words after ``python -m`` in a service's command."""
+    return BY_NAME[name].command[2:]
+
+
+def is_in_mesh(service: topology.Service) -> bool:
+    """Returns whether the service's pods get a sidecar if the stack uses Istio.
+
+    A sidecar would keep a Job from finishing. Character may require mutual TLS, so its clients need a sidecar even if
+    their namespace is outside the mesh.
+    """
+    if service.is_job:
+        return False
+    return service.namespace in namespaces.APP or topology.Server.CHARACTER in service.uses
