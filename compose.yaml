@@ -66,7 +66,7 @@ services:
 
   scan-worker:
     <<: *app
-    command: [python, -m, app.worker, scan]
+    command: [celery, -A, app, worker]
     environment:
       <<: [*broker, *redis]
       RABBITMQ_USERNAME: scan-worker
@@ -79,7 +79,7 @@ services:
 
   reward-worker:
     <<: *app
-    command: [python, -m, app.worker, reward]
+    command: [celery, -A, app, worker]
     environment:
       <<: [*broker, *redis]
       RABBITMQ_USERNAME: reward-worker
@@ -90,7 +90,7 @@ services:
 
   webhook-worker:
     <<: *app
-    command: [python, -m, app.worker, webhook]
+    command: [celery, -A, app, worker]
     environment:
       <<: [*broker, *webhooks]
       RABBITMQ_USERNAME: webhook-worker

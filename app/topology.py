@@ -553,7 +553,8 @@ def celery_worker(name: str, *, uses: tuple[Server, ...] = (), publishes: tuple[
     return Service(
         name=name,
         namespace="scan",
-        command=python_module("app.worker", name.removesuffix("-worker")),
+        # Without -Q, the RabbitMQ user selects the queues, so the command also suits an image with other steps.
+        command=("celery", "-A", "app", "worker"),
         uses=uses,
         publishes=(*publishes, *worker_exchanges(name)),
         consumes=worker_queues(name),

@@ -28,7 +28,9 @@ def deployment(namespace, name, app, command, ready=1):
     }
 
 
-ECO2 = [deployment("scan", name, "scan", ["python", "-m", "app.worker"]) for name in ("scan-worker", "reward-worker")]
+ECO2 = [
+    deployment("scan", name, "scan", ["celery", "-A", "app", "worker"]) for name in ("scan-worker", "reward-worker")
+]
 IDLE = deployment("shop", "shop-worker-idle", "shop", [*LAUNCHER, "worker"], ready=0)
 SHOP = deployment("shop", "shop-worker-default", "shop", ["/entrypoint", *LAUNCHER, "worker", "--queues=celery"])
 STAGING = deployment("staging", "shop-worker-default", "shop", [*LAUNCHER, "worker"])

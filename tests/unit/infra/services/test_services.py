@@ -44,17 +44,17 @@ SETTINGS_CLASSES: dict[str, type[BaseSettings]] = {
     "character-warm-up": settings.CharacterSettings,
 }
 COMMANDS = {
-    "scan-api": "app.api",
-    "scan-worker": "app.worker scan",
-    "reward-worker": "app.worker reward",
-    "webhook-worker": "app.worker webhook",
-    "celery-beat": "app.beat",
-    "character": "app.character",
-    "character-worker": "app.savers character",
-    "users-worker": "app.savers users",
-    "authz": "app.authz serve",
-    "character-migration": "app.character.migrate",
-    "character-warm-up": "app.character.catalogue reload",
+    "scan-api": "python -m app.api",
+    "scan-worker": "celery -A app worker",
+    "reward-worker": "celery -A app worker",
+    "webhook-worker": "celery -A app worker",
+    "celery-beat": "python -m app.beat",
+    "character": "python -m app.character",
+    "character-worker": "python -m app.savers character",
+    "users-worker": "python -m app.savers users",
+    "authz": "python -m app.authz serve",
+    "character-migration": "python -m app.character.migrate",
+    "character-warm-up": "python -m app.character.catalogue reload",
 }
 SERVICE_PORTS = {"scan-api": ("scan-api-pods", 8000), "character": ("character", 50051), "authz": ("authz", 50052)}
 """The name and port of each service's Kubernetes Service."""
@@ -130,8 +130,8 @@ def test_defaults_are_the_same_in_the_stack_and_in_the_image(name: str, dev: Rec
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_pod_runs_its_module(name: str, dev: Recording) -> None:
-    assert container(dev, name)["command"] == ["python", "-m", *COMMANDS[name].split()]
+def test_pod_runs_its_command(name: str, dev: Recording) -> None:
+    assert container(dev, name)["command"] == COMMANDS[name].split()
 
 
 @pytest.mark.parametrize("name", SERVICES)
