@@ -4,7 +4,7 @@ import os
 import shlex
 import socket
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from eco2._base.console import say
@@ -16,20 +16,8 @@ from eco2._cli.containers.compose import Compose
 from eco2._cli.containers.engine import find_engine
 from eco2._cli.containers.watch import FailureWatcher, watch_for_failures
 
-_HEALTH_PAGES = (
-    "http://scan-api:8000/readyz",
-    "http://scan-worker:9000/readyz",
-    "http://character:9000/readyz",
-    "http://reward-worker:9000/readyz",
-    "http://webhook-worker:9000/readyz",
-    "http://character-worker:9000/readyz",
-    "http://users-worker:9000/readyz",
-    "http://gateway:9001/readyz",
-)
-_PAGES_OF_PROFILES = {
-    variables.AUTHZ: ("http://authz:9000/readyz",),
-    variables.KAFKA: ("http://outbox:9000/readyz", "http://events-worker:9000/readyz"),
-}
+_HEALTH_PORT = 9000
+_OTHER_HEALTH_ADDRESSES = {"gateway": "gateway:9001", "scan-api": "scan-api:8000", "builtin-model": "model:9000"}
 _READY_SECONDS = 180
 _EXEC_SECONDS = 30
 """How long the API's container may take to start."""
@@ -123,10 +111,23 @@ def _wait_until_ready(compose: Compose, watch: FailureWatcher) -> None:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.5)
-    pages = [*_HEALTH_PAGES, *(page for name in compose.profiles for page in _PAGES_OF_PROFILES[name])]
-    if compose.has_builtin_model:
-        pages.append("http://model:9000/readyz")
+    pages = list_health_pages(compose.profiles, has_builtin_model=compose.has_builtin_model)
     watch.run("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages)
+
+
+def list_health_pages(profiles: Collection[str], *, has_builtin_model: bool) -> list[str]:
+    """Returns the readiness URLs of the services that Compose starts. Those that serve metrics have one."""
+    from infra._app import topology  # At the top, it would slow the start of every command.
+
+    services = [service for service in topology.ALL_SERVICES if service.measured]
+    is_started = {
+        "builtin-model": has_builtin_model,
+        "authz": variables.AUTHZ in profiles,
+        **{service.name: variables.KAFKA in profiles for service in services if topology.Server.KAFKA in service.uses},
+    }
+    names = [service.name for service in services if is_started.get(service.name, True)]
+    addresses = [_OTHER_HEALTH_ADDRESSES.get(name, f"{name}:{_HEALTH_PORT}") for name in names]
+    return [f"http://{address}/readyz" for address in addresses]
 
 
 def _print_next_steps(checkout: Checkout, ports: Mapping[str, int]) -> None:

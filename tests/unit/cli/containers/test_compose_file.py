@@ -6,12 +6,14 @@ import re
 import subprocess
 from functools import cache
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 
 from app import topology
-from app.definitions import password_variable
+from app.definitions import ADMINISTRATOR, password_variable
 from eco2._base.paths import Checkout
+from eco2._cli.containers.application import list_health_pages
 from eco2._cli.containers.compose import DockerCompose
 from eco2._cli.containers.variables import PROFILES
 from infra.library.stores import redis
@@ -21,6 +23,21 @@ from tests.unit.conftest import ROOT, read_config, run_stack
 
 FILES = {"official images": ["compose.yaml"], "Debian's": ["compose.yaml", "compose/debian.yaml"]}
 PASSWORDS = re.findall(r"\$\{(\w*PASSWORD\w*)", (ROOT / "compose.yaml").read_text())
+
+DECLARED = {
+    "model" if service.name == "builtin-model" else service.name: service
+    for service in topology.ALL_SERVICES
+    if service.name != "character-warm-up"
+}
+"""The declared services by their names in Compose, which has no warm-up Job."""
+INFRASTRUCTURE = {"definitions", "rabbitmq", "redis", "postgres", "kafka"}
+SERVER_VARIABLES = {
+    topology.Server.REDIS: {"REDIS_HOST", "REDIS_PASSWORD"},
+    topology.Server.POSTGRES: {"POSTGRES_HOST", "POSTGRES_PASSWORD"},
+    topology.Server.CHARACTER: {"CHARACTER_HOST"},
+    topology.Server.MODEL: {"MODEL_BASE_URL", "MODEL_API_KEY"},
+    topology.Server.KAFKA: {"KAFKA_BOOTSTRAP_SERVERS"},
+}
 
 
 def config(*files: str, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -41,9 +58,45 @@ def project(*files: str, **variables: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("images", FILES)
-def test_docker_accepts_compose_file(images: str) -> None:
-    services = project(*FILES[images])["services"]
-    assert {service.name for service in topology.SERVICES} < set(services)
+def test_compose_has_exactly_the_declared_services(images: str) -> None:
+    assert set(project(*FILES[images])["services"]) == DECLARED.keys() | INFRASTRUCTURE
+
+
+def default_command(build: dict[str, str]) -> Any:
+    dockerfile = (ROOT / build["context"] / build["dockerfile"]).read_text()
+    [command] = re.findall(r"(?m)^CMD (.*)", dockerfile)
+    return json.loads(command)
+
+
+@pytest.mark.parametrize("name", [name for name, service in DECLARED.items() if service.command])
+def test_service_runs_its_declared_command(name: str) -> None:
+    service = project("compose.yaml")["services"][name]
+    command = service.get("command") or default_command(service["build"])
+    assert tuple(command) == DECLARED[name].command
+
+
+@pytest.mark.parametrize("name", sorted(DECLARED.keys() - {"kafka-connect"}))
+def test_service_gets_variables_for_exactly_its_declared_servers(name: str) -> None:
+    environment = project("compose.yaml")["services"][name].get("environment", {})
+    for server, variables in SERVER_VARIABLES.items():
+        assert variables & environment.keys() == (variables if server in DECLARED[name].uses else set())
+
+
+def test_kafka_connect_depends_on_its_declared_servers() -> None:
+    """Its variables do not name PostgreSQL, because outbox registers that address."""
+    service = project("compose.yaml")["services"]["kafka-connect"]
+    assert set(service["depends_on"]) == set(DECLARED["kafka-connect"].uses)
+
+
+@pytest.mark.parametrize("profiles", [(), *((name,) for name in PROFILES), PROFILES], ids=str)
+@pytest.mark.parametrize("has_builtin_model", [True, False])
+def test_run_waits_for_the_services_that_compose_starts(profiles: tuple[str, ...], has_builtin_model: bool) -> None:
+    services = project("compose.yaml")["services"]
+    started = {name for name in DECLARED if set(services[name].get("profiles", ())) <= set(profiles)}
+    if not has_builtin_model:
+        started.remove("model")
+    pages = list_health_pages(profiles, has_builtin_model=has_builtin_model)
+    assert {urlsplit(page).hostname for page in pages} == {name for name in started if DECLARED[name].measured}
 
 
 def test_model_is_builtin_unless_stand_in_is_chosen() -> None:
@@ -96,6 +149,20 @@ def test_each_service_logs_in_as_itself_and_knows_no_other_password() -> None:
         assert environment["RABBITMQ_PASSWORD"] == password_variable(service.name)
         foreign = {password_variable(other.name) for other in topology.SERVICES if other != service}
         assert not foreign & set(environment.values())
+
+
+def test_only_declared_clients_get_broker_variables() -> None:
+    services = project("compose.yaml")["services"]
+    clients = {name for name, service in DECLARED.items() if service.broker_user}
+    for variable in ("RABBITMQ_HOST", "RABBITMQ_USERNAME", "RABBITMQ_PASSWORD"):
+        assert {name for name, service in services.items() if variable in service.get("environment", {})} == clients
+
+
+def test_definitions_get_the_passwords_of_exactly_the_declared_users() -> None:
+    environment = project("compose.yaml")["services"]["definitions"]["environment"]
+    passwords = {name: value for name, value in environment.items() if name.startswith("RABBITMQ_PASSWORD")}
+    users = (ADMINISTRATOR, *(service.name for service in topology.SERVICES))
+    assert passwords == {variable: variable for variable in map(password_variable, users)}
 
 
 def test_ports_bind_to_loopback_only() -> None:
