@@ -23,7 +23,7 @@ def ids(items: tuple[Queue, ...]) -> list[str]:
 
 
 def test_topology_names_are_unique() -> None:
-    for things in (topology.QUEUES, topology.EXCHANGES, topology.POLICIES, topology.SERVICES):
+    for things in (topology.QUEUES, topology.EXCHANGES, topology.POLICIES, topology.ALL_SERVICES):
         names = [thing.name for thing in things]
         assert len(names) == len(set(names)), f"two of these share a name, one would overwrite the other: {names}"
 

@@ -211,4 +211,5 @@ def test_doctor_patterns_match_app_messages() -> None:
         assert sum(words in refusal(cause) for words in trial.MODEL_REMEDIES) == 1, cause
     client = (Path(trial.__file__).parents[3] / "app" / "model_client" / "chat.py").read_text()
     assert all(words in client for words in (trial.REFUSES, trial.ANSWERS_AGAIN, *trial.NO_CONNECTION))
-    assert {step.value: queue.partition(".")[2] for queue, step in STEP_OF_QUEUE.items()} == trial.STEPS
+    names = {str(step): queue.partition(".")[2] for queue, step in STEP_OF_QUEUE.items()}
+    assert {step: step for step in names} | trial.STEPS == names

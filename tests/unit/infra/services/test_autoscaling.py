@@ -101,7 +101,7 @@ def test_keda_counts_unacknowledged_messages(keda_stack: Recording) -> None:
 def test_keda_sums_only_worker_queues(keda_stack: Recording) -> None:
     metadata = trigger(keda_stack)
     counted = [queue.name for queue in topology.QUEUES if re.search(metadata["queueName"], queue.name)]
-    assert sorted(counted) == sorted(task.queue for task in topology.SCAN_TASKS)
+    assert sorted(counted) == sorted(task.queue for task in topology.SCAN_TASKS if task.worker == "scan-worker")
     assert (metadata["useRegex"], metadata["operation"]) == ("true", "sum")
     assert (metadata["vhostName"], metadata["value"]) == ("eco2", "400")
 
