@@ -93,7 +93,9 @@ def kill_programs(lab: Lab, pods: list[Json], program: str) -> None:
 
 
 def kill_one(lab: Lab, component: str) -> None:
-    kill_programs(lab, lab.shell.ready_pods("scan", component)[:1], "python")
+    pod = lab.shell.ready_pods("scan", component)[0]
+    program = pod["spec"]["containers"][0]["command"][0]
+    kill_programs(lab, [pod], program)
 
 
 def kill_leader(lab: Lab, times: FaultDurations) -> None:

@@ -22,8 +22,8 @@ PROGRAMS: dict[str, dict[Workload, str]] = {
         ("character", "character-worker"): "python",
         ("character", "users-worker"): "python",
         ("scan", "celery-beat"): "python",
-        ("scan", "reward-worker"): "python",
-        ("scan", "webhook-worker"): "python",
+        ("scan", "reward-worker"): "celery",
+        ("scan", "webhook-worker"): "celery",
     },
     "operators and monitoring": {
         ("auth", "authz"): "python",
@@ -36,7 +36,7 @@ PROGRAMS: dict[str, dict[Workload, str]] = {
     "redis": {("redis", "redis"): REDIS_PROGRAM},
     "gateway": {("scan", "gateway"): "envoy"},
     "scan-api": {("scan", "scan-api"): "python"},
-    "scan-worker": {("scan", "scan-worker"): "python"},
+    "scan-worker": {("scan", "scan-worker"): "celery"},
 }
 """The programs that are killed together, by the namespace and component of their pods."""
 
