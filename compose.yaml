@@ -199,6 +199,7 @@ services:
       - files:/files
       # `z` lets containers read a file where SELinux is enforcing.
       - ./compose/rabbitmq.conf:/sources/rabbitmq.conf:ro,z
+      - ./compose/advanced.config:/sources/advanced.config:ro,z
       - ./compose/enabled_plugins:/sources/enabled_plugins:ro,z
       - ./compose/redis.sh:/sources/redis.sh:ro,z
       - ./infra/library/stores/redis-start.sh:/sources/redis-start.sh:ro,z
@@ -212,6 +213,7 @@ services:
     ports: ["127.0.0.1:${MANAGEMENT_PORT:-15672}:15672"]
     environment:
       RABBITMQ_CONFIG_FILE: /etc/eco2/rabbitmq.conf
+      RABBITMQ_ADVANCED_CONFIG_FILE: /etc/eco2/advanced.config
       RABBITMQ_ENABLED_PLUGINS_FILE: /etc/eco2/enabled_plugins
     volumes:
       - files:/etc/eco2:ro

@@ -35,13 +35,25 @@ _NEEDED_PLUGINS = ("rabbitmq_prometheus", "rabbitmq_management")
 PLUGINS = (*_NEEDED_PLUGINS, "rabbitmq_shovel")
 """The shovel plugin lets an administrator move messages to another broker."""
 
-KHEPRI = "[{rabbit, [{forced_feature_flags_on_init, [khepri_db]}]}]."
+_KHEPRI_SETTING = "{forced_feature_flags_on_init, [khepri_db]}"
+KHEPRI = f"[{{rabbit, [{_KHEPRI_SETTING}]}}]."
 """Makes Khepri the metadata store of a new cluster. It is supported from RabbitMQ 4.0 and the default from 4.2.
 
 Mnesia stays partitioned if a network partition ends before the minority has paused itself
 (rabbitmq/rabbitmq-server#17319). Khepri uses Raft, so the minority catches up. The operator enables all other stable
 feature flags. See https://www.rabbitmq.com/docs/4.0/metadata-store/how-to-enable-khepri
 """
+
+_DEAD_LETTER_RESEND_SETTING = "{dead_letter_worker_publisher_confirm_timeout, 5000}"
+"""How many milliseconds a queue waits before it resends a dead letter that its target refused. The default is 180000.
+
+Retries and Celery's delayed tasks reach their work queue as dead letters. A restarting broker can forward them before
+that queue has started, which counts as a refusal. A slow quorum queue gets no duplicates, but a classic queue gets one
+for each timeout that passes before it confirms.
+"""
+
+_ADVANCED_CONFIG = f"[{{rabbit, [{_KHEPRI_SETTING}, {_DEAD_LETTER_RESEND_SETTING}]}}]."
+"""The settings that rabbitmq.conf has no keys for."""
 
 MIB = 1024 * 1024
 RAFT_WAL_BYTES = 64 * MIB
@@ -213,7 +225,7 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
         "rabbitmq": {
             "additionalPlugins": reshape(list, args.plugins),
             "additionalConfig": broker_config(settings),
-            "advancedConfig": KHEPRI,
+            "advancedConfig": _ADVANCED_CONFIG,
         },
         # Enable the feature flags after each upgrade, because the next release series requires them.
         "autoEnableAllFeatureFlags": True,

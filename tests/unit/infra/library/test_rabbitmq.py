@@ -62,4 +62,4 @@ def test_broker_enables_prometheus_management_and_shovel_plugins(dev: Recording)
 def test_new_cluster_enables_khepri(each_stack: Recording) -> None:
     """With Mnesia, the cluster would stay split after a network partition that heals too quickly."""
     spec = each_stack.one("RabbitmqCluster", "eco2-rabbitmq").spec
-    assert spec["rabbitmq"]["advancedConfig"] == "[{rabbit, [{forced_feature_flags_on_init, [khepri_db]}]}]."
+    assert "{forced_feature_flags_on_init, [khepri_db]}" in spec["rabbitmq"]["advancedConfig"]
