@@ -21,6 +21,7 @@ MOVED = {
     **dict.fromkeys(("api.photos", "character.migrations", "character.migrations.versions"), ""),
     "api.metadata": "photos.jpeg photos.metadata",
     "celery_app": "messaging.configuration celery",
+    "worker.tasks": "tasks",
     "model": "model_client.chat",
     "model_errors": "model_client.errors",
     "model_http": "model_client.transport",

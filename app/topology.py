@@ -1,8 +1,8 @@
 """The single definition of every service, exchange, queue, binding, TTL, delivery limit and dead-letter route.
 
 This module imports only the standard library, because both Celery's configuration (app/messaging/configuration.py) and
-the Topology Operator's resources (infra/library/rabbitmq/topology.py) are computed from it. No other file hard-codes a
-queue name.
+the Topology Operator's resources (infra/library/rabbitmq/topology.py) are computed from it. Only the task names in
+app/tasks.py repeat a queue name.
 
 The design follows from three RabbitMQ rules:
 
@@ -216,6 +216,8 @@ REPLAY_TASK = Task(
 """The task that replays dead letters. celery-beat schedules it."""
 SAVE_OWNERSHIP = "character.save_ownership"
 SAVE_CHARACTER = "users.save_character"
+REPLAYED_QUEUES = (REWARD_TASK.queue, SAVE_OWNERSHIP, SAVE_CHARACTER)
+"""The work queues whose dead letters are replayed automatically."""
 UNROUTED_QUEUE = "dlq.unrouted"
 DEAD_SCANS = "scan.dead"
 """Receives copies of the scans' dead letters, so that the API can fail those scans at once (app/api/dead_letters.py).

@@ -38,9 +38,6 @@ ARCHIVED = Counter("deadletters_archived_total", "Dead letters archived after th
 UNREADABLE = Gauge("deadletters_unreadable", "Unreadable dead letters that need an operator.", ["queue"])
 STOPPED = Counter("deadletters_replay_stopped_total", "Replays that stopped early, by cause.", ["queue", "by"])
 
-QUEUES = (topology.REWARD_TASK.queue, topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER)
-"""The work queues whose dead letters are replayed."""
-
 MAX_REPLAYS = 3
 """A message that is dead-lettered again after this many replays is archived."""
 
@@ -156,7 +153,7 @@ class Replayer:
         try:
             with lock, connect_to_broker(self._settings) as browse:
                 run = Replay(browse, self._character, extend_lock_or_stop)
-                for queue in QUEUES:
+                for queue in topology.REPLAYED_QUEUES:
                     run.replay_queue(queue)
         except (BrokerUnavailable, NotAllowed, ReplayStopped, LockError, RedisError) as reason:
             logger.warning("the replay of dead letters stopped early: %s", reason)

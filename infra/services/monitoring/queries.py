@@ -7,9 +7,7 @@ from ...library.monitoring.queries import of_queues
 from ...library.monitoring.rules import Rule
 
 WORK_QUEUES = tuple(queue.name for queue in topology.WORK_QUEUES)
-_NOT_REPLAYED = {task.queue for task in (topology.REPLAY_TASK, topology.WEBHOOK_TASK, *topology.SCAN_TASKS)}
-REPLAYED = tuple(queue for queue in WORK_QUEUES if queue not in _NOT_REPLAYED)
-"""The queues whose dead letters app/deadletters/replay.py replays automatically."""
+REPLAYED = topology.REPLAYED_QUEUES
 CONSUMED_QUEUES = (*WORK_QUEUES, topology.DEAD_SCANS)
 REPLAYED_DEAD_LETTERS = tuple(topology.dead_letter_queue(queue) for queue in REPLAYED)
 UNDELIVERED_WEBHOOKS = topology.dead_letter_queue(topology.WEBHOOK_TASK.queue)

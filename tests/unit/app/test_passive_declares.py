@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from app import topology
-from app.deadletters import replay
 
 APP = Path(topology.__file__).parent
 
@@ -16,7 +15,7 @@ def inspected_queues(service: topology.Service) -> Iterable[str]:
     """Returns the queues that the replay and the dead-letter command inspect. Both run as reward-worker."""
     if service.name != "reward-worker":
         return ()
-    return (*replay.QUEUES, *(queue.name for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES)))
+    return (*topology.REPLAYED_QUEUES, *(queue.name for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES)))
 
 
 def listener_queues(service: topology.Service) -> Iterable[str]:

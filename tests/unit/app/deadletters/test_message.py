@@ -10,7 +10,6 @@ import pytest
 from app import topology
 from app.character.rewards import Character
 from app.deadletters.message import REPLAYS, WORK_QUEUE
-from app.deadletters.replay import QUEUES
 from app.events import CONTENT_TYPE, RewardGranted, write_event
 from app.messaging.publishing import PUBLISHED_AT
 from tests.unit.app.deadletters.conftest import DIED_AT, REWARD, death, reward_letter, task_body
@@ -113,7 +112,7 @@ def test_reward_and_event_are_readable() -> None:
 
 
 def test_every_replayed_queue_has_a_reader() -> None:
-    assert set(QUEUES) == {REWARD, topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER}
+    assert set(topology.REPLAYED_QUEUES) == {REWARD, topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER}
 
 
 @pytest.mark.parametrize(

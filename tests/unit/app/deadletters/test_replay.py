@@ -12,7 +12,6 @@ from app.deadletters.replay import (
     ARCHIVED,
     BACKLOG,
     MAX_REPLAYS,
-    QUEUES,
     REPLAYED,
     STOPPED,
     UNREADABLE,
@@ -47,7 +46,9 @@ def metric_value(metric: Any, *labels: str) -> float:
 
 
 def test_scan_queues_are_not_replayed() -> None:
-    assert not {task.queue for task in topology.SCAN_TASKS} & set(QUEUES), "their clients were told that they failed"
+    assert not {task.queue for task in topology.SCAN_TASKS} & set(topology.REPLAYED_QUEUES), (
+        "their clients were told that they failed"
+    )
 
 
 def test_replay_requeues_and_increments_count(broker: FakeBroker) -> None:

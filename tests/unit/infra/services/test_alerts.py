@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from app.deadletters.replay import QUEUES as REPLAYED
+from app.topology import REPLAYED_QUEUES as REPLAYED
 from infra.config import settings
 from infra.library.monitoring.queries import of_queues
 from infra.services.monitoring import queries
