@@ -10,13 +10,34 @@ from app import topology
 from app.messaging._routes import TASKS, find_route
 from app.messaging.unsupported import Unsupported, check_options
 
-_CELERY_HEADERS = frozenset(
+_USED_HEADERS = (
+    "lang",
+    "task",
+    "id",
+    "root_id",
+    "parent_id",
+    "shadow",
+    "origin",
+    "group",
+    "retries",
+    "argsrepr",
+    "kwargsrepr",
+)
+UNUSED_HEADERS = frozenset(
     (
-        *("lang", "task", "id", "root_id", "parent_id", "shadow", "origin", "argsrepr", "kwargsrepr"),
-        *("retries", "eta", "expires", "timelimit", "ignore_result", "compression"),
-        *("group", "group_index", "replaced_task_nesting", "stamped_headers", "stamps"),
+        "eta",
+        "expires",
+        "timelimit",
+        "ignore_result",
+        "compression",
+        "group_index",
+        "replaced_task_nesting",
+        "stamped_headers",
+        "stamps",
     )
 )
+"""The optional headers of features that are off. They are not sent, because every hop would encode and decode them."""
+_CELERY_HEADERS = UNUSED_HEADERS.union(_USED_HEADERS)
 
 DELIVERY_COUNT = "x-delivery-count"
 """The broker's count of failed deliveries. The header is absent on the first delivery."""

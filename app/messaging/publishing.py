@@ -23,6 +23,7 @@ from kombu.serialization import dumps
 from app import topology
 from app.messaging.broker import broker_connection
 from app.messaging.confirms import FAILURES, Publication, PublisherPool
+from app.messaging.messages import UNUSED_HEADERS
 from app.messaging.unsupported import Unsupported
 from app.settings import BrokerSettings, WorkerSettings
 from app.tracing.messages import publish_span, with_traceparent
@@ -55,8 +56,9 @@ class Publisher:
         properties = {"content_type": content_type, "correlation_id": options["correlation_id"]}
         if seconds := options.get("expiration"):
             properties["expiration"] = str(int(seconds * 1000))
+        headers = {name: value for name, value in options["headers"].items() if name not in UNUSED_HEADERS}
         with publish_span(exchange, routing_key) as span:
-            message = _build_message(text.encode(), with_traceparent(options["headers"], span), **properties)
+            message = _build_message(text.encode(), with_traceparent(headers, span), **properties)
             self._send(Publication(exchange, routing_key, message), retry=retry)
 
     def publish_event(self, exchange: str, body: bytes, *, content_type: str, message_id: str) -> None:

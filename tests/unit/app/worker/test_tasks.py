@@ -105,7 +105,7 @@ def test_retry_uses_next_delay_queue(celery, broker, vision, classify, retries, 
     assert published.place == (rung.name, TASK.queue), "the rung dead-letters by this key: it would not come back"
     assert published.headers["retries"] == retries + 1
     assert retry_delay(published) == rung.delay, "a longer one at its head holds a queue up"
-    assert published.headers["eta"] is None, "workers dead-letter a message with an ETA"
+    assert "eta" not in published.headers, "workers dead-letter a message with an ETA"
     assert (published.headers["id"], published.body) == (vision.headers["id"], vision.body)
 
 
