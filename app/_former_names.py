@@ -11,7 +11,7 @@ from types import CodeType, ModuleType
 _MIGRATIONS = ("m0001_tables", "m0002_events", "m0003_erasures", "m0004_outbox_progress")
 
 MOVED = {
-    **{name: f"messaging.{name}" for name in ("broker", "confirms", "fanout", "messages", "publishing")},
+    **{name: f"messaging.{name}" for name in ("amqp_io", "broker", "confirms", "fanout", "messages", "publishing")},
     **{name: f"runtime.{name}" for name in ("health", "logs", "startup")},
     **{f"api.{name}": f"photos.{name}" for name in ("avif", "pictures")},
     **{f"api.photos.{name}": f"photos.{name}" for name in ("avif", "jpeg", "metadata", "pictures")},

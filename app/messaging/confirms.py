@@ -6,6 +6,7 @@ The broker also confirms unroutable messages. All messages are therefore mandato
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
 from queue import LifoQueue
 from typing import NamedTuple
@@ -14,6 +15,8 @@ from amqp import Channel, Message, spec
 from amqp.exceptions import AMQPError, MessageNacked, RecoverableConnectionError
 from kombu import Connection
 from kombu.exceptions import OperationalError
+
+from app.messaging.amqp_io import batched_writes, receive_frames
 
 CONFIRM_SECONDS = 10
 """The timeout for a confirm. An idle broker confirms in about 3 ms, and one with a disk alarm never does."""
@@ -69,11 +72,12 @@ class ConfirmChannel:
 
         Raises one of ``FAILURES`` if a response is missing. The caller must then discard the connection.
         """
-        for confirm in batch:
-            self._send_message(confirm)
+        with batched_writes(self._connection.sock) if len(batch) > 1 else nullcontext():
+            for confirm in batch:
+                self._send_message(confirm)
         deadline = time.monotonic() + CONFIRM_SECONDS
         while self._unconfirmed:
-            self._connection.drain_events(timeout=max(0.001, deadline - time.monotonic()))
+            receive_frames(self._connection, max(0.001, deadline - time.monotonic()))
 
     def _send_message(self, confirm: Confirm) -> None:
         exchange, routing_key, message = confirm.publication

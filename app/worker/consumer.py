@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -10,6 +11,7 @@ from celery.worker.consumer import Consumer
 from kombu.connection import Connection
 from kombu.message import Message
 
+from app.messaging.amqp_io import receive_frames
 from app.worker._telemetry import REJECTED
 
 logger = logging.getLogger(__name__)
@@ -91,3 +93,11 @@ class ReportingConsumer(Consumer):
         super().register_with_event_loop(hub)
         # Celery removes the loop's timers when it loses the connection.
         hub.call_repeatedly(_BEAT_SECONDS, self.controller.health.beat)
+        # Replace kombu's reader, which handles only one message per loop iteration.
+        connection = self.connection.connection
+        hub.add_reader(connection.sock, _read_pending_frames, connection)
+
+
+def _read_pending_frames(connection: Any) -> None:
+    with suppress(TimeoutError):
+        receive_frames(connection, 0)

@@ -10,12 +10,16 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
+from itertools import groupby
+from operator import attrgetter
 from typing import Any
 
 from billiard.einfo import ExceptionInfo
 from celery.concurrency.thread import TaskPool
 from kombu.asynchronous.hub import Hub
 from kombu.message import Message
+
+from app.messaging.amqp_io import batched_writes
 
 logger = logging.getLogger(__name__)
 
@@ -85,13 +89,14 @@ class DrainingPool(TaskPool):
 
     def _send_acknowledgements(self) -> None:
         """Sends the queued acknowledgements. It skips those of a lost connection, whose messages are redelivered."""
-        for _ in range(len(self._done)):
-            message = self._done.popleft()
-            connection = message.channel.connection
+        done = [self._done.popleft() for _ in range(len(self._done))]
+        for connection, messages in groupby(done, attrgetter("channel.connection")):
             if connection is None or not connection.connected:
                 continue
             try:
-                message.ack()
+                with batched_writes(connection.sock):
+                    for message in messages:
+                        message.ack()
             except OSError:
                 # Let the loop see the closed socket and reconnect. Raising here could interrupt its cleanup.
                 with suppress(OSError):

@@ -188,7 +188,6 @@ def test_commands_options_variables_and_metrics_keep_their_names(release: Releas
 def test_released_modules_are_importable(release: Release) -> None:
     files = (file for package in ("app", "infra", "lab") for file in (release.root / package).rglob("[a-z]*.py"))
     names = {".".join(file.relative_to(release.root).with_suffix("").parts) for file in files}
-    names -= {"app.amqp_io", "app.messaging.amqp_io"}  # An internal optimization, which has no successor.
     assert not {name for name in names if "._" not in name and importlib.util.find_spec(name) is None}
 
 

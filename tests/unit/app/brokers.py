@@ -13,6 +13,7 @@ from celery.worker import state
 from kombu.exceptions import OperationalError
 from kombu.message import Message
 
+from app.messaging import confirms
 from app.messaging._routes import find_route
 from app.messaging.confirms import Publication, PublisherPool
 from app.worker.consumer import ReportingConsumer
@@ -69,16 +70,17 @@ class FakeBroker:
 class FakeConnection:
     """A fake connection and channel. Each read gets the next event from ``answers``; after those, none arrives."""
 
-    def __init__(self, *answers: tuple[Any, ...]) -> None:
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, *answers: tuple[Any, ...]) -> None:
         self.answers = list(answers)
         self.events: Any = defaultdict(set)
         self.default_channel = self.connection = self
         self.sock, self.send_method, self.confirm_select, self.close, self.collect = (Mock() for _ in range(5))
+        monkeypatch.setattr(confirms, "receive_frames", lambda connection, _: connection.answer())
 
     def channel(self) -> Self:
         return self
 
-    def drain_events(self, timeout: float) -> None:
+    def answer(self) -> None:
         if not self.answers:
             raise TimeoutError
         event, *words = self.answers.pop(0)

@@ -31,13 +31,13 @@ def publisher(connection: Any) -> ConfirmingPublisher:
 
 def test_publish_distinguishes_acks_from_nacks(monkeypatch: pytest.MonkeyPatch) -> None:
     answers = ("basic_ack", 1, False), ("basic_nack", 2, False), ("basic_ack", 3, True)
-    assert publisher(FakeConnection(*answers)).publish([ITEM] * 3) == [True, False, True]
+    assert publisher(FakeConnection(monkeypatch, *answers)).publish([ITEM] * 3) == [True, False, True]
 
 
 @pytest.mark.parametrize("answers", [[], [("basic_return", NotFound(), *ITEM), ("basic_ack", 1, False)]])
 def test_unconfirmed_or_returned_publish_raises(monkeypatch: pytest.MonkeyPatch, answers) -> None:
     with pytest.raises(BrokerUnavailable, match="did not confirm"):
-        publisher(FakeConnection(*answers)).publish([ITEM])
+        publisher(FakeConnection(monkeypatch, *answers)).publish([ITEM])
 
 
 def test_missing_queue_is_distinguished_from_broker_outage() -> None:

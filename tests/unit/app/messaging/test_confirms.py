@@ -16,8 +16,8 @@ from tests.unit.app.brokers import FakeConnection
 ITEM = Publication("x", "k", Message(b"b"))
 
 
-def test_confirms_may_be_batched_and_out_of_order():
-    channel = FakeConnection(("basic_ack", 4, False), ("basic_ack", 2, True), ("basic_nack", 3, True))
+def test_confirms_may_be_batched_and_out_of_order(monkeypatch):
+    channel = FakeConnection(monkeypatch, ("basic_ack", 4, False), ("basic_ack", 2, True), ("basic_nack", 3, True))
     batch = [Confirm(ITEM) for _ in range(4)]
     ConfirmChannel(channel).publish(batch)
     with pytest.raises(MessageNacked):
@@ -27,22 +27,22 @@ def test_confirms_may_be_batched_and_out_of_order():
 
 
 def test_batch_shares_one_confirm_timeout(monkeypatch):
-    channel = FakeConnection(("basic_ack", 1, False), ("basic_ack", 2, False))
+    channel = FakeConnection(monkeypatch, ("basic_ack", 1, False), ("basic_ack", 2, False))
     waits = []
 
-    def answer_after_three_seconds(timeout):
-        waits.append(timeout)
-        FakeConnection.drain_events(channel, timeout)
+    def answer_after_three_seconds(connection, timeout_seconds):
+        waits.append(timeout_seconds)
+        connection.answer()
 
-    channel.drain_events = answer_after_three_seconds
+    monkeypatch.setattr(confirms, "receive_frames", answer_after_three_seconds)
     monkeypatch.setattr(confirms, "time", SimpleNamespace(monotonic=lambda: 3 * len(waits)))
     with pytest.raises(TimeoutError):
         ConfirmChannel(channel).publish([Confirm(ITEM) for _ in range(3)])
     assert waits == [CONFIRM_SECONDS, CONFIRM_SECONDS - 3, CONFIRM_SECONDS - 6]
 
 
-def test_confirm_timeout_discards_connection():
-    silent, new = FakeConnection(), FakeConnection(("basic_ack", 1, False))
+def test_confirm_timeout_discards_connection(monkeypatch):
+    silent, new = FakeConnection(monkeypatch), FakeConnection(monkeypatch, ("basic_ack", 1, False))
     pool = PublisherPool([new, silent].pop, connections=1)
     with pytest.raises(TimeoutError):
         pool.publish(ITEM)
@@ -50,8 +50,8 @@ def test_confirm_timeout_discards_connection():
     assert (silent.collect.call_count, silent.send_method.call_count, new.send_method.call_count) == (1, 1, 1)
 
 
-def test_only_unconfirmed_messages_of_batch_fail():
-    connection = FakeConnection(("basic_ack", 1, False), ("basic_ack", 4, True))
+def test_only_unconfirmed_messages_of_batch_fail(monkeypatch):
+    connection = FakeConnection(monkeypatch, ("basic_ack", 1, False), ("basic_ack", 4, True))
     may_go_on = threading.Event()
     connection.send_method.side_effect = lambda *_: may_go_on.wait(30)
     pool = PublisherPool([connection].pop, connections=1)
