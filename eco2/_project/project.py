@@ -67,12 +67,12 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
     already in the folder, instead of the example's.
     """
     copies = _files_to_copy(checkout.root, checkout.root / EXAMPLES[example])
-    project = _build_project_file(_read(checkout.root / "Pulumi.yaml"), name or destination.resolve().name)
+    project = _build_project_file(read_stack_file(checkout.root / "Pulumi.yaml"), name or destination.resolve().name)
     if has_image := Path(_DOCKERFILE) in copies:
         project["config"][IMAGE] = {"type": "string", "description": "The image that is built from the Dockerfile"}
     texts = {
         Path("Pulumi.yaml"): _to_yaml(project),
-        Path(PACK): _to_yaml({**_read(checkout.root / PACK), "runtime": "python"}),
+        Path(PACK): _to_yaml({**read_stack_file(checkout.root / PACK), "runtime": "python"}),
     }
     # A checkout's program and policy pack import top-level folders, which the package installs under `eco2`.
     for file in [file for file in copies if file.name == "__main__.py"]:
@@ -159,11 +159,6 @@ def _build_project_file(product: Mapping[str, Any], name: str) -> dict[str, Any]
         "main": "stacks",
         "config": {key: value for key, value in product["config"].items() if ":" in key},
     }
-
-
-def _read(file: Path) -> dict[str, Any]:
-    content: dict[str, Any] = yaml.load(file.read_bytes(), yaml.CSafeLoader)
-    return content
 
 
 def _to_yaml(content: Mapping[str, Any]) -> str:

@@ -77,9 +77,9 @@ def qualify_keys(values: Mapping[str, Any], project: str) -> dict[str, Any]:
 
 
 def _parse_yaml(content: bytes) -> Any:
-    """Parses YAML with libyaml, which is much faster. Errors come from the Python parser, which is more precise."""
+    """Parses YAML with the faster libyaml, if present. Errors come from the Python parser, which is more precise."""
     try:
-        return yaml.load(content, yaml.CSafeLoader)
+        return yaml.load(content, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
     except yaml.YAMLError:
         return yaml.safe_load(content)
 

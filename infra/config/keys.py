@@ -8,6 +8,7 @@ from typing import Any, ClassVar, get_args, get_origin, get_type_hints
 import pulumi
 import yaml
 
+from ..library._yaml import SafeLoader
 from ..library.checks import Check
 
 
@@ -73,5 +74,5 @@ def value(config: pulumi.Config, type_: type, key: Key) -> object:
 @cache
 def defaults() -> dict[str, object]:
     """Returns the defaults in the package's Pulumi.yaml. They apply to keys that a project does not declare."""
-    declared = yaml.load((Path(__file__).parents[2] / "Pulumi.yaml").read_bytes(), yaml.CSafeLoader)["config"]
+    declared = yaml.load((Path(__file__).parents[2] / "Pulumi.yaml").read_bytes(), SafeLoader)["config"]
     return {name: key["default"] for name, key in declared.items() if "default" in key}

@@ -8,6 +8,7 @@ from typing import Any
 import yaml
 
 from eco2._base.errors import CliError
+from infra.library._yaml import SafeDumper
 
 LISTING = ".rendered"
 """This file lists the rendered files, so that the next run knows which ones it may change."""
@@ -15,7 +16,7 @@ LISTING = ".rendered"
 _FIRST = {"apiVersion", "kind", "metadata"}
 
 
-class _Dumper(yaml.CSafeDumper):
+class _Dumper(SafeDumper):
     """Writes multi-line strings as blocks, and quotes strings that any YAML version could read as numbers."""
 
 

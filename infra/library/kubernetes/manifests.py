@@ -10,6 +10,8 @@ from typing import Any
 import pulumi
 import yaml
 
+from .._yaml import SafeLoader
+
 MAX_BYTES = 5 * 1024 * 1024
 """The largest manifest here has 4.2 MB."""
 DOWNLOAD_TIMEOUT_SECONDS = 30
@@ -22,8 +24,8 @@ _PIN = f"python -m {__name__.partition('.library.')[0]}.manifests pin --stack <s
 KubernetesObject = dict[str, Any]
 
 
-class Loader(yaml.CSafeLoader):
-    """The C loader, which parses the largest manifest in about a second."""
+class Loader(SafeLoader):
+    """With libyaml, it parses the largest manifest in about a second."""
 
 
 def _construct_string(loader: Loader, node: yaml.ScalarNode) -> str:

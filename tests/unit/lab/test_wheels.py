@@ -25,14 +25,17 @@ def test_supported_python_is_accepted(version):
 
 @pytest.mark.long
 @pytest.mark.parametrize("target", ["x86_64-manylinux_2_36", "aarch64-apple-darwin"])
-def test_every_locked_package_has_a_wheel_for_the_newest_python(target, tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    ("file", "version"), [("requirements.lock", wheels.NEWEST_PYTHON), ("infra/requirements.lock", (3, 15))]
+)
+def test_every_locked_package_has_a_wheel_for_the_newest_python(file, version, target, tmp_path, monkeypatch):
     monkeypatch.setenv("MACOSX_DEPLOYMENT_TARGET", "15.0")
     install = [sys.executable, "-m", "uv", "--system-certs", "pip", "install", "--dry-run", f"--target={tmp_path}"]
-    python = ["--python-version={}.{}".format(*wheels.NEWEST_PYTHON), f"--python-platform={target}"]
+    python = ["--python-version={}.{}".format(*version), f"--python-platform={target}"]
     locked = [
         "--only-binary=:all:",
         "--no-deps",
-        f"--requirement={Checkout.locate_current().root / 'requirements.lock'}",
+        f"--requirement={Checkout.locate_current().root / file}",
     ]
     result = subprocess.run([*install, *python, *locked], capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
