@@ -1,6 +1,8 @@
 """Determines which operators a stack installs, and checks that their manifests are pinned."""
 
+import re
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -8,6 +10,7 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding
 from eco2._cli.stack import Stack
 from eco2._project.program_code import find_calls
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY, eco2_manifest_keys
+from infra.library.kubernetes._releases import full_image_version
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest, read
 
 _INSTALLED_BY = {
@@ -43,13 +46,22 @@ def required_manifests(stack: Stack) -> list[Manifest]:
     ]
 
 
+def find_operator_version(manifest: Manifest) -> str:
+    """Returns the pinned version, which may be an earlier default, or else the version in the location, or ""."""
+    with suppress(ManifestError):
+        return _read_pinned_version(manifest)
+    versions = re.findall(r"\d+\.\d+\.\d+", manifest.location)
+    return str(versions[-1]) if versions else ""
+
+
 def check_manifests(stack: Stack) -> Iterator[Finding]:
     for manifest in required_manifests(stack):
         key = manifest.key
         try:
             if manifest.sha256:
-                _verify_manifest(manifest)
-                yield ok_finding(key, f"{manifest.location} has the pinned checksum.")
+                version = _read_pinned_version(manifest)
+                source = f"The manifest of version {version}" if version else manifest.location
+                yield ok_finding(key, f"{source} has the pinned checksum.")
             else:
                 checksum = _compute_checksum(manifest.location, stack.folder)
                 yield failed_finding(key, f"{manifest.location} is not pinned.", {f"{key}Sha256": checksum})
@@ -63,5 +75,7 @@ def _compute_checksum(location: str, folder: Path) -> str:
 
 
 @cache
-def _verify_manifest(manifest: Manifest) -> None:
-    manifest.verified()
+def _read_pinned_version(manifest: Manifest) -> str:
+    """Verifies the manifest, and returns its image's version or "". Parsing it as YAML would take a second."""
+    image = re.search(rb"(?m)^[ -]+image: (\S+:\S+)", manifest.verified())
+    return full_image_version(image[1].decode()) if image else ""

@@ -3,7 +3,7 @@
     python -m infra.manifests pin --stack dev
 
 The command downloads the manifests, prints their checksums, and writes the checksums into the stack's file. Review
-the manifests before you commit the change.
+the manifests before you commit the change. The checksum of an earlier default release stays until you remove it.
 """
 
 import argparse
@@ -20,10 +20,16 @@ from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_f
 # Users import this module by its former name, and may have their own package named `infra`.
 if TYPE_CHECKING:
     from infra.config.keys import defaults
-    from infra.library.kubernetes.manifests import PROJECT_ROOT, ManifestError, _find_project_root, digest, read
+    from infra.library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, _find_project_root, digest
 else:
     from eco2.infra.config.keys import defaults
-    from eco2.infra.library.kubernetes.manifests import PROJECT_ROOT, ManifestError, _find_project_root, digest, read
+    from eco2.infra.library.kubernetes.manifests import (
+        PROJECT_ROOT,
+        Manifest,
+        ManifestError,
+        _find_project_root,
+        digest,
+    )
 
 PINNED_KEYS = (CLUSTER, TOPOLOGY, PROMETHEUS)
 
@@ -37,7 +43,8 @@ def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
     checksums = {}
     for key in manifests_to_pin(values):
         location = values.get(f"eco2:{key}", schema[key]["default"] if key in schema else defaults()[key])
-        checksums[f"{key}Sha256"] = digest(read(location, root))
+        pinned = values.get(f"eco2:{key}Sha256") or schema.get(f"{key}Sha256", {}).get("default", "")
+        checksums[f"{key}Sha256"] = digest(Manifest(key, location, pinned, root).fetch())
     line_end = "\r\n" if "\r\n" in text else "\n"
     text = text.replace("\r\n", "\n")
     for key, checksum in checksums.items():

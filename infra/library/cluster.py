@@ -10,9 +10,8 @@ import pulumi
 
 from ._inputs import InputList, accepts_inputs, is_plain
 from .checks import SettingsError, check_image, check_name, one_of
+from .kubernetes._default_manifests import DEFAULT_MANIFESTS
 from .kubernetes.flows import ANYWHERE, KUBE_DNS, DnsServers
-
-_RELEASES = "https://github.com/rabbitmq/{}/releases/download/{}"
 
 
 @accepts_inputs
@@ -65,14 +64,14 @@ class Operators:
     """The manifests from which the RabbitMQ operators and CloudNativePG are installed.
 
     A manifest is a URL or a file, and is used only if it matches its SHA-256 checksum. A relative path starts at the
-    project's root.
+    project's root. With a default manifest, the checksum of an earlier default selects that earlier release.
     """
 
-    cluster_manifest: str = _RELEASES.format("cluster-operator", "v2.16.0/cluster-operator.yml")
+    cluster_manifest: str = DEFAULT_MANIFESTS["clusterOperatorManifest"].url
     """The manifest of RabbitMQ's cluster operator. Setting: ``eco2:clusterOperatorManifest``."""
     cluster_sha256: str = ""
     """The checksum of ``cluster_manifest``. Setting: ``eco2:clusterOperatorManifestSha256``."""
-    topology_manifest: str = _RELEASES.format("messaging-topology-operator", "v1.16.0/messaging-topology-operator.yaml")
+    topology_manifest: str = DEFAULT_MANIFESTS["topologyOperatorManifest"].url
     """The manifest of RabbitMQ's topology operator. Setting: ``eco2:topologyOperatorManifest``."""
     topology_sha256: str = ""
     """The checksum of ``topology_manifest``. Setting: ``eco2:topologyOperatorManifestSha256``."""
@@ -84,9 +83,7 @@ class Operators:
     """The version of a topology operator that is already installed, such as ``1.20.1``. If empty, a version before 1.20
     is assumed. From 1.20 on, Pulumi must generate the users' passwords. Setting: ``eco2:topologyOperatorVersion``.
     """
-    postgres_manifest: str = (
-        "https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.2/cnpg-1.30.2.yaml"
-    )
+    postgres_manifest: str = DEFAULT_MANIFESTS["postgresOperatorManifest"].url
     """The manifest of CloudNativePG's operator. Setting: ``eco2:postgresOperatorManifest``."""
     postgres_sha256: str = ""
     """The checksum of ``postgres_manifest``. Setting: ``eco2:postgresOperatorManifestSha256``."""
@@ -175,9 +172,7 @@ class Cluster(Storage):
     """The URL of the runbooks. Each alert links to it, with the alert's name as the anchor. Setting:
     ``eco2:alertRunbooks``.
     """
-    prometheus_manifest: str = (
-        "https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.85.0/bundle.yaml"
-    )
+    prometheus_manifest: str = DEFAULT_MANIFESTS["prometheusOperatorManifest"].url
     """The URL or file of the prometheus-operator manifest that ``Monitoring`` installs. Setting:
     ``eco2:prometheusOperatorManifest``.
     """

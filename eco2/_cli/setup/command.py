@@ -21,6 +21,7 @@ from eco2._cli.setup.options import ARCHITECTURES, SetupOptions
 from eco2._cli.setup.plan import SetupPlan, write_stack_settings
 from eco2._cli.setup.policy_file import PolicyFile
 from eco2._cli.setup.questions import Questions, plan_option_settings
+from eco2._cli.setup.releases import choose_operator_releases
 from eco2._cli.stack import Stack, load_stack
 from eco2._cli.subjects.tools import check_context
 from eco2._engine.kubectl import ClusterClient
@@ -62,7 +63,7 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     builds = _plan_builds(plan, cluster, options, prompter)
     prompter.require_all_answers()
     say("Checking the operators' manifests and the images ...")
-    apply_fixes(plan, cluster, {**checks.CLUSTER_CHECKS, **checks.STACK_CHECKS})
+    apply_fixes(plan, cluster, {**checks.CLUSTER_CHECKS, "releases": choose_operator_releases, **checks.STACK_CHECKS})
     for build in builds:
         plan.values.pop(build.key, None)
     findings, awaited = _remaining_findings(plan.stack, cluster, builds)

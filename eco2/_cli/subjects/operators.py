@@ -4,7 +4,6 @@ Objects that the stack has created, and operators that stacks share, never count
 gets a setting that changes who installs an operator.
 """
 
-import re
 from collections.abc import Iterator, Mapping
 from shlex import quote
 
@@ -15,8 +14,9 @@ from eco2._cli.stack import Stack
 from eco2._cli.subjects.tools import parse_major_minor
 from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
 from eco2._project.program_code import required_autoscalers
-from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS
+from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY
 from infra.library.kubernetes._ownership import OWNER, get_annotation
+from infra.library.kubernetes._releases import full_image_version
 from infra.library.kubernetes._shared import SHARED
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.monitoring.targets import OPERATOR
@@ -28,6 +28,8 @@ from infra.services import namespaces
 
 _BROKERS, _QUEUES = "rabbitmqclusters.rabbitmq.com", "queues.rabbitmq.com"
 _DATABASES, _PROMETHEUSES = "clusters.postgresql.cnpg.io", "prometheuses.monitoring.coreos.com"
+DEFINITIONS = {CLUSTER: _BROKERS, TOPOLOGY: _QUEUES, POSTGRES: _DATABASES, PROMETHEUS: _PROMETHEUSES}
+"""One CRD of each operator, by the setting of its manifest."""
 _SELECTORS = {"serviceMonitorSelector": "serviceMonitorNamespaceSelector", "ruleSelector": "ruleNamespaceSelector"}
 _OLDEST_KEDA = (2, 16)
 _OLDEST_CLOUDNATIVE_PG = (1, 28)
@@ -73,8 +75,7 @@ def _get_deployment_image(deployment: Object) -> str:
 
 def _version_from_image_tag(deployment: Object) -> str:
     """Returns the version in the image's tag, or "". A chart's version label may be that of another program."""
-    match = re.search(r":v?(\d+\.\d+\.\d+)[^/]*$", _get_deployment_image(deployment).partition("@")[0])
-    return match[1] if match else ""
+    return full_image_version(_get_deployment_image(deployment))
 
 
 def _duplicate_operator_finding(stack: Stack, subject: str, settings: Mapping[str, str], in_program: str) -> Finding:

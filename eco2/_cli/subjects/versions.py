@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from eco2._cli.findings import Finding, ok_finding, warning_finding
-from eco2._cli.manifests import required_manifest_keys
+from eco2._cli.manifests import find_operator_version, required_manifests
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.tools import parse_major_minor, read_server_version
 from eco2._engine.kubectl import ClusterClient
@@ -19,9 +19,10 @@ def check_kubernetes(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     """Only warns, so that a stack on an unsupported version can still be updated."""
     subject, version = "kubernetes", read_server_version(cluster)
     text = f"Kubernetes is {version}."
+    postgres = next((find_operator_version(found) for found in required_manifests(stack) if found.key == POSTGRES), "")
     for series, (oldest, newest) in KUBERNETES_OF_POSTGRES.items():
         is_supported = parse_major_minor(oldest) <= parse_major_minor(version) <= parse_major_minor(newest)
-        if not is_supported and f"cnpg-{series}." in stack.get(POSTGRES) and POSTGRES in required_manifest_keys(stack):
+        if not is_supported and postgres.startswith(f"{series}."):
             supported = f"CloudNativePG {series}, which the stack installs, supports only {oldest} to {newest}."
             yield warning_finding(subject, f"{text} {supported} Use a cluster with one of these versions.")
             return

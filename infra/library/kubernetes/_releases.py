@@ -54,6 +54,12 @@ def image_version(image: str) -> Version:
     return parse_version(image.partition("@")[0].rpartition("/")[2].partition(":")[2])
 
 
+def full_image_version(image: str) -> str:
+    """Returns the version, such as ``1.20.1``, with which the image's tag begins, or an empty string."""
+    match = re.search(r":v?(\d+\.\d+\.\d+)[^/]*$", image.partition("@")[0])
+    return match[1] if match else ""
+
+
 def parse_version(text: str) -> Version:
     """Returns the version with which a text such as ``1.20.1`` or ``v1.20.1-debian`` begins."""
     match = re.match(r"v?(\d+)\.(\d+)", text)

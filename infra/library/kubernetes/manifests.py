@@ -11,6 +11,7 @@ import pulumi
 import yaml
 
 from .._yaml import SafeLoader
+from ._default_manifests import list_former_urls
 
 MAX_BYTES = 5 * 1024 * 1024
 """The largest manifest here has 4.2 MB."""
@@ -72,7 +73,7 @@ class Manifest:
         cached = self.cache / f"{self.sha256}.yaml"
         if is_url(self.location) and cached.is_file() and digest(body := cached.read_bytes()) == self.sha256:
             return body
-        body = read(self.location, self.root)
+        body = self.fetch()
         if digest(body) != self.sha256:
             raise ManifestError(
                 f"{self.location} has the checksum {digest(body)}, but {self.key}Sha256 is {self.sha256}. "
@@ -81,6 +82,26 @@ class Manifest:
         if is_url(self.location):
             self._write_cache_file(cached, body)
         return body
+
+    def fetch(self) -> bytes:
+        """Returns the earlier default that the checksum pins, or else the unverified content of ``location``.
+
+        Raises ``ManifestError`` if nothing matches and a release is unreadable, because that may be the pinned one.
+        """
+        former_urls = list_former_urls(self.location) if self.sha256 else []
+        bodies: dict[str, bytes] = {}
+        errors: list[ManifestError] = []
+        for location in (self.location, *former_urls):
+            try:
+                bodies[location] = read(location, self.root)
+            except ManifestError as error:
+                errors.append(error)
+                continue
+            if digest(bodies[location]) == self.sha256:
+                return bodies[location]
+        if errors:
+            raise errors[0]
+        return bodies[self.location]
 
     def _write_cache_file(self, cached: Path, body: bytes) -> None:
         """Writes the cache file atomically, so that a concurrent run never reads a partial file."""
