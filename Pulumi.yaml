@@ -167,7 +167,7 @@ config:
     description: Namespace of the cluster's CloudNativePG operator. Used when `postgresOperator` is `existing`.
   postgresOperatorManifest:
     type: string
-    default: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.2/cnpg-1.30.2.yaml
+    default: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.31.0/cnpg-1.31.0.yaml
     description: URL or path of the CloudNativePG operator's manifest. A relative path starts at the project root.
   postgresOperatorManifestSha256:
     type: string

@@ -204,6 +204,9 @@ class Outbox:
         run(f"ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{verifier}'")
         # Debezium reports every 10 s, and CloudNativePG would end its connection after 5 s of silence.
         run(f"ALTER ROLE {ROLE} SET wal_sender_timeout = '30s'")
+        # From CloudNativePG 1.31 on, a new database accepts only the roles that have this privilege.
+        quoted_name = run("SELECT quote_ident(current_database())").scalar_one()
+        run(f"GRANT CONNECT ON DATABASE {quoted_name} TO {ROLE}")
         run(f"GRANT SELECT ON {NAME} TO {ROLE}")
         if run(f"SELECT 1 FROM pg_publication WHERE pubname = '{NAME}'").first() is None:
             run(f"CREATE PUBLICATION {NAME} FOR TABLE {NAME} WITH (publish = 'insert')")

@@ -10,7 +10,7 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding
 from eco2._cli.stack import Stack
 from eco2._project.program_code import find_calls
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY, eco2_manifest_keys
-from infra.library.kubernetes._releases import full_image_version
+from infra.library.kubernetes._releases import read_manifest_version
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest, read
 
 _INSTALLED_BY = {
@@ -76,6 +76,4 @@ def _compute_checksum(location: str, folder: Path) -> str:
 
 @cache
 def _read_pinned_version(manifest: Manifest) -> str:
-    """Verifies the manifest, and returns its image's version or "". Parsing it as YAML would take a second."""
-    image = re.search(rb"(?m)^[ -]+image: (\S+:\S+)", manifest.verified())
-    return full_image_version(image[1].decode()) if image else ""
+    return read_manifest_version(manifest)

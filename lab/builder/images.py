@@ -15,7 +15,7 @@ from lab.builder import conda
 from lab.builder.archives import SEARCH_PATH, ImageConfig, write_archive, write_layer
 from lab.builder.debian import CONDA_PREFIX, MINIMAL_RECIPE, Account, RootFileSystem, build_minimal
 from lab.builder.dockerfiles import Buildah
-from lab.builder.tools import ToolBuilder
+from lab.builder.tools import CLOUDNATIVE_PG_BEFORE, ToolBuilder
 
 RABBITMQ_UID = 999
 """The user that the cluster operator runs brokers as."""
@@ -270,6 +270,7 @@ IMAGES: tuple[Image, ...] = (
     ProgramImage(name="prometheus-config-reloader", path="/bin/prometheus-config-reloader", user="65534:65534"),
     # The operator looks below /operator for the architectures that it can run PostgreSQL on.
     ProgramImage(name="cloudnative-pg", path="/manager", copies=("/operator/manager_amd64",)),
+    ProgramImage(name=CLOUDNATIVE_PG_BEFORE, path="/manager", copies=("/operator/manager_amd64",)),
     ProgramImage(name="keda-operator", path="/keda"),
     ProgramImage(name="keda-metrics-apiserver", path="/keda-adapter"),
     ProgramImage(name="keda-admission-webhooks", path="/keda-admission-webhooks"),
@@ -295,7 +296,7 @@ KAFKA = ("maven", "kafka")
 
 ON_REQUEST = (
     *(*ONLY_FOR_ECO2, PROJECT_BASE, *PROMETHEUS, ALERTMANAGER, *KAFKA, MODEL_FOR_NODES, OLD_BROKER, S3),
-    *(*CLOUDNATIVE_PG, *KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT, NGINX, TRAEFIK),
+    *(*CLOUDNATIVE_PG, CLOUDNATIVE_PG_BEFORE, *KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT, NGINX, TRAEFIK),
 )
 """Each is built only for a stack that needs it (deploy/needs.py)."""
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from eco2._base.cache import Cache, content_hash
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, Checkout
 from eco2._base.processes import run
-from lab.builder.tools import CLOUDNATIVE_PG, KEDA, METRICS_SERVER, OPTIONAL
+from lab.builder.tools import CLOUDNATIVE_PG, CLOUDNATIVE_PG_BEFORE, KEDA, METRICS_SERVER, OPTIONAL
 
 GATEWAY_API = "gateway-api"
 SOURCES = {
@@ -16,6 +16,7 @@ SOURCES = {
     TOPOLOGY_OPERATOR_NEXT: ("github.com/rabbitmq/messaging-topology-operator", "config/installation"),
     "prometheus-operator": ("github.com/prometheus-operator/prometheus-operator", "bundle.yaml"),
     CLOUDNATIVE_PG: ("github.com/cloudnative-pg/cloudnative-pg", "releases/cnpg-{version}.yaml"),
+    CLOUDNATIVE_PG_BEFORE: ("github.com/cloudnative-pg/cloudnative-pg", "releases/cnpg-{version}.yaml"),
     KEDA: ("github.com/kedacore/keda/v2", "config/default"),
     METRICS_SERVER: ("sigs.k8s.io/metrics-server", "manifests/base"),
     GATEWAY_API: ("sigs.k8s.io/gateway-api", "config/crd"),

@@ -53,9 +53,11 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
 """Groups of programs that are needed together, in build order. Pulumi is built while the nodes start."""
 
 CLOUDNATIVE_PG = "cloudnative-pg"
+CLOUDNATIVE_PG_BEFORE = "cloudnative-pg-before"
+"""The previous default, for tests of operator upgrades."""
 KEDA = "keda"
 METRICS_SERVER = "metrics-server"
-OPTIONAL = (CLOUDNATIVE_PG, KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT)
+OPTIONAL = (CLOUDNATIVE_PG, CLOUDNATIVE_PG_BEFORE, KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT)
 """Tools that are built on request, each from the module of its name."""
 
 ENVIRONMENT = {"CGO_ENABLED": "0", "GOFLAGS": "-trimpath -buildvcs=false", "GOWORK": "off"}
@@ -82,11 +84,9 @@ _KEPT_BUILDS = 2
 _RENAMED = {
     "go.etcd.io/etcd/server/v3": "etcd",
     "github.com/prometheus-operator/prometheus-operator/cmd/operator": "prometheus-operator",
-    "github.com/cloudnative-pg/cloudnative-pg/cmd/manager": "cloudnative-pg",
     "github.com/kedacore/keda/v2/cmd/adapter": "keda-metrics-apiserver",
     "github.com/kedacore/keda/v2/cmd/operator": "keda-operator",
     "github.com/kedacore/keda/v2/cmd/webhooks": "keda-admission-webhooks",
-    "github.com/rabbitmq/messaging-topology-operator/cmd": TOPOLOGY_OPERATOR_NEXT,
 }
 """Go names a program after its last folder. These packages get clearer names."""
 
@@ -109,11 +109,15 @@ class Tool:
 
     @property
     def programs(self) -> Sequence[str]:
-        return self.wanted or [program_name(path) for path in self._tool_lines()]
+        return self.wanted or [self._name_program(path) for path in self._tool_lines()]
 
     def list_go_packages(self) -> list[str]:
         """Return the import paths to build."""
-        return [path for path in self._tool_lines() if program_name(path) in self.programs]
+        return [path for path in self._tool_lines() if self._name_program(path) in self.programs]
+
+    def _name_program(self, path: str) -> str:
+        """An optional module's only program gets the tool's name, so that two releases of it can coexist."""
+        return self.name if self.name in OPTIONAL and len(self._tool_lines()) == 1 else program_name(path)
 
     def _tool_lines(self) -> list[str]:
         return read_tool_lines((self.folder / "go.mod").read_text())
@@ -156,7 +160,7 @@ class Tool:
         # Anything left in the directory would be treated as a program.
         shutil.rmtree(sources)
         for path in self.list_go_packages():
-            (directory / _last_folder(path)).rename(directory / program_name(path))
+            (directory / _last_folder(path)).rename(directory / self._name_program(path))
 
     def _vendor_dependencies(self, sources: Path) -> None:
         """Copy the module, vendor this tool's dependencies, and replace packages with their stubs."""

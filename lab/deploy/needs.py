@@ -5,13 +5,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, Checkout
+from eco2._base.paths import Checkout
 from eco2._engine.settings import config_values, receiver_keys
 from eco2._engine.workspace import secrets_file
 from eco2._project import program_code, project
 from eco2._project.stack_file import read_stack_file
 from lab.builder import images, tools
-from lab.deploy.stack_file import backup_bucket
+from lab.deploy.stack_file import OTHER_RELEASES, backup_bucket
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,7 +36,6 @@ def stack_requirements(
         *program_code.required_autoscalers(checkout.project),
     )
     monitors = is_eco2 or values.get("prometheusNamespace") or program_code.uses_name(checkout.project, "Monitoring")
-    newest = [TOPOLOGY_OPERATOR_NEXT]
     rows: list[tuple[object, Sequence[str], Sequence[str]]] = [
         (True, images.ONLY_FOR_ECO2 if is_eco2 else [images.PROJECT_BASE], []),
         (monitors, images.PROMETHEUS, []),
@@ -54,7 +53,7 @@ def stack_requirements(
         ),
         ("keda" in scaling, images.KEDA, [tools.KEDA]),
         ("hpa" in scaling, [images.METRICS_SERVER], [tools.METRICS_SERVER]),
-        (values.get("topologyOperatorImage") == TOPOLOGY_OPERATOR_NEXT, newest, newest),
+        *((values.get(key) == name, [name], [name]) for key, name in OTHER_RELEASES.items()),
     ]
     return StackRequirements(
         images=[name for is_needed, names, _ in rows if is_needed for name in names],

@@ -21,7 +21,7 @@ from eco2._engine.update import UpdateFailed, WatchedUpdate
 from eco2._engine.workspace import Workspace
 from lab.builder.manifests import Manifests
 from lab.deploy import update_log
-from lab.deploy.stack_file import build_lab_settings, find_lab_defaults, with_next_topology_operator
+from lab.deploy.stack_file import build_lab_settings, find_lab_defaults, with_other_releases
 
 API_OUTPUT = "api_url"
 TRY_OUTPUT = "try_it"
@@ -52,7 +52,7 @@ class Stack:
     def write_settings(self) -> None:
         """Install Pulumi and write the stack's file. Raises ``CliError``."""
         values = self._install_prerequisites() | find_lab_defaults(self.workspace.read_source())
-        settings = with_next_topology_operator(self.settings, self.image, self._prepare_manifest)
+        settings = with_other_releases(self.settings, self.image, self._prepare_manifest)
         self.workspace.write_stack_file({**values, **settings}, self.secrets)
         self._write_wrapper()
         if self._unsaved_marker.exists():

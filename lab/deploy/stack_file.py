@@ -12,8 +12,12 @@ from eco2._engine.settings import IMAGE_KEYS, MANIFEST_KEYS, POSTGRES_MANIFEST, 
 from eco2._project.stack_file import (
     BACKUP_SECRETS,
 )
+from lab.builder.tools import CLOUDNATIVE_PG_BEFORE
 from lab.kubernetes import s3
 from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODES
+
+OTHER_RELEASES = {"topologyOperatorImage": TOPOLOGY_OPERATOR_NEXT, "postgresOperatorImage": CLOUDNATIVE_PG_BEFORE}
+"""The operator releases that ``--set`` can select by name, by setting."""
 
 _PLAIN_VALUES = {
     "modelBaseUrl": "http://model.model.svc.cluster.local:8000/v1",
@@ -65,14 +69,15 @@ def _pinned_file_settings(key: str, file: Path) -> dict[str, str]:
     return {key: str(file), f"{key}Sha256": hashlib.sha256(file.read_bytes()).hexdigest()}
 
 
-def with_next_topology_operator(
+def with_other_releases(
     settings: Mapping[str, str], image: Callable[[str], str], manifest: Callable[[str], Path]
 ) -> dict[str, str]:
-    """Returns the settings with that operator's image and manifest, if they ask for it."""
-    if settings.get("topologyOperatorImage") != TOPOLOGY_OPERATOR_NEXT:
-        return dict(settings)
-    pinned = _pinned_file_settings("topologyOperatorManifest", manifest(TOPOLOGY_OPERATOR_NEXT))
-    return {**settings, **pinned, "topologyOperatorImage": image(TOPOLOGY_OPERATOR_NEXT)}
+    """Return the settings with the image and manifest of each operator release that they request."""
+    values = dict(settings)
+    for key, name in OTHER_RELEASES.items():
+        if settings.get(key) == name:
+            values |= {key: image(name), **_pinned_file_settings(key.replace("Image", "Manifest"), manifest(name))}
+    return values
 
 
 def backup_bucket(values: Mapping[str, Any]) -> str:

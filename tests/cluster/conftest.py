@@ -58,6 +58,7 @@ LAST = (
     "test_several_stacks.py",
     "test_adoption.py",
     "test_own_cluster.py",
+    "test_operator_upgrade.py",
     "test_upgrade.py",
 )
 """These files remove things that the other tests need: plain AMQP, the broker, the stack and the lab."""

@@ -153,13 +153,21 @@ def create_new_user(base_dir: Path, releases: ManifestServer) -> NewUser:
     return NewUser(package, profile, images, manifests)
 
 
+def find_lab_image(name: str) -> str:
+    """Returns an image's reference on the nodes, or "" if they do not have it."""
+    references = _run_ctr_images("list", "--quiet").split()
+    return next((found for found in references if found.startswith(f"{_LAB_IMAGE_PREFIX}{name}:")), "")
+
+
 def _push_image(name: str) -> str:
     """Copies an image from a node to the registry. Returns its name there, or "" if the nodes do not have it."""
-    socket = run_directory(CONTROL) / "run" / "containerd.sock"
-    ctr = partial(Shell(read_environment()), "ctr", f"--address={socket}", "--namespace=k8s.io", "images")
-    references = ctr("list", "--quiet").stdout.split()
-    if not (image := next((found for found in references if found.startswith(f"{_LAB_IMAGE_PREFIX}{name}:")), "")):
+    if not (image := find_lab_image(name)):
         return ""
     pushed = image.replace(_LAB_IMAGE_PREFIX, f"{REGISTRY}/lab/")
-    ctr("push", "--local", "--plain-http", pushed, image)
+    _run_ctr_images("push", "--local", "--plain-http", pushed, image)
     return pushed
+
+
+def _run_ctr_images(*arguments: str) -> str:
+    socket = run_directory(CONTROL) / "run" / "containerd.sock"
+    return Shell(read_environment())("ctr", f"--address={socket}", "--namespace=k8s.io", "images", *arguments).stdout

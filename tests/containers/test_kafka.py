@@ -31,7 +31,13 @@ SUCCESSORS = {
     "a former primary, whose slot lacks the events": [
         "SELECT pg_replication_slot_advance('outbox', pg_current_wal_flush_lsn())"
     ],
-    "a copy of the tables alone": [_NO_SLOT, "DROP PUBLICATION outbox", "DROP OWNED BY debezium", "DROP ROLE debezium"],
+    "a copy of the tables alone": [
+        _NO_SLOT,
+        "DROP PUBLICATION outbox",
+        "DROP OWNED BY debezium",
+        "DROP ROLE debezium",
+        "REVOKE CONNECT ON DATABASE character FROM PUBLIC",
+    ],
 }
 """The kinds of new primary, and the statements that turn a promoted server into each kind."""
 

@@ -35,7 +35,7 @@ _OLDEST_KEDA = (2, 16)
 _OLDEST_CLOUDNATIVE_PG = (1, 28)
 """The first release with the field ``failoverQuorum``, which keeps a failover from losing commits."""
 _CLOUDNATIVE_PG_WITHOUT_BARMAN = (1, 32)
-"""CloudNativePG 1.30.2 announces that this release removes the built-in backups to S3."""
+"""CloudNativePG 1.31.0 announces that this release removes the built-in backups to S3."""
 
 
 def _is_defined(cluster: ClusterClient, resource: str) -> bool:
@@ -218,7 +218,7 @@ def check_postgres(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         return
     operator = find_deployment(cluster, "cloudnative-pg")
     is_of_others = POSTGRES not in required_manifest_keys(stack) or _is_foreign_crd(stack, cluster, _DATABASES)
-    version = _cloudnative_pg_version(operator) if operator and is_of_others else ""
+    version = find_cloudnative_pg_version(operator) if operator and is_of_others else ""
     if () < parse_major_minor(version) < _OLDEST_CLOUDNATIVE_PG:
         oldest = ".".join(map(str, _OLDEST_CLOUDNATIVE_PG))
         text = (
@@ -243,8 +243,11 @@ def check_postgres(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         )
 
 
-def _cloudnative_pg_version(operator: Object) -> str:
-    return _version_from_image_tag(operator) or labels_of(operator).get("app.kubernetes.io/version", "")
+def find_cloudnative_pg_version(operator: Object) -> str:
+    """Returns the version in the image's tag, in the stack's annotation or in the chart's label, or ""."""
+    label = labels_of(operator).get("app.kubernetes.io/version", "")
+    images = (_get_deployment_image(operator), get_annotation(operator["metadata"], SHARED), f"operator:{label}")
+    return next(filter(None, map(full_image_version, images)), "")
 
 
 def check_prometheus(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:

@@ -9,7 +9,7 @@ from eco2._cli.subjects.tools import parse_major_minor, read_server_version
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import POSTGRES
 
-KUBERNETES_OF_POSTGRES = {"1.30": ("1.34", "1.36")}
+KUBERNETES_OF_POSTGRES = {"1.30": ("1.34", "1.36"), "1.31": ("1.35", "1.37")}
 """The oldest and the newest Kubernetes that each release series of CloudNativePG supports."""
 
 _OLDEST_KUBERNETES = "1.30"

@@ -33,7 +33,8 @@ DEFAULT_MANIFESTS = {
     "postgresOperatorManifest": DefaultManifest(
         repository="cloudnative-pg/cloudnative-pg",
         file="cnpg-{}.yaml",
-        version="1.30.2",
+        version="1.31.0",
+        former_versions=("1.30.2",),
     ),
     "prometheusOperatorManifest": DefaultManifest(
         repository="prometheus-operator/prometheus-operator",

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .manifests import KubernetesObject, ManifestError
+from .manifests import KubernetesObject, Manifest, ManifestError
 
 Version = tuple[int, ...]
 """The major and the minor version. Empty: unknown."""
@@ -58,6 +58,12 @@ def full_image_version(image: str) -> str:
     """Returns the version, such as ``1.20.1``, with which the image's tag begins, or an empty string."""
     match = re.search(r":v?(\d+\.\d+\.\d+)[^/]*$", image.partition("@")[0])
     return match[1] if match else ""
+
+
+def read_manifest_version(manifest: Manifest) -> str:
+    """Returns the version of the manifest's image, or "". It skips the slow YAML parser. Raises ``ManifestError``."""
+    image = re.search(rb"(?m)^[ -]+image: (\S+:\S+)", manifest.verified())
+    return full_image_version(image[1].decode()) if image else ""
 
 
 def parse_version(text: str) -> Version:

@@ -37,6 +37,7 @@ EXEMPT = (
     Exempt("Service", "alertmanager", "service-targets-pod", _OPERATORS_PODS, "monitoring"),
     Exempt("Deployment", "cnpg-controller-manager", "CKV_K8S_38", _API_ACCESS_REASON, "cnpg-system"),
     Exempt("ClusterRole", "cnpg-manager", "CKV_K8S_155", "the operator gives its webhooks the certificate it has made"),
+    Exempt("ClusterRole", "cnpg-viewer-role", "CKV_K8S_49", "the released role is read-only and has no binding"),
 )
 
 

@@ -7,13 +7,16 @@ import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from .._children import name_shared
+from .._inputs import derive
 from ..cluster import Cluster
 from ..kubernetes import _shared
+from ..kubernetes._releases import full_image_version, read_manifest_version
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.manifests import KubernetesObject, Manifest
 from ..kubernetes.operators import PROVIDER_VERSION, Operator, OperatorArgs, type_token
 from ..kubernetes.placement import off_nodes, spread
 from ._flows import OPERATOR, OPERATOR_METRICS_PORT
+from ._versions import describe_failover_risk
 
 NAME = "postgres-operator"
 _CPU_LIMIT = "1"
@@ -23,6 +26,17 @@ _START_SECONDS = 300
 
 def get_operator_manifest(cluster: Cluster) -> Manifest:
     return Manifest("postgresOperatorManifest", cluster.operators.postgres_manifest, cluster.operators.postgres_sha256)
+
+
+def warn_of_unsafe_failover(cluster: Cluster, database: pulumi.Resource) -> None:
+    """Warns if the operator can lose commits. An image that overrides the manifest's determines the version."""
+    released = read_manifest_version(get_operator_manifest(cluster))
+
+    def warn(image: str) -> None:
+        if risk := describe_failover_risk(full_image_version(image) or released):
+            pulumi.log.warn(risk, database)
+
+    derive(warn, cluster.images.postgres_operator)
 
 
 def install_operator(

@@ -140,9 +140,10 @@ def test_small_brokers_on_separate_nodes_are_refused_on_autopilot(
         ("v1.29.9", {}, Severity.WARNING),
         ("v1.30.0", {}, Severity.OK),
         ("v1.33.5", {"highAvailability": "true"}, Severity.WARNING),
-        ("v1.34.0", {"highAvailability": "true"}, Severity.OK),
+        ("v1.34.0", {"highAvailability": "true"}, Severity.WARNING),
+        ("v1.34.0", {"highAvailability": "true", "postgresOperatorManifest": "cnpg-1.30.3.yaml"}, Severity.OK),
         ("v1.36.3", {"highAvailability": "true"}, Severity.OK),
-        ("v1.37.0", {"highAvailability": "true"}, Severity.WARNING),
+        ("v1.38.0", {"highAvailability": "true"}, Severity.WARNING),
         ("v1.33.5", {"highAvailability": "true", "postgresOperator": "existing"}, Severity.OK),
     ],
 )

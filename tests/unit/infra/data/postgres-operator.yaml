@@ -44,8 +44,8 @@ spec:
       serviceAccountName: cnpg-manager
       containers:
         - name: manager
-          image: ghcr.io/cloudnative-pg/cloudnative-pg:1.30.2
-          env: [{name: OPERATOR_IMAGE_NAME, value: "ghcr.io/cloudnative-pg/cloudnative-pg:1.30.2"}]
+          image: ghcr.io/cloudnative-pg/cloudnative-pg:1.31.0
+          env: [{name: OPERATOR_IMAGE_NAME, value: "ghcr.io/cloudnative-pg/cloudnative-pg:1.31.0"}]
           ports:
             - {name: metrics, containerPort: 8080}
             - {name: webhook-server, containerPort: 9443}

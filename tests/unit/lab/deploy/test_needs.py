@@ -14,7 +14,7 @@ from eco2._project.stack_file import read_stack_file
 from lab.builder.images import KEDA, ON_REQUEST, ONLY_FOR_ECO2, PROJECT_BASE, PROMETHEUS
 from lab.builder.tools import OPTIONAL
 from lab.deploy.needs import StackRequirements, stack_requirements
-from lab.deploy.stack_file import build_lab_settings, with_next_topology_operator
+from lab.deploy.stack_file import build_lab_settings, with_other_releases
 
 ROOT = Checkout.locate_current().root
 POSTGRES_MANIFEST = "postgresOperatorManifest"
@@ -70,6 +70,7 @@ def test_every_optional_build_can_be_requested(checkout: Checkout) -> None:
         "apiScaling": "hpa",
         "alertmanagerImage": "alertmanager",
         "topologyOperatorImage": "topology-operator-next",
+        "postgresOperatorImage": "cloudnative-pg-before",
         "rabbitmqImage": "rabbitmq-before",
         "backupUrl": "s3://backups/eco2",
         "eventBus": "kafka",
@@ -141,10 +142,10 @@ def test_next_topology_operator_comes_with_its_manifest(checkout: Checkout, tmp_
     overrides, file = {"topologyOperatorImage": "topology-operator-next"}, tmp_path / "topology-operator-next"
     file.write_text("kind: Deployment")
     assert stack_requirements(checkout, "dev", {}, overrides).tools == ["topology-operator-next"]
-    settings = with_next_topology_operator(overrides, "localhost/{}:1".format, tmp_path.joinpath)
+    settings = with_other_releases(overrides, "localhost/{}:1".format, tmp_path.joinpath)
     assert settings["topologyOperatorImage"] == "localhost/topology-operator-next:1"
     assert settings["topologyOperatorManifest"] == str(file)
-    assert with_next_topology_operator({}, "localhost/{}:1".format, tmp_path.joinpath) == {}
+    assert with_other_releases({}, "localhost/{}:1".format, tmp_path.joinpath) == {}
 
 
 def test_program_with_postgresql_gets_its_operator_and_no_more_nodes(tmp_path: Path) -> None:
