@@ -89,8 +89,8 @@ config:
     description: Image of the RabbitMQ topology operator. Leave empty to use the image in the operator's manifest.
   prometheusImage:
     type: string
-    default: quay.io/prometheus/prometheus:v3.13.4
-    description: Prometheus image. If you change its version, change `prometheusVersion` too.
+    default: quay.io/prometheus/prometheus:v3.13.7
+    description: Prometheus image. If its tag is not a version such as `v3.13.7`, set `prometheusVersion`.
   prometheusOperatorImage:
     type: string
     default: ""
@@ -103,10 +103,10 @@ config:
       empty to use the image in the operator's manifest.
   alertmanagerImage:
     type: string
-    default: quay.io/prometheus/alertmanager:v0.28.1
+    default: quay.io/prometheus/alertmanager:v0.34.2
     description: >-
-      Alertmanager image. Alertmanager runs only if `alertWebhookUrl` or `alertSlackUrl` is set. If you change its
-      version, change `alertmanagerVersion` too.
+      Alertmanager image. Alertmanager runs only if `alertWebhookUrl` or `alertSlackUrl` is set. If its tag is not a
+      version such as `v0.34.2`, set `alertmanagerVersion`.
   nginxImage:
     type: string
     default: nginx:1.30.6-alpine
@@ -177,7 +177,7 @@ config:
       sets it once `highAvailability` is on.
   prometheusOperatorManifest:
     type: string
-    default: https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.85.0/bundle.yaml
+    default: https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.94.2/bundle.yaml
     description: URL or path of prometheus-operator's manifest. A relative path starts at the project root.
   prometheusOperatorManifestSha256:
     type: string
@@ -1081,8 +1081,10 @@ config:
       use the name of its Helm release.
   prometheusVersion:
     type: string
-    default: 3.13.4
-    description: Version of Prometheus in `prometheusImage`. The operator uses it to choose command-line flags.
+    default: ""
+    description: >-
+      Version of Prometheus in `prometheusImage`. The operator uses it to choose command-line flags.
+      Empty means the version in the image's tag, or 3.13.4 if the tag has none.
   prometheusRetentionDays:
     type: integer
     default: 15
@@ -1185,8 +1187,10 @@ config:
     description: Namespace of an alert receiver that is a Service in the cluster.
   alertmanagerVersion:
     type: string
-    default: 0.28.1
-    description: Version of Alertmanager in `alertmanagerImage`. The operator uses it to choose command-line flags.
+    default: ""
+    description: >-
+      Version of Alertmanager in `alertmanagerImage`. The operator uses it to choose command-line flags.
+      Empty means the version in the image's tag, or 0.28.1 if the tag has none.
 
   # AWS
   awsClusterName:

@@ -16,7 +16,7 @@ URLS = ("alertWebhookUrl", "alertSlackUrl")
 
 
 def _check_version(name: str, value: str) -> None:
-    if not re.fullmatch(r"\d+\.\d+\.\d+", value):
+    if value and not re.fullmatch(r"\d+\.\d+\.\d+", value):
         raise SettingsError(f"{name} must be a full version such as 0.28.1 (got {value!r}).")
 
 
@@ -29,7 +29,7 @@ class Alerting(Group):
     ports: Annotated[str, Key("alertReceiverPorts", port_numbers)] = "443"
     cidrs: Annotated[str, Key("alertReceiverCidrs")] = ""
     namespace: Annotated[str, Key("alertReceiverNamespace")] = ""
-    version: Annotated[str, Key("alertmanagerVersion", _check_version)] = "0.28.1"
+    version: Annotated[str, Key("alertmanagerVersion", _check_version)] = ""
 
     @classmethod
     def values(cls, config: pulumi.Config) -> dict[str, Any]:

@@ -27,7 +27,7 @@ class Monitoring(Component, PrometheusSettings):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if not re.fullmatch(r"\d+\.\d+\.\d+", self.version):
+        if self.version and not re.fullmatch(r"\d+\.\d+\.\d+", self.version):
             raise SettingsError(
                 f"prometheusVersion must be a full version such as 3.5.0 (got {self.version!r}): Prometheus does not "
                 "start with the flags of another version."

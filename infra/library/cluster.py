@@ -32,13 +32,13 @@ class Images:
     """Overrides the image in the manifest of RabbitMQ's cluster operator. Setting: ``eco2:clusterOperatorImage``."""
     topology_operator: pulumi.Input[str] = ""
     """Overrides the image in the manifest of RabbitMQ's topology operator. Setting: ``eco2:topologyOperatorImage``."""
-    prometheus: pulumi.Input[str] = "quay.io/prometheus/prometheus:v3.13.4"
+    prometheus: pulumi.Input[str] = "quay.io/prometheus/prometheus:v3.13.7"
     """The Prometheus image. Setting: ``eco2:prometheusImage``."""
     prometheus_operator: pulumi.Input[str] = ""
     """Overrides the image in the manifest of prometheus-operator. Setting: ``eco2:prometheusOperatorImage``."""
     config_reloader: pulumi.Input[str] = ""
     """Overrides the image of Prometheus' configuration reloader. Setting: ``eco2:prometheusConfigReloaderImage``."""
-    alertmanager: pulumi.Input[str] = "quay.io/prometheus/alertmanager:v0.28.1"
+    alertmanager: pulumi.Input[str] = "quay.io/prometheus/alertmanager:v0.34.2"
     """The Alertmanager image. Setting: ``eco2:alertmanagerImage``."""
     postgres_cluster: pulumi.Input[str] = "ghcr.io/cloudnative-pg/postgresql:17.12-system-trixie"
     """A PostgreSQL image for CloudNativePG that includes Barman Cloud for backups. If the tag does not begin with a
@@ -178,11 +178,14 @@ class Cluster(Storage):
     """
     prometheus_sha256: str = ""
     """The checksum of ``prometheus_manifest``. Setting: ``eco2:prometheusOperatorManifestSha256``."""
-    prometheus_version: str = "3.13.4"
-    """The version in ``images.prometheus``. The operator uses it to choose flags. Setting: ``eco2:prometheusVersion``.
+    prometheus_version: str = ""
+    """The version in ``images.prometheus``, which defaults to the one in its tag. The operator uses it to choose
+    flags. Setting: ``eco2:prometheusVersion``.
     """
-    alertmanager_version: str = "0.28.1"
-    """The version in ``images.alertmanager``. Setting: ``eco2:alertmanagerVersion``."""
+    alertmanager_version: str = ""
+    """The version in ``images.alertmanager``, which defaults to the one in its tag. Setting:
+    ``eco2:alertmanagerVersion``.
+    """
     prometheus_operator: pulumi.Resource | None = None
     """The resource that monitors and alerts must wait for. ``Monitoring`` sets it."""
 
@@ -195,7 +198,7 @@ class Cluster(Storage):
         if not _are_all_valid(_is_port, self.api_ports):
             raise SettingsError(f"api_ports must be a list of numbers from 1 to 65535 (got {self.api_ports!r}).")
         for argument in ("prometheus_version", "alertmanager_version"):
-            if not re.fullmatch(r"\d+\.\d+\.\d+", getattr(self, argument)):
+            if not re.fullmatch(r"(\d+\.\d+\.\d+)?", getattr(self, argument)):
                 raise SettingsError(f"{argument} must be like 3.5.0 (got {getattr(self, argument)!r}).")
 
 

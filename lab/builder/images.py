@@ -236,16 +236,6 @@ IMAGES: tuple[Image, ...] = (
         config=ImageConfig(entrypoint=("redis-server",), user="10001:10001"),
     ),
     DebianImage(
-        name="prometheus",
-        files=RootFileSystem(packages=("prometheus",)),
-        config=ImageConfig(entrypoint=("prometheus",), user="10001:10001"),
-    ),
-    DebianImage(
-        name=ALERTMANAGER,
-        files=RootFileSystem(packages=("prometheus-alertmanager", "ca-certificates")),
-        config=ImageConfig(entrypoint=("prometheus-alertmanager",), user="10001:10001"),
-    ),
-    DebianImage(
         name=NGINX,
         files=RootFileSystem(packages=("nginx",)),
         config=ImageConfig(entrypoint=("nginx",), user="10001:10001"),
@@ -266,6 +256,8 @@ IMAGES: tuple[Image, ...] = (
     ProgramImage(name=TOPOLOGY_OPERATOR_NEXT, path="/manager"),
     ProgramImage(name="coredns", path="/coredns"),
     ProgramImage(name="local-path-provisioner", path="/usr/bin/local-path-provisioner"),
+    ProgramImage(name="prometheus", path="/bin/prometheus", user="65534:65534"),
+    ProgramImage(name=ALERTMANAGER, path="/bin/alertmanager", user="65534:65534"),
     ProgramImage(name="prometheus-operator", path="/bin/operator", user="65534:65534"),
     ProgramImage(name="prometheus-config-reloader", path="/bin/prometheus-config-reloader", user="65534:65534"),
     # The operator looks below /operator for the architectures that it can run PostgreSQL on.

@@ -42,9 +42,11 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
         "pause",
     ),
     "operators": (
+        "alertmanager",
         "cluster-operator",
         "local-path-provisioner",
         "messaging-topology-operator",
+        "prometheus",
         "prometheus-config-reloader",
         "prometheus-operator",
     ),
@@ -73,11 +75,11 @@ below the limit.
 They do not change the binaries, so they are not part of the cache key.
 """
 
-_BUILD = ("go", "build", f"-p={os.cpu_count()}", "-gcflags=all=-dwarf=false", "-tags=nri_no_wasm", "-v")
-"""The linker drops debug data anyway, and not writing it saves about 10% of the CPU time.
+_TAGS = "nri_no_wasm,remove_all_sd,enable_kubernetes_sd"
+"""These omit containerd's WebAssembly runtime, and Prometheus' service discovery for other platforms."""
 
-The tag removes containerd's WebAssembly runtime, which the lab does not use.
-"""
+_BUILD = ("go", "build", f"-p={os.cpu_count()}", "-gcflags=all=-dwarf=false", f"-tags={_TAGS}", "-v")
+"""The linker drops debug data anyway, and not writing it saves about 10% of the CPU time."""
 
 _PROGRESS_SECONDS = 30
 _KEPT_BUILDS = 2
@@ -170,7 +172,9 @@ class Tool:
             run(["go", "mod", "edit", *(f"-droptool={path}" for path in others)], cwd=sources)
         for path in others:
             shutil.rmtree(sources / program_name(path), ignore_errors=True)
-        run(["go", "mod", "vendor"], cwd=sources, environment=ENVIRONMENT)
+        # Alertmanager embeds files that its module lacks. A stub replaces that package; other errors fail the build.
+        keep_going = ["-e"] if "alertmanager" in self.programs else []
+        run(["go", "mod", "vendor", *keep_going], cwd=sources, environment=ENVIRONMENT)
         for stub in (sources / "stubs").rglob("*.go"):
             package = sources / "vendor" / stub.parent.relative_to(sources / "stubs")
             if package.is_dir():
@@ -224,7 +228,8 @@ def read_tool_lines(go_mod: str) -> list[str]:
 
 def required_version(go_mod: str, module: str) -> str:
     """Return the version at which a go.mod requires a module, or "" if it does not."""
-    match = re.search(rf"^(?:require)?\s+{re.escape(module)} (v\S+)", go_mod, re.MULTILINE)
+    without_exclusions = re.sub(r"(?ms)^exclude \(.*?^\)", "", go_mod)
+    match = re.search(rf"^(?:require)?\s+{re.escape(module)} (v\S+)", without_exclusions, re.MULTILINE)
     return match.group(1) if match else ""
 
 

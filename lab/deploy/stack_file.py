@@ -32,8 +32,8 @@ _PLAIN_VALUES = {
     "gatewayTlsSecret": "",
     # The lab has no registry. Each node already has the images.
     "imagePullPolicy": "IfNotPresent",
-    # This is Debian's version (lab/builder/debian.py).
-    "prometheusVersion": "2.53.3",
+    # The tags of the lab's images have no version.
+    "prometheusVersion": "3.13.7",
     # The lab has its own nodes and volumes, and no AWS account.
     "awsClusterName": "",
 }
@@ -43,8 +43,7 @@ _DEFAULT_VALUES = {
     "workerCpuRequest": "250m",
 }
 
-_ALERTMANAGER_VERSION = "0.28.1"
-"""The version that Debian ships."""
+_ALERTMANAGER_VERSION = "0.34.2"
 
 
 def build_lab_settings(image: Callable[[str], str], manifest: Callable[[str], Path]) -> dict[str, str]:

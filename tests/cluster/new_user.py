@@ -28,11 +28,8 @@ from tests.common.podman import podman_environment
 from tests.common.registry import Registry, running_registry
 from tests.common.servers import LocalServer
 
-LAB_FLAGS = (
-    "--model external --model-url http://model.model.svc.cluster.local:8000/v1 --model-key-file - "
-    "--set prometheusVersion=2.53.3"
-)
-"""The setup flags for the lab's model and Prometheus. Setup reads the model's key from stdin."""
+LAB_FLAGS = "--model external --model-url http://model.model.svc.cluster.local:8000/v1 --model-key-file -"
+"""The setup flags for the lab's model. Setup reads the model's key from stdin."""
 _LAB_IMAGE_PREFIX = "localhost/eco2/"
 _PYTHON = "/usr/bin/python3"
 """Debian's Python, which every user can run."""

@@ -34,7 +34,7 @@ def test_deploy_lock_is_subset_without_test_tools() -> None:
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.parent.name)
 def test_go_modules_are_pinned_with_checksums(module: Path) -> None:
-    text = module.read_text()
+    text = re.sub(r"(?ms)^exclude \(.*?^\)", "", module.read_text())
     required = re.findall(r"^(?:require )?\s*([\w.-]+\.[a-z]+/\S+) ([^\s=]\S*)", text, re.MULTILINE)
     assert all(VERSION.fullmatch(version) for _, version in required), "make would build what is newest that day"
     if not required:

@@ -10,6 +10,7 @@ from app._version import VERSION
 from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
 from lab.builder import debian
 from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE
+from lab.builder.tools import required_version
 from lab.deploy.stack_file import _ALERTMANAGER_VERSION, _PLAIN_VALUES
 from tests.common.clients import ROOT
 
@@ -30,7 +31,7 @@ def default_version(key: str) -> str:
 
 
 def go_module_version(module: str, folder: str = "tools") -> str:
-    return find_version(rf"(?m)^\t{re.escape(module)} v(\S+)(?: // indirect)?$", f"lab/{folder}/go.mod")
+    return required_version((ROOT / "lab" / folder / "go.mod").read_text(), module).removeprefix("v")
 
 
 def jar_version(name: str) -> str:
@@ -107,8 +108,10 @@ def test_compose_versions_match_stack_defaults(variable: str, key: str) -> None:
     assert find_version(rf"\{{{variable}:-[^:]+:\D*(\d+(?:\.\d+)+)", "compose.yaml") == default_version(key)
 
 
-def test_prometheus_version_matches_image() -> None:
-    assert default_version("prometheusVersion") == default_version("prometheusImage")
+def test_lab_declares_the_monitoring_versions_that_it_builds() -> None:
+    major, minor, patch = _PLAIN_VALUES["prometheusVersion"].split(".")
+    assert go_module_version("github.com/prometheus/prometheus") == f"0.{major}{minor:0>2}.{patch}"
+    assert go_module_version("github.com/prometheus/alertmanager") == _ALERTMANAGER_VERSION
 
 
 def test_package_api_and_changelog_have_the_same_version() -> None:

@@ -39,7 +39,8 @@ DEFAULT_MANIFESTS = {
     "prometheusOperatorManifest": DefaultManifest(
         repository="prometheus-operator/prometheus-operator",
         file="bundle.yaml",
-        version="0.85.0",
+        version="0.94.2",
+        former_versions=("0.85.0",),
     ),
 }
 

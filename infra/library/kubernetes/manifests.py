@@ -13,8 +13,8 @@ import yaml
 from .._yaml import SafeLoader
 from ._default_manifests import list_former_urls
 
-MAX_BYTES = 5 * 1024 * 1024
-"""The largest manifest here has 4.2 MB."""
+MAX_BYTES = 8 * 1024 * 1024
+"""The largest manifest here has 4.6 MB."""
 DOWNLOAD_TIMEOUT_SECONDS = 30
 CACHE = Path.home() / ".cache" / "eco2" / "manifests"
 PROJECT_ROOT = Path(__file__).resolve().parents[3]

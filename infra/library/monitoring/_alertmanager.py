@@ -18,6 +18,7 @@ from ..kubernetes.labels import labels, metadata_of, selector
 from ..kubernetes.resources import Resources, requirements
 from ..kubernetes.security import APP_UID, pod_context
 from ..stores.store import volume_claim
+from ._versions import ASSUMED_ALERTMANAGER, choose_version
 from .objects import MonitoringObject
 from .prometheus import _build_anti_affinity
 from .receivers import AlertReceivers
@@ -59,7 +60,7 @@ class AlertmanagerArgs:
     receivers: AlertReceivers
     replicas: int
     version: str
-    """The Alertmanager version in the image. The operator uses it to choose flags."""
+    """The Alertmanager version in the image, or "" for the one in its tag. The operator uses it to choose flags."""
     images: Images
     storage: Storage
     avoid_domain: pulumi.Input[str]
@@ -139,7 +140,7 @@ def _build_spec(args: AlertmanagerArgs) -> dict[str, Any]:
     return {
         "image": args.images.alertmanager,
         "imagePullPolicy": args.images.pull_policy,
-        "version": f"v{args.version}",
+        "version": derive(choose_version, args.version, args.images.alertmanager, ASSUMED_ALERTMANAGER),
         "replicas": args.replicas,
         "configSecret": NAME,
         "podMetadata": {"labels": selector(NAME, NAME)},

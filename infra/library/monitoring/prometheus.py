@@ -28,6 +28,7 @@ from ..kubernetes.placement import off_nodes, one_per_node
 from ..kubernetes.resources import Resources, amount, requirements
 from ..kubernetes.security import APP_UID, pod_context
 from ..stores.store import volume_claim
+from ._versions import ASSUMED_PROMETHEUS, choose_version
 from .objects import MonitoringObject, found_by
 from .targets import _ALERTMANAGER, INTERVAL_SECONDS, PROMETHEUS
 
@@ -48,7 +49,7 @@ class PrometheusSettings(Resources):
     """URL or file of the operator's manifest."""
     sha256: str
     version: str
-    """The Prometheus version in the image. The operator uses it to choose flags."""
+    """The Prometheus version in the image, or "" for the one in its tag. The operator uses it to choose flags."""
     retention_days: pulumi.Input[int]
     storage: pulumi.Input[str]
 
@@ -160,7 +161,7 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
     return {
         "image": args.images.prometheus,
         "imagePullPolicy": args.images.pull_policy,
-        "version": f"v{settings.version}",
+        "version": derive(choose_version, settings.version, args.images.prometheus, ASSUMED_PROMETHEUS),
         "replicas": args.replicas,
         "podMetadata": {"labels": selector(name, PROMETHEUS)},
         "serviceAccountName": name,
