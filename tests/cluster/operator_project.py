@@ -9,7 +9,7 @@ from pathlib import Path
 
 import yaml
 
-from eco2._base.paths import FOLDER, Checkout, read_environment
+from eco2._base.paths import FOLDER, TOPOLOGY_OPERATOR_NEXT, Checkout, read_environment
 from eco2._project.project import create_project
 from eco2._project.stack_file import CLUSTER, POSTGRES, TOPOLOGY
 from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS
@@ -25,6 +25,7 @@ from tests.common.clients import ROOT
 _PUBLISHED = {
     "cluster-operator": CLUSTER,
     "messaging-topology-operator": TOPOLOGY,
+    TOPOLOGY_OPERATOR_NEXT: TOPOLOGY,
     CLOUDNATIVE_PG: POSTGRES,
     CLOUDNATIVE_PG_BEFORE: POSTGRES,
 }

@@ -7,10 +7,14 @@ from eco2._cli.manifests import required_manifests
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.operators import DEFINITIONS
 from eco2._engine.kubectl import ClusterClient
+from eco2._project.stack_file import TOPOLOGY
 from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS
 from infra.library.kubernetes._ownership import get_annotation
 from infra.library.kubernetes._releases import full_image_version
 from infra.library.kubernetes._shared import SHARED
+
+NEWEST_TOPOLOGY_OPERATOR = "1.20.1"
+"""It cannot be the default: programs that call ``topology_operator_args`` do not pass its version to their users."""
 
 
 def choose_operator_releases(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
@@ -20,7 +24,15 @@ def choose_operator_releases(stack: Stack, cluster: ClusterClient) -> Iterator[F
             continue
         version, reason = _choose_version(stack, cluster, manifest.key)
         if version != default.version:
-            yield warning_finding(manifest.key, reason, {manifest.key: default.url_of(version)})
+            yield warning_finding(manifest.key, reason, _build_settings(manifest.key, version))
+
+
+def _build_settings(key: str, version: str) -> dict[str, str]:
+    settings = {key: DEFAULT_MANIFESTS[key].url_of(version)}
+    if key == TOPOLOGY:
+        # Brokers that do not install the operator read its version from this setting.
+        settings["topologyOperatorVersion"] = version
+    return settings
 
 
 def _choose_version(stack: Stack, cluster: ClusterClient, key: str) -> tuple[str, str]:
@@ -31,6 +43,8 @@ def _choose_version(stack: Stack, cluster: ClusterClient, key: str) -> tuple[str
     image = stack.get(key.replace("Manifest", "Image"))
     if (version := full_image_version(image)) in default.former_versions:
         return version, f"This release matches the image {image}."
+    if key == TOPOLOGY and not image and not stack.uses_name("topology_operator_args"):
+        return NEWEST_TOPOLOGY_OPERATOR, "This is the newest tested release of the operator."
     return default.version, ""
 
 

@@ -10,15 +10,16 @@ from eco2._cli import manifests as checks
 from eco2._cli.pin import pin
 from eco2._cli.setup.command import apply_fixes
 from eco2._cli.setup.plan import SetupPlan
-from eco2._cli.setup.releases import choose_operator_releases
+from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR, choose_operator_releases
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.operators import DEFINITIONS
-from eco2._project.stack_file import CLUSTER, read_stack_file
+from eco2._project.stack_file import CLUSTER, TOPOLOGY, read_stack_file
 from infra.config.keys import defaults
 from infra.library.kubernetes import manifests
 from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS, list_former_urls
 from infra.library.kubernetes._shared import SHARED
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest
+from tests.common.clients import ROOT
 from tests.common.releases import RELEASES, Release
 from tests.unit.cli import clusters
 
@@ -120,3 +121,16 @@ def test_setup_upgrades_own_operator_whose_checksum_was_removed(stack: Stack) ->
 def test_setup_follows_a_mirrored_image_of_an_earlier_default(stack: Stack, published: dict[str, bytes]) -> None:
     mirrored = stack.with_settings({"clusterOperatorImage": "mirror.example/operator:2.0.0"})
     assert chosen_settings(mirrored, {})[CLUSTER] == OLD_URL
+
+
+def test_setup_gives_a_new_stack_the_newest_tested_topology_operator(stack: Stack) -> None:
+    version = NEWEST_TOPOLOGY_OPERATOR
+    url = DEFAULT_MANIFESTS[TOPOLOGY].url_of(version)
+    assert chosen_settings(stack, {}) == {TOPOLOGY: url, "topologyOperatorVersion": version}
+    assert f"topology-operator v{version} " in (ROOT / "lab/optional-tools/topology-operator-next/go.mod").read_text()
+
+
+def test_setup_keeps_the_default_topology_operator_where_it_is_needed(stack: Stack, tmp_path: Path) -> None:
+    assert chosen_settings(stack, {TOPOLOGY: "1.16.0"}) == {}
+    assert chosen_settings(stack.with_settings({"topologyOperatorImage": "mirror.example/operator:1"}), {}) == {}
+    assert chosen_settings(clusters.load_stack(clusters.project(tmp_path / "shop", "queues"), "dev"), {}) == {}
