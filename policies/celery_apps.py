@@ -2,9 +2,6 @@
 
 import re
 from collections.abc import Mapping
-from typing import Any
-
-from .resources import Stack
 
 TASKS = "celery.tasks"
 """The exchange of its tasks."""
@@ -15,10 +12,6 @@ NODE_GROUP = "eco2.dev/node-group"
 ACME_SOLVER = "acme.cert-manager.io/http01-solver"
 """Label of the pods that cert-manager starts in its namespace, to get a certificate for its Ingress."""
 APP, COMPONENT = "app.kubernetes.io/name", "app.kubernetes.io/component"
-
-
-def is_celery_vhost(stack: Stack, vhost: Any) -> bool:
-    return bool(stack.find_by_spec("Exchange", vhost=vhost, name=TASKS, type="topic"))
 
 
 def celery_process(labels: Mapping[str, str]) -> str:

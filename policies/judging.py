@@ -32,11 +32,17 @@ def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any
     except Exception as error:
         # A rule that crashes must stop the update, but the other rules must still run.
         urn, edition = (subject.urn, subject.first_edition) if isinstance(subject, Resource) else ("", 1)
+        edition = max(edition, rule.first_edition)
         return [Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}", edition=edition)]
     # In a stack rule, an unknown value of one resource can look like a mistake in another.
     is_guess = isinstance(subject, Stack) and unknown.is_used
     reports = [
-        Report(found.resource.urn, format_violation(rule, found), edition=found.find_first_edition())
+        Report(
+            found.resource.urn,
+            format_violation(rule, found),
+            is_notice=found.is_notice,
+            edition=max(found.find_first_edition(), rule.first_edition),
+        )
         for found in violations
         if violation_applies(rule, found, given)
     ]
@@ -49,6 +55,8 @@ def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any
 def violation_applies(rule: Rule, violation: Violation, given: Mapping[str, Any]) -> bool:
     resource = violation.resource
     if not resource.is_declared or (rule.is_convention and not resource.is_eco2):
+        return False
+    if rule.is_style and not resource.has_queue_style:
         return False
     # What a patch omits stays as it is, except in a NetworkPolicy's rules, which it replaces as a whole.
     if resource.is_patch and resource.kind != "NetworkPolicy" and not resource.has_value(violation.property):
@@ -73,6 +81,8 @@ def is_known(violation: Violation) -> bool:
 
 def format_violation(rule: Rule, violation: Violation) -> str:
     """Returns a message with the resource, the property, its actual and expected values, and the fix."""
+    if violation.text:
+        return f"{violation.resource.title}: {violation.text}" + ("" if violation.is_notice else f". {rule.remedy}")
     found = SECRET if violation.resource.is_secret(violation.property) else format_value(violation.found)
     found = found if len(found) <= LONGEST_VALUE else f"{found[:LONGEST_VALUE]} …"
     return f"{violation.resource.title}: {violation.property} is {found}, wanted {violation.wanted}. {rule.remedy}"

@@ -14,13 +14,15 @@ from google.protobuf.empty_pb2 import Empty
 from pulumi.runtime.proto import analyzer_pb2 as protocol
 from pulumi.runtime.proto import analyzer_pb2_grpc, plugin_pb2
 
+from ._topology.specs import DEFAULTS, locate
 from .decoding import decode_properties
 from .judging import Report, evaluate_rule, find_stale_exemptions
 from .registry import RULES
 from .resources import Resource, Stack
-from .rule import Rule
+from .rule import Rule, is_named
 from .rules.editions import enforce_edition
-from .stack_settings import setting_errors
+from .rules.queues import enforce_queue_style
+from .stack_settings import has_only_defaults, setting_errors
 
 NAME = "eco2"
 MAX_MESSAGE_BYTES = 400 * 2**20
@@ -51,6 +53,7 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         self._edition = 1
         self._misspelt: list[Report] = []
         self._declared: dict[str, Resource] = {}
+        self._has_blocked = False
 
     def GetPluginInfo(self, request: Any, context: Any) -> Any:
         return plugin_pb2.PluginInfo()
@@ -88,6 +91,9 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
 
     def Analyze(self, request: Any, context: Any) -> Any:
         resource = self._declared[request.urn] = _parse_resource(request)
+        if resource.kind in DEFAULTS:
+            styled = self._settings.get(enforce_queue_style.name, {}).get("vhosts", [])
+            resource.has_queue_style |= is_named(locate(resource).vhost or "", styled)
         return self._build_response(
             (rule, report)
             for rule, settings in self._enabled_rules()
@@ -127,6 +133,9 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
             message = f"{rule.description}\n{report.message}"
             if report.edition > self._edition and not is_advisory:
                 is_advisory, message = True, f"{message.rstrip('.')}. This check is new. {enforce_edition.remedy}"
+            if not is_advisory and report.urn and not self._has_blocked:
+                self._has_blocked = True
+                message += self._explain_defaults(report.urn)
             response.diagnostics.add(
                 policyName=rule.name,
                 policyPackName=NAME,
@@ -136,6 +145,16 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
                 enforcementLevel=protocol.ADVISORY if is_advisory else protocol.MANDATORY,
             )
         return response
+
+    def _explain_defaults(self, urn: str) -> str:
+        """Returns a line for the first violation of a stack without settings, which is usually a new copy of another."""
+        if not has_only_defaults(self._rules, self._settings):
+            return ""
+        file = f"policies/{urn.removeprefix('urn:pulumi:').partition('::')[0]}.json"
+        return (
+            f"\nThe strictest settings apply, because {file} is missing, has no settings, or was not passed with "
+            f"--policy-pack-config. Start from the file of a similar stack: cp policies/dev.json {file}"
+        )
 
 
 def _parse_resource(message: Any) -> Resource:

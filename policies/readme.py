@@ -34,7 +34,8 @@ def format_rules_table() -> str:
 
 def _format_rule_row(rule: Rule) -> str:
     settings = "<br>".join(_describe_settings(rule))
-    level, scope = _setting_values(rule.name, LEVEL, rule.level.value), "Eco²'s" if rule.is_convention else "all"
+    level = _setting_values(rule.name, LEVEL, rule.level.value)
+    scope = "style" if rule.is_style else "Eco²'s" if rule.is_convention else "all"
     return f"| `{rule.name}` | {level} | {scope} | {rule.description} | {settings} |"
 
 

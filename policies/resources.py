@@ -109,6 +109,10 @@ class Violation:
     wanted: str
     edition: int = 1
     """The edition of the pack that added its check."""
+    text: str = ""
+    """Replaces the property and its values in the message, for a violation that concerns several objects."""
+    is_notice: bool = False
+    """A notice never blocks, because the stack alone does not prove a mistake."""
 
     def find_first_edition(self) -> int:
         """Returns the first edition that reports it."""
@@ -216,7 +220,22 @@ class Resource(Part):
     @cached_property
     def is_eco2(self) -> bool:
         """Whether it belongs to one of Eco²'s components. A URN lists the types of all parents."""
-        return any(token.startswith("eco2:") for token in self.urn.split("::")[2].split("$"))
+        return any(token.startswith("eco2:") for token in self._types)
+
+    @property
+    def _types(self) -> list[str]:
+        return self.urn.split("::")[2].split("$")
+
+    @cached_property
+    def has_queue_style(self) -> bool:
+        """Whether Eco² has designed it, for a ``CeleryApp`` or for its own vhost. The analyzer adds those that opt in.
+
+        Eco²'s own ``Topology`` has unqualified names, which start with the kind.
+        """
+        if "eco2:topology:Topology" not in self._types or "eco2:rabbitmq:Vhost" in self._types:
+            return False
+        is_own = known_or_none(self.get("spec.vhost")) == "eco2" and self.name.startswith(f"{self.kind.lower()}-")
+        return is_own or "eco2:celery:CeleryApp" in self._types
 
     @property
     def object_name(self) -> str:
@@ -322,7 +341,7 @@ def format_value(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Stack:
     """All resources of a stack."""
 
@@ -354,12 +373,3 @@ class Stack:
 
     def find_patches(self, *kinds: str) -> list[Resource]:
         return [resource for resource in self.resources if resource.is_patch and resource.kind in kinds]
-
-    def find_by_spec(self, kind: str, **properties: object) -> list[Resource]:
-        """Returns the resources of a kind that have these fields in ``spec``."""
-        wanted = properties.items()
-        return [
-            resource
-            for resource in self.resources_of_kind(kind)
-            if all(resource.get(f"spec.{key}") == value for key, value in wanted)
-        ]

@@ -30,6 +30,15 @@ def load_settings(stack: str) -> Mapping[str, Mapping[str, Any]]:
     return {rule: choice if isinstance(choice, dict) else {LEVEL: choice} for rule, choice in content.items()}
 
 
+def has_only_defaults(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, Any]]) -> bool:
+    """Returns whether the stack overrides no setting. The engine fills in the defaults even without a file."""
+    return all(
+        settings.get(rule.name, {}).get(name, schema["default"]) == schema["default"]
+        for rule in rules
+        for name, schema in rule.schema.items()
+    )
+
+
 def setting_errors(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, Any]]) -> Iterator[Report]:
     """Yields a report for each unknown name, and each exemption without a reason. The engine checks the types."""
     allowed = {ALL: [LEVEL]} | {rule.name: [LEVEL, *rule.schema] for rule in rules}

@@ -101,6 +101,11 @@ class Pods(Part):
         return self.resource.kind in OPERATED
 
     @property
+    def has_default_resources(self) -> bool:
+        """Whether the CRD sets the requests and limits. A broker gets 2Gi of memory for both."""
+        return self.resource.kind == CLUSTER and self.resource.get("spec.resources") is None
+
+    @property
     def replicas(self) -> Any:
         """None when an autoscaler decides."""
         return self.resource.get("spec.instances" if self.resource.kind == POSTGRES else "spec.replicas")

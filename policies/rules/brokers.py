@@ -55,11 +55,19 @@ def require_data_nodes(cluster: Resource, domain: str) -> Violations:
 )
 def require_broker_memory(cluster: Resource, request_is_limit: bool) -> Violations:
     """A broker has a memory limit and requests as much, so that the kernel kills other processes first."""
+    if Pods(cluster).has_default_resources:
+        return
     limit = cluster.get("spec.resources.limits.memory")
     if not limit:
         yield cluster.make_violation("spec.resources.limits.memory", "a limit")
     elif request_is_limit:
-        yield from cluster.must_be("spec.resources.requests.memory", limit, wanted=f"{limit}, as the limit")
+        # Kubernetes uses the limit for a missing request.
+        yield from cluster.must_be(
+            "spec.resources.requests.memory",
+            limit,
+            *(() if cluster.is_eco2 else (None,)),
+            wanted=f"{limit}, as the limit",
+        )
 
 
 @rule(

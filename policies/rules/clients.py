@@ -4,12 +4,17 @@
 """
 
 from collections.abc import Iterator
-from typing import Any
 
-from ..resources import Part, Resource, Stack
+from .._routing.keys import parse_key
+from .._routing.objects import Binding
+from .._routing.router import Message
+from .._topology.specs import locate
+from .._topology.style import ARCHIVE, DEAD, DELAY, list_styled, list_work_queues
+from .._topology.vhosts import Topology, read_topologies
+from ..resources import UNKNOWN, Part, Resource, Stack
 from ..rule import Setting, Violations, is_named, rule
 from ..workloads import Pods
-from .queues import ARCHIVE, DEAD, DELAY, find_work_queues, pattern_matches, queue_name
+from .queues import pattern_matches
 
 CONSUMES, PUBLISHES, LISTENS = "eco2.dev/consumes", "eco2.dev/publishes", "eco2.dev/listens"
 """Comma-separated annotations: queues, exchanges, and fanout exchanges to which each pod binds its own queue."""
@@ -54,20 +59,23 @@ def find_rabbitmq_user(stack: Stack, service: Resource) -> tuple[str, Resource |
     return user, own.get(user)
 
 
-def get_service_vhost(stack: Stack, service: Resource) -> Any:
-    """Returns the vhost in the service's Permission, or None."""
+def list_service_topologies(stack: Stack, service: Resource) -> list[Topology]:
+    """Returns the vhost in the service's Permission, or else all vhosts. An incomplete one makes the rule undecided."""
+    topologies = read_topologies(stack)
     _, permission = find_rabbitmq_user(stack, service)
-    return (permission.get("spec.vhost") or None) if permission else None
+    found = [topologies[locate(permission)]] if permission else list(topologies.values())
+    if not all(topology.is_complete for topology in found):
+        UNKNOWN.record_use()
+    return found
 
 
-def resources_in_vhost(stack: Stack, kind: str, vhost: Any) -> list[Resource]:
-    """Returns the resources of a kind in a vhost, or in all vhosts if it is None."""
-    return stack.resources_of_kind(kind) if vhost is None else stack.find_by_spec(kind, vhost=vhost)
+def list_service_queues(stack: Stack, service: Resource) -> set[str]:
+    return set().union(*(topology.vhost.queues for topology in list_service_topologies(stack, service)))
 
 
 @rule(
     remedy=TOPOLOGY,
-    is_convention=True,
+    is_style=True,
     unattended=Setting(
         [f"{DELAY}*", f"{DEAD}*", f"{ARCHIVE}*", "alternate"], "queues that need no consumer, as patterns"
     ),
@@ -76,22 +84,22 @@ def require_consumers(stack: Stack, unattended: list[str]) -> Violations:
     """Every work queue has a service that consumes it."""
     running = [workload for workload in list_service_workloads(stack) if workload.get("spec.replicas", 1) != 0]
     consumed = {
-        (get_service_vhost(stack, workload), name)
+        (topology, name)
         for workload in running
+        for topology in list_service_topologies(stack, workload)
         for name in get_annotation_names(workload, CONSUMES)
     }
-    for queue in find_work_queues(stack):
-        name = queue_name(queue)
-        if not consumed & {(queue.get("spec.vhost"), name), (None, name)} and not is_named(name, unattended):
+    for topology, queue in list_work_queues(stack):
+        if (topology, queue.name) not in consumed and not is_named(queue.name, unattended):
             wanted = f"a Deployment that names it in its annotation {CONSUMES}"
-            yield queue.make_violation("spec.name", wanted, f"{name} without a consumer")
+            yield queue.origin.make_violation("spec.name", wanted, f"{queue.name} without a consumer")
 
 
 @rule(remedy=TOPOLOGY, is_convention=True)
 def require_queues_of_consumers(stack: Stack) -> Violations:
     """Services consume only queues that are declared."""
     for workload in list_service_workloads(stack):
-        queues = {queue_name(queue) for queue in resources_in_vhost(stack, "Queue", get_service_vhost(stack, workload))}
+        queues = list_service_queues(stack, workload)
         for name in get_annotation_names(workload, CONSUMES):
             if name not in queues:
                 yield workload.make_violation(
@@ -104,41 +112,35 @@ def require_routes_of_publishers(stack: Stack) -> Violations:
     """Every exchange that a service publishes to leads to a queue, and every task reaches its own queue."""
     listened = {name for workload in list_service_workloads(stack) for name in get_annotation_names(workload, LISTENS)}
     for workload in list_service_workloads(stack):
-        vhost = get_service_vhost(stack, workload)
-        exchanges = {exchange.get("spec.name") for exchange in resources_in_vhost(stack, "Exchange", vhost)}
-        bindings = resources_in_vhost(stack, "Binding", vhost)
-        bound = listened | {binding.get("spec.source") for binding in bindings}
-        by_name = {
-            f"{binding.get('spec.source')}/{binding.get('spec.routingKey')}"
-            for binding in bindings
-            if binding.get("spec.routingKey") == binding.get("spec.destination")
-        }
+        topologies = list_service_topologies(stack, workload)
+        exchanges = {name for topology in topologies for name in topology.vhost.exchanges}
+        bound = listened.union(*(topology.vhost.bindings for topology in topologies))
         for annotation in (PUBLISHES, LISTENS):
             for name in get_annotation_names(workload, annotation):
                 if name not in exchanges or name not in bound:
                     found = f"{name} without {'a binding' if name in exchanges else 'an Exchange'}"
                     yield workload.make_violation(f"metadata.annotations.{annotation}", "a way to a queue", found)
         for task in get_annotation_names(workload, SENDS):
-            if task not in by_name:
-                exchange, _, queue = task.partition("/")
+            exchange, _, queue = task.partition("/")
+            routes = (topology.traffic.route(Message(exchange, parse_key(queue))) for topology in topologies)
+            if not any(arrival.queue.name == queue for route in routes for arrival in route.arrivals):
                 wanted = f"a Binding from {exchange} to the queue {queue} by its name"
                 yield workload.make_violation(f"metadata.annotations.{SENDS}", wanted, f"{task} without a binding")
 
 
-@rule(remedy="Change the bindings in the definitions of Topology", is_convention=True)
+@rule(remedy="Change the bindings in the definitions of Topology", is_style=True)
 def require_bound_queues(stack: Stack) -> Violations:
     """Every queue is bound, and every binding connects an exchange and a queue that are declared."""
-    for binding in stack.resources_of_kind("Binding"):
-        vhost = binding.get("spec.vhost") or None
-        exchanges = [exchange.get("spec.name") for exchange in resources_in_vhost(stack, "Exchange", vhost)]
-        yield from binding.must_be("spec.source", *exchanges, wanted="an exchange that is declared")
-        if binding.get("spec.destinationType") == "queue":
-            queues = map(queue_name, resources_in_vhost(stack, "Queue", vhost))
-            yield from binding.must_be("spec.destination", *queues, wanted="a queue that is declared")
-    for queue in stack.resources_of_kind("Queue"):
-        name, bindings = queue_name(queue), resources_in_vhost(stack, "Binding", queue.get("spec.vhost") or None)
-        if name not in {binding.get("spec.destination") for binding in bindings}:
-            yield queue.make_violation("spec.name", "a Binding to it", f"{name} without a binding")
+    for topology in list_styled(stack):
+        vhost = topology.vhost
+        bindings = vhost.list_objects(Binding)
+        for binding in bindings:
+            if binding.source not in vhost.exchanges:
+                yield binding.origin.make_violation("spec.source", "an exchange that is declared")
+            if binding.to_queue and binding.destination not in vhost.queues:
+                yield binding.origin.make_violation("spec.destination", "a queue that is declared")
+        for name in sorted(vhost.queues.keys() - {binding.destination for binding in bindings}):
+            yield vhost.queues[name].origin.make_violation("spec.name", "a Binding to it", f"{name} without a binding")
 
 
 @rule(remedy=TOPOLOGY, is_convention=True)

@@ -13,6 +13,8 @@ WANTED = "a digest, @sha256:…"
 CATALOGS = ("ImageCatalog", "ClusterImageCatalog")
 ECR = re.compile(r"\d{12}\.dkr\.ecr\.[a-z0-9-]+\.amazonaws\.com/(?P<name>.+)")
 WITH_IMAGES = (*WORKLOADS, *CATALOGS)
+OPERATOR_DEFAULT = "rabbitmq:<the operator's default>"
+"""The cluster operator's default image, which has a version as its tag."""
 ANY_ECR_APP = "*.dkr.ecr.*.amazonaws.com/eco2-app"
 
 
@@ -22,6 +24,8 @@ def list_images(resource: Resource) -> list[Part]:
         return [entry.get_part("image") for entry in resource.list_items("spec.images")]
     if resource.kind == POSTGRES:
         return [resource.get_part("spec.imageName")] if resource.get("spec.imageCatalogRef") is None else []
+    if resource.kind == CLUSTER and resource.get("spec.image") is None:
+        return [Part(resource, "spec.image", OPERATOR_DEFAULT)]
     holders = [resource.get_part("spec")] if resource.kind == CLUSTER else Pods(resource).containers
     return [holder.get_part("image") for holder in holders]
 

@@ -124,6 +124,8 @@ def forbid_kernel_settings(pods: Pods) -> Violations:
 @pod_rule(remedy="Set requests and limits in the container's resources")
 def require_resources(pods: Pods) -> Violations:
     """Every container has requests and limits for CPU and memory."""
+    if pods.has_default_resources:
+        return
     for container in pods.containers:
         for path in ("requests.cpu", "requests.memory", "limits.cpu", "limits.memory"):
             if parse_quantity(container.get(f"resources.{path}")) is None:

@@ -1,17 +1,32 @@
-"""Rules for queues, their RabbitMQ policies and their dead-letter routes."""
+"""Rules for Eco²'s queue style. Other designs can be sound too: routing.py has the rules for every topology."""
 
 import re
+from dataclasses import replace
 from typing import Any
 
-from ..celery_apps import TASKS, is_celery_vhost
-from ..resources import Part, Resource, Stack
+from .._routing.keys import ANY
+from .._routing.objects import Binding, Exchange
+from .._routing.router import Message
+from .._routing.settings import CLASSIC
+from .._topology.style import (
+    ARCHIVE,
+    DEAD,
+    DELAY,
+    get_definition,
+    has_copies,
+    is_celery,
+    is_delay,
+    list_keepers,
+    list_policies,
+    list_styled,
+    list_styled_queues,
+    list_work_queues,
+)
+from .._topology.vhosts import Topology, read_topologies
+from ..celery_apps import TASKS
+from ..resources import Resource, Stack, known_or_none
 from ..rule import Setting, Violations, is_named, rule
 
-DEAD, ARCHIVE, DELAY = "dlq.", "archive.", "retry."
-"""The name prefixes of dead-letter queues, archives and retry delay queues in app/topology.py."""
-
-OF_QUEUES = ("queues", "quorum_queues", "all")
-OF_EXCHANGES = ("exchanges", "all")
 EXACT = re.compile(r"\^((?:[A-Za-z0-9_]|\\[^A-Za-z0-9])+)\$")
 """A pattern for one name: anchored, and every character that could mean something else is escaped."""
 MILLISECONDS_A_DAY = 86_400_000
@@ -31,74 +46,48 @@ def pattern_matches(pattern: Any, name: str) -> bool:
         return False
 
 
-def find_queue_policies(stack: Stack, name: str, vhost: Any, applies_to: tuple[str, ...] = OF_QUEUES) -> list[Resource]:
-    return [
-        policy
-        for policy in stack.find_by_spec("Policy", vhost=vhost)
-        if policy.get("spec.applyTo") in applies_to and pattern_matches(policy.get("spec.pattern"), name)
-    ]
+@rule(
+    remedy="Add the vhost to the setting vhosts in policies/<stack>.json",
+    vhosts=Setting([], "further vhosts that follow the style, as patterns"),
+)
+def enforce_queue_style(stack: Stack, vhosts: list[str]) -> Violations:
+    """The style rules apply to Eco²'s own vhost, to that of each `CeleryApp`, and to the listed vhosts."""
+    # The analyzer applies the setting to each resource.
+    yield from ()
 
 
-def find_effective_policy(stack: Stack, queue: Resource) -> Part:
-    """Returns the definition of the policy that the broker applies, which is the match with the highest priority."""
-    found = find_queue_policies(stack, queue_name(queue), queue.get("spec.vhost"))
-    policy = max(found, key=lambda policy: policy.get("spec.priority", 0), default=queue)
-    return policy.get_part("spec.definition")
+def advise_on_classic_queues(stack: Stack) -> Violations:
+    """Yields one notice for each vhost with classic queues, unless there is no second broker to replicate to."""
+    for topology in read_topologies(stack).values():
+        vhost = topology.vhost
+        classic = [queue for queue in vhost.queues.values() if vhost.get_type(queue) == CLASSIC]
+        is_single = topology.broker and known_or_none(topology.broker.get("spec.replicas", 1)) == 1
+        if classic and not is_single and not classic[0].origin.has_queue_style:
+            text = f"a classic queue is lost with its broker's volume. Queues without a replicated type: {len(classic)}"
+            yield replace(classic[0].origin.make_violation("spec.type", "quorum"), text=text, is_notice=True)
 
 
-def has_copies(definition: Part) -> bool:
-    """Whether these are the limits of a queue of copies, which drops the oldest: the originals are kept elsewhere."""
-    return definition.get("overflow") == "drop-head" and definition.get("dead-letter-exchange") is None
-
-
-def is_delay(definition: Part) -> bool:
-    """Whether a queue with these limits only delays messages: the default exchange returns them by their own keys."""
-    return definition.get("dead-letter-exchange") == "" and definition.get("dead-letter-routing-key") is None
-
-
-def find_dead_letter_targets(stack: Stack, queue: Resource) -> list[Resource]:
-    """The queues that keep a queue's dead letters."""
-    route, vhost = find_effective_policy(stack, queue), queue.get("spec.vhost")
-    exchange, key = route.get("dead-letter-exchange"), route.get("dead-letter-routing-key", queue_name(queue))
-    to_all = stack.find_by_spec("Exchange", vhost=vhost, name=exchange, type="fanout")
-    bound = {
-        binding.get("spec.destination")
-        for binding in stack.find_by_spec("Binding", vhost=vhost, source=exchange)
-        if to_all or binding.get("spec.routingKey") == key
-    }
-    # The default exchange needs no bindings: it leads to each queue by its name.
-    reached = {key} if exchange == "" and not is_delay(route) else bound
-    found = [candidate for candidate in stack.find_by_spec("Queue", vhost=vhost) if queue_name(candidate) in reached]
-    return [target for target in found if not has_copies(find_effective_policy(stack, target))]
-
-
-def find_work_queues(stack: Stack) -> list[Resource]:
-    """Returns the queues that are meant to be consumed: all except dead-letter, archive and delay queues."""
-    kept = [end for queue in stack.resources_of_kind("Queue") for end in find_dead_letter_targets(stack, queue)]
-    return [
-        queue
-        for queue in stack.resources_of_kind("Queue")
-        if not queue_name(queue).startswith((DEAD, ARCHIVE, DELAY))
-        and queue not in kept
-        and not is_delay(find_effective_policy(stack, queue))
-    ]
-
-
-@rule("Queue", remedy="A queue's type cannot be changed: delete the queue and declare it as a quorum queue")
+@rule(
+    "Queue",
+    remedy="A queue's type and durability cannot be changed: delete the queue and declare it again",
+    stack_check=advise_on_classic_queues,
+)
 def require_quorum_queues(queue: Resource) -> Violations:
-    """Every queue is durable and replicated, so that it survives the loss of a broker."""
-    replicated = ("quorum",) if queue.is_eco2 else ("quorum", "stream")
-    yield from queue.must_have({"spec.type": replicated, "spec.durable": (True,)})
+    """Every permanent queue is durable. The style requires quorum queues; other classic queues get an advisory."""
+    if queue.has_queue_style:
+        yield from queue.must_be("spec.type", "quorum")
+    if queue.has_queue_style or not queue.get("spec.autoDelete"):
+        yield from queue.must_be("spec.durable", True)
 
 
-@rule("Queue", remedy="Move the arguments to the queue's Policy", is_convention=True)
+@rule("Queue", remedy="Move the arguments to the queue's Policy", is_style=True)
 def forbid_queue_arguments(queue: Resource) -> Violations:
     """Queues have no arguments, because those can never be changed. Use a Policy instead."""
     if queue.get("spec.arguments"):
         yield queue.make_violation("spec.arguments", "none")
 
 
-@rule("Policy", remedy=TOPOLOGY, is_convention=True)
+@rule("Policy", remedy=TOPOLOGY, is_style=True)
 def require_exact_policy_patterns(policy: Resource) -> Violations:
     """Every RabbitMQ policy matches exactly one name. A wider pattern would also match the dead-letter queue."""
     if not EXACT.fullmatch(str(policy.get("spec.pattern", ""))):
@@ -107,30 +96,31 @@ def require_exact_policy_patterns(policy: Resource) -> Violations:
         )
 
 
-@rule(remedy=TOPOLOGY, is_convention=True)
+@rule(remedy=TOPOLOGY, is_style=True)
 def require_one_policy_per_queue(stack: Stack) -> Violations:
     """Each queue has exactly one policy: the broker applies only one, and without one a queue has no limits."""
-    for queue in stack.resources_of_kind("Queue"):
-        found = find_queue_policies(stack, queue_name(queue), queue.get("spec.vhost"))
+    for topology, queue in list_styled_queues(stack):
+        found = list_policies(topology, queue)
         if len(found) != 1:
             names = ", ".join(policy.object_name for policy in found)
-            yield queue.make_violation("spec.name", "one", f"{queue_name(queue)} with {len(found)} policies {names}")
+            yield queue.origin.make_violation("spec.name", "one", f"{queue.name} with {len(found)} policies {names}")
 
 
 @rule(
     remedy=TOPOLOGY,
-    is_convention=True,
+    is_style=True,
     without_dead_letters=Setting(["scan.dead"], "queues of copies, whose originals are kept elsewhere"),
     without_ttl=Setting(["celery"], "queues that need no TTL, besides those of a `CeleryApp`"),
 )
 def require_work_queue_limits(stack: Stack, without_dead_letters: list[str], without_ttl: list[str]) -> Violations:
     """Every work queue has a dead-letter route, a delivery limit and a TTL, so that no message stays in it forever."""
-    for queue in find_work_queues(stack):
-        name, definition = queue_name(queue), find_effective_policy(stack, queue)
+    for topology, queue in list_work_queues(stack):
+        name = queue.name
+        definition = get_definition(topology, queue)
         needed = {
             "dead-letter-exchange": not has_copies(definition) and not is_named(name, without_dead_letters),
             "delivery-limit": True,
-            "message-ttl": not is_named(name, without_ttl) and not is_celery_vhost(stack, queue.get("spec.vhost")),
+            "message-ttl": not is_named(name, without_ttl) and not is_celery(topology),
         }
         for key, is_needed in needed.items():
             if is_needed and definition.get(key) in (None, 0):
@@ -139,24 +129,28 @@ def require_work_queue_limits(stack: Stack, without_dead_letters: list[str], wit
             yield definition.make_violation("delivery-limit", "a limit")
 
 
-@rule(remedy=TOPOLOGY, is_convention=True)
+@rule(remedy=TOPOLOGY, is_style=True)
 def require_dead_letter_queues(stack: Stack) -> Violations:
     """Every dead-letter route ends in a bound queue, which keeps messages longer than the queue that they come from."""
-    for queue in stack.resources_of_kind("Queue"):
-        route, keepers = find_effective_policy(stack, queue), find_dead_letter_targets(stack, queue)
+    for topology, queue in list_styled_queues(stack):
+        route = get_definition(topology, queue)
+        keepers = list_keepers(topology, queue)
         exchange = route.get("dead-letter-exchange")
         if isinstance(exchange, str) and not is_delay(route) and not keepers:
             wanted = f"a key by which {exchange or 'the default exchange'} leads to a dead-letter queue that exists"
-            yield route.make_violation("dead-letter-routing-key", wanted)
+            # Earlier editions did not notice that the broker ignores the policy.
+            is_applied = topology.vhost.settings[queue].get("dead-letter-exchange") == exchange
+            yield route.make_violation("dead-letter-routing-key", wanted).since_edition(1 if is_applied else 3)
         for keeper in keepers:
-            kept, ttl = find_effective_policy(stack, keeper), route.get("message-ttl")
-            if ttl is not None and kept.get("message-ttl") is not None and kept.get("message-ttl") <= ttl:
+            kept = get_definition(topology, keeper)
+            ttl = route.get("message-ttl")
+            if isinstance(ttl, int) and isinstance(kept.get("message-ttl"), int) and kept.get("message-ttl") <= ttl:
                 yield kept.make_violation(
                     "message-ttl", f"more than the {ttl} ms of the queue whose dead letters it keeps"
                 )
 
 
-@rule("Policy", remedy=TOPOLOGY, is_convention=True)
+@rule("Policy", remedy=TOPOLOGY, is_style=True)
 def require_safe_dead_lettering(policy: Resource) -> Violations:
     """Dead letters are transferred at least once: otherwise the loss of a broker loses them."""
     definition = policy.get_part("spec.definition")
@@ -168,7 +162,7 @@ def require_safe_dead_lettering(policy: Resource) -> Violations:
 
 @rule(
     remedy=TOPOLOGY,
-    is_convention=True,
+    is_style=True,
     archive_days=Setting(30, "days that an archive keeps a message"),
 )
 def require_archives(stack: Stack, archive_days: int) -> Violations:
@@ -176,11 +170,12 @@ def require_archives(stack: Stack, archive_days: int) -> Violations:
 
     The dead-letter queues of a Celery app are their own archives.
     """
-    for queue in stack.resources_of_kind("Queue"):
-        name, definition = queue_name(queue), find_effective_policy(stack, queue)
+    for topology, queue in list_styled_queues(stack):
+        name = queue.name
+        definition = get_definition(topology, queue)
         if name.startswith((DEAD, ARCHIVE)):
             yield from definition.must_be("delivery-limit", -1, wanted="-1, so that reading a message never uses it up")
-        if name.startswith(DEAD) and not is_celery_vhost(stack, queue.get("spec.vhost")):
+        if name.startswith(DEAD) and not is_celery(topology):
             yield from definition.must_be("dead-letter-routing-key", f"{ARCHIVE}{name.removeprefix(DEAD)}")
         elif name.startswith((DEAD, ARCHIVE)):
             documented = archive_days * MILLISECONDS_A_DAY
@@ -189,12 +184,12 @@ def require_archives(stack: Stack, archive_days: int) -> Violations:
             yield from definition.must_be("dead-letter-exchange", None, wanted="none")
 
 
-@rule(remedy=TOPOLOGY, is_convention=True)
+@rule(remedy=TOPOLOGY, is_style=True)
 def require_retry_delays(stack: Stack) -> Violations:
     """The queue retry.Ns holds a message for N seconds, and returns it to the queue that it came from."""
-    for queue in stack.resources_of_kind("Queue"):
-        if delay := re.fullmatch(rf"{re.escape(DELAY)}(\d+)s", queue_name(queue)):
-            definition = find_effective_policy(stack, queue)
+    for topology, queue in list_styled_queues(stack):
+        if delay := re.fullmatch(rf"{re.escape(DELAY)}(\d+)s", queue.name):
+            definition = get_definition(topology, queue)
             yield from definition.must_be("message-ttl", int(delay[1]) * 1000)
             yield from definition.must_be("dead-letter-exchange", "", wanted="the default exchange")
             yield from definition.must_be("dead-letter-routing-key", None, wanted="none: the message keeps its own")
@@ -202,27 +197,29 @@ def require_retry_delays(stack: Stack) -> Violations:
 
 @rule(
     remedy=TOPOLOGY,
-    is_convention=True,
+    is_style=True,
     copies=Setting(["scan.dead"], "queues that get copies of messages for other queues"),
 )
 def require_own_routing_keys(stack: Stack, copies: list[str]) -> Violations:
     """A direct exchange binds each queue with the queue's name as the routing key."""
-    for binding in stack.resources_of_kind("Binding"):
-        vhost, name, key = (binding.get(f"spec.{field}") for field in ("vhost", "destination", "routingKey"))
-        if key == name or not stack.find_by_spec(
-            "Exchange", vhost=vhost, name=binding.get("spec.source"), type="direct"
-        ):
-            continue
-        queues = {
-            queue_name(queue): find_effective_policy(stack, queue) for queue in stack.find_by_spec("Queue", vhost=vhost)
-        }
-        if not is_named(str(name), copies) and not (name in queues and has_copies(queues[name])):
-            yield binding.make_violation("spec.routingKey", f"{name}, the key of the messages that are for this queue")
-        elif key not in queues:
-            yield binding.make_violation("spec.routingKey", f"the name of a queue of which {name} gets copies")
+    for topology in list_styled(stack):
+        for binding in topology.vhost.list_objects(Binding):
+            source = topology.vhost.exchanges.get(binding.source)
+            if source and source.type == "direct" and binding.key != binding.destination:
+                yield from _check_copy_binding(topology, binding, copies)
 
 
-@rule(remedy=TOPOLOGY, is_convention=True)
+def _check_copy_binding(topology: Topology, binding: Binding, copies: list[str]) -> Violations:
+    name = binding.destination
+    queue = topology.vhost.queues.get(name)
+    key = binding.origin.get_part("spec.routingKey")
+    if not is_named(name, copies) and not (queue and has_copies(get_definition(topology, queue))):
+        yield key.make_violation("", f"{name}, the key of the messages that are for this queue")
+    elif binding.key not in topology.vhost.queues:
+        yield key.make_violation("", f"the name of a queue of which {name} gets copies")
+
+
+@rule(remedy=TOPOLOGY, is_style=True)
 def require_alternate_exchanges(stack: Stack) -> Violations:
     """Every direct exchange has an alternate exchange, because the broker also confirms unroutable messages.
 
@@ -230,27 +227,22 @@ def require_alternate_exchanges(stack: Stack) -> Violations:
     went straight into a dead-letter queue would expire there within seconds. A Celery app has no such retries, and its
     task exchange routes like a direct exchange.
     """
-    for policy in stack.resources_of_kind("Policy"):
-        other = policy.get("spec.definition.alternate-exchange")
-        if other and not is_celery_vhost(stack, policy.get("spec.vhost")):
-            for binding in stack.find_by_spec("Binding", vhost=policy.get("spec.vhost"), source=other):
-                queue = str(binding.get("spec.destination"))
-                if queue.startswith((DEAD, ARCHIVE)):
-                    wanted = f"one that leads to {queue} by way of another queue: a retry would expire there in seconds"
-                    yield policy.make_violation("spec.definition.alternate-exchange", wanted)
-    for exchange in (
-        *stack.find_by_spec("Exchange", type="direct"),
-        *stack.find_by_spec("Exchange", type="topic", name=TASKS),
-    ):
-        name, vhost = str(exchange.get("spec.name")), exchange.get("spec.vhost")
-        found = [policy.get_part("spec.definition") for policy in find_queue_policies(stack, name, vhost, OF_EXCHANGES)]
-        if not any(
-            stack.find_by_spec("Binding", vhost=vhost, source=candidate.get("alternate-exchange"))
-            for candidate in found
-        ):
-            wanted = f"an alternate exchange of {name} that is bound to a queue"
-            yield (
-                found[0].make_violation("alternate-exchange", wanted)
-                if found
-                else exchange.make_violation("spec.name", wanted)
-            )
+    for topology in list_styled(stack):
+        for exchange in topology.vhost.list_objects(Exchange):
+            yield from _check_alternate_exchange(topology, exchange)
+
+
+def _check_alternate_exchange(topology: Topology, exchange: Exchange) -> Violations:
+    definition = get_definition(topology, exchange)
+    alternate = definition.get("alternate-exchange")
+    arrivals = topology.traffic.route(Message(str(alternate), ANY)).arrivals if alternate else []
+    for queue, _ in arrivals:
+        if queue.name.startswith((DEAD, ARCHIVE)) and not is_celery(topology):
+            wanted = f"one that leads to {queue.name} by way of another queue: a retry would expire there in seconds"
+            yield definition.make_violation("alternate-exchange", wanted)
+    if not arrivals and (exchange.type == "direct" or exchange.name == TASKS):
+        wanted = f"an alternate exchange of {exchange.name} that is bound to a queue"
+        if definition.value is None:
+            yield exchange.origin.make_violation("spec.name", wanted)
+        else:
+            yield definition.make_violation("alternate-exchange", wanted)

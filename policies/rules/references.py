@@ -7,7 +7,7 @@ from ..celery_apps import APP, celery_process
 from ..resources import UNKNOWN, Part, Resource, Stack, as_mapping, has_unknown
 from ..rule import Setting, Violations, is_named, rule
 from ..workloads import AUTOSCALERS, Pods, find_service_pods, list_all_pods, pod_rule
-from .clients import CONSUMES, CREDENTIALS, get_annotation_names, get_service_vhost, resources_in_vhost
+from .clients import CONSUMES, CREDENTIALS, get_annotation_names, list_service_queues
 from .queues import pattern_matches, queue_name
 
 PORTS_OF_PROBES = tuple(
@@ -121,7 +121,7 @@ def require_targets_of_autoscalers(stack: Stack) -> Violations:
 def _check_scaler_queues(stack: Stack, scaler: Resource, workload: Resource) -> Violations:
     """Requires KEDA's queue pattern to match exactly the queues that the workload consumes."""
     consumed = set(get_annotation_names(workload, CONSUMES))
-    queues = [queue_name(queue) for queue in resources_in_vhost(stack, "Queue", get_service_vhost(stack, workload))]
+    queues = list_service_queues(stack, workload)
     for trigger in scaler.list_items("spec.triggers"):
         pattern = trigger.get("metadata.queueName")
         counted = {queue for queue in queues if pattern_matches(pattern, queue)}
@@ -133,12 +133,13 @@ def _check_scaler_queues(stack: Stack, scaler: Resource, workload: Resource) -> 
 @rule(remedy="Declare the queue, or remove it from the alert's expression", is_convention=True)
 def require_queues_of_alerts(stack: Stack) -> Violations:
     """Alerts name only queues that exist: an alert on any other queue never fires."""
-    queues = [queue_name(queue) for queue in stack.resources_of_kind("Queue")]
+    queues = {queue_name(queue) for queue in stack.resources_of_kind("Queue")}
     for rules in stack.resources_of_kind("PrometheusRule"):
         for alert in rules.list_items("spec.groups[].rules"):
             # A PromQL string escapes each backslash.
             patterns = [found.replace("\\\\", "\\") for found in QUEUES_ASKED_FOR.findall(str(alert.get("expr")))]
             names = {name for pattern in patterns for name in ([pattern] if "(" in pattern else pattern.split("|"))}
+            names = {name for name in names if re.sub(r"\\(\W)", r"\1", name) not in queues}
             if missing := [
                 name for name in sorted(names) if not any(pattern_matches(f"^({name})$", queue) for queue in queues)
             ]:

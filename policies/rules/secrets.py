@@ -19,8 +19,22 @@ TEXTS = (
     ),
 )
 """Matches keys, and passwords in URLs and configuration lines. Placeholders with $ or brackets do not match."""
-OPTION = re.compile(r"(?i)^--?[\w-]*(password|secret|token|api-?key)[\w-]*(?<!-name)=(?!\$)\S+")
-"""Matches options with a secret value, except those that only name a Secret, such as ``--secret-name``."""
+OPTION = re.compile(r"(?i)^--?[\w-]*(password|secret|token|api-?key)[\w-]*=(?!\$)\S+")
+"""Matches options whose names mention a secret."""
+
+DESCRIPTIVE = re.compile(
+    r"(?i)_(FILE|PATH|DIR|NAME|HEADER|TYPE|ALGORITHM|ISSUER|AUDIENCE|SCOPES?|BACKEND|PROVIDER|REGION|ARN|HOST|MODEL)$"
+)
+"""Matches the names of variables that say something about a secret, such as ``TOKEN_ISSUER``."""
+SWITCH = re.compile(r"(?i)true|false|yes|no|on|off|none|0|1")
+QUANTITY = re.compile(r"(?i)-?\d{1,10}(\.\d+)?|(\d{1,6} ?(ms|[smhdwy]|(sec|second|min|minute|hour|day|week)s?))+")
+MEASURED = re.compile(
+    r"(?i)(^|_)(MS|MILLIS|SECS?|SECONDS|MINS?|MINUTES|HOURS|DAYS|TTL|AGE|TIME(OUT)?|LIFE(TIME|SPAN)|DURATION|INTERVAL"
+    r"|EXP|EXPIR[A-Z]+|VALIDITY|LEEWAY|PERIOD|WINDOW|MAX|LIMIT|LENGTH|SIZE|BYTES|COUNT|ROUNDS|ITERATIONS|COST|ATTEMPTS"
+    r"|RETRIES|RATE|BUDGET|THRESHOLD|PORT|VERSION|TOKENS)(_|$)"
+)
+ADDRESS = re.compile(r"(?i)(https?://[\w.:-]+)?(/([a-z._-]{0,30}\d{0,2}(\.\d)?|[0-9a-f]{8}-[0-9a-f-]{27}(?=/)))*")
+"""Matches a URL or a path without a login, a query or a random part. A tenant's UUID may be inside its path."""
 
 TO_SECRET = "Move the value to a Secret, for example with CeleryApp's secret_env"
 
@@ -29,7 +43,25 @@ def looks_secret(text: Any) -> bool:
     return isinstance(text, str) and any(pattern.search(text) for pattern in TEXTS)
 
 
-@pod_rule(remedy=TO_SECRET, harmless=Setting([], "variables whose names only look like secrets"))
+def is_named_secret(name: str, value: str) -> bool:
+    """Returns whether a variable or an option holds the secret that its name mentions, and not a setting for it."""
+    name = name.replace("-", "_")
+    if not NAMES.search(re.sub(r"(?i)TOKENIZ|SECRETAR", "", name)) or DESCRIPTIVE.search(name):
+        return False
+    if name.upper().endswith(("_URL", "_URI", "_ENDPOINT", "_CREDENTIALS")):
+        return not (ADDRESS.fullmatch(value) or SWITCH.fullmatch(value))
+    return not (SWITCH.fullmatch(value) or (MEASURED.search(name) and QUANTITY.fullmatch(value)))
+
+
+def is_secret_option(word: str) -> bool:
+    name, _, value = word.partition("=")
+    return bool(OPTION.search(word)) and is_named_secret(name, value)
+
+
+@pod_rule(
+    remedy=f"{TO_SECRET}. If a variable is no secret, add it to the setting harmless in policies/<stack>.json",
+    harmless=Setting([], "variables whose names only look like secrets"),
+)
 def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
     """No container has a plain-text secret in its variables or arguments."""
     for field in ("initContainers", "containers"):
@@ -40,12 +72,12 @@ def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
     for container in pods.containers:
         for entry in container.list_items("env"):
             name, value = str(entry.get("name", "")), entry.get("value")
-            by_name = NAMES.search(name) and name not in harmless and not name.endswith(("_FILE", "_PATH"))
+            by_name = name not in harmless and is_named_secret(name, str(value))
             if value and (by_name or looks_secret(value)):
                 yield entry.make_violation("value", "a secretKeyRef", f"{name} in plain text")
         for word in (*container.list_items("command"), *container.list_items("args")):
-            if isinstance(word.value, str) and (OPTION.search(word.value) or looks_secret(word.value)):
-                option = word.value.partition("=")[0] if OPTION.search(word.value) else "a secret"
+            if isinstance(word.value, str) and (is_secret_option(word.value) or looks_secret(word.value)):
+                option = word.value.partition("=")[0] if is_secret_option(word.value) else "a secret"
                 found = f"{option} in plain text"
                 yield word.make_violation("", "a file of a mounted Secret", found)
 

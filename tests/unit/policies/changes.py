@@ -1,7 +1,7 @@
 """Lists changes to our stacks: harmless ones, and those that the policy pack must block, each with its rule."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from policies.workloads import POSTGRES
@@ -66,6 +66,11 @@ def policy(name: str, key: str, value: Any, rule: str, title: str) -> Change:
     return Change(name=title, kind="Policy", object=name, path=f"{DEFINITION}.{key}", value=value, rule=rule)
 
 
+def routing(key: str, value: Any, rule: str, says: str) -> Change:
+    """Returns a change to the default queue's policy, for a rule that describes its effect."""
+    return replace(policy("celery", key, value, rule, says), says=says)
+
+
 def dropped(kind: str, name: str, rule: str, title: str, about: str, says: str) -> Change:
     return Change(name=title, kind=kind, object=name, path=DROPPED, rule=rule, about=about, says=says)
 
@@ -101,6 +106,14 @@ BLOCKED = (
     dropped(
         "Policy", "scan-answer", "require-one-policy-per-queue", "no policy", "Queue rabbitmq/scan-answer", "spec.name"
     ),
+    routing("message-ttl", "60000", "require-valid-topology", "message-ttl is '60000'"),
+    routing("queue-mode", "lazy", "forbid-ignored-settings", "the quorum queue celery does not support queue-mode"),
+    routing("dead-letter-exchange", "dead", "forbid-message-loss", "a message rejected in celery goes to dead"),
+    Change(
+        name="dead letters that return at once", kind="Policy", object="celery", path=DEFINITION,
+        value={"dead-letter-exchange": "celery"}, rule="forbid-message-loops", says="a message rejected in celery returns",
+    ),
+    queue("scan-rule", "spec.name", "celery", "forbid-duplicate-declarations", "a queue twice", "Queue rabbitmq/celery"),
     policy("scan-rule", "delivery-limit", ..., "require-work-queue-limits", "no delivery limit"),
     policy("scan-reward", "message-ttl", ..., "require-work-queue-limits", "no TTL"),
     policy("users-save-character", "dead-letter-exchange", ..., "require-work-queue-limits", "no dead-letter route"),

@@ -52,13 +52,15 @@ def make_resource(
     urn: str = "",
 ) -> Resource:
     decoded = (properties, frozenset(secrets))
-    return Resource(
+    resource = Resource(
         type=type_token,
         name=name,
         urn=urn or f"urn:pulumi:dev::eco2::eco2:test:Component${type_token}::{name}",
         properties=Properties(lambda: decoded),
         protected=protected,
     )
+    resource.has_queue_style |= "eco2:test:Component" in resource.urn
+    return resource
 
 
 def kubernetes(

@@ -83,7 +83,7 @@ def test_harmless_change_is_allowed(change: Change) -> None:
 
 
 def test_every_rule_has_blocked_change_case() -> None:
-    assert {"enforce-edition", *(change.rule for change in BLOCKED)} == {rule.name for rule in RULES}, (
+    assert {"enforce-edition", "enforce-queue-style", *(change.rule for change in BLOCKED)} == {rule.name for rule in RULES}, (
         "a rule that never fires guards nothing"
     )
 

@@ -49,8 +49,8 @@ CASES = [
     *(
         Case(
             "require-routes-of-publishers",
-            (EXCHANGE, BINDING, worker({SENDS: "direct/work"})),
-            (EXCHANGE, other, worker({SENDS: "direct/work"})),
+            (QUEUE, EXCHANGE, BINDING, worker({SENDS: "direct/work"})),
+            (QUEUE, EXCHANGE, other, worker({SENDS: "direct/work"})),
             "direct/work without a binding, wanted a Binding from direct to the queue work by its name",
         )
         for other in (binding("direct", "work", "works"), binding("other", "work", "work"))

@@ -17,7 +17,7 @@ def queue(name: str, **spec: Any) -> Resource:
 
 
 def policy(name: str, applies_to: str = "quorum_queues", **definition: Any) -> Resource:
-    spec = {"vhost": "v", "pattern": f"^{name}$".replace(".", r"\."), "applyTo": applies_to}
+    spec = {"name": name, "vhost": "v", "pattern": f"^{name}$".replace(".", r"\."), "applyTo": applies_to}
     return kubernetes(
         "Policy", name, {**spec, "definition": {key.replace("_", "-"): value for key, value in definition.items()}}
     )
@@ -41,6 +41,7 @@ POLICY = policy(WORK, **dead_letter_settings(DEAD_WORK), delivery_limit=10, mess
 DEAD_POLICY = policy(DEAD_WORK, **dead_letter_settings(ARCHIVED), delivery_limit=-1, message_ttl=2000)
 ARCHIVE_POLICY = policy(ARCHIVED, delivery_limit=-1, message_ttl=30 * MILLISECONDS_A_DAY)
 REST = (
+    exchange("dlx"),
     queue(DEAD_WORK),
     queue(ARCHIVED),
     ARCHIVE_POLICY,
@@ -50,7 +51,8 @@ REST = (
 VALID_STACK = (QUEUE, POLICY, DEAD_POLICY, *REST)
 DELAY_POLICY = policy(LATER, **dead_letter_settings(None, to=""), message_ttl=10_000)
 EXCHANGE, ALTERNATE = exchange("direct"), policy("direct", "exchanges", alternate_exchange="unrouted")
-UNROUTED = binding("unrouted", WORK)
+FANOUT = exchange("unrouted", "fanout")
+UNROUTED = (FANOUT, binding("unrouted", WORK), QUEUE)
 DEFINITION = "spec.definition"
 
 
@@ -144,11 +146,11 @@ CASES = [
             ("dead-letter-routing-key", WORK),
         )
     ),
-    Case("require-alternate-exchanges", (EXCHANGE, ALTERNATE, UNROUTED), (EXCHANGE,), "spec.name is direct"),
+    Case("require-alternate-exchanges", (EXCHANGE, ALTERNATE, *UNROUTED), (EXCHANGE,), "spec.name is direct"),
     Case(
         "require-alternate-exchanges",
-        (EXCHANGE, ALTERNATE, UNROUTED),
-        (EXCHANGE, ALTERNATE, binding("unrouted", DEAD_WORK)),
+        (EXCHANGE, ALTERNATE, *UNROUTED),
+        (EXCHANGE, ALTERNATE, FANOUT, queue(DEAD_WORK), binding("unrouted", DEAD_WORK)),
         f"alternate-exchange is unrouted, wanted one that leads to {DEAD_WORK} by way of another queue",
     ),
     *(
@@ -164,7 +166,7 @@ CASES = [
             (binding("direct", "copy", "works"), "the name of a queue of which copy gets copies"),
         )
     ),
-    Case("require-alternate-exchanges", (EXCHANGE, ALTERNATE, UNROUTED), (EXCHANGE, ALTERNATE), "alternate-exchange"),
+    Case("require-alternate-exchanges", (EXCHANGE, ALTERNATE, *UNROUTED), (EXCHANGE, ALTERNATE), "alternate-exchange"),
 ]
 
 

@@ -1,0 +1,96 @@
+"""Reports what a change does to RabbitMQ's routing, whichever rules and edition the stack's policy file enforces."""
+
+from collections.abc import Iterable, Iterator
+from functools import partial
+
+from eco2._cli.preview.report import Report, Section
+from eco2._engine.events import Events, Json, Step
+from policies._routing.losses import list_discards
+from policies._topology import checks
+from policies._topology.specs import DEFAULTS, REFERENCE, get_field, is_hidden, locate
+from policies._topology.vhosts import read_topologies
+from policies.decoding import unwrap_properties
+from policies.resources import Properties, Resource, Stack
+
+_MUTABLE = ("pattern", "priority", "definition", "applyTo", "defaultQueueType")
+"""The operator can update these. It cannot update any other field that the routing model reads."""
+_ROUTING_KINDS = ("Queue", "Exchange", "Binding", "Vhost")
+_LOSS = "open a way to lose messages"
+_CHECKS = {
+    "declare something that RabbitMQ would refuse": checks.find_refusals,
+    "declare a RabbitMQ object twice": checks.find_duplicates,
+    "declare something that RabbitMQ would ignore": checks.find_ignored,
+    "let messages loop": checks.find_loops,
+    _LOSS: checks.find_losses,
+}
+
+
+def add_changes(report: Report, events: Events) -> None:
+    """Adds the updates that the operator cannot apply, and new routing problems. Call it after ``add_failures``."""
+    steps = [step for step in events.steps.values() if step.kind.startswith("rabbitmq.com/")]
+    # A failed preview may lack resources, which would look like missing queues.
+    is_complete = not events.errors and Section.REFUSED not in report.entries
+    if is_complete and any(step.operation != "same" for step in steps):
+        old = Stack(tuple(_to_resource(step, step.old) for step in steps if step.old))
+        new = Stack(tuple(_to_resource(step, step.new) for step in steps if step.new))
+        _add_problems(report, old, new)
+        _add_lines(report, _LOSS, _list_new_discards(old, new))
+    failed = {error.urn for error in events.errors}
+    for step in steps:
+        if step.operation == "update" and step.urn not in failed:
+            _add_impossible_update(report, step)
+
+
+def _to_resource(step: Step, inputs: Json) -> Resource:
+    return Resource(step.type, step.urn.rpartition("::")[2], step.urn, Properties(partial(unwrap_properties, inputs)))
+
+
+def _add_lines(report: Report, title: str, lines: Iterable[str]) -> None:
+    if details := sorted(set(lines)):
+        report.add(Section.SAFEGUARDS, title, details)
+
+
+def _add_problems(report: Report, old: Stack, new: Stack) -> None:
+    for title, check in _CHECKS.items():
+        known = {(problem.subject.origin.urn, problem.text) for problem in check(old)}
+        added = [problem for problem in check(new) if (problem.subject.origin.urn, problem.text) not in known]
+        lines = (
+            f"{problem.subject.origin.title}: {checks.format_problem(problem)}"
+            for problem in added
+            if title == _LOSS or not problem.doubt
+        )
+        _add_lines(report, title, lines)
+
+
+def _list_new_discards(old: Stack, new: Stack) -> Iterator[str]:
+    """Yields what the existing queues and exchanges start to drop."""
+    before = read_topologies(old)
+    for location, topology in read_topologies(new).items():
+        if location not in before:
+            continue
+        previous = before[location].vhost
+        known = {(type(target), target.name): list_discards(previous, target) for target in previous.destinations}
+        for target in topology.vhost.destinations:
+            if (key := (type(target), target.name)) in known:
+                yield from (
+                    text for way, text in list_discards(topology.vhost, target).items() if way not in known[key]
+                )
+
+
+def _add_impossible_update(report: Report, step: Step) -> None:
+    """The operator's webhook refuses these. Without it, the broker refuses them, or keeps the old object too."""
+    old = _to_resource(step, step.old)
+    new = _to_resource(step, step.new)
+    if new.kind not in DEFAULTS or new.is_patch:
+        return
+    fields = [
+        name for name in DEFAULTS[new.kind] if name not in _MUTABLE and get_field(old, name) != get_field(new, name)
+    ]
+    if locate(old)[:2] != locate(new)[:2]:
+        fields.append(REFERENCE)
+    paths = [f"spec.{name}" for name in fields]
+    if changed := [path for path in paths if not is_hidden(old, path) and not is_hidden(new, path)]:
+        reason = (
+            f"The topology operator cannot change {', '.join(changed)}. Add a new object, and then remove this one."
+        )
+        report.add(Section.REFUSED if new.kind in _ROUTING_KINDS else Section.SAFEGUARDS, step.title, [reason])

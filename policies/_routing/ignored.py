@@ -1,0 +1,182 @@
+"""Finds what the broker accepts, but does not apply."""
+
+import re
+
+from .keys import ANY, has_wildcard, parse_pattern
+from .objects import Binding, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
+from .refusals import format_suggestion
+from .settings import (
+    APPLY_TO,
+    ARGUMENTS,
+    POLICY_KEYS,
+    QUORUM,
+    STREAM,
+    find_intended,
+    find_unsupported,
+    select_effective,
+)
+from .traffic import Traffic
+from .vhost import Vhost
+
+INTENDED = "that is intended"
+_SAFETY_NETS = ("dead-letter-exchange", "alternate-exchange")
+
+
+def find_ignored(traffic: Traffic) -> Problems:
+    vhost = traffic.vhost
+    yield from _check_policies(traffic)
+    for queue in vhost.queues.values():
+        yield from _check_queue_arguments(vhost, queue)
+        yield from _check_combinations(vhost, queue)
+    dead_letter_keys = {settings.get("dead-letter-routing-key") for settings in vhost.settings.values()}
+    for exchange in vhost.exchanges.values():
+        yield from _check_exchange_arguments(exchange)
+        for binding in vhost.bindings.get(exchange.name, ()):
+            yield from _check_binding_arguments(exchange, binding)
+            if binding.key not in dead_letter_keys:
+                yield from _check_binding_key(exchange, binding)
+
+
+def _check_policies(traffic: Traffic) -> Problems:
+    vhost = traffic.vhost
+    cases = [(target, is_operator) for target in vhost.destinations for is_operator in (False, True)]
+    applied = {vhost.find_policy(target, is_operator=is_operator) for target, is_operator in cases}
+    matched = set()
+    for target, is_operator in cases:
+        winner = vhost.find_policy(target, is_operator=is_operator)
+        for policy in vhost.list_matching_policies(target, is_operator=is_operator):
+            matched.add(policy)
+            if find_unsupported(policy.definition, vhost.get_type(target)):
+                yield from _check_unsupported(vhost, target, policy, is_used=policy in applied)
+            elif winner and policy is not winner:
+                yield from _check_overridden(traffic, target, policy, winner, is_used=policy in applied)
+    named = {policy: target for target in vhost.destinations for policy in vhost.policies_by_name[target.name]}
+    for policy in vhost.list_objects(Policy):
+        if policy.apply_to in APPLY_TO and compile_pattern(policy.pattern):
+            yield from (
+                _check_scope(policy) if policy in matched else [_explain_unused(vhost, policy, named.get(policy))]
+            )
+
+
+def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_used: bool) -> Problems:
+    """A wide policy may be meant for queues of another type, so it is a mistake only if this queue misses something."""
+    kind = vhost.get_type(target)
+    winner = vhost.find_policy(target, is_operator=policy.is_operator)
+    missed = [key for key in select_effective(policy.definition, kind) if not vhost.find_source(target, key)]
+    if (winner and winner.priority > policy.priority) or (is_used and not missed):
+        return
+    keys = ", ".join(find_unsupported(policy.definition, kind))
+    text = f"the {kind} queue {target.name} does not support {keys}, so it ignores the whole policy {policy.name}"
+    if "dead-letter-exchange" in missed:
+        text += ", and drops rejected messages"
+    is_for_others = is_used and (winner or kind == STREAM)
+    is_mistake = policy.is_for_one_name or (missed and not is_for_others)
+    yield Problem(policy, text, vhost.get_type_doubt(target) if is_mistake else "the policy is meant for other queues")
+
+
+def _check_overridden(
+    traffic: Traffic, target: Destination, policy: Policy, winner: Policy, *, is_used: bool
+) -> Problems:
+    vhost = traffic.vhost
+    kind = vhost.get_type(target)
+    wanted = select_effective(policy.definition, kind)
+    if policy.priority == winner.priority:
+        if wanted != select_effective(winner.definition, kind):
+            names = " and ".join(sorted((policy.name, winner.name)))
+            text = f"the policies {names} match {target.name} with the same priority, so either one is ignored"
+            yield Problem(policy, text, vhost.get_type_doubt(target))
+        return
+    missed = [key for key in wanted if not vhost.find_source(target, key)]
+    loses_safety_net = target not in traffic.keepers and any(key in missed for key in _SAFETY_NETS)
+    if loses_safety_net or (not is_used and (missed or policy.is_for_one_name)):
+        keys = ", ".join(missed or policy.definition)
+        text = f"only the policy {winner.name} applies to {target.name}, which does not get {keys} from {policy.name}"
+        yield Problem(policy, text, "" if loses_safety_net and not is_used else INTENDED)
+
+
+def _check_scope(policy: Policy) -> Problems:
+    for key in policy.definition:
+        if key in POLICY_KEYS and not set(POLICY_KEYS[key].types) & set(APPLY_TO[policy.apply_to]):
+            is_reported = all(find_unsupported({key: None}, kind) for kind in APPLY_TO[policy.apply_to])
+            if not is_reported:
+                yield Problem(policy, f"{key} has no effect on {policy.apply_to}")
+
+
+def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> Problem:
+    if named and policy.is_for_one_name:
+        text = f"it applies only to {policy.apply_to}, but the type of {named.name} is {vhost.get_type(named)}"
+        return Problem(policy, text, vhost.get_type_doubt(named))
+    if misplaced := next(_check_scope(policy), None):
+        return misplaced
+    text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
+    return Problem(policy, text, "another stack or a client declares a match")
+
+
+def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
+    policy = vhost.find_policy(queue)
+    for name, value in queue.arguments.items():
+        key = name.removeprefix("x-")
+        if name not in ARGUMENTS:
+            intended = find_intended(name, ARGUMENTS)
+            text = f"a queue ignores the argument {name}{format_suggestion(intended)}"
+            yield Problem(queue, text, "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it")
+        elif policy and policy.is_for_one_name and policy.definition.get(key, value) != value:
+            text = f"the argument {name} of {queue.name} contradicts the policy {policy.name}"
+            yield Problem(queue, f"{text}, and {vhost.settings[queue].get(key)!r} applies", INTENDED)
+
+
+def _check_exchange_arguments(exchange: Exchange) -> Problems:
+    for name in sorted(exchange.arguments.keys() - {"alternate-exchange"}):
+        intended = find_intended(name, ["alternate-exchange"])
+        if intended or name in ARGUMENTS or name in POLICY_KEYS:
+            yield Problem(exchange, f"an exchange ignores the argument {name}{format_suggestion(intended)}")
+        elif not exchange.type.startswith("x-"):
+            text = f"a {exchange.type} exchange ignores the argument {name}"
+            yield Problem(exchange, text, "a plugin or a client reads it")
+
+
+def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
+    settings = vhost.settings[queue]
+    reasons = {}
+    if vhost.get_type(queue) == QUORUM and settings.get("overflow") == "reject-publish-dlx":
+        reasons["overflow"] = "a quorum queue falls back to drop-head"
+    if "dead-letter-exchange" not in settings:
+        reasons["dead-letter-routing-key"] = "it has no dead-letter-exchange"
+    if settings.get("dead-letter-strategy") == "at-least-once":
+        if "dead-letter-exchange" not in settings:
+            reasons["dead-letter-strategy"] = "it has no dead-letter-exchange"
+        elif settings.get("overflow") != "reject-publish":
+            reasons["dead-letter-strategy"] = "its overflow is not reject-publish"
+    for key, reason in reasons.items():
+        if source := vhost.find_source(queue, key):
+            is_shared = isinstance(source, Policy) and not source.is_for_one_name
+            doubt = "the key is meant for other queues" if is_shared and "dead-letter-exchange" in reason else ""
+            yield Problem(source, f"{queue.name} ignores {key}: {settings[key]}, because {reason}", doubt)
+
+
+def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:
+    kind = exchange.routing_type
+    pattern = parse_pattern(binding.key)
+    literal = f"so {binding.destination} gets only messages whose key is literally {binding.key}"
+    if kind == "direct" and has_wildcard(pattern):
+        yield Problem(binding, f"the direct exchange {exchange.name} has no wildcards, {literal}")
+    elif kind == "topic" and any(isinstance(word, str) and re.search(r"[*#]", word) for word in pattern):
+        yield Problem(binding, f"a wildcard must be a whole word between dots, {literal}")
+    elif kind in ("fanout", "headers") and pattern not in ((), ANY) and not binding.conditions:
+        text = f"the {kind} exchange {exchange.name} ignores the key {binding.key}"
+        if binding.key not in (binding.source, binding.destination):
+            yield Problem(binding, f"{text}, so {binding.destination} gets every message", INTENDED)
+
+
+def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:
+    kind = exchange.routing_type
+    if kind in ("direct", "fanout", "topic") and "x-match" in binding.arguments:
+        yield Problem(binding, f"the {kind} exchange {exchange.name} does not compare headers")
+    if kind != "headers":
+        return
+    if skipped := sorted(binding.arguments.keys() - binding.conditions.keys() - {"x-match"}):
+        yield Problem(
+            binding, f"{exchange.name} ignores {', '.join(skipped)} unless x-match is all-with-x or any-with-x"
+        )
+    elif binding.match_mode.startswith("any") and not binding.conditions:
+        yield Problem(binding, "x-match is any, but it lists no header, so no message matches")

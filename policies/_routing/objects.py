@@ -1,0 +1,105 @@
+"""The declared objects of a vhost, and a problem with one of them."""
+
+import re
+import warnings
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import cache
+from typing import Any
+
+_EXACT = re.compile(r"\^(?:[\w.:/-]|\\\W)+\$")
+_ONLY_PCRE = re.compile(r"\\[CEGHKNPQRVXceghkopz]|\\x\{|\[:\^?\w+:\]|\(\*[A-Z]|\(\?[<'|&R\d]|.\(\?[a-zA-Z-]+\)")
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Declared:
+    origin: Any = field(default=None, repr=False)
+    """Whatever declares the object. The model only passes it on."""
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Destination(Declared):
+    name: str
+    durable: bool = True
+    auto_delete: bool = False
+    arguments: Mapping[str, Any] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Queue(Destination):
+    """Its type is the argument ``x-queue-type``, or else the vhost's default."""
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Exchange(Destination):
+    type: str = "direct"
+
+    @property
+    def routing_type(self) -> str:
+        return str(self.arguments.get("x-delayed-type")) if self.type == "x-delayed-message" else self.type
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Binding(Declared):
+    source: str
+    destination: str
+    to_queue: bool = True
+    key: str = ""
+    arguments: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def match_mode(self) -> str:
+        return str(self.arguments.get("x-match", "all"))
+
+    @property
+    def conditions(self) -> dict[str, Any]:
+        """The headers that a headers exchange compares."""
+        compares_all = self.match_mode.endswith("-with-x")
+        return {
+            name: value
+            for name, value in self.arguments.items()
+            if name != "x-match" and (compares_all or not name.startswith("x-"))
+        }
+
+    def matches_headers(self, headers: Mapping[str, Any]) -> bool:
+        results = (headers.get(name) == value for name, value in self.conditions.items())
+        return any(results) if self.match_mode.startswith("any") else all(results)
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Policy(Declared):
+    name: str
+    pattern: str
+    definition: Mapping[str, Any]
+    apply_to: str = "all"
+    priority: int = 0
+    is_operator: bool = False
+
+    @property
+    def is_for_one_name(self) -> bool:
+        return bool(_EXACT.fullmatch(self.pattern))
+
+
+@dataclass(frozen=True)
+class Problem:
+    subject: Declared
+    text: str
+    doubt: str = ""
+    """The condition under which this is no mistake. It is empty if the declarations alone prove the mistake."""
+
+
+Problems = Iterator[Problem]
+
+
+@cache
+def compile_pattern(pattern: str) -> re.Pattern[str] | None:
+    """Returns None if the pattern is invalid, or if Python would not read it as RabbitMQ's PCRE does."""
+    try:
+        with warnings.catch_warnings(action="error"):
+            return re.compile(pattern, re.ASCII)
+    except (re.error, OverflowError, FutureWarning):
+        return None
+
+
+def is_invalid_pattern(pattern: str) -> bool:
+    return not compile_pattern(pattern) and not _ONLY_PCRE.search(pattern)

@@ -1,0 +1,120 @@
+"""Finds the declarations that the broker would refuse."""
+
+import re
+
+from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, is_invalid_pattern
+from .plugins import BUNDLED, EXCHANGE_TYPES
+from .settings import APPLY_TO, ARGUMENTS, OF_OTHER_RELEASES, POLICY_KEYS, QUEUE_TYPES, QUORUM, STREAM, find_intended
+from .vhost import BUILT_IN, Vhost
+
+DECLARED_ELSEWHERE = "another stack or a client declares it"
+_MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
+_NAME_BYTES = 255
+
+
+def find_refusals(vhost: Vhost) -> Problems:
+    """Yields the problems of single declarations."""
+    for item in vhost.objects:
+        if isinstance(item, Destination):
+            yield from _check_name(item)
+        match item:
+            case Queue():
+                yield from _check_queue(vhost, item)
+            case Exchange():
+                yield from _check_exchange(vhost, item)
+            case Binding():
+                yield from _check_binding(vhost, item)
+            case Policy():
+                yield from _check_policy(vhost, item)
+
+
+def find_missing_ends(vhost: Vhost) -> Problems:
+    """Yields the bindings whose source or destination does not exist."""
+    for binding in vhost.list_objects(Binding):
+        for name, is_queue in ((binding.source, False), (binding.destination, binding.to_queue)):
+            if name and name not in (vhost.queues if is_queue else vhost.exchanges):
+                text = f"it binds the {'queue' if is_queue else 'exchange'} {name}, which is not declared"
+                if name == binding.destination and (name in vhost.queues or name in vhost.exchanges):
+                    yield Problem(binding, f"{text}: set its destination type to {'exchange' if is_queue else 'queue'}")
+                else:
+                    yield Problem(binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "")
+
+
+def check_plugin(vhost: Vhost, subject: Declared, feature: str, plugin: str) -> Problems:
+    """A plugin such as ``rabbitmq_shovel_management`` also enables the plugin that its name contains."""
+    if plugin and not any(plugin in name for name in vhost.plugins or ()):
+        doubt = "the broker has that plugin" if vhost.plugins is None else ""
+        yield Problem(subject, f"{feature} needs the plugin rabbitmq_{plugin}", doubt)
+
+
+def format_suggestion(intended: str) -> str:
+    return f" (the closest name is {intended})" if intended else ""
+
+
+def _check_name(target: Destination) -> Problems:
+    if not 0 < len(target.name.encode()) <= _NAME_BYTES:
+        yield Problem(target, f"its name must have 1 to {_NAME_BYTES} bytes")
+    is_built_in = isinstance(target, Exchange) and BUILT_IN.get(target.name) == target.type and target.durable
+    if target.name.startswith("amq.") and not is_built_in:
+        yield Problem(target, f"the name {target.name} has the reserved prefix 'amq.'")
+
+
+def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
+    kind = vhost.get_type(queue)
+    if kind in (QUORUM, STREAM) and (queue.auto_delete or not queue.durable):
+        yield Problem(queue, f"a {kind} queue must be durable, and cannot be auto-deleted")
+    for name, value in queue.arguments.items():
+        setting = ARGUMENTS.get(name)
+        if not setting or not setting.is_argument_checked:
+            continue
+        values = setting.argument_values or setting.values
+        if not values.accepts(value):
+            yield Problem(queue, f"{name} is {value!r}, but must be {values.description}")
+        elif kind in QUEUE_TYPES and kind not in setting.types:
+            yield Problem(queue, f"a {kind} queue cannot have the argument {name}", vhost.get_type_doubt(queue))
+    if "x-dead-letter-routing-key" in queue.arguments and "x-dead-letter-exchange" not in queue.arguments:
+        yield Problem(queue, "the argument x-dead-letter-routing-key needs the argument x-dead-letter-exchange")
+
+
+def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
+    if exchange.type in EXCHANGE_TYPES:
+        yield from check_plugin(vhost, exchange, f"the type {exchange.type}", EXCHANGE_TYPES[exchange.type])
+    else:
+        intended = find_intended(exchange.type, EXCHANGE_TYPES)
+        has_other_plugins = vhost.plugins is None or not set(vhost.plugins) <= set(BUNDLED)
+        doubt = "a plugin adds it" if has_other_plugins and exchange.type.startswith("x-") and not intended else ""
+        yield Problem(exchange, f"there is no exchange type {exchange.type}{format_suggestion(intended)}", doubt)
+    if exchange.type == "x-delayed-message" and exchange.routing_type not in EXCHANGE_TYPES:
+        yield Problem(exchange, "the argument x-delayed-type must name an exchange type")
+    if not isinstance(exchange.arguments.get("alternate-exchange", ""), str):
+        yield Problem(exchange, "the argument alternate-exchange must be a string")
+
+
+def _check_binding(vhost: Vhost, binding: Binding) -> Problems:
+    if not binding.source or not binding.destination:
+        yield Problem(binding, "it needs a source and a destination, and the default exchange cannot be bound")
+    source = vhost.exchanges.get(binding.source)
+    if source and source.type == "headers" and binding.match_mode not in _MATCH_MODES:
+        yield Problem(binding, f"x-match is {binding.match_mode!r}, but must be one of {', '.join(_MATCH_MODES)}")
+    if source and source.type == "x-consistent-hash" and not re.fullmatch(r"0*[1-9]\d*", binding.key):
+        yield Problem(binding, f"the key is {binding.key!r}, but {source.name} needs a weight such as '1'")
+
+
+def _check_policy(vhost: Vhost, policy: Policy) -> Problems:
+    if is_invalid_pattern(policy.pattern):
+        yield Problem(policy, f"the pattern {policy.pattern} is not a regular expression")
+    if policy.apply_to not in APPLY_TO:
+        yield Problem(policy, f"it applies to {policy.apply_to!r}, which is not one of {', '.join(APPLY_TO)}")
+    if not policy.definition:
+        yield Problem(policy, "its definition is empty")
+    for key, value in policy.definition.items():
+        if not (setting := POLICY_KEYS.get(key)):
+            is_possible = key.startswith(OF_OTHER_RELEASES) and not vhost.is_modelled_release
+            text = f"RabbitMQ 4.2 has no policy key {key}{format_suggestion(find_intended(key, POLICY_KEYS))}"
+            yield Problem(policy, text, "the broker's release has it" if is_possible else "")
+        elif policy.is_operator and not setting.in_operator_policies:
+            yield Problem(policy, f"an operator policy cannot set {key}")
+        elif not setting.values.accepts(value):
+            yield Problem(policy, f"{key} is {value!r}, but must be {setting.values.description}")
+        else:
+            yield from check_plugin(vhost, policy, f"the key {key}", setting.plugin)

@@ -1,0 +1,107 @@
+"""Computes where the broker sends a message, or all messages with a set of routing keys."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from .keys import ANY, KeyIndex, Keys, list_samples, parse_key, parse_pattern
+from .objects import Binding, Exchange, Queue
+from .vhost import Vhost
+
+DEFAULT_EXCHANGE = ""
+_PREDICTABLE = ("direct", "topic", "fanout", "x-consistent-hash", "x-modulus-hash", "x-random", "x-recent-history")
+"""The types that deliver every message with a bound key. Those that choose one binding count as fanout exchanges."""
+
+
+class Message(NamedTuple):
+    exchange: str
+    keys: Keys
+
+
+class Arrival(NamedTuple):
+    queue: Queue
+    keys: Keys
+
+
+@dataclass
+class Route:
+    arrivals: list[Arrival] = field(default_factory=list)
+    exchanges: list[str] = field(default_factory=list)
+    """The exchanges that the message visits, in order."""
+    bindings: list[Binding] = field(default_factory=list)
+    missing: list[str] = field(default_factory=list)
+    """The exchanges and queues on its way that are not declared."""
+    is_conditional: bool = False
+    """Whether it may also follow other bindings, depending on unknown headers or on a plugin."""
+
+
+class Router:
+    def __init__(self, vhost: Vhost) -> None:
+        self._vhost = vhost
+        self._by_name = KeyIndex((parse_key(name), queue) for name, queue in vhost.queues.items())
+        self._bindings = {
+            name: KeyIndex((self.get_keys(binding), binding) for binding in vhost.bindings.get(name, ()))
+            for name in vhost.exchanges
+        }
+
+    def get_keys(self, binding: Binding) -> Keys:
+        """Returns the routing keys that a binding can match."""
+        source = self._vhost.exchanges.get(binding.source)
+        if not source or source.routing_type == "topic":
+            return parse_pattern(binding.key) if source or binding.key else ANY
+        return parse_key(binding.key) if source.routing_type == "direct" else ANY
+
+    def dead_letter(self, arrival: Arrival) -> Message | None:
+        """Returns what a queue publishes for a rejected or expired message, or None if it drops the message."""
+        settings = self._vhost.settings[arrival.queue]
+        if "dead-letter-exchange" not in settings:
+            return None
+        key = settings.get("dead-letter-routing-key")
+        return Message(settings["dead-letter-exchange"], arrival.keys if key is None else parse_key(key))
+
+    def route(self, message: Message, headers: Mapping[str, Any] | None = None) -> Route:
+        """Follows bindings and alternate exchanges. Without ``headers``, the message may have any."""
+        if message.exchange == DEFAULT_EXCHANGE:
+            return Route([Arrival(*found) for found in self._by_name.find(message.keys)])
+        route = Route()
+        visits = [message]
+        seen = {message}
+        for name, keys in visits:
+            if name not in self._vhost.exchanges:
+                route.missing.append(name)
+                continue
+            route.exchanges.append(name)
+            for onward in self._visit(route, self._vhost.exchanges[name], keys, headers):
+                if onward not in seen:
+                    seen.add(onward)
+                    visits.append(onward)
+        route.arrivals = list(dict.fromkeys(route.arrivals))
+        return route
+
+    def _visit(self, route: Route, exchange: Exchange, keys: Keys, headers: Mapping[str, Any] | None) -> list[Message]:
+        """Adds an exchange's deliveries to the route, and returns what it passes to other exchanges."""
+        onward = []
+        for binding, shared in self._match(route, exchange, keys, headers):
+            route.bindings.append(binding)
+            if not binding.to_queue:
+                onward.append(Message(binding.destination, shared))
+            elif queue := self._vhost.queues.get(binding.destination):
+                route.arrivals.append(Arrival(queue, shared))
+            else:
+                route.missing.append(binding.destination)
+        alternate = self._vhost.settings[exchange].get("alternate-exchange")
+        if alternate and not all(self._match(route, exchange, sample, headers) for sample in list_samples(keys)):
+            onward.append(Message(alternate, keys))
+        return onward
+
+    def _match(
+        self, route: Route, exchange: Exchange, keys: Keys, headers: Mapping[str, Any] | None
+    ) -> list[tuple[Binding, Keys]]:
+        found = self._bindings[exchange.name].find(keys)
+        if exchange.routing_type in _PREDICTABLE:
+            return found
+        if exchange.routing_type != "headers":
+            route.is_conditional |= bool(found)
+            return []
+        route.is_conditional |= headers is None and any(binding.conditions for binding, _ in found)
+        return [(binding, shared) for binding, shared in found if binding.matches_headers(headers or {})]

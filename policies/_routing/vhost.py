@@ -1,0 +1,131 @@
+"""One vhost of one broker, with the effective settings of its queues and exchanges."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from functools import cached_property
+from typing import Any, TypeVar
+
+from .objects import Binding, Declared, Destination, Exchange, Policy, Queue, compile_pattern
+from .settings import APPLY_TO, ARGUMENTS, CLASSIC, EXCHANGE, QUORUM, find_unsupported, select_effective
+
+Kind = TypeVar("Kind", bound=Declared)
+
+BUILT_IN = {
+    **{f"amq.{kind}": kind for kind in ("direct", "fanout", "headers", "topic")},
+    **{f"amq.rabbitmq.{name}": "topic" for name in ("event", "log", "trace")},
+    "amq.match": "headers",
+}
+_QUORUM_DEFAULTS = {"delivery-limit": 20}
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Vhost:
+    objects: Sequence[Declared]
+    default_queue_type: str | None = CLASSIC
+    """None if it is unknown. The model then assumes classic queues."""
+    plugins: Sequence[str] | None = ()
+    """The broker's additional plugins, or None if they are unknown."""
+    is_modelled_release: bool = True
+    external: Sequence[str] = ()
+    """Patterns for the queues and exchanges that someone else may declare and bind."""
+
+    def list_objects(self, kind: type[Kind]) -> list[Kind]:
+        return [item for item in self.objects if isinstance(item, kind)]
+
+    @cached_property
+    def queues(self) -> Mapping[str, Queue]:
+        return {queue.name: queue for queue in self.list_objects(Queue)}
+
+    @cached_property
+    def exchanges(self) -> Mapping[str, Exchange]:
+        built_in = [Exchange(name=name, type=kind) for name, kind in BUILT_IN.items()]
+        return {exchange.name: exchange for exchange in (*built_in, *self.list_objects(Exchange))}
+
+    @cached_property
+    def destinations(self) -> Sequence[Destination]:
+        return [*self.queues.values(), *self.exchanges.values()]
+
+    @cached_property
+    def bindings(self) -> Mapping[str, list[Binding]]:
+        """The bindings of each source exchange that has any."""
+        found = defaultdict(list)
+        for binding in self.list_objects(Binding):
+            found[binding.source].append(binding)
+        return dict(found)
+
+    def may_be_external(self, name: str) -> bool:
+        return any(fnmatchcase(name, pattern) for pattern in self.external)
+
+    def get_type(self, target: Destination) -> str:
+        if isinstance(target, Exchange):
+            return EXCHANGE
+        return str(target.arguments.get("x-queue-type") or self.default_queue_type or CLASSIC)
+
+    def get_type_doubt(self, target: Destination) -> str:
+        is_known = isinstance(target, Exchange) or "x-queue-type" in target.arguments or self.default_queue_type
+        return "" if is_known else "the vhost has another default queue type"
+
+    @cached_property
+    def policies_by_name(self) -> Mapping[str, list[Policy]]:
+        """The policies whose patterns match each name, with the highest priority first."""
+        found: dict[str, list[Policy]] = {target.name: [] for target in self.destinations}
+        for policy in sorted(self.list_objects(Policy), key=lambda policy: -policy.priority):
+            if pattern := compile_pattern(policy.pattern):
+                for name in filter(pattern.search, found):
+                    found[name].append(policy)
+        return found
+
+    def list_matching_policies(self, target: Destination, *, is_operator: bool = False) -> list[Policy]:
+        return [
+            policy
+            for policy in self.policies_by_name[target.name]
+            if policy.is_operator == is_operator and self.get_type(target) in APPLY_TO.get(policy.apply_to, ())
+        ]
+
+    def find_policy(self, target: Destination, *, is_operator: bool = False) -> Policy | None:
+        """Returns the one policy that the broker applies."""
+        for policy in self.list_matching_policies(target, is_operator=is_operator):
+            if not find_unsupported(policy.definition, self.get_type(target)):
+                return policy
+        return None
+
+    @cached_property
+    def settings(self) -> Mapping[Destination, Mapping[str, Any]]:
+        """The effective settings of each queue and exchange, by policy key."""
+        return {target: self._resolve_settings(target) for target in self.destinations}
+
+    def _resolve_settings(self, target: Destination) -> dict[str, Any]:
+        kind = self.get_type(target)
+        policies: dict[str, Any] = {}
+        for is_operator in (False, True):
+            if policy := self.find_policy(target, is_operator=is_operator):
+                policies = _merge(policies, select_effective(policy.definition, kind))
+        settings = _merge(policies, select_effective(_read_arguments(target), kind))
+        if kind == QUORUM and "overflow" in policies:
+            settings["overflow"] = policies["overflow"]
+        return _QUORUM_DEFAULTS | settings if kind == QUORUM else settings
+
+    def find_source(self, target: Destination, key: str) -> Declared | None:
+        """Returns the object that gives a setting its effective value, or None for a default."""
+        value = self.settings[target].get(key, ...)
+        if _read_arguments(target).get(key) == value:
+            return target
+        policies = (self.find_policy(target), self.find_policy(target, is_operator=True))
+        return next((policy for policy in policies if policy and policy.definition.get(key) == value), None)
+
+
+def _read_arguments(target: Destination) -> Mapping[str, Any]:
+    if isinstance(target, Exchange):
+        return target.arguments
+    return {name.removeprefix("x-"): value for name, value in target.arguments.items() if name in ARGUMENTS}
+
+
+def _merge(weaker: Mapping[str, Any], stronger: Mapping[str, Any]) -> dict[str, Any]:
+    """Of two limits, the lower one applies. A negative number means that there is no limit."""
+    merged = {**weaker, **stronger}
+    for key in weaker.keys() & stronger.keys():
+        if isinstance(merged[key], int):
+            merged[key] = min(weaker[key], stronger[key], key=lambda limit: (limit < 0, limit))
+    return merged

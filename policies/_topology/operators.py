@@ -1,0 +1,121 @@
+"""Finds the custom resources that the API server or one of RabbitMQ's operators cannot apply."""
+
+import re
+from collections import defaultdict
+
+from .._routing.objects import Declared, Problem, Problems, is_invalid_pattern
+from .._routing.plugins import BUNDLED, COMMUNITY
+from .._routing.refusals import DECLARED_ELSEWHERE, check_plugin, format_suggestion
+from .._routing.settings import APPLY_TO, EXCHANGE, QUEUE_TYPES, find_intended
+from ..resources import Resource, Stack, as_mapping, known_or_none
+from ..workloads import CLUSTER
+from .specs import DEFAULTS, REFERENCE, first_text, get_field, is_hidden
+from .vhosts import Topology, is_retained, list_plugins, locate_broker
+
+_ALLOWED_NAMESPACES = "rabbitmq.com/topology-allowed-namespaces"
+_OFFICIAL_IMAGE = re.compile(r"$|(docker\.io/)?(library/)?rabbitmq[:@]")
+_TYPE_NAMES = {str: "a string", int: "an integer", bool: "true or false", dict: "an object"}
+_CHOICES = {
+    ("Binding", "destinationType"): ("queue", "exchange"),
+    ("Vhost", "defaultQueueType"): QUEUE_TYPES,
+    ("OperatorPolicy", "applyTo"): tuple(name for name, types in APPLY_TO.items() if EXCHANGE not in types),
+}
+
+
+def _problem(resource: Resource, text: str, doubt: str = "") -> Problem:
+    return Problem(Declared(origin=resource), text, doubt)
+
+
+def check_plugin_names(broker: Resource) -> Problems:
+    image = first_text(broker.get("spec.image"))
+    mounts_plugins = "plugins" in repr([broker.get("spec.override"), broker.get("spec.rabbitmq.envConfig")]).lower()
+    is_official = image is not None and _OFFICIAL_IMAGE.match(image) and not mounts_plugins
+    for name in list_plugins(broker) or ():
+        if name not in BUNDLED:
+            intended = "" if name in COMMUNITY else find_intended(name, (*BUNDLED, *COMMUNITY))
+            text = f"RabbitMQ does not include the plugin {name}{format_suggestion(intended)}"
+            yield _problem(broker, text, "" if intended or is_official else "the image or a volume adds it")
+
+
+def check_resources(stack: Stack, topology: Topology) -> Problems:
+    yield from _check_location(stack, topology)
+    for resource in topology.resources:
+        yield from _check_fields(resource)
+        yield from _check_permissions(resource)
+        if topology.broker:
+            yield from _check_namespace(resource, topology.broker)
+        if resource.kind in ("Shovel", "Federation"):
+            yield from check_plugin(topology.vhost, Declared(origin=resource), "it", resource.kind.lower())
+
+
+def _check_location(stack: Stack, topology: Topology) -> Problems:
+    if None in topology.location:
+        return
+    contents = [resource for resource in topology.resources if resource.kind != "User"]
+    if topology.broker and contents and not topology.is_created:
+        yield _problem(contents[0], "its vhost is not declared", DECLARED_ELSEWHERE)
+    brokers = {locate_broker(broker): broker for broker in stack.resources_of_kind(CLUSTER)}
+    if topology.location[:2] not in brokers:
+        for (_, name), broker in brokers.items():
+            if name and find_intended(str(topology.location.broker), [name]):
+                text = f"spec.{REFERENCE} differs from the name or the namespace of {broker.title}"
+                yield _problem(topology.resources[0], text, "it means a broker of another stack")
+
+
+def _check_fields(resource: Resource) -> Problems:
+    defaults = DEFAULTS[resource.kind]
+    for name, value in as_mapping(known_or_none(resource.get("spec"))).items():
+        if name == REFERENCE or value is None or is_hidden(resource, f"spec.{name}"):
+            continue
+        if name not in defaults:
+            if intended := find_intended(name, defaults):
+                yield _problem(resource, f"there is no field spec.{name}{format_suggestion(intended)}")
+        elif type(value) is not type(defaults[name]):
+            yield _problem(resource, f"spec.{name} is {value!r}, but must be {_TYPE_NAMES[type(defaults[name])]}")
+        elif value not in (choices := _CHOICES.get((resource.kind, name), (value,))):
+            yield _problem(resource, f"spec.{name} is {value!r}, but must be one of {', '.join(choices)}")
+    for name in ("name", "pattern"):
+        if name in defaults and resource.get(f"spec.{name}") is None:
+            yield _problem(resource, f"spec.{name} is required")
+    targets = [first_text(resource.get(f"spec.{REFERENCE}.{path}")) for path in ("name", "connectionSecret.name")]
+    if None not in targets and targets.count("") != 1:
+        yield _problem(resource, f"spec.{REFERENCE} needs either a name or a connectionSecret")
+
+
+def _check_permissions(resource: Resource) -> Problems:
+    if resource.kind == "Permission":
+        for path in (f"spec.permissions.{right}" for right in ("configure", "write", "read")):
+            if is_invalid_pattern(first_text(resource.get(path)) or ""):
+                yield _problem(resource, f"{path} is not a regular expression")
+
+
+def _check_namespace(resource: Resource, broker: Resource) -> Problems:
+    namespace = first_text(resource.get("metadata.namespace"))
+    if not namespace or is_hidden(resource, "metadata.namespace") or is_hidden(broker, "metadata.annotations"):
+        return
+    allowed = str(as_mapping(broker.get("metadata.annotations")).get(_ALLOWED_NAMESPACES, "")).split(",")
+    if "*" not in allowed and namespace not in (locate_broker(broker)[0], *allowed):
+        fix = f"add it to allowed_namespaces, or to the annotation {_ALLOWED_NAMESPACES}"
+        yield _problem(resource, f"{broker.title} does not accept objects from the namespace {namespace}: {fix}")
+
+
+def find_duplicates(topology: Topology) -> Problems:
+    """The operator applies each resource on its own, and deletes the broker's object with any one of them."""
+    if None in topology.location:
+        return
+    owners = defaultdict(list)
+    for resource in topology.resources:
+        if resource.is_declared and "name" in DEFAULTS[resource.kind] and not is_hidden(resource, "spec"):
+            owners[resource.kind, str(get_field(resource, "name"))].append(resource)
+    for (kind, name), resources in owners.items():
+        first, *others = sorted(resources, key=lambda resource: resource.title)
+        for other in others:
+            text = f"{first.title} also declares {name}"
+            if any(get_field(first, field) != get_field(other, field) for field in DEFAULTS[kind]):
+                yield _problem(other, f"{text} with other settings, and the broker keeps only one of them")
+            elif is_retained(first) and is_retained(other):
+                continue
+            elif kind in ("Vhost", "Queue"):
+                yield _problem(other, f"{text}, so removing one of them deletes it with all its messages")
+            else:
+                yield _problem(other, f"{text}, so removing one of them deletes it", "they are only removed together")

@@ -1,0 +1,71 @@
+"""What the rules of Eco²'s queue style need to know about a topology."""
+
+from collections.abc import Iterator
+
+from .._routing.objects import Destination, Queue
+from ..celery_apps import TASKS
+from ..resources import UNKNOWN, Part, Resource, Stack
+from .vhosts import Topology, read_topologies
+
+DEAD = "dlq."
+ARCHIVE = "archive."
+DELAY = "retry."
+
+
+def list_styled(stack: Stack) -> Iterator[Topology]:
+    """Yields the vhosts that follow the style. An incomplete one makes the calling rule undecided."""
+    for topology in read_topologies(stack).values():
+        if any(resource.has_queue_style for resource in topology.resources):
+            if None in topology.location or any(resource.has_queue_style for resource in topology.unread):
+                UNKNOWN.record_use()
+            yield topology
+
+
+def list_styled_queues(stack: Stack) -> Iterator[tuple[Topology, Queue]]:
+    return ((topology, queue) for topology in list_styled(stack) for queue in topology.vhost.queues.values())
+
+
+def list_work_queues(stack: Stack) -> Iterator[tuple[Topology, Queue]]:
+    """Yields the queues that are meant to be consumed: all except dead-letter, archive and delay queues."""
+    for topology in list_styled(stack):
+        queues = topology.vhost.queues.values()
+        keepers = {keeper for queue in queues for keeper in list_keepers(topology, queue)}
+        for queue in queues:
+            is_auxiliary = queue.name.startswith((DEAD, ARCHIVE, DELAY)) or is_delay(get_definition(topology, queue))
+            if not is_auxiliary and queue not in keepers:
+                yield topology, queue
+
+
+def list_policies(topology: Topology, target: Destination) -> list[Resource]:
+    """Returns the matching policies by priority. The first edition did not count a user's policy without applyTo."""
+    policies = (policy.origin for policy in topology.vhost.list_matching_policies(target))
+    return [policy for policy in policies if policy.has_queue_style or policy.get("spec.applyTo")]
+
+
+def get_definition(topology: Topology, target: Destination) -> Part:
+    """Returns the definition of the target's policy. Without a policy, it is an empty part of the target."""
+    holder: Resource = next(iter(list_policies(topology, target)), target.origin)
+    return holder.get_part("spec.definition")
+
+
+def list_keepers(topology: Topology, queue: Queue) -> list[Queue]:
+    """Returns the queues that keep a queue's dead letters."""
+    if is_delay(get_definition(topology, queue)):
+        return []
+    targets = sorted(topology.traffic.dead_letter_targets[queue], key=lambda target: target.name)
+    return [target for target in targets if not has_copies(get_definition(topology, target))]
+
+
+def has_copies(definition: Part) -> bool:
+    """Whether these are the limits of a queue of copies, which drops the oldest: the originals are kept elsewhere."""
+    return definition.get("overflow") == "drop-head" and definition.get("dead-letter-exchange") is None
+
+
+def is_delay(definition: Part) -> bool:
+    """Whether a queue with these limits only delays messages: the default exchange returns them by their own keys."""
+    return definition.get("dead-letter-exchange") == "" and definition.get("dead-letter-routing-key") is None
+
+
+def is_celery(topology: Topology) -> bool:
+    tasks = topology.vhost.exchanges.get(TASKS)
+    return tasks is not None and tasks.type == "topic"

@@ -1,0 +1,140 @@
+"""Groups a stack's custom resources by broker and vhost."""
+
+import re
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property, lru_cache
+
+from .._routing.objects import Declared, Policy, compile_pattern, is_invalid_pattern
+from .._routing.settings import CLASSIC
+from .._routing.traffic import Traffic
+from .._routing.vhost import Vhost
+from ..resources import Resource, Stack, as_sequence
+from ..workloads import CLUSTER
+from .specs import DEFAULTS, Location, first_text, is_hidden, locate, read_object
+
+PLUGINS = "spec.rabbitmq.additionalPlugins"
+_CONFIG = "spec.rabbitmq.additionalConfig"
+
+
+@dataclass(frozen=True, eq=False)
+class Topology:
+    """What a stack declares in one vhost."""
+
+    location: Location
+    resources: list[Resource]
+    broker: Resource | None
+    """None if the stack does not declare the broker, or also patches it."""
+    may_have_more: bool
+    """Whether a patch, or a resource whose vhost is unknown, may belong to it."""
+
+    @cached_property
+    def _objects(self) -> list[Declared | None]:
+        return [read_object(resource) for resource in self.resources]
+
+    @cached_property
+    def vhost(self) -> Vhost:
+        image = first_text(self.broker.get("spec.image")) if self.broker else None
+        return Vhost(
+            objects=list(filter(None, self._objects)),
+            default_queue_type=self._find_default_queue_type(),
+            plugins=list_plugins(self.broker) if self.broker else None,
+            is_modelled_release=image == "" or bool(re.search(r":4\.[0-2]\b", image or "")),
+            external=self._list_implied_names() if self._is_owned() else ["*"],
+        )
+
+    @cached_property
+    def traffic(self) -> Traffic:
+        return Traffic(self.vhost)
+
+    @cached_property
+    def unread(self) -> list[Resource]:
+        """The resources that the model lacks, because of a hidden value or a pattern that only PCRE can read."""
+        return [
+            resource
+            for resource, item in zip(self.resources, self._objects, strict=True)
+            if item is None
+            or (isinstance(item, Policy) and not compile_pattern(item.pattern) and not is_invalid_pattern(item.pattern))
+        ]
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.unread and not self.may_have_more
+
+    @cached_property
+    def declaration(self) -> Resource | None:
+        return next((resource for resource in self.resources if resource.kind == "Vhost"), None)
+
+    @property
+    def is_created(self) -> bool:
+        """Whether the stack creates the vhost, either itself or as the default vhost of its broker."""
+        default = self._get_config("default_vhost", "/")
+        return self.declaration is not None or (default is not None and default == self.location.vhost)
+
+    def _get_config(self, key: str, default: str = "") -> str | None:
+        """Returns a value of the broker's rabbitmq.conf, or None if that is unknown. ``key`` is a pattern."""
+        config = first_text(self.broker.get(_CONFIG)) if self.broker else None
+        if config is None:
+            return None
+        return str([default, *re.findall(rf"(?m)^\s*(?:{key})\s*=\s*(\S+)", config)][-1])
+
+    def _is_owned(self) -> bool:
+        """Returns whether the stack is expected to declare everything in the vhost."""
+        if self._get_config(r"(?:management\.)?load_definitions|definitions\.\S+"):
+            return False
+        if self.declaration and not self.declaration.is_declared:
+            return False
+        if self.broker:
+            return self.is_created
+        return self.declaration is not None and self.location.vhost != "/" and not is_retained(self.declaration)
+
+    def _list_implied_names(self) -> list[str]:
+        """Returns patterns for what shovels and super streams declare."""
+        names = []
+        for resource in self.resources:
+            if resource.kind == "Shovel":
+                names += [first_text(resource.get(f"spec.{field}")) for field in ("srcQueue", "destQueue")]
+            elif resource.kind == "SuperStream":
+                names += [f"{first_text(resource.get(path))}*" for path in ("metadata.name", "spec.name")]
+        return list(filter(None, names))
+
+    def _find_default_queue_type(self) -> str | None:
+        own = first_text(self.declaration.get("spec.defaultQueueType")) if self.declaration else ""
+        if own != "":
+            return own
+        return self._get_config("default_queue_type", CLASSIC) if self._is_owned() else None
+
+
+def is_retained(resource: Resource) -> bool:
+    return first_text(resource.get("spec.deletionPolicy")) in ("retain", None)
+
+
+def list_plugins(broker: Resource) -> list[str] | None:
+    return None if is_hidden(broker, PLUGINS) else list(map(str, as_sequence(broker.get(PLUGINS))))
+
+
+def locate_broker(broker: Resource) -> tuple[str | None, str | None]:
+    return first_text(broker.get("metadata.namespace"), "default"), first_text(broker.get("metadata.name"))
+
+
+@lru_cache(maxsize=8)
+def read_topologies(stack: Stack) -> Mapping[Location, Topology]:
+    """Returns the stack's vhosts. All rules share the result."""
+    groups = defaultdict(list)
+    for resource in stack.resources_of_kind(*DEFAULTS):
+        groups[locate(resource)].append(resource)
+    brokers = {locate_broker(broker): broker for broker in stack.resources_of_kind(CLUSTER) if broker.is_declared}
+    for patch in stack.find_patches(CLUSTER):
+        brokers.pop(locate_broker(patch), None)
+    unknown = [location for location in groups if None in location]
+    has_patches = bool(stack.find_patches(*DEFAULTS))
+    return {
+        location: Topology(
+            location,
+            resources,
+            broker=None if None in location[:2] else brokers.get(location[:2]),
+            may_have_more=has_patches or any(map(location.may_equal, unknown)),
+        )
+        for location, resources in groups.items()
+    }

@@ -1,0 +1,179 @@
+"""Compares the policies' routing model with a real broker: what it refuses, what it applies, and where messages go."""
+
+import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from random import Random
+from typing import Any, NamedTuple
+
+import amqp
+import httpx
+import pytest
+
+from policies._routing.keys import format_keys, parse_key
+from policies._routing.objects import Binding, Declared, Exchange, Policy, Queue
+from policies._routing.refusals import find_missing_ends, find_refusals
+from policies._routing.router import Arrival, Message, Router
+from policies._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM, SETTINGS, STREAM
+from policies._routing.vhost import Vhost
+from tests.containers.application import Application
+from tests.containers.random_topologies import EXCHANGES, SHORT_TTL, generate_headers, generate_key, generate_objects
+
+VHOST = "routing-model"
+MESSAGES = 8
+ARRIVAL_SECONDS = 30
+
+
+class Mirror:
+    """Declares objects both in the broker, as the topology operator does, and in the model."""
+
+    def __init__(self, http: httpx.Client, default_queue_type: str) -> None:
+        self._http = http
+        self.model = Vhost(objects=[], default_queue_type=default_queue_type)
+
+    def declare(self, item: Declared) -> None:
+        extended = replace(self.model, objects=[*self.model.objects, item])
+        problems = [problem.text for problem in (*find_refusals(extended), *find_missing_ends(extended))]
+        response = self._send(item)
+        assert response.is_success == (not problems), f"{item}: {problems}, {response.status_code} {response.text}"
+        if response.is_success:
+            self.model = extended
+
+    def _send(self, item: Declared) -> httpx.Response:
+        if isinstance(item, Policy):
+            path = f"/api/{'operator-' * item.is_operator}policies/{VHOST}/{item.name}"
+            scope = {"pattern": item.pattern, "apply-to": item.apply_to, "priority": item.priority}
+            return self._http.put(path, json={**scope, "definition": item.definition})
+        if isinstance(item, Binding):
+            path = f"/api/bindings/{VHOST}/e/{item.source}/{'q' if item.to_queue else 'e'}/{item.destination}"
+            return self._http.post(path, json={"routing_key": item.key, "arguments": item.arguments})
+        body = {"durable": item.durable, "auto_delete": item.auto_delete, "arguments": item.arguments}
+        if isinstance(item, Exchange):
+            return self._http.put(f"/api/exchanges/{VHOST}/{item.name}", json={**body, "type": item.type})
+        return self._http.put(f"/api/queues/{VHOST}/{item.name}", json=body)
+
+    def compare_policies(self) -> None:
+        for queue in self.model.queues.values():
+            found = self._http.get(f"/api/queues/{VHOST}/{queue.name}?disable_stats=true").raise_for_status().json()
+            assert found["type"] == self.model.get_type(queue)
+            for field, is_operator in (("policy", False), ("operator_policy", True)):
+                policy = self.model.find_policy(queue, is_operator=is_operator)
+                assert (found.get(field) or None) == (policy and policy.name), f"{queue}: {policy}, {found}"
+
+
+@contextmanager
+def open_mirror(application: Application, default_queue_type: str = CLASSIC) -> Iterator[Mirror]:
+    http = application.broker.http
+    http.put(f"/api/vhosts/{VHOST}", json={"default_queue_type": default_queue_type}).raise_for_status()
+    try:
+        yield Mirror(http, default_queue_type)
+    finally:
+        http.delete(f"/api/vhosts/{VHOST}").raise_for_status()
+
+
+class Delivery(NamedTuple):
+    arrival: Arrival
+    message: amqp.Message
+
+
+class Experiment:
+    """Sends one message, and fails it in each queue that it reaches. Streams are not read."""
+
+    def __init__(self, channel: amqp.Channel, model: Vhost, headers: dict[str, Any]) -> None:
+        self._channel = channel
+        self._model = model
+        self._router = Router(model)
+        self._headers = headers
+
+    def run(self, exchange: str, key: str) -> None:
+        self._channel.basic_publish_confirm(amqp.Message("", application_headers=self._headers), exchange, key)
+        for delivery in self._receive(self._predict(Message(exchange, parse_key(key)))):
+            self._fail(delivery)
+
+    def _fail(self, delivery: Delivery) -> None:
+        """Exceeds the delivery limit if it is low and the message is new. Otherwise, rejects the message."""
+        arrival, message = delivery
+        limit = self._model.settings[arrival.queue].get("delivery-limit", -1)
+        exceeds_limit = 0 <= limit <= 2 and "x-death" not in message.headers
+        for _ in range(limit if exceeds_limit else 0):
+            self._channel.basic_reject(message.delivery_tag, requeue=True)
+            [(_, message)] = self._receive([arrival])
+        self._channel.basic_reject(message.delivery_tag, requeue=exceeds_limit)
+        self._receive(self._predict(self._router.dead_letter(arrival), (arrival.queue,) if exceeds_limit else ()))
+
+    def _predict(self, message: Message | None, left: tuple[Queue, ...] = ()) -> list[Arrival]:
+        """Returns where a message stays. It never returns to a queue that it has ``left`` since its last rejection."""
+        found = []
+        for arrival in self._router.route(message, self._headers).arrivals if message else ():
+            if arrival.queue in left or self._model.get_type(arrival.queue) == STREAM:
+                continue
+            if self._keeps_messages(arrival.queue):
+                found.append(arrival)
+            else:
+                found += self._predict(self._router.dead_letter(arrival), (*left, arrival.queue))
+        return found
+
+    def _keeps_messages(self, queue: Queue) -> bool:
+        return self._model.get_type(queue) != STREAM and self._model.settings[queue].get("message-ttl") != SHORT_TTL
+
+    def _receive(self, expected: list[Arrival]) -> list[Delivery]:
+        """Takes all messages without acknowledging them. An unexpected one that is late fails the next call."""
+        deadline = time.monotonic() + ARRIVAL_SECONDS
+        found = list(self._drain())
+        while len(found) < len(expected) and time.monotonic() < deadline:
+            time.sleep(0.002)
+            found += self._drain()
+        assert count([delivery.arrival for delivery in found]) == count(expected)
+        return found
+
+    def _drain(self) -> Iterator[Delivery]:
+        for queue in filter(self._keeps_messages, self._model.queues.values()):
+            while message := self._channel.basic_get(queue.name):
+                yield Delivery(Arrival(queue, parse_key(message.delivery_info["routing_key"])), message)
+
+
+def count(arrivals: list[Arrival]) -> Counter[tuple[str, str]]:
+    return Counter((queue.name, format_keys(keys)) for queue, keys in arrivals)
+
+
+def compare_topology(application: Application, seed: int) -> None:
+    random = Random(seed)
+    with open_mirror(application, random.choice((CLASSIC, QUORUM))) as mirror:
+        for item in generate_objects(random):
+            mirror.declare(item)
+        mirror.compare_policies()
+        exchanges = ["", *(name for name in (*EXCHANGES, *EXCHANGES, "amq.topic") if name in mirror.model.exchanges)]
+        with application.amqp().clone(virtual_host=VHOST) as connection:
+            for _ in range(MESSAGES):
+                experiment = Experiment(connection.default_channel, mirror.model, generate_headers(random))
+                experiment.run(random.choice(exchanges), generate_key(random))
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_model_agrees_with_broker(application: Application, seed: int) -> None:
+    compare_topology(application, seed)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(1000, 2000))
+def test_model_agrees_with_broker_on_many_topologies(application: Application, seed: int) -> None:
+    compare_topology(application, seed)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("key", [*SETTINGS, "ha-mode"])
+def test_table_of_settings_agrees_with_broker(application: Application, key: str) -> None:
+    words = ("5", "7D", "true", "lazy", "balanced", "min-masters", "at-least-once", "reject-publish-dlx")
+    numbers = (-1, 0, 600_000, 10**12) if key == "expires" else (-1, 0, 1, 2, 100, 1.5, 600_000, 10**12)
+    with open_mirror(application) as mirror:
+        for index, value in enumerate((*words, *numbers, True)):
+            for is_operator in (False, True):
+                scope = {"pattern": f"^{index}-", "apply_to": "queues", "is_operator": is_operator}
+                mirror.declare(Policy(name=str(index), definition={key: value}, **scope))
+            for kind in QUEUE_TYPES:
+                mirror.declare(Queue(name=f"{kind}-{index}", arguments={"x-queue-type": kind, f"x-{key}": value}))
+                if any(policy.name == str(index) for policy in mirror.model.list_objects(Policy)):
+                    mirror.declare(Queue(name=f"{index}-{kind}", arguments={"x-queue-type": kind}))
+        mirror.compare_policies()
