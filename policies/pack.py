@@ -147,7 +147,7 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         return response
 
     def _explain_defaults(self, urn: str) -> str:
-        """Returns a line for the first violation of a stack without settings, which is usually a new copy of another."""
+        """Returns a line for the first violation of a stack without settings, which is usually a copy of another."""
         if not has_only_defaults(self._rules, self._settings):
             return ""
         file = f"policies/{urn.removeprefix('urn:pulumi:').partition('::')[0]}.json"

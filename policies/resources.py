@@ -226,13 +226,17 @@ class Resource(Part):
     def _types(self) -> list[str]:
         return self.urn.split("::")[2].split("$")
 
+    @property
+    def is_in_vhost_component(self) -> bool:
+        return "eco2:rabbitmq:Vhost" in self._types
+
     @cached_property
     def has_queue_style(self) -> bool:
         """Whether Eco² has designed it, for a ``CeleryApp`` or for its own vhost. The analyzer adds those that opt in.
 
         Eco²'s own ``Topology`` has unqualified names, which start with the kind.
         """
-        if "eco2:topology:Topology" not in self._types or "eco2:rabbitmq:Vhost" in self._types:
+        if "eco2:topology:Topology" not in self._types or self.is_in_vhost_component:
             return False
         is_own = known_or_none(self.get("spec.vhost")) == "eco2" and self.name.startswith(f"{self.kind.lower()}-")
         return is_own or "eco2:celery:CeleryApp" in self._types

@@ -4,7 +4,7 @@ import re
 
 from .keys import ANY, has_wildcard, parse_pattern
 from .objects import Binding, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
-from .refusals import format_suggestion
+from .refusals import DECLARED_ELSEWHERE, format_suggestion
 from .settings import (
     APPLY_TO,
     ARGUMENTS,
@@ -109,7 +109,10 @@ def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> 
     if misplaced := next(_check_scope(policy), None):
         return misplaced
     text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
-    return Problem(policy, text, "another stack or a client declares a match")
+    for key in _SAFETY_NETS:
+        if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges:
+            text += f", and its {key} {name} is not declared either"
+    return Problem(policy, text, DECLARED_ELSEWHERE)
 
 
 def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
@@ -120,6 +123,8 @@ def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
             intended = find_intended(name, ARGUMENTS)
             text = f"a queue ignores the argument {name}{format_suggestion(intended)}"
             yield Problem(queue, text, "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it")
+        elif ARGUMENTS[name].accepts_any_argument and not ARGUMENTS[name].values.accepts(value):
+            yield Problem(queue, f"{name} is {value!r}, but works only with {ARGUMENTS[name].values.description}")
         elif policy and policy.is_for_one_name and policy.definition.get(key, value) != value:
             text = f"the argument {name} of {queue.name} contradicts the policy {policy.name}"
             yield Problem(queue, f"{text}, and {vhost.settings[queue].get(key)!r} applies", INTENDED)

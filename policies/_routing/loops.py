@@ -17,7 +17,9 @@ Graph = Mapping[Arrival, list[Arrival]]
 def find_loops(traffic: Traffic) -> Problems:
     for cycle in _find_cycles(_select_doomed(traffic)):
         text = f"a message that expires in {_describe(cycle)}, where the broker detects the cycle and never delivers it"
-        yield _make_problem(traffic, cycle, text, "")
+        queue = cycle[0].queue
+        is_retention = len(cycle) == 1 and queue in traffic.keepers and "x-message-ttl" in queue.arguments
+        yield _make_problem(traffic, cycle, text, "the TTL is meant to delete dead letters" if is_retention else "")
     for cycle in _find_cycles(traffic.successors):
         queue = cycle[0].queue
         if len(cycle) == 1 and not traffic.has_ttl(queue):
@@ -26,6 +28,8 @@ def find_loops(traffic: Traffic) -> Problems:
         elif consumed := [index for index, arrival in enumerate(cycle) if not traffic.has_ttl(arrival.queue)]:
             cycle = _rotate(cycle, consumed[0])
             text = f"a message rejected in {_describe(cycle)}, and no delivery limit counts these rounds"
+            if len(consumed) == 1 and traffic.vhost.settings[cycle[0].queue].get("delivery-limit", -1) >= 0:
+                text += ". A message that is requeued beyond the limit takes the same way, but never returns"
             yield _make_problem(traffic, cycle, text, "the consumer limits them, for example with the header x-death")
 
 

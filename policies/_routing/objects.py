@@ -2,12 +2,13 @@
 
 import re
 import warnings
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
 _EXACT = re.compile(r"\^(?:[\w.:/-]|\\\W)+\$")
+_LITERAL = re.compile(r"\^((?:[\w:/-]|\\\W)+)\$")
 _ONLY_PCRE = re.compile(r"\\[CEGHKNPQRVXceghkopz]|\\x\{|\[:\^?\w+:\]|\(\*[A-Z]|\(\?[<'|&R\d]|.\(\?[a-zA-Z-]+\)")
 
 
@@ -78,6 +79,14 @@ class Policy(Declared):
     @property
     def is_for_one_name(self) -> bool:
         return bool(_EXACT.fullmatch(self.pattern))
+
+    def select(self, names: Collection[str]) -> list[str]:
+        """Returns the names that the pattern matches. A literal one is looked up, as each queue may have its own."""
+        if literal := _LITERAL.fullmatch(self.pattern):
+            name = re.sub(r"\\(.)", r"\1", literal[1])
+            return [name] if name in names else []
+        pattern = compile_pattern(self.pattern)
+        return list(filter(pattern.search, names)) if pattern else []
 
 
 @dataclass(frozen=True)

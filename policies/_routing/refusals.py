@@ -34,8 +34,8 @@ def find_missing_ends(vhost: Vhost) -> Problems:
         for name, is_queue in ((binding.source, False), (binding.destination, binding.to_queue)):
             if name and name not in (vhost.queues if is_queue else vhost.exchanges):
                 text = f"it binds the {'queue' if is_queue else 'exchange'} {name}, which is not declared"
-                if name == binding.destination and (name in vhost.queues or name in vhost.exchanges):
-                    yield Problem(binding, f"{text}: set its destination type to {'exchange' if is_queue else 'queue'}")
+                if not binding.to_queue and name == binding.destination and name in vhost.queues:
+                    yield Problem(binding, f"{text}: set its destination type to queue")
                 else:
                     yield Problem(binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "")
 

@@ -41,6 +41,7 @@ _TEXT = Values("a string", lambda value: isinstance(value, str))
 _INTEGER = Values("an integer", lambda value: type(value) is int)
 _BOOLEAN = Values("true or false", lambda value: isinstance(value, bool))
 _AGE = Values("a duration such as 7D or 12h", lambda value: bool(re.fullmatch(r"0*[1-9]\d*[YMDhms]", str(value))))
+_ANYTHING = Values("any value", lambda _: True)
 _COUNT = _integers(0)
 _POSITIVE = _integers(1)
 _LOCATORS = ("client-local", "balanced", "random", "least-leaders")
@@ -64,16 +65,20 @@ class Setting:
     """The values of the argument, if they differ from those of the key."""
     plugin: str = ""
 
+    @property
+    def accepts_any_argument(self) -> bool:
+        return not self.is_argument_checked or self.argument_values is _ANYTHING
+
 
 _QUEUES = (CLASSIC, QUORUM)
-_FEDERATION = Setting(_TEXT, (*_QUEUES, EXCHANGE), in_arguments=False, plugin="federation")
+_FEDERATION = Setting(_TEXT, (*_QUEUES, EXCHANGE), QUEUE_TYPES, in_arguments=False, plugin="federation")
 SETTINGS = {
     "alternate-exchange": Setting(_TEXT, (EXCHANGE,), QUEUE_TYPES, in_arguments=False),
     "consumer-timeout": Setting(_COUNT, QUEUE_TYPES, is_argument_checked=False),
     "dead-letter-exchange": Setting(_TEXT, _QUEUES),
     "dead-letter-routing-key": Setting(_TEXT, _QUEUES),
     "dead-letter-strategy": Setting(_one_of("at-most-once", "at-least-once"), (QUORUM,)),
-    "delivery-limit": Setting(_INTEGER, (QUORUM,), in_operator_policies=True),
+    "delivery-limit": Setting(_INTEGER, (QUORUM,), in_operator_policies=True, argument_values=_ANYTHING),
     "expires": Setting(_POSITIVE, _QUEUES, in_operator_policies=True, argument_values=_integers(1, _TEN_YEARS)),
     "federation-upstream": _FEDERATION,
     "federation-upstream-pattern": _FEDERATION,
@@ -89,8 +94,10 @@ SETTINGS = {
     "overflow": Setting(
         _one_of("drop-head", "reject-publish", "reject-publish-dlx"), _QUEUES, in_operator_policies=True
     ),
-    "queue-leader-locator": Setting(_one_of(*_LOCATORS), QUEUE_TYPES),
-    "queue-master-locator": Setting(_one_of(*_LOCATORS, "min-masters"), (CLASSIC,)),
+    "queue-leader-locator": Setting(
+        _one_of(*_LOCATORS), QUEUE_TYPES, argument_values=_one_of(*_LOCATORS, "min-masters")
+    ),
+    "queue-master-locator": Setting(_one_of(*_LOCATORS, "min-masters"), (CLASSIC,), argument_values=_ANYTHING),
     "queue-mode": Setting(_one_of("default", "lazy"), (CLASSIC,)),
     "queue-type": Setting(_one_of(*QUEUE_TYPES), QUEUE_TYPES, in_policies=False),
     "queue-version": Setting(_integers(1, 2), (CLASSIC,), QUEUE_TYPES, in_operator_policies=True),
@@ -100,7 +107,7 @@ SETTINGS = {
     "shards-per-node": Setting(_POSITIVE, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
     "single-active-consumer": Setting(_BOOLEAN, _QUEUES, in_policies=False),
     "stream-filter-size-bytes": Setting(_integers(16, 255), (STREAM,), QUEUE_TYPES, is_argument_checked=False),
-    "stream-max-segment-size-bytes": Setting(_integers(0, 3_000_000_000), (STREAM,)),
+    "stream-max-segment-size-bytes": Setting(_integers(0, 3_000_000_000), (STREAM,), argument_values=_COUNT),
     "target-group-size": Setting(_POSITIVE, (QUORUM,), in_operator_policies=True, in_arguments=False),
 }
 POLICY_KEYS = {key: setting for key, setting in SETTINGS.items() if setting.in_policies}

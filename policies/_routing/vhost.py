@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Any, TypeVar
 
-from .objects import Binding, Declared, Destination, Exchange, Policy, Queue, compile_pattern
+from .objects import Binding, Declared, Destination, Exchange, Policy, Queue
 from .settings import APPLY_TO, ARGUMENTS, CLASSIC, EXCHANGE, QUORUM, find_unsupported, select_effective
 
 Kind = TypeVar("Kind", bound=Declared)
@@ -72,9 +72,8 @@ class Vhost:
         """The policies whose patterns match each name, with the highest priority first."""
         found: dict[str, list[Policy]] = {target.name: [] for target in self.destinations}
         for policy in sorted(self.list_objects(Policy), key=lambda policy: -policy.priority):
-            if pattern := compile_pattern(policy.pattern):
-                for name in filter(pattern.search, found):
-                    found[name].append(policy)
+            for name in policy.select(found):
+                found[name].append(policy)
         return found
 
     def list_matching_policies(self, target: Destination, *, is_operator: bool = False) -> list[Policy]:

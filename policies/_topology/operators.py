@@ -111,7 +111,7 @@ def find_duplicates(topology: Topology) -> Problems:
         first, *others = sorted(resources, key=lambda resource: resource.title)
         for other in others:
             text = f"{first.title} also declares {name}"
-            if any(get_field(first, field) != get_field(other, field) for field in DEFAULTS[kind]):
+            if kind != "Vhost" and any(get_field(first, field) != get_field(other, field) for field in DEFAULTS[kind]):
                 yield _problem(other, f"{text} with other settings, and the broker keeps only one of them")
             elif is_retained(first) and is_retained(other):
                 continue

@@ -13,10 +13,11 @@ DELAY = "retry."
 
 
 def list_styled(stack: Stack) -> Iterator[Topology]:
-    """Yields the vhosts that follow the style. An incomplete one makes the calling rule undecided."""
+    """Yields the vhosts that follow the style, unless their routes are unknown, which forbid-message-loss reports."""
     for topology in read_topologies(stack).values():
-        if any(resource.has_queue_style for resource in topology.resources):
-            if None in topology.location or any(resource.has_queue_style for resource in topology.unread):
+        is_known = not any(resource.has_queue_style for resource in topology.unread)
+        if is_known and any(resource.has_queue_style for resource in topology.resources):
+            if None in topology.location:
                 UNKNOWN.record_use()
             yield topology
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
-from .._routing.objects import Declared, Policy, compile_pattern, is_invalid_pattern
+from .._routing.objects import Binding, Declared, Destination, Policy, compile_pattern, is_invalid_pattern
 from .._routing.settings import CLASSIC
 from .._routing.traffic import Traffic
 from .._routing.vhost import Vhost
@@ -90,13 +90,17 @@ class Topology:
         return self.declaration is not None and self.location.vhost != "/" and not is_retained(self.declaration)
 
     def _list_implied_names(self) -> list[str]:
-        """Returns patterns for what shovels and super streams declare."""
+        """Returns patterns for what shovels and super streams declare, and for a ``Vhost``'s existing exchanges."""
         names = []
         for resource in self.resources:
             if resource.kind == "Shovel":
                 names += [first_text(resource.get(f"spec.{field}")) for field in ("srcQueue", "destQueue")]
             elif resource.kind == "SuperStream":
                 names += [f"{first_text(resource.get(path))}*" for path in ("metadata.name", "spec.name")]
+        # The component refuses a binding to an undeclared exchange, unless that is marked as existing.
+        bindings = [item for item in self._objects if isinstance(item, Binding) and item.origin.is_in_vhost_component]
+        declared = {item.name for item in self._objects if isinstance(item, Destination)}
+        names += {name for binding in bindings for name in (binding.source, binding.destination)} - declared
         return list(filter(None, names))
 
     def _find_default_queue_type(self) -> str | None:
@@ -107,6 +111,9 @@ class Topology:
 
 
 def is_retained(resource: Resource) -> bool:
+    """The ``Vhost`` component retains its vhost with a resource option, which the engine does not show to policies."""
+    if resource.kind == "Vhost" and resource.is_in_vhost_component:
+        return True
     return first_text(resource.get("spec.deletionPolicy")) in ("retain", None)
 
 

@@ -110,10 +110,17 @@ BLOCKED = (
     routing("queue-mode", "lazy", "forbid-ignored-settings", "the quorum queue celery does not support queue-mode"),
     routing("dead-letter-exchange", "dead", "forbid-message-loss", "a message rejected in celery goes to dead"),
     Change(
-        name="dead letters that return at once", kind="Policy", object="celery", path=DEFINITION,
-        value={"dead-letter-exchange": "celery"}, rule="forbid-message-loops", says="a message rejected in celery returns",
+        name="dead letters that return at once",
+        kind="Policy",
+        object="celery",
+        path=DEFINITION,
+        value={"dead-letter-exchange": "celery"},
+        rule="forbid-message-loops",
+        says="a message rejected in celery returns",
     ),
-    queue("scan-rule", "spec.name", "celery", "forbid-duplicate-declarations", "a queue twice", "Queue rabbitmq/celery"),
+    queue(
+        "scan-rule", "spec.name", "celery", "forbid-duplicate-declarations", "a queue twice", "Queue rabbitmq/celery"
+    ),
     policy("scan-rule", "delivery-limit", ..., "require-work-queue-limits", "no delivery limit"),
     policy("scan-reward", "message-ttl", ..., "require-work-queue-limits", "no TTL"),
     policy("users-save-character", "dead-letter-exchange", ..., "require-work-queue-limits", "no dead-letter route"),

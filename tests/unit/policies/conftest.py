@@ -112,11 +112,18 @@ def as_stack(recording: Recording) -> Stack:
                 resource.inputs,
                 resource.secrets,
                 protected=resource.protected,
-                urn=resource.urn,
+                urn=f"urn:pulumi:dev::eco2::{qualified_type(recording, resource.urn)}::{resource.name}",
             )
             for resource in recording.resources
         )
     )
+
+
+def qualified_type(recording: Recording, urn: str) -> str:
+    """Returns the types of all parents, as in the engine's URNs. Those of Pulumi's mocks have only the last parent."""
+    resource = recording.by_urn[urn]
+    parents = f"{qualified_type(recording, resource.parent)}$" if resource.parent in recording.by_urn else ""
+    return parents + resource.type
 
 
 def violations_by_rule(stack: Stack, name: str, level: str = "mandatory") -> dict[str, list[Report]]:

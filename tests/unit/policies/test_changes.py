@@ -83,9 +83,9 @@ def test_harmless_change_is_allowed(change: Change) -> None:
 
 
 def test_every_rule_has_blocked_change_case() -> None:
-    assert {"enforce-edition", "enforce-queue-style", *(change.rule for change in BLOCKED)} == {rule.name for rule in RULES}, (
-        "a rule that never fires guards nothing"
-    )
+    assert {"enforce-edition", "enforce-queue-style", *(change.rule for change in BLOCKED)} == {
+        rule.name for rule in RULES
+    }, "a rule that never fires guards nothing"
 
 
 def test_cases_include_forty_harmful_and_ten_harmless_changes() -> None:

@@ -36,6 +36,10 @@ CASES = [
             ("REDIS_PASSWORD", "hunter2"),
             ("MODEL_API_KEY", "x"),
             ("DATABASE_URL", "postgres://me:hunter2@db/x"),
+            ("ADMIN_PASSWORD", "123456"),
+            ("MAX_PASSWORD", "hunter2"),
+            ("TOKEN_URL", "https://login.example/token?key=hunter2"),
+            ("SECRET_HOOK_URL", "https://hooks.example/T0A1/x9f3k2m8q7"),
             ("OTHER", f"sk-{'a' * 30}"),
         )
     ),
@@ -62,6 +66,32 @@ CASES = [
 @pytest.mark.parametrize("case", CASES, ids=str)
 def test_secret_rules_block_only_violations(case: Case) -> None:
     case.check()
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("ACCESS_TOKEN_MINUTES", "60"),
+        ("OAUTH_TOKEN_URL", "https://login.example/oauth2/v2.0/token"),
+        ("PASSWORD_RESET_URL", "/accounts/reset/"),
+        ("PASSWORD_MIN_LENGTH", "12"),
+        ("REFRESH_TOKEN_EXPIRES_IN", "7d"),
+        ("MAX_TOKENS", "4096"),
+        ("TOKENIZER", "bert-base"),
+        ("CORS_ALLOW_CREDENTIALS", "true"),
+        ("API_KEY_HEADER", "X-Api-Key"),
+        ("DATABASE_SECRET_NAME", "shop-db"),
+        ("GOOGLE_APPLICATION_CREDENTIALS", "/var/run/google/key.json"),
+    ],
+)
+def test_setting_about_a_secret_passes(name: str, value: str) -> None:
+    option = f"--{name.lower().replace('_', '-')}={value}"
+    assert not messages("forbid-literal-secrets", variable(name, value), pod([], args=[option]))
+
+
+def test_message_names_the_setting_for_harmless_variables() -> None:
+    [message] = messages("forbid-literal-secrets", variable("TOKEN_COLOUR", "red"))
+    assert "the setting harmless" in message
 
 
 def test_function_names_are_not_mistaken_for_passwords() -> None:

@@ -1,0 +1,69 @@
+"""Tests what the report of a pull request says about routing, without any help from the policy pack's messages."""
+
+import pytest
+
+from eco2._cli.preview import routing
+from eco2._cli.preview.report import Report
+from eco2._engine.events import Events, Message, Step
+from policies.resources import Resource
+from tests.unit.policies.conftest import changed
+from tests.unit.policies.topologies import binding, exchange, policy, queue, shop
+
+
+def compare(before: tuple[Resource, ...], after: tuple[Resource, ...], *errors: Message) -> str:
+    old = {resource.urn: dict(resource.properties) for resource in before}
+    new = {resource.urn: dict(resource.properties) for resource in after}
+    events = Events(errors=list(errors))
+    for resource in (*before, *after):
+        urn = resource.urn
+        operation = "create" if urn not in old else "delete" if urn not in new else "update"
+        sides = {"old": old.get(urn, {}), "new": new.get(urn, {})}
+        events.steps[urn] = Step(operation=operation, urn=urn, type=resource.type, **sides)
+    report = Report("stack dev")
+    routing.add_changes(report, events)
+    return report.text()
+
+
+@pytest.mark.parametrize(
+    ("edit", "says"),
+    [
+        (policy("orders", dead_letter_exchange="dead", queue_mode="lazy"), "ignores the whole policy"),
+        (policy("orders", "^order$", dead_letter_exchange="dead"), "orders drops a rejected message"),
+        (policy("parked", expires=1000), "expires deletes parked"),
+        (policy("parked", message_ttl=86_400_000), "drops messages at its message-ttl"),
+        (queue("new", x_dead_letter_exchange="gone"), "goes to gone, which is not declared"),
+    ],
+)
+def test_new_way_to_lose_messages_needs_a_review(edit: Resource, says: str) -> None:
+    text = compare(shop(), shop(edit))
+    assert text.startswith("Review carefully")
+    assert says in text
+    assert compare(shop(edit), shop(edit, queue("unrelated"))).startswith("No changes")
+    assert compare(shop(edit), shop()).startswith("No changes")
+
+
+def test_removed_alternate_exchange_needs_a_review() -> None:
+    before = shop(policy("events", apply_to="exchanges", alternate_exchange="dead"))
+    assert "events drops a message that matches no binding" in compare(before, shop())
+
+
+@pytest.mark.parametrize(
+    ("edit", "field"),
+    [
+        (exchange("dead", "topic"), "type"),
+        (binding("events", "orders", "order.#"), "routingKey"),
+        (queue("orders", x_max_length=5), "arguments"),
+    ],
+)
+def test_update_that_the_operator_cannot_apply_is_refused(edit: Resource, field: str) -> None:
+    text = compare(shop(), shop(edit))
+    assert text.startswith("Blocked")
+    assert f"cannot change spec.{field}" in text
+
+
+def test_explicit_default_is_no_change() -> None:
+    assert compare(shop(), shop(changed(queue("orders"), "spec.autoDelete", False))).startswith("No changes")
+
+
+def test_failed_preview_does_not_report_the_resources_that_it_lacks() -> None:
+    assert compare(shop(), shop(without=["parked"]), Message("", "failed")).startswith("No changes")

@@ -1,0 +1,202 @@
+"""Tests the verdicts on other people's topologies: mistakes block, sound designs pass, and doubts are advisories."""
+
+from itertools import product
+from random import Random
+from typing import Any
+
+import pytest
+from pulumi.runtime import rpc
+
+from policies._routing.keys import KeyIndex, intersect, parse_pattern
+from policies.resources import UNKNOWN, Resource
+from policies.rules.editions import CURRENT_EDITION
+from policies.stack_settings import list_stack_names, load_settings
+from tests.unit.conftest import SECRET, SPECIAL
+from tests.unit.policies.conftest import Case, changed, messages
+from tests.unit.policies.topologies import analyze, binding, exchange, plain, policy, queue, shop, within
+
+INVALID = "require-valid-topology"
+DUPLICATE = "forbid-duplicate-declarations"
+IGNORED = "forbid-ignored-settings"
+LOSS = "forbid-message-loss"
+LOOP = "forbid-message-loops"
+TOPOLOGY = "eco2:topology:Topology"
+BROKER = plain("RabbitmqCluster", "mq")
+TOPIC = exchange("dead", "topic")
+WAIT = policy("parked", message_ttl=5000, dead_letter_exchange="events")
+
+
+def orders(**definition: Any) -> Resource:
+    return policy("orders", **{"dead_letter_exchange": "dead", **definition})
+
+
+def mistake(rule: str, says: str, *edits: Resource, without: tuple[str, ...] = ()) -> Case:
+    return Case(rule, shop(), shop(*edits, without=without), says)
+
+
+def on_second_broker(resource: Resource) -> Resource:
+    spec = {**resource.get("spec"), "rabbitmqClusterReference": {"name": "other"}}
+    return plain(resource.kind, f"other-{resource.name}", **spec)
+
+
+CASES = [
+    mistake(INVALID, "message-ttl is '60000'", orders(message_ttl="60000"), policy("parked", message_ttl=1)),
+    mistake(INVALID, "no policy key x-message-ttl (the closest name is message-ttl)", orders(x_message_ttl=1)),
+    mistake(INVALID, "no policy key ha-mode", BROKER, orders(ha_mode="all")),
+    mistake(INVALID, "needs the plugin rabbitmq_random_exchange", BROKER, exchange("dead", "x-random")),
+    mistake(INVALID, "needs the plugin rabbitmq_shovel", BROKER, plain("Shovel", "move", name="move")),
+    mistake(
+        INVALID, "name is rabbitmq_shovel", changed(BROKER, "spec.rabbitmq.additionalPlugins", ["rabbitmq_shovle"])
+    ),
+    mistake(INVALID, "from the namespace blog", BROKER, changed(queue("posts"), "metadata.namespace", "blog")),
+    mistake(INVALID, "the queue order, which is not declared", binding("events", "order")),
+    mistake(INVALID, "destination type to queue", changed(binding("dead", "parked"), "spec.destinationType", ...)),
+    mistake(INVALID, "no field spec.routing_key", changed(binding("dead", "parked"), "spec.routing_key", "a")),
+    mistake(INVALID, "spec.routingKey is 1", changed(binding("dead", "parked"), "spec.routingKey", 1)),
+    mistake(INVALID, "cannot have the argument x-max-priority", queue("orders", x_max_priority=5)),
+    mistake(INVALID, "not a regular expression", policy("all", "*", max_length=1)),
+    mistake(DUPLICATE, "with other settings", changed(policy("parked", max_length=1), "spec.name", "orders")),
+    mistake(DUPLICATE, "deletes it with all", plain("Vhost", "a", name="/"), plain("Vhost", "b", name="/")),
+    mistake(IGNORED, "ignores the whole policy orders, and drops rejected messages", orders(queue_mode="lazy")),
+    mistake(IGNORED, "does not support delivery-limit", queue("orders", "classic"), orders(delivery_limit=5)),
+    mistake(IGNORED, "the direct exchange dead has no", exchange("dead", "direct"), binding("dead", "parked", "#")),
+    mistake(IGNORED, "a whole word", binding("events", "orders", "order*")),
+    mistake(IGNORED, "the same priority", policy("all", ".*", max_length=9)),
+    mistake(IGNORED, "does not get dead-letter-exchange", policy("all", ".*", 1, max_length=9)),
+    mistake(IGNORED, "the type of orders is quorum", orders(apply_to="classic_queues")),
+    mistake(IGNORED, "has no effect on queues", orders(alternate_exchange="dead")),
+    mistake(IGNORED, "its overflow is not reject-publish", orders(dead_letter_strategy="at-least-once")),
+    mistake(IGNORED, "falls back to drop-head", orders(overflow="reject-publish-dlx")),
+    mistake(IGNORED, "the closest name is x-message-ttl", queue("orders", message_ttl=5)),
+    mistake(IGNORED, "works only with an integer", queue("orders", x_delivery_limit="5")),
+    mistake(IGNORED, "name is alternate-exchange", exchange("events", "topic", x_alternate_exchange="dead")),
+    mistake(IGNORED, "ignores x-kind unless", exchange("dead", "headers"), binding("dead", "parked", x_kind="a")),
+    mistake(LOSS, "expires deletes parked", policy("parked", expires=60_000)),
+    mistake(
+        LOSS,
+        "a message rejected in orders goes to dead with the key order.*, which matches no binding",
+        TOPIC,
+        binding("dead", "parked", "orders"),
+    ),
+    mistake(LOSS, "goes to gone, which is not declared", orders(dead_letter_exchange="gone")),
+    mistake(LOSS, "not the name of a queue", orders(dead_letter_exchange="", dead_letter_routing_key="park")),
+    mistake(LOSS, "expired in parked goes to events with the key later", WAIT, orders(dead_letter_routing_key="later")),
+    mistake(LOSS, "events cannot route goes to gone", exchange("events", "topic", alternate_exchange="gone")),
+    mistake(LOSS, "goes to dead with the key order.*", without=("dead-parked",)),
+    mistake(LOOP, "returns to orders at once", orders(dead_letter_exchange="events")),
+    mistake(LOOP, "expires in orders goes to parked and back", WAIT, orders(message_ttl=60_000)),
+    mistake(LOOP, "expires in parked returns to parked", orders(pattern=".*", message_ttl=60_000)),
+]
+SOUND = {
+    "no TTL and no delivery limit": shop(),
+    "topic dead-letter exchange": shop(TOPIC, binding("dead", "parked", "#")),
+    "same vhost on two brokers": shop(*map(on_second_broker, shop())),
+    "direct key": shop(exchange("events", "direct"), binding("events", "orders", "created")),
+    "policy for a prefix": shop(orders(pattern="^orders"), queue("orders.eu")),
+    "dead-letter queue without an archive": shop(queue("dlq.Orders"), binding("dead", "dlq.Orders")),
+    "default queue type": shop(plain("Vhost", "shop", name="shop", defaultQueueType="quorum"), queue("orders", "")),
+    "retry queue of the consumer": shop(
+        exchange("later", "topic"),
+        queue("wait", x_message_ttl=5000, x_dead_letter_exchange="events"),
+        binding("later", "wait", "order.*"),
+    ),
+    "alternate of the dead-letter exchange": shop(
+        exchange("dead", "direct", alternate_exchange="amq.fanout"), binding("amq.fanout", "parked")
+    ),
+    "bound exchanges": shop(
+        binding("dead", "amq.topic", to="exchange"), binding("amq.topic", "parked", "*.*"), without=["dead-parked"]
+    ),
+    "override for dead letters": shop(orders(pattern=".*"), policy("parked", priority=1, message_ttl=86_400_000)),
+    "stream beside a wide policy": shop(orders(pattern="^orders"), queue("orders.log", "stream", x_max_age="7D")),
+    "retained vhost": shop(*(plain("Vhost", name, name="/", deletionPolicy="retain") for name in "ab")),
+    "unknown number": shop(orders(message_ttl=rpc.UNKNOWN)),
+}
+UNDECIDED = {
+    "the consumer limits them": shop(WAIT),
+    "publishers use only keys that do match": shop(TOPIC, binding("dead", "parked", "order.paid")),
+    "another stack or a client declares it": shop(without=["shop", "events"]),
+    "its headers or a plugin decide": shop(exchange("dead", "headers"), binding("dead", "parked", kind="order")),
+    "the broker has that plugin": shop(exchange("events", "x-delayed-message", x_delayed_type="topic")),
+    "no consumer rejects messages there": shop(orders(pattern=".*")),
+    "drops messages at its message-ttl": shop(policy("orders", message_ttl=1000)),
+    "a classic queue is lost": shop(queue("orders", "classic", x_max_priority=5)),
+    "a value is unknown": shop(orders(dead_letter_exchange=rpc.UNKNOWN)),
+    "unsupported syntax": shop(orders(pattern=r"^\Qorders\E$")),
+}
+
+
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_mistake_blocks_from_edition_3(case: Case) -> None:
+    for edition, level in ((2, "advisory"), (3, "blocked")):
+        found = analyze(case.bad, {"enforce-edition": {"edition": edition}, "enforce-queue-style": {"vhosts": ["*"]}})
+        assert any(line.startswith(f"{level} {case.rule}") and case.says in line for line in found), found
+        assert "itself failed" not in str(found)
+
+
+@pytest.mark.parametrize("parents", ["my:own:Component", TOPOLOGY, f"eco2:rabbitmq:Vhost${TOPOLOGY}"])
+@pytest.mark.parametrize("design", SOUND)
+def test_sound_design_gets_no_message(design: str, parents: str) -> None:
+    assert analyze(within(parents, resource) for resource in SOUND[design]) == []
+
+
+@pytest.mark.parametrize("says", UNDECIDED)
+def test_doubt_is_one_advisory(says: str) -> None:
+    [line] = analyze(UNDECIDED[says])
+    assert line.startswith("advisory")
+    assert says in line
+
+
+def test_style_applies_to_celery_apps_and_listed_vhosts() -> None:
+    expected = "blocked require-work-queue-limits"
+    assert expected in str(analyze(within(f"eco2:celery:CeleryApp${TOPOLOGY}", resource) for resource in shop()))
+    assert expected in str(analyze(shop(), {"enforce-queue-style": {"vhosts": ["sh*"]}}))
+    assert not analyze(shop(), {"enforce-queue-style": {"vhosts": ["blog"]}})
+
+
+def test_vhost_components_may_share_a_vhost_and_bind_existing_exchanges() -> None:
+    parts = [within("eco2:rabbitmq:Vhost", part) for part in shop(plain("Vhost", "b", name="shop"), without=["events"])]
+    assert not messages(DUPLICATE, BROKER, *parts)
+    [message] = messages(INVALID, BROKER, *parts)
+    assert "Undecided" in message
+
+
+def test_exemption_accepts_a_loss() -> None:
+    assert not analyze(shop(policy("parked", expires=1)), {LOSS: {"exempt": {"Policy shop/parked": "Test data."}}})
+
+
+def test_secret_value_is_not_repeated() -> None:
+    [line] = analyze(shop(orders(dead_letter_exchange={SPECIAL: SECRET, "value": "confidential"})))
+    assert "confidential" not in line
+
+
+@pytest.mark.parametrize("name", ["require-broker-memory", "forbid-latest-images", "limit-image-registries"])
+def test_broker_may_rely_on_the_operators_defaults(name: str) -> None:
+    assert not messages(name, BROKER)
+
+
+def test_first_violation_names_the_missing_policy_file() -> None:
+    first, *others = analyze(shop(), file="")
+    assert "policies/staging.json is missing" in first
+    assert "staging.json" not in str([others, analyze(shop(), file="prod")])
+
+
+def test_policy_files_enforce_the_current_edition() -> None:
+    assert {load_settings(name)["enforce-edition"]["edition"] for name in list_stack_names()} == {CURRENT_EDITION}
+
+
+@pytest.mark.parametrize("value", [UNKNOWN, None, 5, "text", ["a"], {"x-queue-type": [], "x-match": {}}], ids=repr)
+def test_no_value_crashes_a_rule(value: Any) -> None:
+    for resource in shop(BROKER):
+        for path in ("spec", "metadata.namespace", *(f"spec.{name}" for name in resource.get("spec"))):
+            for name in (INVALID, DUPLICATE, IGNORED, LOSS, LOOP, "require-quorum-queues"):
+                assert "itself failed" not in str(messages(name, *shop(BROKER, changed(resource, path, value)))), path
+
+
+def test_index_finds_exactly_the_keys_that_two_patterns_share() -> None:
+    random = Random(1)
+    keys = [key for length in range(6) for key in product("ab", repeat=length)]
+    for _ in range(300):
+        first, second = (parse_pattern(".".join(random.choices("ab*#", k=random.randrange(5)))) for _ in range(2))
+        shared = [found for _, found in KeyIndex([(first, None)]).find(second)]
+        expected = {key for key in keys if intersect(first, key) and intersect(second, key)}
+        assert {key for key in keys for pattern in shared if intersect(pattern, key)} == expected, (first, second)
