@@ -34,13 +34,17 @@ def list_discards(vhost: Vhost, target: Destination) -> dict[str, str]:
     settings = vhost.settings[target]
     if not isinstance(target, Queue):
         text = f"{target.name} drops a message that matches no binding"
-        return {} if settings.get("alternate-exchange") else {"unroutable": text}
+        return {} if settings.get("alternate-exchange") or _is_unused(vhost, target) else {"unroutable": text}
     discards = {text: text for text in _describe_limits(vhost, target).values()}
     if "dead-letter-exchange" not in settings:
         discards |= dict.fromkeys(("rejection", "failure"), f"{target.name} drops a rejected message")
     elif settings.get("dead-letter-strategy") != "at-least-once":
         discards["failure"] = f"{target.name} can lose dead letters when a broker fails"
     return discards
+
+
+def _is_unused(vhost: Vhost, exchange: Destination) -> bool:
+    return exchange.name in BUILT_IN and exchange.name not in vhost.bindings
 
 
 def _describe_keys(keys: Keys) -> str:
@@ -92,8 +96,7 @@ def _check_exchange(traffic: Traffic, exchange: Exchange) -> Problems:
     vhost = traffic.vhost
     if alternate := vhost.settings[exchange].get("alternate-exchange"):
         source = vhost.find_source(exchange, "alternate-exchange") or exchange
-        is_unused = exchange.name in BUILT_IN and exchange.name not in vhost.bindings
-        if not is_unused and (dead_end := _find_dead_end(traffic, Message(alternate, ANY))):
+        if not _is_unused(vhost, exchange) and (dead_end := _find_dead_end(traffic, Message(alternate, ANY))):
             path, doubt = dead_end
             yield Problem(source, f"a message that {exchange.name} cannot route {path}", doubt)
     elif exchange.name not in BUILT_IN and exchange.name not in vhost.bindings and exchange.type != "fanout":

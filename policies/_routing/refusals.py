@@ -65,7 +65,7 @@ def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
         yield Problem(queue, f"a {kind} queue must be durable, and cannot be auto-deleted")
     for name, value in queue.arguments.items():
         setting = ARGUMENTS.get(name)
-        if not setting or not setting.is_argument_checked:
+        if not setting or (setting.is_argument_tolerated and kind not in setting.types):
             continue
         values = setting.argument_values or setting.values
         if not values.accepts(value):

@@ -90,7 +90,8 @@ class Router:
             else:
                 route.missing.append(binding.destination)
         alternate = self._vhost.settings[exchange].get("alternate-exchange")
-        if alternate and not all(self._match(route, exchange, sample, headers) for sample in list_samples(keys)):
+        matches = (self._match(route, exchange, sample, headers) for sample in list_samples(keys))
+        if alternate is not None and not all(matches):
             onward.append(Message(alternate, keys))
         return onward
 

@@ -60,21 +60,22 @@ class Setting:
     in_policies: bool = True
     in_operator_policies: bool = False
     in_arguments: bool = True
-    is_argument_checked: bool = True
+    is_argument_tolerated: bool = False
+    """Whether the other queue types ignore the argument instead of refusing it."""
     argument_values: Values | None = None
     """The values of the argument, if they differ from those of the key."""
     plugin: str = ""
 
     @property
     def accepts_any_argument(self) -> bool:
-        return not self.is_argument_checked or self.argument_values is _ANYTHING
+        return self.argument_values is _ANYTHING
 
 
 _QUEUES = (CLASSIC, QUORUM)
 _FEDERATION = Setting(_TEXT, (*_QUEUES, EXCHANGE), QUEUE_TYPES, in_arguments=False, plugin="federation")
 SETTINGS = {
     "alternate-exchange": Setting(_TEXT, (EXCHANGE,), QUEUE_TYPES, in_arguments=False),
-    "consumer-timeout": Setting(_COUNT, QUEUE_TYPES, is_argument_checked=False),
+    "consumer-timeout": Setting(_COUNT, QUEUE_TYPES, argument_values=_ANYTHING),
     "dead-letter-exchange": Setting(_TEXT, _QUEUES),
     "dead-letter-routing-key": Setting(_TEXT, _QUEUES),
     "dead-letter-strategy": Setting(_one_of("at-most-once", "at-least-once"), (QUORUM,)),
@@ -97,17 +98,21 @@ SETTINGS = {
     "queue-leader-locator": Setting(
         _one_of(*_LOCATORS), QUEUE_TYPES, argument_values=_one_of(*_LOCATORS, "min-masters")
     ),
-    "queue-master-locator": Setting(_one_of(*_LOCATORS, "min-masters"), (CLASSIC,), argument_values=_ANYTHING),
+    "queue-master-locator": Setting(
+        _one_of(*_LOCATORS, "min-masters"), (CLASSIC,), in_operator_policies=True, argument_values=_ANYTHING
+    ),
     "queue-mode": Setting(_one_of("default", "lazy"), (CLASSIC,)),
     "queue-type": Setting(_one_of(*QUEUE_TYPES), QUEUE_TYPES, in_policies=False),
     "queue-version": Setting(_integers(1, 2), (CLASSIC,), QUEUE_TYPES, in_operator_policies=True),
     "quorum-initial-group-size": Setting(_POSITIVE, (QUORUM,), in_policies=False),
-    "quorum-target-group-size": Setting(_POSITIVE, (QUORUM,), in_policies=False, is_argument_checked=False),
+    "quorum-target-group-size": Setting(
+        _POSITIVE, (QUORUM,), in_policies=False, is_argument_tolerated=True, argument_values=_ANYTHING
+    ),
     "routing-key": Setting(_TEXT, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
     "shards-per-node": Setting(_POSITIVE, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
     "single-active-consumer": Setting(_BOOLEAN, _QUEUES, in_policies=False),
-    "stream-filter-size-bytes": Setting(_integers(16, 255), (STREAM,), QUEUE_TYPES, is_argument_checked=False),
-    "stream-max-segment-size-bytes": Setting(_integers(0, 3_000_000_000), (STREAM,), argument_values=_COUNT),
+    "stream-filter-size-bytes": Setting(_integers(16, 255), (STREAM,), QUEUE_TYPES, is_argument_tolerated=True),
+    "stream-max-segment-size-bytes": Setting(_integers(0, 3_000_000_000), (STREAM,)),
     "target-group-size": Setting(_POSITIVE, (QUORUM,), in_operator_policies=True, in_arguments=False),
 }
 POLICY_KEYS = {key: setting for key, setting in SETTINGS.items() if setting.in_policies}

@@ -16,6 +16,8 @@ BUILT_IN = {
     **{f"amq.{kind}": kind for kind in ("direct", "fanout", "headers", "topic")},
     **{f"amq.rabbitmq.{name}": "topic" for name in ("event", "log", "trace")},
     "amq.match": "headers",
+    # As an alternate exchange, the default exchange does not route by name, but a policy still applies to it.
+    "": "direct",
 }
 _QUORUM_DEFAULTS = {"delivery-limit": 20}
 
@@ -61,7 +63,9 @@ class Vhost:
     def get_type(self, target: Destination) -> str:
         if isinstance(target, Exchange):
             return EXCHANGE
-        return str(target.arguments.get("x-queue-type") or self.default_queue_type or CLASSIC)
+        # A temporary queue cannot be replicated, so the vhost's default does not apply to it.
+        default = self.default_queue_type if target.durable and not target.auto_delete else CLASSIC
+        return str(target.arguments.get("x-queue-type") or default or CLASSIC)
 
     def get_type_doubt(self, target: Destination) -> str:
         is_known = isinstance(target, Exchange) or "x-queue-type" in target.arguments or self.default_queue_type

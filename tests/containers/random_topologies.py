@@ -80,7 +80,7 @@ def _generate_exchange(random: Random, name: str) -> Exchange:
 def _generate_queue(random: Random, name: str) -> Queue:
     kind = _choose(random, {"queue-type": (*("classic", "classic", "quorum") * 10, "stream")}, 0.7)
     arguments = {f"x-{key}": value for key, value in (_generate_settings(random, 0.12) | kind).items()}
-    return Queue(name=name, durable=random.random() < 0.95, arguments=arguments)
+    return Queue(name=name, durable=random.random() < 0.95, auto_delete=random.random() < 0.02, arguments=arguments)
 
 
 def _generate_binding(random: Random) -> Binding:

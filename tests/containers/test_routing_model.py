@@ -1,8 +1,10 @@
 """Compares the policies' routing model with a real broker: what it refuses, what it applies, and where messages go."""
 
 import time
+import uuid
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from random import Random
@@ -16,12 +18,13 @@ from policies._routing.keys import format_keys, parse_key
 from policies._routing.objects import Binding, Declared, Exchange, Policy, Queue
 from policies._routing.refusals import find_missing_ends, find_refusals
 from policies._routing.router import Arrival, Message, Router
-from policies._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM, SETTINGS, STREAM
+from policies._routing.settings import ARGUMENTS, CLASSIC, QUEUE_TYPES, QUORUM, SETTINGS, STREAM
 from policies._routing.vhost import Vhost
 from tests.containers.application import Application
 from tests.containers.random_topologies import EXCHANGES, SHORT_TTL, generate_headers, generate_key, generate_objects
 
-VHOST = "routing-model"
+THREADS = 8
+BATCH = 50
 MESSAGES = 8
 ARRIVAL_SECONDS = 30
 
@@ -29,8 +32,9 @@ ARRIVAL_SECONDS = 30
 class Mirror:
     """Declares objects both in the broker, as the topology operator does, and in the model."""
 
-    def __init__(self, http: httpx.Client, default_queue_type: str) -> None:
+    def __init__(self, http: httpx.Client, vhost: str, default_queue_type: str) -> None:
         self._http = http
+        self.vhost = vhost
         self.model = Vhost(objects=[], default_queue_type=default_queue_type)
 
     def declare(self, item: Declared) -> None:
@@ -43,20 +47,22 @@ class Mirror:
 
     def _send(self, item: Declared) -> httpx.Response:
         if isinstance(item, Policy):
-            path = f"/api/{'operator-' * item.is_operator}policies/{VHOST}/{item.name}"
+            path = f"/api/{'operator-' * item.is_operator}policies/{self.vhost}/{item.name}"
             scope = {"pattern": item.pattern, "apply-to": item.apply_to, "priority": item.priority}
             return self._http.put(path, json={**scope, "definition": item.definition})
         if isinstance(item, Binding):
-            path = f"/api/bindings/{VHOST}/e/{item.source}/{'q' if item.to_queue else 'e'}/{item.destination}"
+            path = f"/api/bindings/{self.vhost}/e/{item.source}/{'q' if item.to_queue else 'e'}/{item.destination}"
             return self._http.post(path, json={"routing_key": item.key, "arguments": item.arguments})
         body = {"durable": item.durable, "auto_delete": item.auto_delete, "arguments": item.arguments}
         if isinstance(item, Exchange):
-            return self._http.put(f"/api/exchanges/{VHOST}/{item.name}", json={**body, "type": item.type})
-        return self._http.put(f"/api/queues/{VHOST}/{item.name}", json=body)
+            return self._http.put(f"/api/exchanges/{self.vhost}/{item.name}", json={**body, "type": item.type})
+        return self._http.put(f"/api/queues/{self.vhost}/{item.name}", json=body)
 
     def compare_policies(self) -> None:
         for queue in self.model.queues.values():
-            found = self._http.get(f"/api/queues/{VHOST}/{queue.name}?disable_stats=true").raise_for_status().json()
+            found = (
+                self._http.get(f"/api/queues/{self.vhost}/{queue.name}?disable_stats=true").raise_for_status().json()
+            )
             assert found["type"] == self.model.get_type(queue)
             for field, is_operator in (("policy", False), ("operator_policy", True)):
                 policy = self.model.find_policy(queue, is_operator=is_operator)
@@ -66,11 +72,12 @@ class Mirror:
 @contextmanager
 def open_mirror(application: Application, default_queue_type: str = CLASSIC) -> Iterator[Mirror]:
     http = application.broker.http
-    http.put(f"/api/vhosts/{VHOST}", json={"default_queue_type": default_queue_type}).raise_for_status()
+    vhost = f"routing-{uuid.uuid4()}"
+    http.put(f"/api/vhosts/{vhost}", json={"default_queue_type": default_queue_type}).raise_for_status()
     try:
-        yield Mirror(http, default_queue_type)
+        yield Mirror(http, vhost, default_queue_type)
     finally:
-        http.delete(f"/api/vhosts/{VHOST}").raise_for_status()
+        http.delete(f"/api/vhosts/{vhost}").raise_for_status()
 
 
 class Delivery(NamedTuple):
@@ -140,40 +147,50 @@ def count(arrivals: list[Arrival]) -> Counter[tuple[str, str]]:
 
 def compare_topology(application: Application, seed: int) -> None:
     random = Random(seed)
-    with open_mirror(application, random.choice((CLASSIC, QUORUM))) as mirror:
+    with open_mirror(application, random.choice((CLASSIC, CLASSIC, QUORUM))) as mirror:
         for item in generate_objects(random):
             mirror.declare(item)
         mirror.compare_policies()
         exchanges = ["", *(name for name in (*EXCHANGES, *EXCHANGES, "amq.topic") if name in mirror.model.exchanges)]
-        with application.amqp().clone(virtual_host=VHOST) as connection:
+        with application.amqp().clone(virtual_host=mirror.vhost) as connection:
             for _ in range(MESSAGES):
                 experiment = Experiment(connection.default_channel, mirror.model, generate_headers(random))
                 experiment.run(random.choice(exchanges), generate_key(random))
 
 
-@pytest.mark.parametrize("seed", range(30))
-def test_model_agrees_with_broker(application: Application, seed: int) -> None:
-    compare_topology(application, seed)
+def compare_topologies(application: Application, seeds: range) -> None:
+    """Compares several topologies at a time, because each comparison mostly waits for the broker."""
+    with ThreadPoolExecutor(THREADS) as pool:
+        results = {seed: pool.submit(compare_topology, application, seed) for seed in seeds}
+    failures = [f"seed {seed}: {error!r}" for seed, result in results.items() if (error := result.exception())]
+    assert not failures, "\n".join(failures)
+
+
+def test_model_agrees_with_broker(application: Application) -> None:
+    compare_topologies(application, range(30))
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(1000, 2000))
-def test_model_agrees_with_broker_on_many_topologies(application: Application, seed: int) -> None:
-    compare_topology(application, seed)
+@pytest.mark.parametrize("first", range(1000, 2000, BATCH))
+def test_model_agrees_with_broker_on_many_topologies(application: Application, first: int) -> None:
+    compare_topologies(application, range(first, first + BATCH))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("key", [*SETTINGS, "ha-mode"])
 def test_table_of_settings_agrees_with_broker(application: Application, key: str) -> None:
     words = ("5", "7D", "true", "lazy", "balanced", "min-masters", "at-least-once", "reject-publish-dlx")
-    numbers = (-1, 0, 600_000, 10**12) if key == "expires" else (-1, 0, 1, 2, 100, 1.5, 600_000, 10**12)
-    with open_mirror(application) as mirror:
-        for index, value in enumerate((*words, *numbers, True)):
+    # A short expiry would delete the queue, and a policy for no replicas makes a stream's declaration fail.
+    skipped = {"expires": (1, 2, 100), "initial-cluster-size": (0,)}.get(key, ())
+    numbers = [number for number in (-1, 0, 1, 2, 100, 1.5, 600_000, 10**12) if number not in skipped]
+    for value in (*words, *numbers, True):
+        with open_mirror(application) as mirror:
             for is_operator in (False, True):
-                scope = {"pattern": f"^{index}-", "apply_to": "queues", "is_operator": is_operator}
-                mirror.declare(Policy(name=str(index), definition={key: value}, **scope))
+                scope = {"pattern": "^plain", "apply_to": "queues", "is_operator": is_operator}
+                mirror.declare(Policy(name="policy", definition={key: value}, **scope))
             for kind in QUEUE_TYPES:
-                mirror.declare(Queue(name=f"{kind}-{index}", arguments={"x-queue-type": kind, f"x-{key}": value}))
-                if any(policy.name == str(index) for policy in mirror.model.list_objects(Policy)):
-                    mirror.declare(Queue(name=f"{index}-{kind}", arguments={"x-queue-type": kind}))
-        mirror.compare_policies()
+                if f"x-{key}" in ARGUMENTS:
+                    mirror.declare(Queue(name=kind, arguments={"x-queue-type": kind, f"x-{key}": value}))
+                if mirror.model.list_objects(Policy):
+                    mirror.declare(Queue(name=f"plain-{kind}", arguments={"x-queue-type": kind}))
+            mirror.compare_policies()

@@ -8,7 +8,7 @@ from tempfile import TemporaryDirectory
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.preview import failures, offline, planning, policy_changes, providers, risks, unknowns
+from eco2._cli.preview import failures, offline, planning, policy_changes, providers, risks, routing, unknowns
 from eco2._cli.preview.base_state import restore_state
 from eco2._cli.preview.commits import Commit
 from eco2._cli.preview.environments import Environments
@@ -49,6 +49,7 @@ def summarize_preview(event_log: Path) -> Report:
     report = Report("the program against the deployed stack")
     failures.add_failures(report, events)
     risks.add_changes(report, events)
+    routing.add_changes(report, events)
     report.notes.append("Drift appears only if the preview ran with --refresh.")
     return report
 
@@ -76,6 +77,7 @@ def _compare_sides(
     report.origins |= base_journal.origins
     _add_failures(report, events, journal)
     risks.add_changes(report, events, has_stand_ins=True)
+    routing.add_changes(report, events)
     providers.add_changes(report, events, old, new)
     unknowns.add_changes(report, base_journal, journal)
     unknowns.add_hidden_code_changes(report, events, journal, base, head, has_esc=bool(new.environments))

@@ -51,9 +51,8 @@ def test_queues_example_supports_tls(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("kind", "name", "rule"),
     [
-        ("Queue", "dlq-orders-paid", "require-dead-letter-queues"),
-        ("Binding", "work--orders-paid", "require-bound-queues"),
-        ("Deployment", "orders-refunded", "require-consumers"),
+        ("Queue", "dlq-orders-paid", "forbid-message-loss"),
+        ("Exchange", "work", "require-valid-topology"),
         ("Permission", "orders-paid", "require-rights-for-work"),
         ("NetworkPolicy", "default-deny", "require-default-deny"),
     ],

@@ -1,0 +1,49 @@
+"""Runs `eco2 preview --base` on edits of a topology that consists of plain custom resources."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from eco2._cli.preview.report import Section
+from policies.resources import Resource
+from tests.preview.repository import COMMIT, Repository, create_small_project, section
+from tests.unit.policies.topologies import binding, policy, shop
+
+pytestmark = pytest.mark.long
+
+PREVIEW = "eco2 preview --base main"
+LAZY = policy("orders", dead_letter_exchange="dead", queue_mode="lazy")
+
+
+def build_program(*edits: Resource) -> str:
+    calls = (
+        f"CustomResource({item.name!r}, 'rabbitmq.com/v1beta1', {item.kind!r}, **{dict(item.properties)})"
+        for item in shop(*edits)
+    )
+    return "\n".join(["from pulumi_kubernetes.apiextensions import CustomResource", *calls])
+
+
+@pytest.fixture
+def repository(tmp_path: Path) -> Repository:
+    return create_small_project(tmp_path, build_program(), has_policies=True)
+
+
+def test_older_edition_still_gets_losses_and_impossible_updates(repository: Repository) -> None:
+    repository.write("policies/dev.json", json.dumps({"protect-data": {"kinds": []}}))
+    repository.shell(COMMIT)
+    repository.write("__main__.py", build_program(LAZY, binding("events", "orders", "order.#")))
+    report = repository.shell(PREVIEW, fails=True)
+    assert "orders drops a rejected message" in section(report, Section.SAFEGUARDS)
+    assert "cannot change spec.routingKey" in section(report, Section.REFUSED)
+    assert "forbid-ignored-settings" not in section(report, Section.REFUSED)
+
+
+def test_current_edition_blocks_an_ignored_policy(repository: Repository) -> None:
+    repository.write("__main__.py", build_program(LAZY))
+    assert "ignores the whole policy" in section(repository.shell(PREVIEW, fails=True), Section.REFUSED)
+
+
+def test_copied_stack_is_told_about_its_missing_policy_file(repository: Repository) -> None:
+    repository.write("Pulumi.staging.yaml", "")
+    assert "policies/staging.json is missing" in repository.shell(f"{PREVIEW} --stack staging", fails=True)
