@@ -180,10 +180,11 @@ lint-python: $(VENV)/installed
 	@$(RUN)/mypy
 	@mkdir -p $(INSTALLED)/eco2 && ln -sf $(addprefix $(CURDIR)/,$(wildcard eco2/*.py) app infra) $(INSTALLED)/eco2
 	@[ -d $(INSTALLED)/.mypy_cache ] || cp -R .mypy_cache $(INSTALLED)  # saves a second analysis of Pulumi's SDKs
-	@$(MYPY_INSTALLED) examples/queues/stacks
+	@$(MYPY_INSTALLED) examples/queues/stacks/__main__.py
 	@$(MYPY_INSTALLED) examples/celery/stacks/__main__.py
 	@$(MYPY_INSTALLED) examples/django/stacks/__main__.py
 	@cd examples/celery && $(CURDIR)/$(RUN)/mypy --config-file=$(CURDIR)/pyproject.toml --cache-dir=/dev/null --allow-untyped-decorators app
+	@cd examples/queues && $(CURDIR)/$(RUN)/mypy --config-file=$(CURDIR)/pyproject.toml --cache-dir=/dev/null --ignore-missing-imports app
 	@$(RUN)/lint-imports
 # The examples import `eco2.infra`, so mypy gets links in the layout of the installed package.
 INSTALLED := $(VENV)/as-installed
@@ -215,6 +216,7 @@ lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@for series in 5.4 5.5 5.6; do printf '%s\n' "celery==$$series.*" "kombu==$$series.*" "amqp<5.4" | \
 	$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/celery-$$series.lock || exit; done
 	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
+	@echo pika | $(UV) compile --no-header --no-annotate --python-version 3.13 - -o examples/queues/requirements.txt
 	@printf '%s\n' $(OF_DJANGO) | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/django/requirements.txt
 	@$(PYTHON) -m lab.packages maven
 	@jars=$$(mktemp -d) && \
@@ -308,9 +310,10 @@ $(VENV)/installed: $(VENV)/deployable
 	@touch $@
 
 .PHONY: docs reference
-reference: settings ## Regenerate the reference pages of settings, components and commands
+reference: settings ## Regenerate the reference pages of settings, components and commands, and the diagram of queues
 	@$(RUN)/python -m docs._generators.components
 	@$(RUN)/python -m docs._generators.commands
+	@$(RUN)/python -m docs._generators.topology
 
 docs: $(VENV)-docs/installed ## Build the searchable documentation site in build/docs
 	@$(VENV)-docs/bin/python -m zensical build --clean --strict

@@ -21,16 +21,20 @@ from .library.monitoring.receivers import AlertReceivers
 from .library.postgres.backups import Backups, Bucket, Restore
 from .library.postgres.component import PostgreSQL
 from .library.rabbitmq.component import RabbitMQ
+from .library.rabbitmq.definitions import Binding, Exchange, Policy, Queue
+from .library.rabbitmq.vhost import Vhost, VhostClient
 from .library.stores.component import Redis
 
 __all__ = [
     "AlertReceivers",
     "Backups",
     "Beat",
+    "Binding",
     "Bucket",
     "CeleryApp",
     "Cluster",
     "Egress",
+    "Exchange",
     "Flower",
     "HTTPRoute",
     "Images",
@@ -39,8 +43,10 @@ __all__ = [
     "Monitoring",
     "Operators",
     "Pod",
+    "Policy",
     "PostgreSQL",
     "Publisher",
+    "Queue",
     "RabbitMQ",
     "Redis",
     "RedisResults",
@@ -49,6 +55,8 @@ __all__ = [
     "ResultsFromSecret",
     "Scale",
     "SharedVolume",
+    "Vhost",
+    "VhostClient",
     "Web",
     "Worker",
     "cluster_from_config",

@@ -12,9 +12,74 @@ class Page:
     """The public names, separated by spaces."""
     example: str
     """A complete Pulumi program. A unit test runs it."""
+    behaviour: str = ""
+    """Markdown sections about what no single argument describes."""
 
+
+_VHOST_BEHAVIOUR = """\
+## What a queue gets
+
+| Object | Purpose |
+|---|---|
+| Policy `queue.NAME` | Sets the limits, with priority 100. A queue holds 256 MiB, and then refuses new messages. |
+| Exchange and queue `dlq.NAME` | Keeps dead letters for 30 days. |
+| Exchange and queue `retry.NAME` | With `retry_after`, holds a message for that time and then returns it. |
+| Exchange `to.NAME` | Leads only to this queue. Retries and replays use it. |
+| [Alerts and a dashboard](../metrics.md) | They exist if the broker's `cluster` has a Prometheus. |
+
+A message keeps its routing key on all of these routes. A quorum queue dead-letters at least once, unless you set
+`overflow` to `drop-head`. A classic queue can lose a dead letter when a broker fails.
+
+RabbitMQ drops a message that matches no binding. Publish with confirms and the `mandatory` flag to detect that.
+
+## What a consumer does
+
+Consume with manual acknowledgements, and make the handler idempotent, because a message can arrive twice.
+
+| To | Do this | Result |
+|---|---|---|
+| Finish | `basic.ack` | The message is deleted. |
+| Give up | `basic.reject` with `requeue=false` | It goes to `dlq.NAME`. |
+| Retry at once | `basic.reject` with `requeue=true` | After `delivery_limit` redeliveries, it goes to `dlq.NAME`. |
+| Retry later | The steps below | It returns after `retry_after`. |
+
+A consumer that crashes or loses its connection also causes a redelivery. Classic queues have no delivery limit.
+
+To retry later:
+
+1. Read your own counter from a header, such as `retries`. If it has reached your maximum, give up. **RabbitMQ does not
+    limit these retries**, because each is a new message.
+2. Publish a copy to the exchange `retry.NAME`, with the same routing key, the counter plus one, and no `user_id`.
+3. Wait for the publisher confirm, and then acknowledge the original.
+
+A replayed dead letter keeps its headers, and so its counter.
+
+## Deleting a vhost
+
+A removed component leaves the vhost, and its `Vhost` object in the broker's namespace. Deleting that object with
+kubectl deletes the vhost with everything in it."""
 
 PAGES = (
+    Page(
+        file="vhost.md",
+        title="Vhost",
+        summary="The exchanges, queues and clients of any service",
+        names="Vhost VhostClient Queue Exchange Binding Policy",
+        example="""\
+import pulumi
+from eco2 import Exchange, Queue, RabbitMQ, Vhost, cluster_from_config
+
+shop = Vhost(
+    "shop",
+    broker=RabbitMQ("mq", cluster=cluster_from_config()),
+    exchanges=[Exchange(name="events", type="topic")],
+    queues=[Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="30s")],
+)
+invoicer = shop.client("invoicer", namespace="billing", pods={"app": "invoicer"}, consumes=["invoices"])
+pulumi.export("diagram", shop.diagram)
+""",
+        behaviour=_VHOST_BEHAVIOUR,
+    ),
     Page(
         file="celery-app.md",
         title="CeleryApp",

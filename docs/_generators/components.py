@@ -30,7 +30,7 @@ LOWER_LEVEL = {
     "Redis": "stores.redis",
     "Prometheus": "monitoring.prometheus",
 }
-_RETURNED_BY_METHODS = ("Egress", "Publisher")
+_RETURNED_BY_METHODS = ("Egress", "Publisher", "VhostClient")
 """Users do not call these classes, so their fields are listed as attributes."""
 
 _GENERATED = "<!-- Generated from the docstrings by docs/_generators/components.py. Do not edit. -->"
@@ -38,7 +38,7 @@ _INTRODUCTION = """\
 # Components
 
 These pages describe everything that you can import from `eco2`. Each starts with a complete program. For a walkthrough,
-see [Deploy your own Celery app](../how-to/celery.md)."""
+see [Declare or adopt queues](../how-to/queues.md) or [Deploy your own Celery app](../how-to/celery.md)."""
 
 _CONVENTIONS = """\
 ## Arguments
@@ -56,7 +56,7 @@ For components that hold data, the column "On change" gives the
 _LOWER_LEVEL_INTRODUCTION = """\
 ## Lower-level components
 
-Use these to build a service that is not a Celery app. Each takes a name, a dataclass with the same name plus `Args`,
+The components above are built from these. Each takes a name, a dataclass with the same name plus `Args`,
 and `opts`. Import both from their module under `eco2.infra.library`, where the fields are documented."""
 
 _SETTINGS_INTRODUCTION = """\
@@ -75,7 +75,7 @@ def render_pages() -> dict[Path, str]:
 def _render_page(page: Page) -> list[str]:
     entries = (block for name in page.names.split() for block in _reference_entry(name, getattr(infra, name)))
     hint = "[Components](../components.md#arguments) explains the types and columns below."
-    return [f"# {page.title} reference", f"```python\n{page.example}```", hint, *entries]
+    return [f"# {page.title} reference", f"```python\n{page.example}```", page.behaviour, hint, *entries]
 
 
 def _render_index() -> list[str]:

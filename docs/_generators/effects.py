@@ -40,6 +40,21 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
         **_always(RESTART, "resources tls_secret delay_start_seconds termination_grace_seconds"),
         **_always(IN_PLACE, "plugins tls_ca allowed_namespaces install_operators operators_namespace"),
     },
+    "Vhost": {
+        "name": _NAME,
+        "queues": {"added": IN_PLACE, "removed": LOSES_DATA},
+        **_always(REFUSED, "broker vhost"),
+        **_always(IN_PLACE, "exchanges bindings policies create_vhost alert_backlog"),
+    },
+    "Queue": {
+        "retry_after": {"removed": LOSES_DATA, "otherwise": IN_PLACE},
+        "policy": {"first `dead-letter-exchange`": LOSES_DATA, "otherwise": IN_PLACE},
+        "defaults": {"turned off": LOSES_DATA},
+        **_always(LOSES_DATA, "name"),
+        **_always(REFUSED, "type arguments durable auto_delete"),
+        **_always(IN_PLACE, "bindings delivery_limit"),
+    },
+    "Exchange": {**_always(REFUSED, "type arguments durable auto_delete"), **_always(IN_PLACE, "name existing")},
     "PostgreSQL": {
         "name": _NAME,
         "cluster": _VERSIONED_CLUSTER,

@@ -1,4 +1,4 @@
-# One broker, for a cluster on one machine. Also set appImage and the checksums of the operators' manifests.
+# `eco2 up` and `eco2 preview` set the image and the operators' manifests. For another cluster, `eco2 setup` does.
 config:
-  eco2:rabbitmqReplicas: 1
-  eco2:rabbitmqStorage: 10Gi
+  # The broker runs on the lab's node with the label domain=data. Without this line, it runs on any node.
+  eco2:rabbitmqNodeDomain: data

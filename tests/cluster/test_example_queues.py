@@ -1,31 +1,139 @@
-"""The installed package runs the example `queues`, a service with two queues, in the lab."""
+"""The installed package runs the example `queues` and adopts a topology in the lab, as in docs/how-to/queues.md."""
 
+import json
+import re
 from collections.abc import Iterator
 
+import httpx
 import pytest
 
-from tests.common.clients import wait_for
+from lab.clients.apis import open_management_client
+from tests.cluster.test_example import Shop
+from tests.common.clients import ROOT, Broker, Json, wait_for
+from tests.common.manual import commands_in
 from tests.common.package import UvTool, build_wheel
 
 pytestmark = pytest.mark.long
 
-ENVIRONMENT = 'eval "$(eco2 env)"'
-PUBLISH = "kubectl -n shop exec deployment/checkout -- python -m shop.checkout orders.paid 42"
-LOOK = "kubectl -n shop logs deployment/orders-paid"
+GUIDE = (ROOT / "docs" / "how-to" / "queues.md").read_text()
+PROGRAM = "stacks/__main__.py"
+SECTIONS = ("vhosts", "exchanges", "queues", "bindings", "policies")
+ATTEMPT = """
+import sys
+from app.broker import open_channel
+try:
+    with open_channel() as channel:
+        eval(sys.argv[1])
+except Exception as error:
+    print(error)
+"""
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+    """Deploys the example in a new lab, which replaces the lab of the other tests."""
+    base_dir = tmp_path_factory.mktemp("package")
+    shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
+    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 init shop --example queues")
+    try:
+        shop.up()
+        yield shop
+    finally:
+        shop.package.run_shell("eco2 down")
 
 
 @pytest.fixture
-def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[UvTool]:
-    """Provides the installed package. Its lab replaces the lab of the other tests."""
-    base_dir = tmp_path_factory.mktemp("package")
-    installed = UvTool(base_dir, build_wheel(base_dir))
-    installed.run_shell("eco2 down")
-    yield installed
-    installed.run_shell("eco2 down")
+def management(shop: Shop) -> Iterator[httpx.Client]:
+    user = shop.shell.read_secret("mq", "mq-default-user")
+    address = f"http://{shop.shell.get_cluster_ip('mq', 'mq')}:15672"
+    with open_management_client(address, (user["username"], user["password"])) as client:
+        yield client
 
 
-def test_queues_example_delivers_message_to_worker(package: UvTool) -> None:
-    package.run_shell("eco2 init shop --example queues")
-    package.run_shell("eco2 up", "shop")
-    package.run_shell(f"{ENVIRONMENT} && {PUBLISH}", "shop")
-    wait_for("the worker prints it", lambda: "42" in package.run_shell(f"{ENVIRONMENT} && {LOOK}", "shop").stdout)
+def in_lab(shop: Shop, command: str) -> str:
+    return shop.run_shell(f'eval "$(eco2 env)" && {command}')
+
+
+def run_documented(shop: Shop, part: str) -> str:
+    [command] = (command for command in commands_in(GUIDE) if part in command)
+    return in_lab(shop, command)
+
+
+def wait_for_log(shop: Shop, line: str) -> None:
+    wait_for(f"the line {line!r}", lambda: line in run_documented(shop, " logs "), every_seconds=2)
+
+
+def read_topology(management: httpx.Client) -> Json:
+    export = management.get("/api/definitions").json()
+    return {section: sorted(json.dumps(item, sort_keys=True) for item in export[section]) for section in SECTIONS}
+
+
+def test_message_is_consumed(shop: Shop) -> None:
+    run_documented(shop, "order.paid 42")
+    wait_for_log(shop, "order.paid: wrote the invoice for order 42")
+    assert run_documented(shop, "output diagram").startswith("flowchart")
+
+
+def test_message_is_retried_dead_lettered_and_replayed(shop: Shop, management: httpx.Client) -> None:
+    run_documented(shop, "touch /tmp/outage")
+    run_documented(shop, "order.paid 43")
+    wait_for_log(shop, "giving up")
+    assert re.findall(r"retry (\d)", run_documented(shop, " logs ")) == ["1", "2", "3"]
+    assert "43" in run_documented(shop, " peek ")
+    wait_for("doctor's warning", lambda: "dlq.invoices (1)" in shop.run_shell("eco2 doctor"))
+
+    run_documented(shop, "rm /tmp/outage")
+    run_documented(shop, "shovel replay")
+    wait_for_log(shop, "order.paid: wrote the invoice for order 43")
+    wait_for("the shovel to delete itself", lambda: not management.get("/api/parameters/shovel").json())
+    assert Broker(management, "shop").messages("dlq.invoices") == []
+
+
+@pytest.mark.parametrize(
+    "call", ["basic_get('dlq.invoices')", "basic_publish('', 'dlq.invoices', '1')", "queue_delete('invoices')"]
+)
+def test_user_is_refused_beyond_its_declared_rights(shop: Shop, call: str) -> None:
+    command = ("exec", "-n=billing", "deployment/invoicer", "--", "python", "-c", ATTEMPT, f"channel.{call}")
+    assert "ACCESS_REFUSED" in shop.shell.kubectl(*command)
+
+
+def test_broker_that_was_filled_by_hand_is_adopted_with_its_messages(shop: Shop, management: httpx.Client) -> None:
+    sample = json.loads((ROOT / "tests" / "data" / "definitions.json").read_bytes())
+    management.post("/api/definitions", json=sample).raise_for_status()
+    default_vhost = Broker(management, "%2F")
+    default_vhost.publish("orders", "order.paid", "kept", headers={"region": "kr"})
+    before = read_topology(management)
+
+    run_documented(shop, "export_definitions")
+    [line] = re.findall(r"(?m)^Vhost\.from_definitions.*\n", GUIDE)
+    shop.edit(PROGRAM, lambda text: text + line)
+    shop.up()
+
+    assert read_topology(management) == before
+    assert [len(default_vhost.messages(queue)) for queue in ("urgent", "주문%2Fnew")] == [1, 1]
+    state = in_lab(shop, "pulumi stack export --show-secrets")
+    assert "x-max-priority" in state
+    for user in json.loads((shop.folder / "stacks" / "definitions.json").read_bytes())["users"]:
+        assert user["password_hash"] not in state + shop.output
+    assert "legacy leaves out" in in_lab(shop, "pulumi preview --refresh --expect-no-changes")
+
+
+def test_removed_components_leave_their_vhosts_and_can_return(shop: Shop, management: httpx.Client) -> None:
+    for vhost in ("shop", "%2F"):
+        management.put(f"/api/queues/{vhost}/theirs", json={"durable": True}).raise_for_status()
+    before = read_topology(management)
+    program = (shop.folder / PROGRAM).read_text()
+
+    shop.edit(PROGRAM, lambda text: text.partition("shop = Vhost(")[0])
+    shop.up()
+    assert [queue["name"] for queue in management.get("/api/queues").json()] == ["theirs", "theirs"]
+
+    shop.edit(PROGRAM, lambda _: program)
+    shop.up()
+    assert read_topology(management) == before
+
+
+def test_retained_vhost_does_not_block_the_destruction_of_its_broker(shop: Shop) -> None:
+    in_lab(shop, "pulumi destroy --yes --skip-preview")
+    assert "mq" not in {namespace["metadata"]["name"] for namespace in shop.shell.get("namespaces")["items"]}

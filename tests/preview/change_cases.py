@@ -103,6 +103,37 @@ def broker_cases() -> Iterator[Case]:
     yield from any_change("RabbitMQ", plugins=["rabbitmq_shovel"], allowed_namespaces=["a"], operators_namespace="a")
 
 
+def vhost_cases() -> Iterator[Case]:
+    """The values are functions, because the releases lack these classes."""
+    row = partial(case, "Vhost")
+    yield Case("Vhost", "name", "with an alias", RENAMED)
+    yield row("name", "renamed", "without")
+    yield row("broker", "other", refusal="from mq.mq.svc to other.mq.svc")
+    yield row("vhost", "other", refusal="from shop to other")
+    yield row("queues", lambda: [eco2.Queue(name="orders"), eco2.Queue(name="mails")], "added")
+    yield row("queues", [], "removed")
+    yield row("exchanges", lambda: [eco2.Exchange(name="events")])
+    yield row("bindings", lambda: [eco2.Binding(exchange="amq.topic", queue="orders", routing_key="#")])
+    yield row("policies", lambda: [eco2.Policy(name="ttl", pattern="^tmp", definition={"message-ttl": 1})])
+    yield from any_change("Vhost", create_vhost=False, alert_backlog=5)
+
+
+def queue_and_exchange_cases() -> Iterator[Case]:
+    row = partial(case, "Queue")
+    yield row("retry_after", "", "removed", retry_after="5s")
+    yield row("retry_after", "9s", "otherwise", retry_after="5s")
+    yield row("policy", {"dead-letter-exchange": "amq.fanout"}, "first `dead-letter-exchange`")
+    yield row("policy", {"message-ttl": 1000}, "otherwise")
+    yield row("defaults", False, "turned off")
+    yield from any_change("Queue", name="other", bindings={"amq.topic": ["#"]}, delivery_limit=3)
+    yield from any_change("Exchange", name="other", existing=True)
+    for owner, kind in (("Queue", "classic"), ("Exchange", "topic")):
+        yield case(owner, "type", kind, refusal=f"to {kind}")
+        yield case(owner, "arguments", {"x-note": "a"}, refusal="The arguments of")
+        yield case(owner, "durable", False, refusal="The durability of", type=kind)
+        yield case(owner, "auto_delete", True, refusal="The auto_delete of", type=kind)
+
+
 def database_cases() -> Iterator[Case]:
     row, restore = partial(case, "PostgreSQL"), eco2.Restore(bucket=BUCKET)
     newer, own_s3 = with_images(postgres_cluster="postgresql:18.1"), replace(BUCKET, endpoint="https://s3.example")
@@ -200,6 +231,8 @@ def setting_cases() -> Iterator[Case]:
 
 CASES = [
     *broker_cases(),
+    *vhost_cases(),
+    *queue_and_exchange_cases(),
     *database_cases(),
     *redis_and_monitoring_cases(),
     *app_cases(),
@@ -211,6 +244,11 @@ CASES = [
 def app(name: str = "shop", broker: str = "mq", cluster: eco2.Cluster = CLUSTER, **arguments: Any) -> None:
     existing = eco2.RabbitMQ.existing(broker, namespace="mq", cluster=cluster)
     eco2.CeleryApp(name, broker=existing, **{"image": "registry.example/shop:1", "app": "shop:app", **arguments})
+
+
+def vhost(name: str = "shop", broker: str = "mq", **arguments: Any) -> None:
+    existing = eco2.RabbitMQ.existing(broker, namespace="mq", cluster=CLUSTER)
+    eco2.Vhost(name, broker=existing, **{"queues": [eco2.Queue(name="orders")], **arguments})
 
 
 def own_stack(setting: str, **overlay: Any) -> None:
@@ -241,6 +279,9 @@ DECLARE: dict[str, Callable[..., object]] = {
     "PostgreSQL": partial(eco2.PostgreSQL, name="shop", cluster=CLUSTER, install_operator=False),
     "Redis": partial(eco2.Redis, name="shop", cluster=CLUSTER),
     "Monitoring": partial(eco2.Monitoring, name="shop", cluster=CLUSTER),
+    "Vhost": vhost,
+    "Queue": lambda **arguments: vhost(queues=[eco2.Queue(**{"name": "orders", **arguments})]),
+    "Exchange": lambda **arguments: vhost(exchanges=[eco2.Exchange(**{"name": "events", **arguments})]),
     "CeleryApp": app,
     "SharedVolume": lambda **arguments: app(shared=replace(SHARED, **arguments)),
     "RedisResults": lambda **arguments: app(results=eco2.RedisResults(**arguments)),

@@ -16,6 +16,7 @@ from tests.unit.conftest import ROOT
 
 WITHOUT_CHECKS = Release("5c7961f6d1f8e272787d49eb48b86ce8cb684734")
 """The last release whose state records neither locations nor requested volumes."""
+RELEASED_OWNERS = EFFECTS.keys() - {"Vhost", "Queue", "Exchange"}
 NUMBER_HOOKS = """
 import itertools
 hook, numbers = pulumi.ResourceHook, itertools.count()
@@ -95,7 +96,7 @@ def test_allowed_changes_have_their_documented_effects(stack: OfflineStack) -> N
     [
         pytest.param(None, ["RabbitMQ", "PostgreSQL"], id="operated stores"),
         pytest.param(None, EFFECTS, id="all", marks=pytest.mark.long),
-        pytest.param(WITHOUT_CHECKS, EFFECTS, id="all on a released state", marks=pytest.mark.long),
+        pytest.param(WITHOUT_CHECKS, RELEASED_OWNERS, id="all on a released state", marks=pytest.mark.long),
     ],
 )
 def test_impossible_changes_stop_in_the_preview(

@@ -137,7 +137,7 @@ def test_preview_includes_project_customisations(package: Package) -> None:
 def test_queues_example_passes_policies(package: Package) -> None:
     package.run_shell("eco2 init shop --example queues")
     plan = package.run_shell("eco2 preview", "shop").stdout
-    assert "kubernetes:rabbitmq.com/v1beta1:Queue queue-orders-paid create" in plan
+    assert "kubernetes:rabbitmq.com/v1beta1:Queue shop-queue-shop-dlq-invoices-" in plan
     assert "eco2:scan:Scan" not in plan
     assert "[mandatory]" not in plan
 

@@ -16,9 +16,17 @@ from eco2._cli.doctor.snapshot import (
     join_names,
     namespaced_name,
 )
+from eco2._cli.doctor.vhosts import (
+    check_vhost,
+    describe_dead_letters,
+    describe_lost_queues,
+    get_queue_counter,
+    select_vhost_objects,
+)
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.stack import CELERY_APP, Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
+from infra.library.kubernetes._shared import SHARED
 
 CONSUMES = "eco2.dev/consumes"
 """The annotation that lists the queues a Deployment consumes."""
@@ -37,9 +45,11 @@ class BrokerChecker:
     """The workloads, as NAMESPACE/NAME, whose failure another finding already explains."""
 
     def check_brokers(self) -> Iterator[Finding]:
-        """Checks each broker that the stack owns or has a vhost on."""
+        """Checks each broker that the stack owns or has a vhost or queues on."""
         own_brokers = {namespaced_name(broker): broker for broker in self.snapshot.objects_of_kind("RabbitmqCluster")}
-        for broker in sorted({*own_brokers, *map(_find_referenced_broker, self.snapshot.objects_of_kind("Vhost"))}):
+        queues = select_vhost_objects(self.stack, self.snapshot.objects_of_kind("Queue"))
+        used = map(_find_referenced_broker, [*self.snapshot.objects_of_kind("Vhost"), *queues])
+        for broker in sorted({*own_brokers, *used}):
             try:
                 yield from self._check_broker(broker, own_brokers.get(broker))
             except ClusterError as error:
@@ -60,8 +70,12 @@ class BrokerChecker:
         topology = [obj for obj in self.snapshot.objects_of_kind(*TOPOLOGY) if _find_referenced_broker(obj) == broker]
         if not self._is_excused("messaging-topology-operator"):
             yield from self._check_topology(topology)
-        for vhost in (obj["spec"]["name"] for obj in topology if obj["kind"] == "Vhost" and is_ready(obj)):
-            yield from self._check_queues(broker, ready[0], vhost)
+        for vhost in (obj["spec"]["name"] for obj in topology if _is_owned_vhost(obj)):
+            yield from self._check_queues(broker, vhost, self._list_queues(ready[0], vhost))
+        declared = select_vhost_objects(self.stack, topology)
+        for vhost in sorted({obj["spec"]["vhost"] for obj in declared if obj["kind"] == "Queue"}):
+            contents = [obj for obj in declared if obj["spec"].get("vhost") == vhost]
+            yield from check_vhost(vhost, contents, self._list_queues(ready[0], vhost))
 
     def _is_excused(self, name: str) -> bool:
         return any(workload.endswith(f"/{name}") for workload in self.excused)
@@ -111,19 +125,21 @@ class BrokerChecker:
         elif objects:
             yield ok_finding("topology", f"All {len(objects)} RabbitMQ objects are ready.")
 
-    def _check_queues(self, broker: str, pod: Object, vhost: str) -> Iterator[Finding]:
+    def _list_queues(self, pod: Object, vhost: str) -> dict[str, Object]:
         listing = self._run_rabbitmq_cli(
             pod, "rabbitmqctl", "list_queues", f"--vhost={vhost}", "name", "messages", "consumers"
         )
         try:
-            queues = {queue["name"]: queue for queue in json.loads(listing)}
+            return {queue["name"]: queue for queue in json.loads(listing)}
         except ValueError:
             raise ClusterError(f"rabbitmqctl says: {quote_message(listing)}") from None
+
+    def _check_queues(self, broker: str, vhost: str, queues: Mapping[str, Object]) -> Iterator[Finding]:
         consumers = self._find_queue_consumers(broker, vhost)
         unattended = {
             name: deployments
             for name, deployments in consumers.items()
-            if not _get_queue_counter(queues.get(name, {}), "consumers")
+            if not get_queue_counter(queues.get(name, {}), "consumers")
         }
         idle = {
             name: deployments[0]
@@ -136,9 +152,8 @@ class BrokerChecker:
             )
         if consumers and not unattended:
             yield ok_finding("queues", f"All {len(consumers)} work queues of the vhost {vhost} have consumers.")
-        dead = {name: _get_queue_counter(queue, "messages") for name, queue in queues.items() if name.startswith(_DEAD)}
-        if held := [f"{name} ({count})" for name, count in dead.items() if count]:
-            text = f"The vhost {vhost} has dead letters in {join_names(held)}."
+        dead = {name: queue for name, queue in queues.items() if name.startswith(_DEAD)}
+        if text := describe_dead_letters(vhost, dead):
             app = "" if self.stack.is_eco2 else f" --app {vhost}"
             command = f"eco2 dead-letters list --stack {self.stack.name}{app}"
             yield warning_finding(
@@ -161,13 +176,9 @@ class BrokerChecker:
 
     def _no_consumer_finding(self, names: list[str], deployment: Object, queues: Mapping[str, Object]) -> Finding:
         if lost := [name for name in names if name not in queues]:
-            text = (
-                f"The broker lacks {join_names(lost)}. Restart the topology operator, "
-                "which then declares the queues again."
-            )
-            return failed_finding("queues", text)
+            return describe_lost_queues(lost)
         text = f"There is no consumer of {join_names(names)}"
-        text += f" (waiting messages: {sum(_get_queue_counter(queues[name], 'messages') for name in names)})"
+        text += f" (waiting messages: {sum(get_queue_counter(queues[name], 'messages') for name in names)})"
         if deployment["spec"]["replicas"] == 0:
             text += f", because {namespaced_name(deployment)} is scaled to zero."
             return failed_finding("queues", text, command=update_command(self.stack, refresh=True))
@@ -193,11 +204,11 @@ def _find_referenced_broker(obj: Object) -> str:
     return f"{reference.get('namespace') or namespace_of(obj)}/{reference.get('name')}"
 
 
+def _is_owned_vhost(obj: Object) -> bool:
+    """A ``Vhost`` component shares its vhost, so only its own queues are checked."""
+    return obj["kind"] == "Vhost" and is_ready(obj) and SHARED not in obj["metadata"].get("annotations", {})
+
+
 def _is_broker(pod: Object, name: str) -> bool:
     labels = labels_of(pod)
     return (labels.get("app.kubernetes.io/name"), labels.get("app.kubernetes.io/component")) == (name, "rabbitmq")
-
-
-def _get_queue_counter(queue: Object, counter: str) -> int:
-    """Returns a queue's counter. RabbitMQ reports "" for a queue without a leader."""
-    return int(queue.get(counter) or 0)

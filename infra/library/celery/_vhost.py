@@ -10,6 +10,8 @@ from typing import Any
 import pulumi
 
 from .._inputs import derive
+from ..rabbitmq._dead_letters import QUORUM_LIMITS, RETENTION
+from ..rabbitmq._dead_letters import dead_letter_queue as dead_letter_queue
 from ..rabbitmq.definitions import Binding, Definitions, Exchange, Policy, Queue, Rights, any_of, exactly
 from .arguments import Worker
 
@@ -19,9 +21,6 @@ UNROUTED = "unrouted"
 """The exchange that receives tasks whose routing key matches no queue."""
 _DEAD = "dlx"
 
-_DELIVERIES = 10
-_QUEUE_BYTES = 256 * 2**20
-_DEAD_DAYS = 30
 _MIN_TIMEOUT_SECONDS = 30 * 60
 """RabbitMQ's default consumer timeout."""
 _SPARE_SECONDS = 5 * 60
@@ -43,10 +42,6 @@ _OWN_CONTROL = (r"[^@]+@[^@]+\.celery\.pidbox",)
 """The queue on which a worker receives commands."""
 
 
-def dead_letter_queue(queue: str) -> str:
-    return f"dlq.{queue}"
-
-
 def worker_queues(workers: Iterable[Worker]) -> list[str]:
     return sorted({queue for worker in workers for queue in worker.queues})
 
@@ -55,7 +50,6 @@ def build_vhost_definitions(vhost: pulumi.Input[str], workers: Collection[Worker
     queues = worker_queues(workers)
     dead = [dead_letter_queue(queue) for queue in queues]
     unrouted = dead_letter_queue(UNROUTED)
-    retention: dict[str, str | int] = {"message-ttl": _DEAD_DAYS * 86_400_000, "delivery-limit": -1}
     return Definitions(
         vhost=vhost,
         exchanges=(
@@ -74,7 +68,7 @@ def build_vhost_definitions(vhost: pulumi.Input[str], workers: Collection[Worker
                 Policy(name=name, pattern=exactly(name), definition=_build_queue_limits(name, workers))
                 for name in queues
             ),
-            *(Policy(name=name, pattern=exactly(name), definition=retention) for name in (*dead, unrouted)),
+            *(Policy(name=name, pattern=exactly(name), definition=RETENTION) for name in (*dead, unrouted)),
             Policy(
                 name=TASKS, pattern=exactly(TASKS), apply_to="exchanges", definition={"alternate-exchange": UNROUTED}
             ),
@@ -90,12 +84,9 @@ def _build_queue_limits(queue: str, workers: Iterable[Worker]) -> dict[str, pulu
     ]
     return {
         "consumer-timeout": derive(lambda seconds: 1000 * max(seconds), timeouts),
-        "delivery-limit": _DELIVERIES,
-        "max-length-bytes": _QUEUE_BYTES,
-        "overflow": "reject-publish",
+        **QUORUM_LIMITS,
         "dead-letter-exchange": _DEAD,
         "dead-letter-routing-key": dead_letter_queue(queue),
-        "dead-letter-strategy": "at-least-once",
     }
 
 

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import re
+from collections.abc import Collection
 
 _OBJECT_NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 _READABLE_LENGTH = 52
@@ -22,3 +23,9 @@ def unique_name(*parts: str) -> str:
     """Returns a stable, valid name for the parts. A digest distinguishes parts such as a_b and a-b."""
     digest = hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:10]
     return f"{to_label_value('-'.join(parts))}-{digest}"
+
+
+def list_some(names: Collection[str], limit: int = 5) -> str:
+    """Quotes the first names for a message, and counts the others."""
+    shown = ", ".join(map(repr, sorted(names)[:limit]))
+    return f"{shown} and {len(names) - limit} more" if len(names) > limit else shown

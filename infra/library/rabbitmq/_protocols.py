@@ -1,9 +1,13 @@
 """The fields that ``Topology`` and ``User`` read. They are documented in ``definitions``."""
 
 from collections.abc import Mapping, Sequence
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 import pulumi
+
+from . import definitions
+
+_T = TypeVar("_T")
 
 
 class Exchange(Protocol):
@@ -31,7 +35,7 @@ class Policy(Protocol):
     @property
     def name(self) -> str: ...
     @property
-    def pattern(self) -> str: ...
+    def pattern(self) -> pulumi.Input[str]: ...
     @property
     def apply_to(self) -> str: ...
     @property
@@ -62,3 +66,29 @@ class Rights(Protocol):
     def write(self) -> str: ...
     @property
     def read(self) -> str: ...
+
+
+_PROTOCOLS: Mapping[type, type] = {
+    definitions.Exchange: Exchange,
+    definitions.Queue: Queue,
+    definitions.Binding: Binding,
+    definitions.Policy: Policy,
+}
+
+
+def complete(kind: type[_T], item: object) -> _T:
+    """Converts an object to the library's class. The fields that its protocol lacks get their defaults."""
+    if isinstance(item, kind):
+        return item
+    names = [name for name in vars(_PROTOCOLS[kind]) if not name.startswith("_")]
+    return kind(**{name: getattr(item, name) for name in names})
+
+
+def complete_definitions(given: Definitions) -> definitions.Definitions:
+    return definitions.Definitions(
+        vhost=given.vhost,
+        exchanges=[complete(definitions.Exchange, exchange) for exchange in given.exchanges],
+        queues=[complete(definitions.Queue, queue) for queue in given.queues],
+        bindings=[complete(definitions.Binding, binding) for binding in given.bindings],
+        policies=[complete(definitions.Policy, policy) for policy in given.policies],
+    )

@@ -5,49 +5,101 @@
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import Any
 
 import pulumi
+
+from .._inputs import accepts_inputs
 
 NOTHING = "^$"
 """The permission that grants nothing."""
 
 
+@accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Exchange:
-    """A durable exchange."""
+    """An exchange. Built-in exchanges, such as ``amq.topic``, need no declaration."""
 
     name: str
+    """The exchange's name."""
     type: str = "direct"
-    """``direct``, ``fanout``, ``topic``, ``headers``, or a type that a plugin adds. It cannot be changed later."""
+    """``direct``, ``fanout``, ``topic``, ``headers``, or a type that a plugin adds."""
+    arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """RabbitMQ's own arguments, such as ``alternate-exchange``."""
+    durable: bool = True
+    """Whether the exchange survives a restart of the broker."""
+    auto_delete: bool = False
+    """Whether RabbitMQ deletes the exchange with its last binding."""
+    existing: bool = False
+    """Refers to an exchange that someone else declares, so that bindings and clients can name it. Setting this on an
+    exchange that the program has declared deletes that exchange.
+    """
 
 
+@accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Queue:
-    """A durable quorum queue. Its limits belong in a ``Policy``: a queue's own arguments could never be changed."""
+    """A queue. In a ``Vhost``, it also gets a policy with its limits, a dead-letter queue and alerts."""
 
     name: str
+    """The queue's name."""
+    type: str = "quorum"
+    """``quorum``, ``classic`` or ``stream``. A stream has no default limits, dead letters or retries."""
+    bindings: Mapping[str, Sequence[str]] = field(default_factory=dict, hash=False)
+    """The routing keys that the queue receives, by exchange. For a fanout exchange, pass an empty list."""
+    delivery_limit: pulumi.Input[int] | None = None
+    """How often a quorum queue redelivers a message before it becomes a dead letter. ``None`` means 10, and -1 means no
+    limit. Retries through ``retry_after`` do not count.
+    """
+    retry_after: pulumi.Input[str] = ""
+    """Adds a retry queue with this delay, from ``"1s"`` to ``"24h"``."""
+    policy: Mapping[str, pulumi.Input[str | int]] = field(default_factory=dict, hash=False)
+    """Further keys of the queue's policy, such as ``message-ttl``. They override the defaults. Your own
+    ``dead-letter-exchange`` replaces the dead-letter queue.
+    """
+    defaults: bool = True
+    """If ``False``, the queue gets no default limits, dead-letter queue, metrics or alerts."""
+    arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """RabbitMQ's own arguments, such as ``x-single-active-consumer``. Prefer ``policy``, which can change."""
+    durable: bool = True
+    """Whether the queue survives a restart of the broker. Only a classic queue can be transient."""
+    auto_delete: bool = False
+    """Whether RabbitMQ deletes a classic queue when its last consumer leaves."""
 
 
+@accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Binding:
-    """Routes an exchange's messages with this routing key to a queue."""
+    """Routes an exchange's messages to a queue or to another exchange. A change replaces the binding."""
 
     exchange: str
-    queue: str
+    """The exchange that the messages come from."""
+    queue: str = ""
+    """The queue that receives them."""
+    to_exchange: str = ""
+    """The exchange that receives them, instead of a queue."""
     routing_key: str = ""
+    """The routing key, or a pattern for a topic exchange."""
+    arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """RabbitMQ's own arguments, such as ``x-match`` and the headers for a headers exchange."""
 
 
+@accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Policy:
-    """Settings of the queues or exchanges whose names match a pattern. RabbitMQ applies one policy to each."""
+    """Settings of the queues or exchanges whose names match a pattern. A policy changes in place."""
 
     name: str
-    pattern: str
+    """The policy's name."""
+    pattern: pulumi.Input[str]
+    """A regular expression, which can match any part of a name."""
     apply_to: str = "quorum_queues"
-    """``quorum_queues``, ``queues``, ``exchanges`` or ``all``."""
+    """``quorum_queues``, ``classic_queues``, ``streams``, ``queues``, ``exchanges`` or ``all``."""
     definition: Mapping[str, pulumi.Input[str | int]]
     """RabbitMQ's own keys, such as ``message-ttl``."""
+    priority: int = 0
+    """RabbitMQ applies only the matching policy with the highest priority."""
 
 
 @dataclass(frozen=True, kw_only=True)

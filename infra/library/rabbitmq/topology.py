@@ -1,5 +1,6 @@
 """Declares a vhost's exchanges, queues, bindings and policies as the topology operator's custom resources."""
 
+import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -9,17 +10,18 @@ import pulumi
 
 from .._changes import Change, describe_object, with_fixed_location
 from .._children import name_child
-from .._inputs import derive, is_plain, validated, when_known
+from .._inputs import derive, is_plain, validated
 from ..checks import SettingsError
 from ..kubernetes._hooks import Inputs, create_before_update_hook
 from ..kubernetes.labels import _input_labels
+from . import definitions as own
+from ._checks import check_definitions, warn_about_ignored_limits
 from ._names import is_object_name, to_label_value, unique_name
-from ._protocols import Binding, Definitions, Exchange, Policy, Queue
+from ._protocols import Binding, Definitions, Exchange, Policy, Queue, complete, complete_definitions
 from .objects import RabbitmqObject
 
-_NAME_BYTES = 255
-"""What AMQP 0-9-1 allows for a name or a routing key."""
-_RESERVED = "amq."
+_FIXED_FIELDS = {"type": "type", "arguments": "arguments", "durable": "durability", "autoDelete": "auto_delete"}
+"""The fields that RabbitMQ compares when a queue or exchange is declared again, and their names in errors."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,41 +41,51 @@ class TopologyArgs:
 
 
 class Topology(pulumi.ComponentResource):
-    """A vhost with its exchanges, quorum queues, bindings and policies, from ``rabbitmq.definitions.Definitions``.
+    """A vhost with its exchanges, queues, bindings and policies, from ``rabbitmq.definitions.Definitions``.
 
-    It is ready when the broker has all of them.
+    It is ready when the broker has all of them. Removing it deletes the whole vhost, with the queues of others. To
+    share a vhost, use ``Vhost``.
     """
 
     vhost: RabbitmqObject
     """The resource that the vhost's users must wait for."""
 
     def __init__(self, name: str, args: TopologyArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        [definitions] = validated(_check_definitions, args.definitions)
+        warn_about_ignored_limits(args.definitions)
+        [definitions] = validated(check_definitions, complete_definitions(args.definitions))
         location = {"vhost": definitions.vhost, "namespace": args.namespace, "qualified_names": args.qualified_names}
         super().__init__("eco2:topology:Topology", name, *with_fixed_location(opts, **location))
         self._args = args
         self._prefix = f"{name}-" if args.qualified_names else ""
         self._declared: dict[tuple[str, str], tuple[str, ...]] = {}
-        self.vhost = self._declare_object(
-            "Vhost", (), definitions.vhost, {"name": definitions.vhost, "defaultQueueType": "quorum"}, ()
-        )
+        self._vhosts = self._declare_vhost(definitions.vhost)
+        self._declare_contents(definitions)
+        self.register_outputs({"vhost": definitions.vhost})
+
+    def _declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
+        """Returns what the vhost's contents must wait for."""
+        self.vhost = self._declare_object("Vhost", (), name, {"name": name, "defaultQueueType": "quorum"}, ())
+        return [self.vhost]
+
+    def _declare_contents(self, definitions: own.Definitions) -> None:
         exchanges = {
             exchange.name: self._declare_in_vhost("Exchange", exchange.name, exchange_spec(exchange))
             for exchange in definitions.exchanges
+            if not exchange.existing
         }
         queues = {
             queue.name: self._declare_in_vhost("Queue", queue.name, queue_spec(queue)) for queue in definitions.queues
         }
         for policy in definitions.policies:
-            self._declare_object("Policy", (policy.name,), policy_name(policy), policy_spec(policy), (self.vhost,))
+            self._declare_object("Policy", (policy.name,), policy_name(policy), policy_spec(policy), self._vhosts)
         for binding in definitions.bindings:
-            parts = (binding.exchange, binding.queue, binding.routing_key)
-            ends = (exchanges[binding.exchange], queues[binding.queue])
-            self._declare_object("Binding", parts, binding_name(binding), binding_spec(binding), ends)
-        self.register_outputs({"vhost": definitions.vhost})
+            ends = (exchanges.get(binding.exchange), queues.get(binding.queue), exchanges.get(binding.to_exchange))
+            after = [end for end in ends if end] or self._vhosts
+            parts = _identify_binding(binding)
+            self._declare_object("Binding", parts, binding_name(binding), binding_spec(binding), after)
 
     def _declare_in_vhost(self, kind: str, name: str, spec: Mapping[str, Any]) -> RabbitmqObject:
-        return self._declare_object(kind, (name,), object_name(name), spec, (self.vhost,))
+        return self._declare_object(kind, (name,), object_name(name), spec, self._vhosts)
 
     def _declare_object(
         self,
@@ -95,7 +107,7 @@ class Topology(pulumi.ComponentResource):
             parent=self,
             depends_on=list(after),
             protect=(args.protect and kind in ("Vhost", "Queue")) or None,
-            hooks=create_before_update_hook("eco2-topology", _check_update) if kind in ("Vhost", "Exchange") else None,
+            hooks=None if kind in ("Binding", "Policy") else create_before_update_hook("eco2-topology", _check_update),
             # The namespace may change with the broker. That would be a replacement, which the hook does not see.
             ignore_changes=["metadata.namespace"] if kind == "Vhost" else None,
         )
@@ -131,30 +143,18 @@ def _check_update(old: Inputs, new: Inputs) -> None:
         change.require_unchanged(
             label, f"spec.rabbitmqClusterReference.{key}", "the messages would stay on the old broker"
         )
-    change.require_unchanged(
-        "type", "spec.type", "RabbitMQ cannot redeclare an exchange", "Add an exchange with another name."
-    )
+    subject = "a queue" if new["kind"] == "Queue" else "an exchange"
+    remedy = f"Add {subject} with another name: see docs/how-to/queues.md#change-a-queue."
+    for key, label in _FIXED_FIELDS.items():
+        change.require_unchanged(label, f"spec.{key}", f"RabbitMQ cannot redeclare {subject}", remedy)
 
 
-@when_known
-def _check_definitions(definitions: Definitions) -> None:
-    """Validates the definitions early. The broker would reject them only mid-update, after a ten-minute wait."""
-    names = {
-        "exchange": [exchange.name for exchange in definitions.exchanges],
-        "queue": [queue.name for queue in definitions.queues],
-    }
-    for kind, declared_names in (("vhost", [str(definitions.vhost)]), *names.items()):
-        for name in declared_names:
-            if not 0 < len(name.encode()) <= _NAME_BYTES:
-                raise SettingsError(f"The {kind} {name!r} needs a name of 1 to {_NAME_BYTES} bytes.")
-            if kind in names and name.startswith(_RESERVED):
-                raise SettingsError(
-                    f"The {kind} {name!r} needs another name: RabbitMQ reserves the prefix {_RESERVED!r}."
-                )
-    for binding in definitions.bindings:
-        for kind, name in (("exchange", binding.exchange), ("queue", binding.queue)):
-            if name not in names[kind]:
-                raise SettingsError(f"A binding names the {kind} {name!r}, which the definitions do not have.")
+def _identify_binding(binding: own.Binding) -> tuple[str, ...]:
+    """Returns the parts of a binding's object name. They include every field, because a binding cannot be updated."""
+    parts = (binding.exchange, binding.queue, binding.routing_key)
+    if binding.to_exchange or binding.arguments:
+        return (*parts, binding.to_exchange, json.dumps(binding.arguments, sort_keys=True))
+    return parts
 
 
 def object_name(name: str) -> str:
@@ -164,6 +164,9 @@ def object_name(name: str) -> str:
 
 def binding_name(binding: Binding) -> str:
     """Returns a binding's object name. It includes the routing key, unless that is empty or the queue's name."""
+    binding = complete(own.Binding, binding)
+    if binding.to_exchange or binding.arguments:
+        return unique_name(*_identify_binding(binding))
     name = f"{object_name(binding.exchange)}--{object_name(binding.queue)}"
     is_plain = binding.routing_key in ("", binding.queue)
     return name if is_plain else f"{name}--{object_name(binding.routing_key)}"
@@ -174,12 +177,16 @@ def policy_name(policy: Policy) -> str:
 
 
 def exchange_spec(exchange: Exchange) -> dict[str, Any]:
-    return {"name": exchange.name, "type": str(exchange.type), "durable": True}
+    return _build_declaration(complete(own.Exchange, exchange))
 
 
 def queue_spec(queue: Queue) -> dict[str, Any]:
-    """Returns a spec without arguments, which could never change. Limits belong in the queue's policy."""
-    return {"name": queue.name, "type": "quorum", "durable": True}
+    return _build_declaration(complete(own.Queue, queue))
+
+
+def _build_declaration(item: own.Exchange | own.Queue) -> dict[str, Any]:
+    options = _omit_empty(durable=item.durable, autoDelete=item.auto_delete, arguments=item.arguments)
+    return {"name": item.name, "type": str(item.type), **options}
 
 
 def policy_spec(policy: Policy) -> dict[str, Any]:
@@ -188,10 +195,20 @@ def policy_spec(policy: Policy) -> dict[str, Any]:
         "pattern": policy.pattern,
         "applyTo": str(policy.apply_to),
         "definition": dict(policy.definition),
+        **_omit_empty(priority=complete(own.Policy, policy).priority),
     }
 
 
 def binding_spec(binding: Binding) -> dict[str, Any]:
-    """Returns a binding's spec. An empty routing key is omitted: the operator drops it, which would cause a diff."""
-    spec = {"source": binding.exchange, "destination": binding.queue, "destinationType": "queue"}
-    return {**spec, "routingKey": binding.routing_key} if binding.routing_key else spec
+    binding = complete(own.Binding, binding)
+    return {
+        "source": binding.exchange,
+        "destination": binding.queue or binding.to_exchange,
+        "destinationType": "queue" if binding.queue else "exchange",
+        **_omit_empty(routingKey=binding.routing_key, arguments=binding.arguments),
+    }
+
+
+def _omit_empty(**fields: object) -> dict[str, object]:
+    """The operator drops empty fields, which would cause a diff."""
+    return {key: value for key, value in fields.items() if value}

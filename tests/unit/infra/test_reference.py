@@ -8,7 +8,7 @@ import re
 import pytest
 
 import infra
-from docs._generators import components
+from docs._generators import components, topology
 from docs._generators.component_pages import PAGES
 from tests.unit.conftest import read_config, record, stack_config
 
@@ -16,6 +16,11 @@ from tests.unit.conftest import read_config, record, stack_config
 def test_component_reference_is_up_to_date() -> None:
     committed = {file: file.read_text(encoding="utf-8") for file in (components.INDEX, *components.FOLDER.iterdir())}
     assert committed == components.render_pages(), "Run `make reference`."
+
+
+def test_diagram_of_scan_queues_is_up_to_date() -> None:
+    for page in topology.PAGES:
+        assert page.read_text(encoding="utf-8") == topology.render_page(page), "Run `make reference`."
 
 
 def test_each_public_name_is_on_exactly_one_page() -> None:

@@ -60,13 +60,15 @@ class Project:
 KAFKA = {"eventBus": "kafka", "kafkaConnectImage": f"registry.example/connect:1@sha256:{'1' * 64}"}
 OWN_IMAGE = {"image": "registry.example/shop:1"}
 DEV, PROD = Project("dev", "dev"), Project("prod", "prod")
+FORMER_QUEUES_EXAMPLE = Project("the example", "dev", "examples/queues", declares_settings=False)
+"""Today's example is another program. Projects that copied the former one keep their copy."""
 PROJECTS = (
     DEV,
     PROD,
     Project("prod with stores and Prometheus of others", "prod", settings=STORES | {"monitoringOperator": False}),
     Project("prod with Kafka, by eco2 init", "prod", settings=KAFKA, declares_settings=False),
     Project("prod with high availability", "prod", settings={"highAvailability": True}),
-    Project("the example", "dev", "examples/queues", declares_settings=False),
+    FORMER_QUEUES_EXAMPLE,
     Project("the Celery example", "dev", "examples/celery", OWN_IMAGE, declares_settings=False, policy_file="library"),
     Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
 )
@@ -218,7 +220,8 @@ class TestEachRelease:
 
     def test_released_stacks_upgrade_without_data_loss(self, release: Release) -> None:
         for project, before in record_release(release).items():
-            assert losses(before, record_current(project, ROOT)) == [], project
+            if project is not FORMER_QUEUES_EXAMPLE:
+                assert losses(before, record_current(project, ROOT)) == [], project
 
     def test_released_projects_pass_current_policies(self, release: Release, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(stack_settings, "FOLDER", release.root / "policies")

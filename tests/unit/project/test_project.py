@@ -10,7 +10,7 @@ from eco2._project.project import create_project, image_key
 
 def test_init_extends_existing_gitignore(tmp_path: Path) -> None:
     (tmp_path / ".gitignore").write_bytes(b"*.pyc\n.venv/")
-    create_project(Checkout.locate_current(), tmp_path, "queues")
+    create_project(Checkout.locate_current(), tmp_path, "stack")
     assert (tmp_path / ".gitignore").read_text().splitlines() == ["*.pyc", ".venv/", ".env", ".lab/", "*.dump"]
 
 
@@ -27,14 +27,13 @@ def test_celery_image_key_uses_project_name(tmp_path: Path) -> None:
     assert image_key(tmp_path / "My Shop") == "My-Shop:image"
 
 
-@pytest.mark.parametrize("example", ["stack", "celery", "django"])
+@pytest.mark.parametrize("example", ["stack", "celery", "django", "queues"])
 def test_new_production_stack_is_protected(tmp_path: Path, example: str) -> None:
     create_project(Checkout.locate_current(), tmp_path, example)
     assert yaml.safe_load((tmp_path / "Pulumi.prod.yaml").read_text())["config"]["eco2:protectData"] is True
 
 
-@pytest.mark.parametrize("example", ["stack", "queues"])
-def test_unreferenced_dockerfile_is_not_built(tmp_path: Path, example: str) -> None:
-    create_project(Checkout.locate_current(), tmp_path, example)
+def test_unreferenced_dockerfile_is_not_built(tmp_path: Path) -> None:
+    create_project(Checkout.locate_current(), tmp_path, "stack")
     (tmp_path / "Dockerfile").write_text("FROM node:22\n")
     assert image_key(tmp_path) == ""

@@ -59,7 +59,7 @@ def test_eco2_images_follow_settings(settings: dict[str, str], more: set[str], f
 def test_library_project_images_follow_components(shop: Stack, tmp_path: Path) -> None:
     broker = {"rabbitmq", "clusterOperator", "topologyOperator"}
     assert image_names(shop) == {"My-Shop:image", "redis", "redisExporter", *broker}
-    assert image_names(library_project(tmp_path / "queues", "queues")) == {"app", *broker}
+    assert image_names(library_project(tmp_path / "queues", "queues")) == {"queues:image", *broker}
     (shop.folder / "stacks" / "__main__.py").write_text("RabbitMQ('a', install_operators=False)\nPostgreSQL('b')")
     chosen = shop.with_settings({"prometheusImage": "a:1"})
     assert image_names(chosen) == {"My-Shop:image", "rabbitmq", "postgresCluster", "postgresOperator", "prometheus"}

@@ -76,6 +76,16 @@ def broker(call: Call, ca: str) -> None:
     plain_app(broker=created)
 
 
+def vhost(call: Call, ca: str) -> None:
+    queue = call(eco2.Queue, name="orders", delivery_limit=5, retry_after="30s", policy={"message-ttl": 1000})
+    policy = call(
+        eco2.Policy, name="spare", pattern="zz", apply_to="exchanges", definition={"alternate-exchange": "zz"}
+    )
+    existing = call(eco2.RabbitMQ.existing, "zz", namespace="zz-mq", cluster=WATCHED, tls_ca=ca, network_policies=True)
+    created = call(eco2.Vhost, "shop", broker=existing, vhost="zz", queues=[queue], policies=[policy])
+    call(created.client, "api", namespace="zz-api", pods={"app": "zz"}, consumes=["orders"], egress_policy=True)
+
+
 def postgres(call: Call, ca: str) -> None:
     keys = {"access_key_id": "zz-id", "secret_access_key": "zz-key"}
     written = call(eco2.Bucket, url="s3://zz-new", endpoint="http://s3.zz-storage.svc:9000", **keys)
@@ -163,4 +173,4 @@ def servers(call: Call, ca: str) -> None:
     )
 
 
-EXAMPLES = (cluster, monitoring, broker, postgres, redis, app, pods, processes, servers)
+EXAMPLES = (cluster, monitoring, broker, vhost, postgres, redis, app, pods, processes, servers)

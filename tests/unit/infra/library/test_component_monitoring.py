@@ -12,6 +12,7 @@ import pulumi
 import pytest
 import yaml
 
+import infra as eco2
 from infra.library.cluster import Cluster
 from infra.library.kubernetes.flows import pods_of
 from infra.library.monitoring.brokers import watch_brokers
@@ -47,6 +48,9 @@ def record_monitored(has_prometheus: bool = True) -> Recording:
                 flower={"app": "flower"} if redis else None,
                 opts=opts,
             )
+        if has_prometheus:
+            queues = [eco2.Queue(name="orders", retry_after="1m"), eco2.Queue(name="log", type="stream")]
+            eco2.Vhost("shop", broker=eco2.RabbitMQ.existing("mq", namespace="mq", cluster=cluster), queues=queues)
 
     return record(program)
 
@@ -73,6 +77,10 @@ def queue(name: str, what: str, values: str, app: str = "shop", pod: str = "0") 
     return series(f"rabbitmq_detailed_queue_{what}", values, job=f"{app}/{app}/queues", queue=name, pod=pod)
 
 
+def vhost_queue(name: str, what: str, values: str) -> dict[str, str]:
+    return series(f"rabbitmq_detailed_queue_{what}", values, job="mq/shop/vhost", queue=name)
+
+
 def brokers(metric: str, *values: str, name: str = "mq") -> list[dict[str, str]]:
     return [series(metric, value, job=f"{name}/{name}/brokers", pod=str(pod)) for pod, value in enumerate(values)]
 
@@ -92,6 +100,32 @@ def certificate(days: int, namespace: str) -> list[dict[str, str]]:
 UNCONSUMED, TOO_LONG, MISSING = "CeleryQueueWithoutConsumers", "CeleryQueueTooLong", "CeleryQueueMissing"
 MEMORY, DISK = "rabbitmq_alarms_memory_used_watermark", "rabbitmq_alarms_free_disk_space_watermark"
 CASES = {
+    "a vhost's consumer is gone": AlertCase(
+        alert="VhostQueueWithoutConsumers",
+        given=[vhost_queue("orders", "messages_ready", "3x20"), vhost_queue("orders", "consumers", "1x2 0x17")],
+        silent=[2, 7],
+        fires=[9],
+    ),
+    "a vhost's backlog": AlertCase(
+        alert="VhostQueueTooLong", given=[vhost_queue("orders", "messages_ready", "1001x20")], fires=[11]
+    ),
+    "retry queues and streams are no backlog": AlertCase(
+        alert="VhostQueueTooLong",
+        given=[vhost_queue(name, "messages_ready", "5000x20") for name in ("retry.orders", "log")],
+        silent=[19],
+    ),
+    "a vhost's dead letter": AlertCase(
+        alert="VhostDeadLetters", given=[vhost_queue("dlq.orders", "messages", "0x5 1x10")], silent=[5], fires=[8]
+    ),
+    "a retry queue that is deleted": AlertCase(
+        alert="VhostQueueMissing",
+        given=[
+            *(vhost_queue(name, "messages", "0x20") for name in ("orders", "dlq.orders", "log")),
+            vhost_queue("retry.orders", "messages", "0x5 stale"),
+        ],
+        silent=[5, 10],
+        fires=[12],
+    ),
     "tasks wait for workers that are gone": AlertCase(
         alert=UNCONSUMED,
         given=[queue("reports.big", "messages_ready", "3x20"), queue("reports.big", "consumers", "1x2 0x17")],
@@ -177,7 +211,8 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_alert_fires_only_when_expected_for_own_component(name: str, tmp_path: Path) -> None:
     case = CASES[name]
-    run_alert_case(case, groups(), tmp_path, 'celery_app="shop"' if "Celery" in case.alert else 'rabbitmq="mq"')
+    labels = {"Celery": 'celery_app="shop"', "Vhost": 'rabbitmq_vhost="shop"', "": 'rabbitmq="mq"'}
+    run_alert_case(case, groups(), tmp_path, next(labels[prefix] for prefix in labels if case.alert.startswith(prefix)))
 
 
 def test_every_alert_has_firing_and_silent_case() -> None:
@@ -221,9 +256,9 @@ def test_monitors_and_rules_have_release_label_and_runbook() -> None:
 def test_no_two_components_have_the_same_alert_job_or_dashboard() -> None:
     counts = Counter((alert["alert"], *sorted(alert["labels"].items())) for alert in alerts())
     assert set(counts.values()) == {1}
-    assert len(jobs()) == len(set(jobs())) == 6
+    assert len(jobs()) == len(set(jobs())) == 7
     shown = dashboards().values()
-    assert len({dashboard["uid"] for dashboard in shown}) == len({dashboard["title"] for dashboard in shown}) == 4
+    assert len({dashboard["uid"] for dashboard in shown}) == len({dashboard["title"] for dashboard in shown}) == 5
 
 
 def jobs() -> list[str]:

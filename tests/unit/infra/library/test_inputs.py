@@ -19,7 +19,7 @@ from tests.unit.infra.library.input_examples import EXAMPLES, MARK, plain_app
 Replace = Callable[[str, Any], Any]
 """Takes an argument's name, such as ``Web.host``, and its value. Returns the value to pass."""
 Run = Callable[[Any, Replace], Recording]
-RETURNED_BY_METHODS = (eco2.Egress, eco2.Publisher)
+RETURNED_BY_METHODS = (eco2.Egress, eco2.Publisher, eco2.VhostClient)
 
 
 def list_callables() -> Iterator[Any]:

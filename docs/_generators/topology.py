@@ -1,0 +1,39 @@
+"""Draws the scan queues of app/topology.py, and writes the diagram into the pages that show it."""
+
+import re
+from dataclasses import replace
+from pathlib import Path
+
+from app import topology
+from infra.library.rabbitmq._diagram import draw_topology
+from infra.library.rabbitmq._protocols import complete_definitions
+
+PAGES = (Path(__file__).parents[1] / "explanation" / "architecture.md",)
+_MARK = "<!-- Generated from app/topology.py by `make reference`. -->"
+
+
+def draw_scan_queues() -> str:
+    """Shows the steps, their dead-letter queues and the first retry delay. The others would hide the pattern."""
+    steps = [task.queue for task in topology.SCAN_TASKS]
+    retry = topology.SCAN_LADDER[0].name
+    exchanges = {topology.SCAN.name, topology.DLX.name, retry}
+    queues = {*steps, *map(topology.dead_letter_queue, steps), retry}
+    whole = complete_definitions(topology.ECO2)
+    shown = replace(
+        whole,
+        exchanges=[exchange for exchange in whole.exchanges if exchange.name in exchanges],
+        queues=[queue for queue in whole.queues if queue.name in queues],
+        bindings=[binding for binding in whole.bindings if binding.queue in queues],
+        policies=[policy for policy in whole.policies if policy.name in (*steps, retry)],
+    )
+    return draw_topology(shown, {step: [retry] for step in steps})
+
+
+def render_page(page: Path) -> str:
+    before, after = re.split(rf"(?s){re.escape(_MARK)}\n+```mermaid\n.*?```", page.read_text(encoding="utf-8"))
+    return f"{before}{_MARK}\n\n```mermaid\n{draw_scan_queues()}```{after}"
+
+
+if __name__ == "__main__":
+    for path in PAGES:
+        path.write_text(render_page(path), encoding="utf-8")

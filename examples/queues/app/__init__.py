@@ -1,0 +1,1 @@
+"""A consumer and a publisher that use only pika, a RabbitMQ client."""

@@ -1,0 +1,60 @@
+"""Consumes the queue ``invoices``. If the connection is lost, the process exits and Kubernetes restarts it."""
+
+import logging
+import signal
+import threading
+from pathlib import Path
+
+from pika.adapters.blocking_connection import BlockingChannel
+from pika.spec import Basic, BasicProperties
+
+from .broker import open_channel
+
+QUEUE = "invoices"
+MAX_RETRIES = 3
+OUTAGE = Path("/tmp/outage")
+"""Create this file to see retries and dead letters."""
+
+log = logging.getLogger("invoicer")
+
+
+def write_invoice(event: str, order: int) -> None:
+    """Put your own code here. It must be idempotent, because a message can arrive twice."""
+    if OUTAGE.exists():
+        raise ConnectionError("the accounting system is unavailable")
+    log.info("%s: wrote the invoice for order %d", event, order)
+
+
+def handle(channel: BlockingChannel, delivery: Basic.Deliver, properties: BasicProperties, body: bytes) -> None:
+    headers = properties.headers or {}
+    retries = headers.get("retries", 0)
+    try:
+        write_invoice(delivery.routing_key, int(body))
+    except Exception as error:
+        if not isinstance(error, ConnectionError) or retries >= MAX_RETRIES:
+            log.error("giving up: %s", error)
+            channel.basic_reject(delivery.delivery_tag, requeue=False)
+            return
+        log.warning("retry %d of %d: %s", retries + 1, MAX_RETRIES, error)
+        properties.headers = headers | {"retries": retries + 1}
+        properties.user_id = None  # RabbitMQ refuses a message that names another user.
+        channel.basic_publish(f"retry.{QUEUE}", delivery.routing_key, body, properties, mandatory=True)
+    channel.basic_ack(delivery.delivery_tag)
+
+
+def main() -> None:
+    logging.basicConfig(format="%(message)s")
+    log.setLevel(logging.INFO)
+    stopping = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    with open_channel() as channel:
+        channel.basic_qos(prefetch_count=1)
+        for delivery, properties, body in channel.consume(QUEUE, inactivity_timeout=1):
+            if delivery:
+                handle(channel, delivery, properties, body)
+            if stopping.is_set():
+                break
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,135 @@
+"""The monitor, alerts and panels of the queues in one vhost. All of their metrics come from the broker."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import pulumi
+
+from .._inputs import derive
+from ..kubernetes.labels import selector
+from ..rabbitmq.cluster import METRICS_PORT_NAME
+from ._component import ComponentMonitoring
+from .panels import Panel, Unit
+from .queries import _build_job_selector, _build_queue_matcher
+from .rules import Alert, critical, warning
+from .targets import QUEUE_FAMILIES, _build_job_relabeling, _per_queue_endpoint, endpoint
+
+
+@dataclass(frozen=True, kw_only=True)
+class Wording:
+    """The terms that a component's users know. Its alerts and panels use them."""
+
+    alert_prefix: str = "Vhost"
+    owner: str = "vhost"
+    message: str = "message"
+    consumer: str = "client"
+    dead_letter_causes: str = "rejected, expired or delivered too often"
+
+
+@dataclass(frozen=True, kw_only=True)
+class WatchedQueues:
+    work: Sequence[str]
+    """The queues that consumers should keep short."""
+    dead_letters: Sequence[str]
+    holding: Sequence[str] = ()
+    """Retry queues and streams, in which messages are meant to stay."""
+    patterns: Sequence[str] = ()
+    """Regular expressions for further queues, which only get metrics."""
+    wording: Wording = Wording()
+
+    @property
+    def names(self) -> list[str]:
+        return [*self.work, *self.dead_letters, *self.holding]
+
+    def declare_monitor(
+        self, watch: ComponentMonitoring, part: str, broker: Mapping[str, pulumi.Input[str]], vhost: pulumi.Input[str]
+    ) -> None:
+        scraped = derive(self._build_endpoint, watch.job_label(part), broker["name"], vhost)
+        watch.declare_monitor(part, derive(selector, broker["name"], "rabbitmq"), scraped, broker["namespace"])
+
+    def _build_endpoint(self, job: str, broker: str, vhost: str) -> dict[str, Any]:
+        """Returns an endpoint that uses the pods' port, because a TLS broker's Service may list only the TLS port."""
+        page = endpoint(METRICS_PORT_NAME) | _per_queue_endpoint(vhost, (*QUEUE_FAMILIES, "queue_delivery_metrics"))
+        page["targetPort"] = page.pop("port")
+        kept = "|".join((*map(re.escape, self.names), *self.patterns))
+        return page | {
+            # The brokers' headless Service has the same labels, and leads to the same pods.
+            "relabelings": [
+                _build_keep_relabeling("__meta_kubernetes_service_name", re.escape(broker)),
+                _build_job_relabeling(job),
+            ],
+            # Clients can declare temporary queues with new names, each of which would be a new series.
+            "metricRelabelings": [_build_keep_relabeling("queue", kept)],
+        }
+
+    def build_alerts(self, job: str, backlog: int) -> Iterator[Alert]:
+        prefix = self.wording.alert_prefix
+        messages = f"{self.wording.message}s"
+        consumer = self.wording.consumer
+        waiting = _query_queues(job, "messages_ready", self.work)
+        yield critical(
+            name=f"{prefix}QueueWithoutConsumers",
+            # An empty queue needs no consumer: its workers may have been scaled to zero.
+            expr=f"{waiting} > 0 and {_query_queues(job, 'consumers', self.work)} == 0",
+            lasting="5m",
+            summary=f"{{{{ $value }}}} {messages} wait in {{{{ $labels.queue }}}}, and no {consumer} consumes it",
+            description=f"The {consumer}s do not start, or cannot reach the broker. The {messages} stay in the queue.",
+        )
+        yield warning(
+            name=f"{prefix}QueueTooLong",
+            expr=f"{waiting} > {backlog}",
+            lasting="10m",
+            summary=f"{{{{ $value }}}} {messages} wait in {{{{ $labels.queue }}}}",
+            description=f"{messages.capitalize()} arrive faster than the {consumer}s finish them.",
+        )
+        yield warning(
+            name=f"{prefix}DeadLetters",
+            expr=f"{_query_queues(job, 'messages', self.dead_letters)} > 0",
+            lasting="1m",
+            summary="{{ $labels.queue }} has {{ $value }} messages",
+            description=f"These {messages} were {self.wording.dead_letter_causes}. They are not retried.",
+        )
+        yield critical(
+            name=f"{prefix}QueueMissing",
+            expr=f"(count({_query_queues(job, 'messages', self.names)}) or vector(0)) < {len(self.names)}",
+            lasting="5m",
+            summary=f"The broker reports {{{{ $value }}}} of the {self.wording.owner}'s {len(self.names)} queues",
+            description="The others are gone or have no leader, or Prometheus cannot reach the broker.",
+        )
+
+    def build_panels(self, job: str) -> Iterator[Panel]:
+        message = self.wording.message
+        consumer = self.wording.consumer
+        subject = f"{message.capitalize()}s that"
+        prefetched = f"They run, or a {consumer} has prefetched them."
+        for title, metric, names, description in (
+            (f"{subject} wait", "messages_ready", self.work, ""),
+            (f"{subject} {consumer}s hold", "messages_unacked", self.work, prefetched),
+            ("Consumers", "consumers", self.work, ""),
+            ("Dead letters", "messages", self.dead_letters, f"These {message}s are not retried automatically."),
+            ("Retry queues and streams", "messages", self.holding, ""),
+        ):
+            if names:
+                yield Panel(title, Unit.COUNT, {"{{queue}}": _query_queues(job, metric, names)}, description)
+        for verb, event, description in (
+            ("acknowledged", "acked", f"The broker cannot tell a {message} that fails from one that succeeds."),
+            ("delivered again", "redelivered", f"Their {consumer} was stopped or lost before it finished them."),
+        ):
+            metric = f"rabbitmq_detailed_queue_messages_{event}_total"
+            rate = f"sum by (queue) (rate({_build_job_selector(metric, job, _build_queue_matcher(self.work))}[5m]))"
+            yield Panel(f"{subject} are {verb}", Unit.PER_SECOND, {"{{queue}}": rate}, description)
+
+
+def build_gauge_query(job: str, metric: str, matcher: str) -> str:
+    """Returns one value per queue. The leader reports it, and a former leader may keep reporting a stale value."""
+    return f"max by (queue) ({_build_job_selector(f'rabbitmq_detailed_queue_{metric}', job, matcher)})"
+
+
+def _query_queues(job: str, metric: str, queues: Sequence[str]) -> str:
+    return build_gauge_query(job, metric, _build_queue_matcher(queues))
+
+
+def _build_keep_relabeling(label: str, pattern: str) -> dict[str, Any]:
+    return {"action": "keep", "sourceLabels": [label], "regex": pattern}

@@ -1,0 +1,160 @@
+"""Turns the short form of a ``Vhost``'s queues into plain exchanges, queues, bindings and policies.
+
+Each queue gets fanout exchanges of its own. A message therefore keeps its routing key through retries and replays,
+reaches no other queue a second time, and needs no permission for the default exchange, which leads to every queue.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+import pulumi
+
+from .._errors import SettingsError, warn_once
+from .._inputs import derive, when_known
+from ..celery._checks import check_integer, check_strings, check_type, parse_duration
+from ._checks import check_queue
+from ._dead_letters import QUORUM_LIMITS, RETENTION, SIZE_LIMIT, dead_letter_queue
+from ._policies import QUEUE_TARGETS, find_policy
+from .definitions import Binding, Definitions, Exchange, Policy, Queue, exactly
+
+_PRIORITY = 100
+"""In a shared vhost, a queue's own policy must win against the broad policies of others."""
+_DEAD_LETTER_EXCHANGE = "dead-letter-exchange"
+
+_Part = Exchange | Queue | Binding | Policy
+_Limits = Mapping[str, pulumi.Input[str | int]]
+
+
+def retry_queue(queue: str) -> str:
+    return f"retry.{queue}"
+
+
+def _inbound_exchange(queue: str) -> str:
+    return f"to.{queue}"
+
+
+def is_work_queue(queue: Queue) -> bool:
+    return queue.defaults and queue.type != "stream"
+
+
+def has_dead_letter_queue(queue: Queue) -> bool:
+    has_own_route = _DEAD_LETTER_EXCHANGE in queue.policy or f"x-{_DEAD_LETTER_EXCHANGE}" in queue.arguments
+    return is_work_queue(queue) and not has_own_route
+
+
+def check_short_form(given: Definitions) -> None:
+    for name, kind in (("exchanges", Exchange), ("queues", Queue), ("bindings", Binding), ("policies", Policy)):
+        for item in getattr(given, name):
+            check_type(f"Each of a Vhost's {name}", item, kind)
+    for queue in given.queues:
+        check_queue(_without_short_form(queue))
+        _check_queue_options(queue)
+        _check_competing_policies(queue, given.policies)
+
+
+def _check_queue_options(queue: Queue) -> None:
+    subject = f"the queue {queue.name!r}"
+    check_type(f"The bindings of {subject}", queue.bindings, dict)
+    for keys in queue.bindings.values():
+        check_strings(f"The routing keys of {subject}", keys)
+    if queue.delivery_limit is not None:
+        check_integer(f"The delivery_limit of {subject}", queue.delivery_limit, -1)
+        if queue.type != "quorum":
+            raise SettingsError(f"The delivery_limit of {subject} needs a quorum queue, but its type is {queue.type}.")
+    if queue.retry_after:
+        when_known(parse_duration)(f"The retry_after of {subject}", queue.retry_after)
+        if queue.type == "stream":
+            raise SettingsError(f"The stream {queue.name!r} cannot have retry_after: every reader would get the retry.")
+
+
+def _check_competing_policies(queue: Queue, policies: Sequence[Policy]) -> None:
+    """RabbitMQ does not merge policies, so a second one either removes the queue's limits or has no effect."""
+    remedy = "Move its keys to Queue(policy=...), narrow its pattern, or pass Queue(defaults=False)."
+    for limited in _list_limited_queues(queue):
+        other = find_policy(policies, limited)
+        if other and other.priority >= _PRIORITY:
+            raise SettingsError(f"The policy {other.name!r} would replace that of the queue {limited.name!r}. {remedy}")
+        if other and limited is queue:
+            warn_once(f"The policy {other.name!r} has no effect on the queues that have their own. {remedy}")
+
+
+def _list_limited_queues(queue: Queue) -> Iterator[Queue]:
+    if _build_limits(queue):
+        yield queue
+    if has_dead_letter_queue(queue):
+        yield Queue(name=dead_letter_queue(queue.name))
+    if queue.retry_after:
+        yield Queue(name=retry_queue(queue.name))
+
+
+def expand_queues(given: Definitions) -> Definitions:
+    parts = [part for queue in given.queues for part in _expand_queue(queue)]
+    return Definitions(
+        vhost=given.vhost,
+        exchanges=[*given.exchanges, *(part for part in parts if isinstance(part, Exchange))],
+        queues=[part for part in parts if isinstance(part, Queue)],
+        bindings=[*given.bindings, *(part for part in parts if isinstance(part, Binding))],
+        policies=[*given.policies, *(part for part in parts if isinstance(part, Policy))],
+    )
+
+
+def _expand_queue(queue: Queue) -> Iterator[_Part]:
+    yield _without_short_form(queue)
+    for exchange, keys in queue.bindings.items():
+        for key in keys or [""]:
+            yield Binding(exchange=exchange, queue=queue.name, routing_key=key)
+    if limits := _build_limits(queue):
+        yield _build_policy(queue, limits)
+    if queue.defaults or queue.retry_after:
+        yield from _build_fanout(_inbound_exchange(queue.name), queue.name)
+    if has_dead_letter_queue(queue):
+        yield from _build_side_queue(dead_letter_queue(queue.name), RETENTION)
+    if queue.retry_after:
+        delay = derive(lambda text: 1000 * parse_duration("retry_after", text), queue.retry_after)
+        limits = {**QUORUM_LIMITS, "message-ttl": delay, _DEAD_LETTER_EXCHANGE: _inbound_exchange(queue.name)}
+        yield from _build_side_queue(retry_queue(queue.name), limits)
+
+
+def _without_short_form(queue: Queue) -> Queue:
+    return replace(queue, bindings={}, delivery_limit=None, retry_after="", policy={})
+
+
+def _build_limits(queue: Queue) -> _Limits:
+    chosen = {} if queue.delivery_limit is None else {"delivery-limit": queue.delivery_limit}
+    return {**_build_default_limits(queue), **chosen, **queue.policy}
+
+
+def _build_default_limits(queue: Queue) -> _Limits:
+    if not is_work_queue(queue):
+        return {}
+    limits = dict(QUORUM_LIMITS if queue.type == "quorum" else SIZE_LIMIT)
+    if has_dead_letter_queue(queue):
+        limits[_DEAD_LETTER_EXCHANGE] = dead_letter_queue(queue.name)
+    if "drop-head" in (queue.policy.get("overflow"), queue.arguments.get("x-overflow")):
+        # RabbitMQ supports at-least-once dead-lettering only with reject-publish.
+        limits.pop("dead-letter-strategy", None)
+    # RabbitMQ would use the lower of a default and an argument.
+    return {key: value for key, value in limits.items() if f"x-{key}" not in queue.arguments}
+
+
+def _build_side_queue(name: str, limits: _Limits) -> Iterator[_Part]:
+    """Yields a quorum queue, its policy, and an exchange of the same name that leads to it."""
+    queue = Queue(name=name)
+    yield queue
+    yield _build_policy(queue, limits)
+    yield from _build_fanout(name, name)
+
+
+def _build_fanout(exchange: str, queue: str) -> Iterator[_Part]:
+    yield Exchange(name=exchange, type="fanout")
+    yield Binding(exchange=exchange, queue=queue)
+
+
+def _build_policy(queue: Queue, limits: _Limits) -> Policy:
+    return Policy(
+        name=f"queue.{queue.name}",
+        pattern=exactly(queue.name),
+        apply_to=QUEUE_TARGETS[queue.type],
+        definition=limits,
+        priority=_PRIORITY,
+    )

@@ -1,0 +1,178 @@
+"""Tests how Vhost.from_definitions reads exports and hand-written files."""
+
+import json
+from pathlib import Path
+
+import pulumi
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from infra import Cluster, RabbitMQ, Vhost
+from infra.library.checks import SettingsError
+from infra.library.rabbitmq._definitions_file import read_definitions
+from infra.library.rabbitmq._diagram import draw_topology
+from infra.library.rabbitmq._json_file import LARGEST_MIB
+from tests.unit.conftest import ROOT, record
+
+SAMPLE = ROOT / "tests" / "data" / "definitions.json"
+TEXT = SAMPLE.read_text(encoding="utf-8")
+SECRET = "not-a-real-secret"
+SECTIONS = {"exchanges": "Exchange", "queues": "Queue", "bindings": "Binding", "policies": "Policy"}
+
+
+@pytest.fixture(scope="module")
+def file(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("definitions") / "definitions.json"
+
+
+def read(file: Path, content, vhost: str = "/", **options):
+    file.write_bytes(content if isinstance(content, bytes) else json.dumps(content).encode())
+    return read_definitions(file, vhost, **options)
+
+
+def test_only_the_topology_is_declared_and_one_warning_names_the_rest(file: Path, monkeypatch) -> None:
+    document = json.loads(TEXT)
+    document["parameters"] = [{"component": "shovel", "name": "a", "value": {"src-uri": f"amqp://a:{SECRET}@host"}}]
+    file.write_text(json.dumps(document))
+    warnings = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda message, *_: warnings.append(message))
+    cluster = Cluster(prometheus_namespace="metrics")
+
+    stack = record(
+        lambda: Vhost.from_definitions("a", file, broker=RabbitMQ.existing("mq", namespace="mq", cluster=cluster))
+    )
+
+    kinds = [resource.inputs["kind"] for resource in stack.resources if resource.metadata]
+    assert sorted(kinds) == sorted(kind for section, kind in SECTIONS.items() for _ in document[section])
+    assert warnings == [f"a leaves out these parts of {file}: users (1); shovel parameters (1)."]
+    assert SECRET not in str(stack.resources)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
+def test_file_from_windows_gives_the_same_result(file: Path, encoding: str) -> None:
+    assert read(file, TEXT.replace("\n", "\r\n").encode(encoding)) == read_definitions(SAMPLE, "/")
+
+
+def test_other_spellings_give_the_same_result(file: Path) -> None:
+    text = TEXT.replace('"arguments": {}', '"arguments": []').replace('"durable": true', '"durable": "true"')
+    document = json.loads(text.replace('"priority": 5', '"priority": "5"').replace('"auto_delete": false, ', ""))
+    document["exchanges"] += [{"name": ""}, {"name": "amq.topic"}]
+    document["bindings"] += [{"source": "", "destination": "parked", "routing_key": "parked"}]
+    for section in SECTIONS:
+        document[section] *= 2
+    assert read(file, document) == read_definitions(SAMPLE, "/")
+
+
+@pytest.mark.parametrize(
+    ("fields", "default", "expected"),
+    [
+        ({}, "undefined", "classic"),
+        ({}, "quorum", "quorum"),
+        ({"auto_delete": True}, "quorum", "classic"),
+        ({"type": "rabbit_classic_queue"}, "quorum", "classic"),
+        ({"type": "classic", "arguments": {"x-queue-type": "stream"}}, None, "stream"),
+    ],
+)
+def test_queue_type_comes_from_the_argument_the_field_or_the_vhost(file: Path, fields, default, expected) -> None:
+    document = {
+        "vhosts": [{"name": "/", "metadata": {"default_queue_type": default}}],
+        "queues": [{"name": "a", **fields}],
+    }
+    assert [queue.type for queue in read(file, document).definitions.queues] == [expected]
+
+
+def test_one_vhost_is_selected_with_its_metadata(file: Path) -> None:
+    document = json.loads(TEXT)
+    document["vhosts"].append({"name": "shop", "metadata": {"tags": ["eu"], "default_queue_type": "quorum"}})
+    document["queues"].append({"vhost": "shop", "name": "own"})
+    result = read(file, document, "shop")
+    assert [queue.name for queue in result.definitions.queues] == ["own"]
+    assert result.vhost_spec == {"tags": ["eu"], "defaultQueueType": "quorum"}
+    assert "other vhosts ('/')" in result.omissions
+
+
+def test_export_of_one_vhost_loads_under_another_name(file: Path) -> None:
+    document = {"queues": [{"name": "a"}], "policies": json.loads(TEXT)["policies"]}
+    assert len(read(file, document, "other").definitions.policies) == 2
+
+
+def test_what_the_operator_cannot_declare_is_named(file: Path) -> None:
+    document = {
+        "rabbit_version": "3.8.9",
+        "exchanges": [{"name": "hidden", "type": "topic", "internal": True}],
+        "queues": [{"name": "amq.gen-1"}, {"name": "a", "argument": {}}],
+        "bindings": [{"source": "hidden", "destination": name} for name in ("a", "exclusive")],
+        "policies": [{"name": "mirror", "pattern": "", "definition": {"ha-mode": "all"}}],
+    }
+    result = read(file, document, supports_mirroring=False)
+    assert [binding.queue for binding in result.definitions.bindings] == ["a"]
+    assert result.definitions.policies == []
+    for name in ("hidden", "amq.gen-1", "argument", "hidden to exclusive", "mirror"):
+        assert f"('{name}')" in " ".join(result.omissions)
+    assert len(read(file, document).definitions.policies) == 1
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (b" \n", "the file is empty"),
+        (b'{"queues": [\n', "line 2, column 1: the file ends too early"),
+        (b'{"queues": [{},]}', "trailing comma"),
+        (b"{\n// queues\n}", "line 2, column 1: JSON does not allow comments"),
+        (f'{{"users": [{{"password": {SECRET}}}]}}'.encode(), "line 1, column 25: invalid JSON"),
+        (b'{\n"queues": "\xe9"}', "line 2 is not UTF-8"),
+        (b'{"queues": [], "queues": [1]}', "the key 'queues' twice"),
+        (b'{"queues": [NaN]}', "invalid number"),
+        pytest.param(b"[" * 100_000, "levels of nesting", id="deep"),
+        pytest.param(b" " * (LARGEST_MIB * 2**20 + 1), "larger than 16 MiB", id="large"),
+        ([], "one JSON object"),
+        ({"name": "package"}, "none of RabbitMQ's lists"),
+        ({"queues": [{"name": "a", "vhost": "shop"}]}, "no vhost '/'. Set vhost to one of 'shop'"),
+        ({"queues": [{"name": "a"}, {}]}, "queues[1].name is missing"),
+        ({"queues": [{"name": "a", "durable": "yes"}]}, "queues[0].durable must be true or false"),
+        ({"queues": [{"name": "a"}, {"name": "a", "durable": False}]}, "queues[1]: An earlier entry defines 'a'"),
+        ({"queues": [{"name": "a", "arguments": {"x": 2**63 - 1}}]}, "queues[0]: The argument 'x'"),
+        ({"bindings": [{"source": "amq.topic", "destination": "a"}]}, "bindings[0]: A binding names the queue 'a'"),
+    ],
+)
+def test_bad_file_gets_one_line_with_place_and_cause(file: Path, content, message: str) -> None:
+    with pytest.raises(SettingsError) as raised:
+        read(file, content)
+    [line] = str(raised.value).splitlines()
+    assert line.startswith(f"{file}: ")
+    assert message in line
+    assert SECRET not in line
+
+
+def test_missing_file_names_the_folder() -> None:
+    with pytest.raises(SettingsError, match=r"absent\.json: No such file.* relative to /"):
+        read_definitions(Path("absent.json"), "/")
+
+
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=5),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.text(max_size=3), inner, max_size=2),
+    max_leaves=4,
+)
+
+
+def list_places(value):
+    if isinstance(value, dict | list):
+        for key in value if isinstance(value, dict) else range(len(value)):
+            yield value, key
+            yield from list_places(value[key])
+
+
+@settings(derandomize=True, deadline=None, max_examples=300)
+@given(st.data(), VALUES)
+def test_any_changed_value_is_read_and_drawn_or_refused_in_one_line(file: Path, data, value) -> None:
+    document = json.loads(TEXT)
+    places = list(list_places(document))
+    container, key = places[data.draw(st.integers(0, len(places) - 1))]
+    container[key] = value
+    try:
+        outcome = draw_topology(read(file, document).definitions, {}).splitlines()[0]
+    except SettingsError as error:
+        [outcome] = str(error).splitlines()
+    assert outcome.startswith(("flowchart", str(file)))

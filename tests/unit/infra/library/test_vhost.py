@@ -1,0 +1,220 @@
+"""Tests the objects that a Vhost declares. tests/containers/test_vhost.py tests their behaviour on a broker."""
+
+import re
+import runpy
+from base64 import b64decode
+from dataclasses import replace
+
+import pulumi
+import pytest
+
+from app import topology as app_topology
+from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
+from infra.library.checks import SettingsError
+from infra.library.rabbitmq.definitions import Definitions
+from infra.library.rabbitmq.topology import Topology, TopologyArgs
+from tests.certificates import Authority
+from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config
+from tests.unit.policies.conftest import as_stack, violations_by_rule
+
+INVOICES = Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="30s")
+CLIENT = {"namespace": "billing", "pods": {"app": "invoicer"}, "consumes": ["invoices"]}
+
+
+def shop(*queues: Queue, name: str = "shop", broker: RabbitMQ | None = None, **arguments) -> Vhost:
+    arguments.setdefault("exchanges", [Exchange(name="events", type="topic")])
+    broker = broker or RabbitMQ.existing("mq", namespace="mq")
+    return Vhost(name, broker=broker, queues=queues or [INVOICES], **arguments)
+
+
+def specs(stack: Recording, kind: str) -> dict:
+    return {resource.spec["name"]: resource.spec for resource in stack.of_kind(kind)}
+
+
+@pytest.fixture
+def warnings(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    logged: list[str] = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda message, *_: logged.append(message))
+    return logged
+
+
+def test_default_queue_is_a_quorum_queue_whose_limits_are_in_a_policy() -> None:
+    stack = record(shop)
+    queues = {name: (spec["type"], spec.get("arguments")) for name, spec in specs(stack, "Queue").items()}
+    assert queues == dict.fromkeys(("invoices", "dlq.invoices", "retry.invoices"), ("quorum", None))
+    assert specs(stack, "Policy")["queue.invoices"]["definition"] == {
+        "delivery-limit": 5,
+        "max-length-bytes": 256 * 2**20,
+        "overflow": "reject-publish",
+        "dead-letter-exchange": "dlq.invoices",
+        "dead-letter-strategy": "at-least-once",
+    }
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"type": "stream"},
+        {"defaults": False},
+        {"policy": {"dead-letter-exchange": "events"}},
+        {"arguments": {"x-dead-letter-exchange": "events"}},
+    ],
+)
+def test_queue_gets_no_dead_letter_queue_that_it_cannot_use(options) -> None:
+    assert specs(record(lambda: shop(Queue(name="a", **options))), "Queue").keys() == {"a"}
+
+
+def test_default_does_not_lower_an_argument() -> None:
+    stack = record(lambda: shop(Queue(name="a", arguments={"x-delivery-limit": 50})))
+    assert "delivery-limit" not in specs(stack, "Policy")["queue.a"]["definition"]
+
+
+def test_vhost_is_retained_and_queues_are_protected() -> None:
+    stack = record(lambda: shop(broker=RabbitMQ.existing("mq", namespace="mq", cluster=Cluster(protect_data=True))))
+    assert [vhost.retained for vhost in stack.of_kind("Vhost")] == [True]
+    assert {queue.protected for queue in stack.of_kind("Queue")} == {True}
+
+
+@pytest.mark.parametrize("arguments", [{"vhost": "/"}, {"create_vhost": False}])
+def test_vhost_of_others_gets_no_object(arguments) -> None:
+    assert record(lambda: shop(**arguments)).of_kind("Vhost") == []
+
+
+def test_two_components_share_a_vhost_and_an_exchange_but_no_object() -> None:
+    def program() -> None:
+        shop()
+        shop(
+            replace(INVOICES, name="mails"),
+            name="mail",
+            vhost="shop",
+            exchanges=[Exchange(name="events", existing=True)],
+        )
+
+    names = [(resource.type, resource.metadata["name"]) for resource in record(program).resources if resource.metadata]
+    assert len(names) == len(set(names))
+
+
+def test_client_may_only_consume_and_retry() -> None:
+    [permission] = record(lambda: shop().client("invoicer", **CLIENT)).of_kind("Permission")
+    assert permission.spec["permissions"] == {
+        "configure": "^$",
+        "read": "^(invoices)$",
+        "write": r"^(retry\.invoices)$",
+    }
+
+
+def test_client_secret_has_an_escaped_tls_url_and_waits_for_the_queues(tmp_path) -> None:
+    ca = Authority.create(tmp_path / "ca").certificate.read_text()
+    stack = record(
+        lambda: shop(broker=RabbitMQ.existing("mq", namespace="mq", tls_ca=ca), vhost="/").client("invoicer", **CLIENT)
+    )
+    secret = stack.one("Secret", "shop.invoicer", "billing")
+    values = {key: b64decode(value).decode() for key, value in secret.inputs["data"].items()}
+    assert values["RABBITMQ_URL"] == f"amqps://mq.shop.invoicer:{values['RABBITMQ_PASSWORD']}@mq.mq.svc:5671/%2F"
+    assert values["RABBITMQ_CA"] == ca
+    assert {
+        resource.urn for kind in ("Binding", "Policy", "Permission") for resource in stack.of_kind(kind)
+    } <= secret.depends_on
+
+
+@pytest.mark.parametrize(
+    ("is_broker_closed", "egress_policy", "expected"),
+    [(False, False, {}), (True, False, {"mq": ["Ingress"]}), (True, True, {"mq": ["Ingress"], "billing": ["Egress"]})],
+)
+def test_client_adds_no_first_network_policy(is_broker_closed, egress_policy, expected) -> None:
+    def program() -> None:
+        broker = RabbitMQ.existing("mq", namespace="mq", network_policies=is_broker_closed)
+        shop(broker=broker).client("invoicer", egress_policy=egress_policy, **CLIENT)
+
+    policies = record(program).of_kind("NetworkPolicy")
+    assert {policy.metadata["namespace"]: policy.spec["policyTypes"] for policy in policies} == expected
+
+
+def catch_all(priority: int) -> list[Policy]:
+    return [Policy(name="all", pattern=".*", definition={"max-length": 9}, priority=priority)]
+
+
+def plain_topology(queue) -> Topology:
+    definitions = Definitions(vhost="shop", queues=[queue])
+    return Topology("shop", TopologyArgs(namespace="mq", cluster={"name": "mq"}, definitions=definitions))
+
+
+@pytest.mark.parametrize(
+    ("program", "message"),
+    [
+        (lambda: shop(exchanges=[]), "names the exchange 'events'"),
+        (lambda: shop(Queue(name="a", bindings={"events": "order.*"})), "must be a list of strings"),
+        (lambda: shop(Queue(name="a", retry_after=30)), 'must be a time from "1s"'),
+        (lambda: shop(Queue(name="a", type="lazy")), "must be one of quorum, classic, stream"),
+        (lambda: shop(Queue(name="a", type="classic", delivery_limit=1)), "needs a quorum queue"),
+        (lambda: shop(Queue(name="a", type="stream", retry_after="1s")), "cannot have retry_after"),
+        (lambda: shop(Queue(name="a", durable=False)), "must be durable"),
+        (lambda: shop(Queue(name="a", arguments={"x-queue-type": "classic"})), "contradicts its type"),
+        (lambda: shop(Queue(name="a"), Queue(name="dlq.a")), "'dlq.a' is in the definitions twice"),
+        (lambda: shop("a"), "queues must be Queue(...)"),
+        (lambda: shop(bindings=[Binding(exchange="events")]), "either a queue or an exchange"),
+        (lambda: shop(policies=catch_all(100)), "would replace that of the queue 'invoices'"),
+        (lambda: shop().client("a", **CLIENT | {"consumes": ["invoice"]}), "Did you mean 'invoices'?"),
+        (lambda: shop().client("a", publishes=["invoices"], **CLIENT), "Did you mean 'to.invoices'?"),
+        (lambda: plain_topology(Queue(name="a", delivery_limit=0)), "does not apply the delivery_limit"),
+    ],
+)
+def test_mistake_is_refused_with_its_cause(program, message: str) -> None:
+    with pytest.raises(SettingsError, match=re.escape(message)):
+        record(program)
+
+
+@pytest.mark.parametrize(
+    ("program", "message"),
+    [
+        (lambda: shop(policies=catch_all(0)), "The policy 'all' has no effect"),
+        (lambda: plain_topology(app_topology.Queue(name="a")), "No policy sets the limits of a"),
+    ],
+)
+def test_ignored_limit_gets_a_warning(program, message: str, warnings: list[str]) -> None:
+    record(program)
+    assert [message in warning for warning in warnings] == [True]
+
+
+def draw(*queues: Queue) -> str:
+    return record(lambda: pulumi.export("diagram", shop(*queues).diagram)).outputs["diagram"]
+
+
+def test_diagram_shows_bindings_retries_and_dead_letters() -> None:
+    diagram = draw()
+    names = dict(re.findall(r'(\w+)[\[{]+"([\w.]+)', diagram))
+    arrows = re.findall(r'(\w+) -\.?->(?:\|"(.*)"\|)? (\w+)', diagram)
+    assert {(names[source], label, names[target]) for source, label, target in arrows} >= {
+        ("events", "order.#42;", "invoices"),
+        ("invoices", "dead letters", "dlq.invoices"),
+        ("invoices", "retries", "retry.invoices"),
+        ("retry.invoices", "dead letters", "to.invoices"),
+        ("to.invoices", "", "invoices"),
+    }
+    assert "TTL 30 s" in diagram
+
+
+def test_diagram_keeps_names_as_text() -> None:
+    assert '["#34;#93;#60;b#62;#10;주문<br>quorum"]' in draw(Queue(name='"]<b>\n주문'))
+
+
+def test_example_passes_the_policies() -> None:
+    program = str(ROOT / "examples" / "queues" / "stacks" / "__main__.py")
+    stack = record(lambda: runpy.run_path(program), stack_config("dev", image="registry.example/shop:1"))
+    assert violations_by_rule(as_stack(stack), "library") == {}
+
+
+def test_each_kind_of_queue_and_an_adopted_file_pass_the_policies() -> None:
+    def program() -> None:
+        broker = RabbitMQ("mq", cluster=replace(PINNED, prometheus_namespace="metrics"))
+        others = [
+            Queue(name="old", type="classic", retry_after="1m"),
+            Queue(name="log", type="stream", policy={"max-age": "7D"}),
+            Queue(name="latest", policy={"overflow": "drop-head", "max-length": 5, "message-ttl": 1000}),
+        ]
+        shop(INVOICES, *others, broker=broker).client("invoicer", publishes=["to.old"], egress_policy=True, **CLIENT)
+        shop(Queue(name="mails"), name="mail", vhost="shop", exchanges=[], broker=broker)
+        adopted = Vhost.from_definitions("legacy", ROOT / "tests" / "data" / "definitions.json", broker=broker)
+        adopted.client("reader", namespace="tools", pods={}, consumes=["parked"], publishes=["amq.default"])
+
+    assert violations_by_rule(as_stack(record(program)), "library") == {}
