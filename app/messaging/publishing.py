@@ -52,6 +52,9 @@ class Publisher:
 
     def publish(self, body: object, *, exchange: str, routing_key: str, retry: bool, **options: Any) -> None:
         """Publishes a task's message. Celery calls this between its two publish signals."""
+        for name in ("eta", "expires"):
+            if options["headers"].get(name):
+                raise Unsupported(f"The header {name!r} is not supported. Check the handlers of before_task_publish.")
         content_type, _, text = dumps(body, "json")
         properties = {"content_type": content_type, "correlation_id": options["correlation_id"]}
         if seconds := options.get("expiration"):

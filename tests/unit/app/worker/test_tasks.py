@@ -13,6 +13,7 @@ from app import clients, tasks, topology
 from app._failures import ReceiverBusy, TemporaryFailure
 from app.messaging.confirms import PublisherPool
 from app.messaging.publishing import WorkerPublisher
+from app.messaging.unsupported import Unsupported
 from app.settings import WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
@@ -265,3 +266,17 @@ def test_apply_runs_a_step_and_its_retries_without_a_broker(classify, store):
     classify.side_effect = [MODEL_ERROR, StepOutcome(output={"seen": "can"})]
     assert tasks.vision_scan.apply([SCAN]).get() == SCAN
     assert [output for output, *_ in store.stored] == [{"seen": "can"}]
+
+
+@pytest.mark.parametrize("header", ["eta", "expires"])
+def test_time_header_from_a_publish_signal_is_refused(celery, broker, header):
+    def set_header(headers, **_):
+        headers[header] = "2030-01-01T00:00:00+00:00"
+
+    signals.before_task_publish.connect(set_header)
+    try:
+        with pytest.raises(Unsupported, match=header):
+            tasks.vision_scan.delay(SCAN)
+    finally:
+        signals.before_task_publish.disconnect(set_header)
+    assert broker.sent == []
