@@ -180,7 +180,7 @@ lint-python: $(VENV)/installed
 	@$(RUN)/mypy
 	@mkdir -p $(INSTALLED)/eco2 && ln -sf $(addprefix $(CURDIR)/,$(wildcard eco2/*.py) app infra) $(INSTALLED)/eco2
 	@[ -d $(INSTALLED)/.mypy_cache ] || cp -R .mypy_cache $(INSTALLED)  # saves a second analysis of Pulumi's SDKs
-	@$(MYPY_INSTALLED) examples/queues/stacks/__main__.py
+	@$(MYPY_INSTALLED) examples/queues/stacks
 	@$(MYPY_INSTALLED) examples/celery/stacks/__main__.py
 	@$(MYPY_INSTALLED) examples/django/stacks/__main__.py
 	@cd examples/celery && $(CURDIR)/$(RUN)/mypy --config-file=$(CURDIR)/pyproject.toml --cache-dir=/dev/null --allow-untyped-decorators app

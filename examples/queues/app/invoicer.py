@@ -12,6 +12,8 @@ from .broker import open_channel
 
 QUEUE = "invoices"
 MAX_RETRIES = 3
+HEARTBEAT = Path("/tmp/heartbeat")
+"""The pod's probes check the age of this file."""
 OUTAGE = Path("/tmp/outage")
 """Create this file to see retries and dead letters."""
 
@@ -50,6 +52,7 @@ def main() -> None:
     with open_channel() as channel:
         channel.basic_qos(prefetch_count=1)
         for delivery, properties, body in channel.consume(QUEUE, inactivity_timeout=1):
+            HEARTBEAT.touch()
             if delivery:
                 handle(channel, delivery, properties, body)
             if stopping.is_set():

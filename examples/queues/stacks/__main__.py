@@ -2,9 +2,7 @@
 
 import pulumi
 from eco2 import Exchange, Queue, RabbitMQ, Vhost, cluster_from_config
-from pulumi_kubernetes.apps.v1 import Deployment, DeploymentSpecArgs
-from pulumi_kubernetes.core import v1 as core
-from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
+from plain_kubernetes import declare_closed_namespace, declare_deployment
 
 # Each stack has its own namespaces, so that staging can run beside production.
 suffix = "" if pulumi.get_stack() == "dev" else f"-{pulumi.get_stack()}"
@@ -17,39 +15,16 @@ shop = Vhost(
     queues=[Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="5s")],
 )
 
-namespace = core.Namespace("billing", metadata={"name": f"billing{suffix}"}).metadata["name"]
-labels = {"app": "invoicer"}
-# Only app/publish.py needs `publishes`.
-invoicer = shop.client("invoicer", namespace=namespace, pods=labels, consumes=["invoices"], publishes=["events"])
-
-# The rest is an ordinary Deployment, which only needs `invoicer.env`.
-container = core.ContainerArgs(
-    name="invoicer",
-    image=pulumi.Config().require("image"),
-    env=invoicer.env,
-    resources=core.ResourceRequirementsArgs(requests={"cpu": "20m", "memory": "64Mi"}, limits={"memory": "128Mi"}),
-    security_context=core.SecurityContextArgs(
-        run_as_non_root=True,
-        allow_privilege_escalation=False,
-        read_only_root_filesystem=True,
-        capabilities=core.CapabilitiesArgs(drop=["ALL"]),
-        seccomp_profile=core.SeccompProfileArgs(type="RuntimeDefault"),
-    ),
-    volume_mounts=[core.VolumeMountArgs(name="tmp", mount_path="/tmp")],
-)
-pod = core.PodSpecArgs(
-    containers=[container],
-    volumes=[core.VolumeArgs(name="tmp", empty_dir=core.EmptyDirVolumeSourceArgs())],
-    automount_service_account_token=False,
-)
-Deployment(
+billing = declare_closed_namespace(f"billing{suffix}").metadata["name"]
+invoicer = shop.client(
     "invoicer",
-    metadata={"name": "invoicer", "namespace": namespace},
-    spec=DeploymentSpecArgs(
-        selector=LabelSelectorArgs(match_labels=labels),
-        template=core.PodTemplateSpecArgs(metadata=ObjectMetaArgs(labels=labels), spec=pod),
-    ),
+    namespace=billing,
+    pods={"app": "invoicer"},
+    consumes=["invoices"],
+    publishes=["events"],  # Only app/publish.py needs this.
+    egress_policy=True,
 )
+declare_deployment("invoicer", namespace=billing, image=pulumi.Config().require("image"), env=invoicer.env)
 
 pulumi.export("diagram", shop.diagram)
 pulumi.export("try_it", f"kubectl -n billing{suffix} exec deployment/invoicer -- python -m app.publish order.paid 42")

@@ -194,7 +194,8 @@ class _Reader:
             binding = _read_binding(entry)
             if not binding.exchange and binding.routing_key == binding.queue:
                 continue  # Every queue has this binding.
-            if is_export and _checks.find_missing_end(binding, exchanges, queues):
+            may_lack_an_end = is_export or binding.queue.startswith(_checks.RESERVED)
+            if may_lack_an_end and _checks.find_missing_end(binding, exchanges, queues):
                 # RabbitMQ exports the bindings of exclusive queues and internal exchanges, but not those themselves.
                 route = f"{binding.exchange} to {binding.queue or binding.to_exchange}"
                 self._omitted["bindings whose source or destination is not declared"].add(route)

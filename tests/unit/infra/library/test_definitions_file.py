@@ -97,6 +97,10 @@ def test_export_of_one_vhost_loads_under_another_name(file: Path) -> None:
     assert len(read(file, document, "other").definitions.policies) == 2
 
 
+def test_binding_of_a_server_named_queue_is_no_mistake(file: Path) -> None:
+    assert read(file, {"bindings": [{"source": "amq.topic", "destination": "amq.gen-1"}]}).definitions.bindings == []
+
+
 def test_what_the_operator_cannot_declare_is_named(file: Path) -> None:
     document = {
         "rabbit_version": "3.8.9",

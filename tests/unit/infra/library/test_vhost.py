@@ -199,7 +199,7 @@ def test_diagram_keeps_names_as_text() -> None:
 
 
 def test_example_passes_the_policies() -> None:
-    program = str(ROOT / "examples" / "queues" / "stacks" / "__main__.py")
+    program = str(ROOT / "examples" / "queues" / "stacks")
     stack = record(lambda: runpy.run_path(program), stack_config("dev", image="registry.example/shop:1"))
     assert violations_by_rule(as_stack(stack), "library") == {}
 
