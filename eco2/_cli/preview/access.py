@@ -1,28 +1,36 @@
 """Finds the network paths and permissions that a step adds."""
 
-import re
 from collections.abc import Iterable, Iterator
 
 from eco2._cli.preview import grants
 from eco2._cli.preview.differences import Difference, diff_values, get_value_at_path
+from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report
 from eco2._cli.render.plan import SECRET
 from eco2._engine.events import Step
 
-_GRANTING_GROUPS = ("gateway.networking.k8s.io/", "networking.istio.io/", "security.istio.io/", "traefik.io/")
-_GRANTING_KINDS = re.compile(
-    r"(?i):iam/|iam(member|binding|policy)|assignment|securityGroup|firewall|acl|permission|grant|access|podIdentity"
-    r"|(bucket|key|queue|topic|repository|secret|resource|fileSystem)Policy|:listener|functionUrl"
-    r"|/(Ingress|KafkaUser|User)$|[^/]NetworkPolicy$"
+_GRANTING_KINDS = Names(
+    routes="gateway.networking.k8s.io/* networking.istio.io/* traefik.io/* */Ingress *:Listener* *FunctionUrl*",
+    firewalls="*SecurityGroup* *Firewall* *Acl* *NetworkPolicy security.istio.io/*",
+    identities="*:iam/* *IamMember* *IamBinding* *IamPolicy* *PodIdentity* */KafkaUser */User",
+    permissions="*Access* *Assignment* *Grant* *Permission*",
+    storage_policies="*BucketPolicy* *FileSystemPolicy* *RepositoryPolicy*",
+    other_policies="*KeyPolicy* *QueuePolicy* *ResourcePolicy* *SecretPolicy* *TopicPolicy*",
 )
 """Any change of these kinds can grant access, so a reviewer has to read their values."""
-_CLOUD_FIELDS = re.compile(r"(?i)public|internal|acl\b|\bpolicy|role|cidr|ingress|securityGroup|authorizedNetworks|iam")
-_PUBLIC = re.compile(r"(?i)public\w*: true|: \"public-|allUsers|0\.0\.0\.0/0")
-_POD_FIELDS = re.compile(
-    r"\.(serviceAccount(Name)?|automountServiceAccountToken|host(Network|PID|IPC|Port|Path)|securityContext)\b"
-    r"|annotations\.iam\."
+_CLOUD_FIELDS = Names(
+    exposure="*public* *internal*",
+    networks="*cidr* *ingress* *securityGroup* *authorizedNetworks*",
+    permissions="*acl policy* *role* *iam*",
 )
-_GRANT_FIELDS = re.compile(r"spec\.(ingress|egress|permissions)|rules|subjects|\w*[pP]olicy\b")
+"""The fields of other cloud resources that can grant access."""
+_PUBLIC_VALUES = Names(acls="public-*", members="*allUsers*", networks="*0.0.0.0/0*")
+_POD_FIELDS = Names(
+    identity="serviceAccount serviceAccountName automountServiceAccountToken",
+    node="hostNetwork hostPID hostIPC hostPort hostPath",
+    privileges="securityContext",
+)
+_GRANT_PATHS = ("spec.ingress", "spec.egress", "spec.permissions", "rules", "subjects")
 _OWN_ANNOTATIONS = ("eco2.dev/", "pulumi.com/", "prometheus.io/", "kubernetes.io/description")
 
 
@@ -42,7 +50,7 @@ def find_added_access(report: Report, step: Step, stack: Iterable[Step]) -> list
 
 def is_listed_as_grant(change: Difference) -> bool:
     """Returns whether the lines of ``find_added_access`` already describe a change."""
-    return bool(_GRANT_FIELDS.match(change.path))
+    return change.is_within(*_GRANT_PATHS) or change.field.lower().endswith("policy")
 
 
 def changes_access(step: Step, change: Difference) -> bool:
@@ -55,18 +63,22 @@ def changes_access(step: Step, change: Difference) -> bool:
         # Two hidden lists of permissions look alike.
         return True
     if not step.is_kubernetes:
-        return bool(_CLOUD_FIELDS.search(change.path))
+        return any(part in _CLOUD_FIELDS for part in change.parts)
     if step.kind == "core/ServiceAccount" or get_value_at_path(step.new, "spec.type") == "LoadBalancer":
         # Controllers read these annotations, and each cloud has its own.
         is_annotation = change.path.startswith("metadata.annotations") and not _is_own_annotation(change)
         return is_annotation or change.path.startswith(("spec.loadBalancerClass", "spec.selector"))
-    is_host_volume = isinstance(change.new, dict) and bool(change.new.keys() & {"hostPath", "hostPort"})
-    return step.kind.startswith(("apps/", "batch/")) and (is_host_volume or bool(_POD_FIELDS.search(change.path)))
+    return step.kind.startswith(("apps/", "batch/")) and _changes_pod_privileges(change)
+
+
+def _changes_pod_privileges(change: Difference) -> bool:
+    uses_node = isinstance(change.new, dict) and bool(change.new.keys() & {"hostPath", "hostPort"})
+    return uses_node or "annotations.iam." in change.path or any(part in _POD_FIELDS for part in change.parts)
 
 
 def _is_granting_kind(step: Step) -> bool:
-    is_listed = step.kind.startswith(_GRANTING_GROUPS) or bool(_GRANTING_KINDS.search(step.kind))
-    return is_listed and step.kind != "rabbitmq.com/Permission"
+    """The module ``grants`` compares two of these kinds exactly."""
+    return step.kind in _GRANTING_KINDS and step.kind not in (grants.NETWORK_POLICY, "rabbitmq.com/Permission")
 
 
 def _list_granting_values(step: Step) -> list[Difference]:
@@ -77,11 +89,16 @@ def _list_granting_values(step: Step) -> list[Difference]:
     changes = list(diff_values(empty, values))
     if _is_granting_kind(step) or step.kind == "core/ServiceAccount":
         return [change for change in changes if changes_access(step, change)]
-    return [
-        change
-        for change in changes
-        if not step.is_kubernetes and _PUBLIC.search(change.format_lines()[0].replace("added ", ""))
-    ]
+    return [change for change in changes if not step.is_kubernetes and _is_public(change.field, change.new)]
+
+
+def _is_public(name: str, value: object) -> bool:
+    """Returns whether a cloud resource's property opens it to everyone."""
+    if isinstance(value, dict):
+        return any(_is_public(key, item) for key, item in value.items())
+    if isinstance(value, list):
+        return any(_is_public(name, item) for item in value)
+    return "public" in name.lower() if value is True else str(value) in _PUBLIC_VALUES
 
 
 def _is_own_annotation(change: Difference) -> bool:

@@ -1,9 +1,9 @@
 """Decides whether a change can lose data. Every resource may hold data, unless its kind is listed here."""
 
-import re
 from fnmatch import fnmatchcase
 
 from eco2._cli.preview.differences import Difference, get_value_at_path
+from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
 from infra.library._data import holds_data
 
@@ -71,25 +71,38 @@ _STATELESS = {
 ``holds_data`` takes precedence. It decides about Secrets and StatefulSets.
 """
 
-_IN_PLACE = re.compile(
-    r"(?i)tags|tagsAll|(user)?labels|description|displayName|instance(Class|Type)|nodeType|tier|engineVersion"
-    r"|(max)?allocatedStorage|size|iops|\w*throughput\w*|storageType|\w+Window(InDays)?|applyImmediately|\w+VersionUpgrade"
-    r"|\w*(parameter|option)GroupName|backup\w*|\w*retention\w*|deletionProtection\w*|\w*finalSnapshot\w*|copyTags\w+"
-    r"|force(Destroy|Delete)|multiAz\w*|automaticFailover\w+|monitoring\w+|performanceInsights\w+|\w*securityGroupIds"
-    r"|\w+Capacity|billingMode|\w+Seconds|\w*policy|(master)?password|authToken\w*|numCacheClusters|\w+ScalingConfig\w*"
-    r"|\w+LogsExports|image(TagMutability|ScanningConfiguration)|enableKeyRotation|ttl|pointInTimeRecovery|acl"
-    r"|publiclyAccessible|lifecycle\w+|versioning|cors\w*|maxMessageSize|caCertIdentifier|value|secretString"
+_IN_PLACE = Names(
+    descriptions="tags tagsAll copyTags* labels userLabels description displayName",
+    machines="instanceClass instanceType nodeType tier numCacheClusters",
+    capacity="?*Capacity ?*ScalingConfig* billingMode maxMessageSize",
+    storage="allocatedStorage maxAllocatedStorage size iops *throughput* storageType",
+    maintenance="engineVersion *VersionUpgrade ?*Window *WindowInDays applyImmediately",
+    settings="*parameterGroupName *optionGroupName ?*Seconds value",
+    backups="backup* *finalSnapshot* pointInTimeRecovery versioning",
+    expiry="*retention* lifecycle?* ttl",
+    protection="deletionProtection* forceDestroy forceDelete imageTagMutability imageScanningConfiguration",
+    availability="multiAz* automaticFailover?*",
+    monitoring="monitoring?* performanceInsights?* *LogsExports",
+    access="*policy *securityGroupIds acl cors* publiclyAccessible",
+    credentials="password masterPassword authToken* secretString caCertIdentifier enableKeyRotation",
 )
 """The properties that cloud providers update in place."""
-_REPLACING = re.compile(
-    r"(?i)\w*(name|identifier|bucket)(Prefix)?|(replicationGroup|cluster|snapshot|vpc|subnet|dataset|secret|table)Id"
-    r"|engine(Mode)?|\w*encrypted|atRestEncryption\w+|encryptionConfigurations|kmsKey(Id|Arn)|\w*zones?|region|location"
-    r"|project|(hash|range)Key|localSecondaryIndexes|fifo\w+|creationToken|performanceMode|objectLockEnabled"
-    r"|keyUsage|\w*keySpec|cidrBlock|ami"
+_REPLACING = Names(
+    names="*name *namePrefix *identifier *identifierPrefix *bucket *bucketPrefix creationToken",
+    ids="replicationGroupId clusterId datasetId secretId tableId",
+    location="*zone *zones region location project vpcId subnetId cidrBlock",
+    origin="snapshotId ami",
+    modes="engine engineMode fifo?* performanceMode objectLockEnabled",
+    encryption="*encrypted atRestEncryption?* encryptionConfigurations kmsKeyId kmsKeyArn keyUsage *keySpec",
+    table_keys="hashKey rangeKey localSecondaryIndexes",
 )
 """The properties that identify a resource, or that are fixed when it is created."""
-_IDENTITY = re.compile(r"(name|namespace|chart)$|spec\.(name|topicName|vhost|type|rabbitmqClusterReference)\b")
-_STORAGE = re.compile(r"(?i)persist|storage|volume")
+_IDENTITY = Names(
+    helm_releases="name namespace chart",
+    queues_and_topics="spec.name spec.topicName spec.type spec.vhost spec.rabbitmqClusterReference*",
+)
+"""The paths that tell a controller which data an object stands for."""
+_STORAGE = Names(paths="*persist* *storage* *volume*")
 _SIZES = ("allocatedStorage", "size")
 _GENERATORS = ("random:", "tls:")
 """Any change makes these providers generate a new value."""
@@ -115,16 +128,16 @@ def may_hold_data(step: Step) -> bool:
 def replaces(step: Step, change: Difference) -> bool:
     """Returns whether the real provider is likely to replace the resource. Its stand-in reports only updates."""
     name = change.field
-    return step.type.startswith(_GENERATORS) or (bool(_REPLACING.fullmatch(name)) and not _IN_PLACE.fullmatch(name))
+    return step.type.startswith(_GENERATORS) or (name in _REPLACING and name not in _IN_PLACE)
 
 
 def may_move_data(step: Step, change: Difference) -> bool:
     """Returns whether an object's controller may drop data, although the object itself is only updated."""
     is_familiar = holds_data(step.type, step.old) or step.type.endswith(":CustomResourceDefinition")
-    return bool(_IDENTITY.match(change.path) or (not is_familiar and _STORAGE.search(change.path)))
+    return change.path in _IDENTITY or (not is_familiar and change.path in _STORAGE)
 
 
 def is_in_place(change: Difference) -> bool:
     if change.field in _SIZES and isinstance(change.old, int | float) and isinstance(change.new, int | float):
         return change.new > change.old
-    return bool(_IN_PLACE.fullmatch(change.field))
+    return change.field in _IN_PLACE

@@ -33,9 +33,18 @@ class Difference:
         return self.path.startswith(("metadata.labels", "labels", "tags"))
 
     @property
+    def parts(self) -> list[str]:
+        """The names and indexes in the path."""
+        return self.path.replace("[", ".").replace("]", "").split(".")
+
+    @property
     def field(self) -> str:
         """The first part of the path."""
-        return re.split(r"[.\[]", self.path)[0]
+        return self.parts[0]
+
+    def is_within(self, *paths: str) -> bool:
+        """Returns whether the value is at or below one of the paths."""
+        return any(f"{self.path}.".startswith((f"{path}.", f"{path}[")) for path in paths)
 
     def format_lines(self, secrets: Collection[str] = ()) -> list[str]:
         """Hides the ``secrets`` first, because a truncated value could keep a part of one."""

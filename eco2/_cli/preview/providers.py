@@ -1,23 +1,28 @@
 """Finds the resources that move to another cluster, region or account. No offline plugin can detect that."""
 
-import re
 from collections.abc import Mapping
 from typing import Any
 
 from eco2._cli.preview import data
 from eco2._cli.preview.differences import Difference, diff_step, diff_values
 from eco2._cli.preview.injected.eco2_offline.protocol import CLUSTER_DIGEST
+from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.settings import Settings
 from eco2._engine.events import Events, Step, format_urn, is_default_provider
 
-_LOCATION = re.compile(
-    rf"(?i){CLUSTER_DIGEST}|kubeconfig|context|cluster\w*|namespace|renderYamlToDirectory|region|zone|location|project"
-    r"|profile|assumeRoles?|(account|subscription|tenant)Id|org\w*|owner|endpoints?|host|address|\w*url|database"
+_LOCATION = Names(
+    cluster=f"{CLUSTER_DIGEST} kubeconfig context cluster* namespace renderYamlToDirectory",
+    region="region zone location",
+    account="accountId subscriptionId tenantId project profile assumeRole assumeRoles org* owner",
+    server="endpoint endpoints host address *url database",
 )
-_HARMLESS = re.compile(
-    r"(?i)version|pluginDownloadURL|default(Tags|Labels)|maxRetries|retryMode|skip\w+|suppress\w+|enable\w+|upsert\w+"
-    r"|kubeClientSettings|helmReleaseSettings"
+"""The settings of a provider that decide where its resources are."""
+_HARMLESS = Names(
+    plugin="version pluginDownloadURL",
+    labels="defaultTags defaultLabels",
+    client="maxRetries retryMode kubeClientSettings helmReleaseSettings",
+    switches="skip* suppress* enable* upsert*",
 )
 _CONNECTION = (CLUSTER_DIGEST, "kubeconfig", "context", "cluster")
 
@@ -34,12 +39,12 @@ def add_changes(report: Report, events: Events, old: Settings, new: Settings) ->
         changes = diff_step(events.steps[new_urn]) if is_same_provider else list(diff_values(before, after))
         if before.get("clusterIdentifier") and before["clusterIdentifier"] == after.get("clusterIdentifier"):
             changes = [change for change in changes if change.field not in _CONNECTION]
-        _add_provider(report, new_urn, steps, [change for change in changes if not _HARMLESS.fullmatch(change.field)])
+        _add_provider(report, new_urn, steps, [change for change in changes if change.field not in _HARMLESS])
 
 
 def _add_provider(report: Report, urn: str, steps: list[Step], changes: list[Difference]) -> None:
     name = f"the default {_get_package(urn)} provider" if is_default_provider(urn) else format_urn(urn)
-    if moves := [change for change in changes if _LOCATION.fullmatch(change.field)]:
+    if moves := [change for change in changes if change.field in _LOCATION]:
         holders = [step.title for step in steps if data.may_hold_data(step)]
         details = [line for line in report.format_changes(moves) if CLUSTER_DIGEST not in line]
         details = details or ["Its kubeconfig, context or cluster changes."]

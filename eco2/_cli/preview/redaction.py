@@ -5,33 +5,51 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 
 from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
+from eco2._cli.preview.names import Names
 from policies.rules.secrets import NAMES
 
 HIDDEN = "[secret]"
 
-_SECRET_NAME = (
-    r"(?:password|passwd|passphrase|(?<![a-z])(?:pass|pwd?)|(?<!tls)secret|token|credentials?|authorization|kubeconfig"
-    r"|salt|(?:api|private|access|secret|signing|encryption|license|master|account)[_-]?key)"
+_SECRET_WORDS = (
+    *("password", "passwd", "passphrase", "salt"),
+    *("token", "credential", "credentials", "authorization", "kubeconfig"),
 )
-_FIELD = re.compile(rf"(?i){_SECRET_NAME}s?$")
-_VARIABLE = re.compile(r"(?i)(?:^|_)(?:KEYS?|DSN|AUTH|WEBHOOK(?:_URL)?)$")
-_TEXTS = (
-    re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY-----\s*((?s:.+?))\s*(?:-----END|$)"),
-    re.compile(r"://[^\s/:@]*:(?!\$)([^\s/]+)@"),
-    re.compile(r"://([\w-]{20,})@"),
-    re.compile(r"\b((?:AKIA|ASIA)[0-9A-Z]{16}|(?:sk|rk|gh[opsu]|github_pat|glpat|xox[a-z])[_-][\w-]{16,})"),
-    re.compile(r"\b(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*)"),
-    re.compile(r"(?:hooks\.slack\.com/services|discord\.com/api/webhooks)/([\w/-]+)"),
-    re.compile(r"\b(?:Bearer|Basic) ([\w.~+/=-]{12,})"),
-    re.compile(rf"""(?i)(?:{_SECRET_NAME}|[?&](?:key|sig|signature))["']?\s*=\s*["']?([^\s"'&;$<{{(\[][^\s"'&;]*)"""),
-    re.compile(rf"""(?i){_SECRET_NAME}["']\s*:\s*["']([^"'$<{{]+)"""),
-    re.compile(
-        rf"(?im)^[ \t]*(?:[\w.-]{{0,60}}{_SECRET_NAME}|requirepass|masterauth)[ \t:]+"
+_ABBREVIATIONS = ("pass", "pw", "pwd")
+"""These count only at the start of a word, so that "bypass" is not a secret."""
+_SECRET_KEYS = ("api", "private", "access", "secret", "signing", "encryption", "license", "master", "account")
+"""These count before "key"."""
+_VARIABLES = Names(keys="*_KEY *_KEYS *_AUTH", urls="*_DSN *_WEBHOOK *_WEBHOOK_URL")
+"""These endings count only in environment variables."""
+_TOKEN_PREFIXES = ("sk", "rk", "gho", "ghp", "ghs", "ghu", "github_pat", "glpat", "xox[a-z]")
+"""The tokens of OpenAI, Stripe, GitHub, GitLab and Slack start with these."""
+
+_ENDINGS = (
+    *_SECRET_WORDS,
+    *(f"(?<![a-z]){word}" for word in _ABBREVIATIONS),
+    *(f"{word}[_-]?key" for word in _SECRET_KEYS),
+    # A tlsSecret is only the name of a Secret.
+    "(?<!tls)secret",
+)
+_NAME = f"(?:{'|'.join(_ENDINGS)})"
+_FIELD = re.compile(rf"(?i){_NAME}s?$")
+_FORMATS = {
+    "a PEM private key": r"-----BEGIN [A-Z ]*PRIVATE KEY-----\s*((?s:.+?))\s*(?:-----END|$)",
+    "an AWS access key": r"\b((?:AKIA|ASIA)[0-9A-Z]{16})",
+    "a vendor's token": rf"\b((?:{'|'.join(_TOKEN_PREFIXES)})[_-][\w-]{{16,}})",
+    "a JSON Web Token": r"\b(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*)",
+    "a webhook's path": r"(?:hooks\.slack\.com/services|discord\.com/api/webhooks)/([\w/-]+)",
+    "redis://user:SECRET@host": r"://[^\s/:@]*:(?!\$)([^\s/]+)@",
+    "https://SECRET@host": r"://([\w-]{20,})@",
+    "Bearer SECRET": r"\b(?:Bearer|Basic) ([\w.~+/=-]{12,})",
+    "password=SECRET": rf"""(?i)(?:{_NAME}|[?&](?:key|sig|signature))["']?\s*=\s*["']?([^\s"'&;$<{{(\[][^\s"'&;]*)""",
+    '"password": "SECRET"': rf"""(?i){_NAME}["']\s*:\s*["']([^"'$<{{]+)""",
+    "--password SECRET": rf"""(?i)--[\w-]{{0,60}}{_NAME} ["']?([^\s"'$-][^\s"']*)""",
+    "password SECRET, as a whole line": (
+        rf"(?im)^[ \t]*(?:[\w.-]{{0,60}}{_NAME}|requirepass|masterauth)[ \t:]+"
         r"""["']?([^\s"'$<{(\[]\S*?)["']?[ \t]*$"""
     ),
-    re.compile(rf"""(?i)--[\w-]{{0,60}}{_SECRET_NAME} ["']?([^\s"'$-][^\s"']*)"""),
-)
-"""The first group of each pattern is the secret."""
+}
+"""The forms of a secret within a text. Each pattern's first group is the secret. $VARIABLE and <name> do not match."""
 _NOT_SECRET = re.compile(rf"(?i)true|false|none|required|optional|\d{{1,3}}|{PLACEHOLDER.pattern}")
 _SHORT = 6
 """A shorter secret is hidden only as a whole word, because it may occur in other words by chance."""
@@ -55,13 +73,13 @@ def _find(value: object, is_secret: bool) -> Iterator[str]:
     elif is_secret and isinstance(value, str | int) and not isinstance(value, bool):
         yield str(value)
     elif isinstance(value, str):
-        yield from (match[1] for pattern in _TEXTS for match in pattern.finditer(value))
+        yield from (match[1] for pattern in _FORMATS.values() for match in re.finditer(pattern, value))
 
 
 def _is_secret_variable(name: str) -> bool:
     """Includes every name that the policy forbid-literal-secrets refuses."""
     is_path = name.endswith(("_FILE", "_PATH"))
-    return not is_path and any(pattern.search(name) for pattern in (NAMES, _FIELD, _VARIABLE))
+    return not is_path and bool(NAMES.search(name) or _FIELD.search(name) or f"_{name}" in _VARIABLES)
 
 
 def redact(text: str, secrets: Collection[str]) -> str:

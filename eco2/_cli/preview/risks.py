@@ -1,10 +1,9 @@
 """Sorts the engine's steps into the sections of a report. Each changed value goes into the riskiest one that fits."""
 
 import re
-from collections.abc import Mapping
 from dataclasses import replace
 
-from eco2._cli.preview import access, data, differences, failures, safeguards
+from eco2._cli.preview import access, data, differences, failures, restarts, safeguards
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
@@ -14,17 +13,6 @@ from infra.library._data import holds_data
 
 _JOB = "batch/Job"
 _PROVIDER = "pulumi:providers:"
-_RESTARTING_FIELDS: Mapping[str, str] = {
-    **dict.fromkeys(("apps/Deployment", "apps/StatefulSet", "apps/DaemonSet"), "template"),
-    "rabbitmq.com/RabbitmqCluster": r"(?!replicas|persistence|service|override\.service)",
-    "postgresql.cnpg.io/Cluster": "image|resources|affinity|env|priorityClassName|topologySpread|postgresql.parameters",
-    "postgresql.cnpg.io/ImageCatalog": "images",
-    "monitoring.coreos.com/Prometheus": r"(?!replicas|alerting|\w+Interval|(rule|\w+Monitor)\w*Selector)",
-    "monitoring.coreos.com/Alertmanager": "",
-    "kafka.strimzi.io/Kafka": "kafka|entityOperator",
-    "kafka.strimzi.io/KafkaNodePool": "resources|jvmOptions|template",
-}
-"""For each kind, a pattern for the fields of ``spec`` whose change makes its controller replace pods."""
 _POD = "spec.template.spec."
 _DIGEST = re.compile(r"[0-9a-f]{12,64}")
 
@@ -118,7 +106,7 @@ def _classify(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Sec
         return Section.NOT_COMPARED, ", which may replace it"
     if step.is_kubernetes and data.may_hold_data(step) and data.may_move_data(step, change):
         return Section.NOT_COMPARED, ", which may affect its data"
-    return Section.RESTARTS if step.kind == _JOB or _restarts_pods(step, change) else Section.OTHER, ""
+    return Section.RESTARTS if step.kind == _JOB or restarts.restarts_pods(step, change) else Section.OTHER, ""
 
 
 def _add_removal(report: Report, step: Step, title: str, details: list[str]) -> None:
@@ -134,11 +122,6 @@ def _changes_unknown_value(change: Difference) -> bool:
     if change.old is None or change.new is None:
         return False
     return set(PLACEHOLDER.findall(str(change.old))) != set(PLACEHOLDER.findall(str(change.new)))
-
-
-def _restarts_pods(step: Step, change: Difference) -> bool:
-    fields = _RESTARTING_FIELDS.get(step.kind)
-    return fields is not None and bool(re.match(rf"spec($|\.({fields}))", change.path))
 
 
 def _format_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:

@@ -3,28 +3,41 @@
 import re
 
 from eco2._cli.preview.differences import Difference, get_item_name
+from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
 
-_SAFEGUARDS = re.compile(
-    r"backups?|snapshots?|retention|retain|reclaim|recovery|versioning|protect(ion)?|destroy|expiration|synchronous"
-    r"|encrypt(ed|ion)|kms|m?tls|ssl|https|certificate|insecure|verify|digests|cors|waf"
-    r"|auth|authn|authentication|authorization|jwt|jwks|oidc|oauth2?|sso|issuer|audience|mfa"
+_WORDS = Names(
+    backups="backup backups snapshot snapshots recovery versioning synchronous",
+    deletion="retention retain reclaim protect protection destroy expiration",
+    encryption="encrypted encryption kms tls mtls ssl https certificate",
+    verification="insecure verify digests cors waf",
+    authentication="auth authn authentication authorization mfa sso",
+    tokens="jwt jwks oidc oauth oauth2 issuer audience",
 )
-_PHRASES = re.compile(r"(?i)high.?availability|multi.?az|PublicAccessBlock|LifecycleConfiguration|waitAof")
-_CAPACITY = re.compile(r"(?i)(replicas|image|resources) *$|cpu|memory|\b(labels|tags)\b")
+"""A name with one of these words is a safeguard."""
+_PHRASES = Names(
+    availability="*highAvailability* *multiAz* *waitAof*",
+    buckets="*publicAccessBlock* *lifecycleConfiguration*",
+)
+"""These are matched against a name's words without their separators."""
+_ORDINARY = Names(
+    workloads="*replicas *image *resources *cpu* *memory*",
+    labels="labels.* *.labels *.labels.* tags.* *.tags *.tags.*",
+)
 """A service with a name such as "auth" also has ordinary settings."""
-_MESSAGE_LIMITS = re.compile(
-    r"spec\.(definition|arguments).*(ttl|expires|max-length|overflow|dead-letter|delivery-limit)"
-)
+_MESSAGE_LIMITS = ("ttl", "expires", "max-length", "overflow", "dead-letter", "delivery-limit")
+"""The parts of RabbitMQ's policy keys and queue arguments that decide when a message is dropped."""
+_WORD = re.compile(r"[A-Z]?[a-z]+\d*|[A-Z]+(?![a-z])")
+"""Matches a word in camelCase, snake_case or UPPER_CASE."""
 _DURATION = re.compile(r"(\d+)(?:\.0)?([a-z]?)")
 _DESCRIPTIONS = ("apiextensions.k8s.io/CustomResourceDefinition", "rbac.authorization.k8s.io/")
 """These kinds only mention safeguards."""
 
 
 def is_safeguard(name: str) -> bool:
-    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z]+\d*|[A-Z]+(?![a-z])", name)]
-    has_subject = any(map(_SAFEGUARDS.fullmatch, words)) or bool(_PHRASES.search(name))
-    return has_subject and not _CAPACITY.search(name)
+    words = _WORD.findall(name)
+    has_subject = any(word in _WORDS for word in words) or "".join(words) in _PHRASES
+    return has_subject and name.strip(" .") not in _ORDINARY
 
 
 def is_safeguard_kind(step: Step) -> bool:
@@ -35,16 +48,22 @@ def is_safeguard_kind(step: Step) -> bool:
 def changes_setting(change: Difference) -> bool:
     # A removed object is a safeguard if its name or one of its fields is.
     removed = [get_item_name(change.old), *change.old] if isinstance(change.old, dict) else []
-    is_named = any(is_safeguard(f"{change.path} {name}") for name in ("", *removed))
+    is_named = any(is_safeguard(f"{change.path}.{name}") for name in ("", *removed))
     return (is_named or _removes_safeguard_line(change)) and not _lengthens_retention(change)
 
 
 def changes_resource(step: Step, change: Difference) -> bool:
     if step.kind.startswith(_DESCRIPTIONS) or _lengthens_retention(change):
         return False
-    if step.kind.startswith("rabbitmq.com/") and _MESSAGE_LIMITS.match(change.format_lines()[0]):
+    if _changes_message_limit(step, change):
         return True
     return "pod-security" in change.path or changes_setting(change) or (is_safeguard_kind(step) and not change.is_label)
+
+
+def _changes_message_limit(step: Step, change: Difference) -> bool:
+    if not (step.kind.startswith("rabbitmq.com/") and change.is_within("spec.definition", "spec.arguments")):
+        return False
+    return any(limit in f"{change.path} {change.old} {change.new}" for limit in _MESSAGE_LIMITS)
 
 
 def _removes_safeguard_line(change: Difference) -> bool:
