@@ -14,6 +14,8 @@ Json = Mapping[str, Any]
 _OPERATIONS = ("same", "create", "import", "update", "replace", "delete")
 """The other operations are reads, or parts of a replacement."""
 _WRITES = ("create", "update", "create-replacement")
+_COLOR = re.compile(r"<\{%.*?%\}>")
+"""The messages contain these directives if Pulumi's output has colors."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,6 +83,8 @@ class Events:
     """Whether each of the ``writes`` has succeeded, as soon as it has ended."""
     warnings: list[str] = field(default_factory=list)
     errors: list[Message] = field(default_factory=list)
+    stderr: str = ""
+    """What the program, the policy packs and the plugins have written to stderr."""
     violations: list[Message] = field(default_factory=list)
     advisories: list[Message] = field(default_factory=list)
     outputs: tuple[Json, Json] = ({}, {})
@@ -127,14 +131,16 @@ class Events:
             case {"resOutputsEvent": {"metadata": {"type": "pulumi:pulumi:Stack", "old": dict(old), "new": dict(new)}}}:
                 self.outputs = old.get("outputs") or {}, new.get("outputs") or {}
             case {"diagnosticEvent": {"severity": "error", "message": text, **rest}}:
-                if text.strip() != "preview failed":
-                    self.errors.append(Message(str(rest.get("urn", "")), text.strip()))
+                if (text := _to_plain_text(text)) != "preview failed":
+                    self.errors.append(Message(str(rest.get("urn", "")), text))
+            case {"diagnosticEvent": {"severity": "info#err", "message": text}}:
+                self.stderr += _COLOR.sub("", text).rstrip() + "\n"
             case {"diagnosticEvent": {"severity": "warning", "message": text}}:
-                self.warnings.append(text.strip())
+                self.warnings.append(_to_plain_text(text))
             case {"policyEvent": policy}:
                 found = self.violations if policy["enforcementLevel"] == "mandatory" else self.advisories
                 # The first of several lines is the rule's description.
-                text = policy["message"].strip().split("\n", 1)[-1]
+                text = _to_plain_text(policy["message"]).split("\n", 1)[-1]
                 found.append(Message(policy.get("resourceUrn", ""), f"{policy['policyName']}: {text}"))
             case {"summaryEvent": _}:
                 self.has_summary = True
@@ -148,6 +154,10 @@ def format_urn(urn: str) -> str:
 
 def is_default_provider(urn: str) -> bool:
     return bool(re.search(r"::pulumi:providers:[\w-]+::default(_\d.*)?$", urn))
+
+
+def _to_plain_text(message: str) -> str:
+    return _COLOR.sub("", message).strip()
 
 
 def _parse_step(step: Json) -> Step:

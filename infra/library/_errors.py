@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Iterable
 from typing import TypeVar
 
 import pulumi
+import pulumi.runtime.settings
 
 from ._program import current_program
 
@@ -14,6 +15,15 @@ _HIDDEN = "[secret]"
 
 class SettingsError(pulumi.RunError):
     """An invalid setting or argument. Pulumi prints the message without a stack trace."""
+
+
+class _ErrorAlreadyReported(pulumi.RunError):
+    """Stands in for a class that older versions of Pulumi's SDK lack. Nothing raises it."""
+
+
+# The launcher of Pulumi 3.279 and later looks this class up whenever a program fails. If the class is missing, the
+# launcher crashes instead of logging the program's error.
+vars(pulumi.runtime.settings).setdefault("_ErrorAlreadyReported", _ErrorAlreadyReported)
 
 
 async def log_refusal(check: Awaitable[_T]) -> _T:

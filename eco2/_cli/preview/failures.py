@@ -1,24 +1,31 @@
 """Sorts the engine's errors and policy violations into the sections of a report."""
 
 import re
-from pathlib import Path
+from textwrap import dedent
 
 from eco2._base.processes import last_lines
-from eco2._cli.preview import differences, redaction, unknowns
+from eco2._cli.preview import differences, redaction, tracebacks, unknowns
 from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER, Journal
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events, Message, Step, format_urn
 
 _HOOK = re.compile(r'before hook "[^"]+" failed: (.*)', re.DOTALL)
-_PROTECTED = re.compile(r"because it is protected|marked for protection")
-_FRAME = re.compile(r'(?m)^ +File "(.+)", line (\d+)')
-_CONSEQUENCE = re.compile(r"(?i)resource monitor (has terminated|shut down)|context canceled")
+_PROTECTED = ("because it is protected", "marked for protection")
+_CONSEQUENCES = (
+    "resource monitor has terminated",
+    "resource monitor shut down",
+    "context canceled",
+    "program exited with",
+    "program exited unexpectedly",
+)
+"""Errors with these phrases only follow from another failure."""
 _NEEDS_HELM = "the lab's plugin has no component resources"
 
 
 def add_failures(report: Report, events: Events) -> None:
     """Adds the errors, refusals and mandatory violations."""
     report.hide_secrets([message.text for message in (*events.errors, *events.violations, *events.advisories)])
+    report.hide_secrets(events.stderr)
     violations = [violation for violation in events.violations if not is_undecided(violation)]
     _add_violations(report, violations)
     for error in _list_causes(events):
@@ -56,8 +63,23 @@ def _add_violations(report: Report, violations: list[Message]) -> None:
 
 
 def _list_causes(events: Events) -> list[Message]:
+    """A program or policy pack that crashes explains that only on stderr."""
     errors = list(dict.fromkeys(events.errors))
-    return [error for error in errors if not _CONSEQUENCE.search(error.text)] or errors
+    causes = [error for error in errors if not _mentions(error, _CONSEQUENCES)]
+    has_failed = bool(errors) or not (events.has_summary or events.violations)
+    # After a refusal, stderr may have the tracebacks of cancelled calls.
+    if not has_failed or any(error.urn or tracebacks.has_traceback(error.text) for error in causes):
+        return causes
+    if tracebacks.has_traceback(events.stderr):
+        return [*causes, Message("", events.stderr)]
+    # Secrets are hidden first, because the end of a private key cannot be recognised.
+    stderr = redaction.redact(events.stderr, redaction.find_secrets(events.stderr))
+    output = [Message("", dedent(last_lines(stderr)))] if stderr.strip() else []
+    return [*(causes or errors), *output]
+
+
+def _mentions(error: Message, phrases: tuple[str, ...]) -> bool:
+    return any(phrase in error.text.lower() for phrase in phrases)
 
 
 def _add_error(report: Report, error: Message, step: Step | None) -> None:
@@ -67,7 +89,7 @@ def _add_error(report: Report, error: Message, step: Step | None) -> None:
         report.add(Section.NOT_COMPARED, "the remaining resources, because Pulumi has stopped")
     elif refusal:
         report.add(Section.REFUSED, title, refusal[1].splitlines())
-    elif _PROTECTED.search(error.text):
+    elif _mentions(error, _PROTECTED):
         verb = "replaced" if "unable to replace" in error.text else "deleted"
         reason = f"It is protected, so it cannot be {verb}. Keep it, or first deploy it without protection."
         report.hide_secrets(step and [step.old, step.new])
@@ -78,13 +100,6 @@ def _add_error(report: Report, error: Message, step: Step | None) -> None:
 
 
 def _shorten(text: str) -> str:
-    """Reduces a traceback to the exception and the program's last line. Quoted source code could contain a secret."""
     if _NEEDS_HELM in text:
         return "Charts and YAML files need the official Kubernetes plugin. Install Pulumi and put it on PATH."
-    if not (frames := list(_FRAME.finditer(text))):
-        return text
-    own = [frame for frame in frames if not re.search(r"site-packages|/lib/python|eco2_offline|^<", frame[1])]
-    frame = (own or frames)[-1]
-    indent = len(frames[-1][0]) - len(frames[-1][0].lstrip())
-    rest = [line.strip() for line in text[frames[-1].end() :].splitlines()[1:] if line[: indent + 1].strip()]
-    return f"{'/'.join(Path(frame[1]).parts[-2:])}:{frame[2]}: " + "\n".join(rest)
+    return tracebacks.shorten(text)

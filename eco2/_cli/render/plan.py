@@ -74,7 +74,7 @@ def parse_plan(text: str) -> list[PlannedResource]:
 
 
 def read_preview_errors(output: str) -> str:
-    """Return the error messages of a failed preview, or "" if its output cannot be parsed."""
+    """Return the errors and the stderr of a failed preview, or "" if its output cannot be parsed."""
     try:
         diagnostics = json.loads(output).get("diagnostics", [])
     except ValueError:
@@ -82,7 +82,7 @@ def read_preview_errors(output: str) -> str:
     return "\n".join(
         diagnostic["message"].strip().removeprefix("error: ")
         for diagnostic in diagnostics
-        if diagnostic.get("severity") == "error"
+        if diagnostic.get("severity") in ("error", "info#err")
     )
 
 
