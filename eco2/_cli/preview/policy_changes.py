@@ -1,6 +1,5 @@
 """Compares the code and the settings of a project's policy packs."""
 
-import json
 import os
 from pathlib import Path
 from typing import Any
@@ -9,7 +8,7 @@ from eco2._base.errors import CliError
 from eco2._cli.preview.differences import diff_values, format_value
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.sides import has_changed
-from eco2._project.policy_packs import find_packs
+from eco2._project.policy_packs import find_packs, read_configuration
 from eco2._project.stack_file import list_stacks
 
 _GENERATED_FOLDERS = ("__pycache__", "node_modules", "venv")
@@ -17,7 +16,13 @@ _GENERATED_FOLDERS = ("__pycache__", "node_modules", "venv")
 
 def add_changes(report: Report, base: Path, project: Path, stack: str) -> None:
     """Adds the differences between the two projects' files. Raises ``CliError``."""
-    old_packs, new_packs = _read_packs(base, stack), _read_packs(project, stack)
+    new_packs = _read_packs(project, stack)
+    try:
+        old_packs = _read_packs(base, stack)
+    except CliError as error:
+        reason = str(error).removeprefix(f"{base}{os.sep}")
+        report.add(Section.NOT_COMPARED, "the policies, because the base's configuration is invalid", [reason])
+        return
     for pack in old_packs.keys() - new_packs.keys():
         report.add(Section.SAFEGUARDS, f"remove the policy pack {pack}")
     settings_files = {f"{name}.json" for folder in (base, project) for name in list_stacks(folder)}
@@ -57,11 +62,5 @@ def _rule_settings(entry: object) -> dict[str, Any]:
 
 
 def _read_packs(project: Path, stack: str) -> dict[Path, dict[str, Any]]:
-    packs = {}
-    for folder, file in find_packs(project, stack).items():
-        content = file.read_bytes().strip() if file.is_file() else b""
-        try:
-            packs[folder.relative_to(project)] = dict(json.loads(content or "{}"))
-        except (ValueError, TypeError) as error:
-            raise CliError(f"{file} is not a JSON object: {error}") from None
-    return packs
+    packs = find_packs(project, stack)
+    return {folder.relative_to(project): read_configuration(file) for folder, file in packs.items()}
