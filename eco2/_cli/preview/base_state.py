@@ -20,7 +20,7 @@ from eco2._cli.preview.environments import Environments
 from eco2._cli.preview.injected.eco2_offline.protocol import Journal
 from eco2._cli.preview.offline import JOURNAL, run_preview
 from eco2._cli.preview.planning import create_offline_workspace, read_stack_settings
-from eco2._cli.preview.sides import Side
+from eco2._cli.preview.sides import BrokenBase, Side
 from eco2._engine.official_pulumi import has_official_pulumi
 from eco2._engine.settings import find_encrypted_values
 from eco2._engine.workspace import Workspace, secrets_file
@@ -34,7 +34,7 @@ _READS = "reads"
 def restore_state(
     scratch: Checkout, stack: str, commit: Commit, environments: Environments, manifests: Mapping[str, str]
 ) -> Journal:
-    """Fills the scratch folder with the base's state and its passphrase. Raises ``CliError``."""
+    """Fills the scratch folder with the base's state and its passphrase. Raises ``BrokenBase``."""
     base, here = environments.base, Path(__file__).parent
     code = (here, here.parents[1] / "_engine", scratch.lab / "pulumi", scratch.tools / "go.mod")
     versions = (*map(metadata.version, ("pulumi", "pulumi-kubernetes")), str(has_official_pulumi()))
@@ -51,10 +51,7 @@ def restore_state(
             workspace = create_offline_workspace(checkout, stack, {})
             _save_state(workspace, environments, python, replace(checkout, other_scratch=destination))
         except CliError as error:
-            raise CliError(
-                f"the base {commit} does not run, so there is nothing to compare with:\n{error}\n"
-                "Choose another base, or omit --base to check only the working tree"
-            ) from None
+            raise BrokenBase(str(error)) from None
 
     cache = Cache(get_cache_root())
     entry = cache.entry_path(_CACHE_KIND, key)

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from contextlib import redirect_stdout
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from textwrap import dedent
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
@@ -15,7 +16,7 @@ from eco2._cli.preview.environments import Environments
 from eco2._cli.preview.injected.eco2_offline.protocol import Journal
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
-from eco2._cli.preview.sides import Side, find_base, list_vanished_stacks
+from eco2._cli.preview.sides import BrokenBase, Side, find_base, list_vanished_stacks
 from eco2._engine.events import Events
 
 _LIMITS = "This check does not see drift, the contents of images, or what the cluster would reject."
@@ -33,13 +34,15 @@ def compare_with_commit(checkout: Checkout, stack: str, ref: str, overrides: Map
         root = Path(temporary).resolve() / "base"
         for submodule in commit.export_files(root):
             report.add(Section.NOT_COMPARED, f"the submodule {submodule} lacks the base's commit. Fetch it")
-        if base := find_base(root, head, stack):
-            _compare_sides(report, scratch, stack, commit, Environments(head, base), overrides)
-        else:
-            _describe_new_stack(report, scratch, stack, head, overrides)
-            for name in list_vanished_stacks(root, head):
-                reason = "If the new stack replaces it, its data stays behind. Use `pulumi stack rename` to keep it."
-                report.add(Section.DATA_LOSS, f"the stack {name} has disappeared", [reason])
+        try:
+            if base := find_base(root, head, stack):
+                _compare_sides(report, scratch, stack, commit, Environments(head, base), overrides)
+            else:
+                events = _check_alone(report, scratch, stack, head, overrides)
+                _describe_new_stack(report, events, stack, root, head)
+        except BrokenBase as error:
+            _check_alone(report, scratch, stack, head, overrides)
+            _describe_broken_base(report, str(error).replace(f"{root}/", ""))
     return report
 
 
@@ -62,8 +65,13 @@ def _compare_sides(
     environments: Environments,
     overrides: Mapping[str, str],
 ) -> None:
-    base, head = environments.base, environments.head
-    old, new = Settings.read(base.project, stack, {}), Settings.read(head.project, stack, overrides)
+    base = environments.base
+    head = environments.head
+    new = Settings.read(head.project, stack, overrides)
+    try:
+        old = Settings.read(base.project, stack, {})
+    except CliError as error:
+        raise BrokenBase(str(error)) from None
     add_setting_changes(report, old, new)
     policy_changes.add_changes(report, base.project, head.project, stack)
     for doubt in environments.list_doubts():
@@ -84,16 +92,30 @@ def _compare_sides(
     report.notes.append(_LIMITS)
 
 
-def _describe_new_stack(
-    report: Report, scratch: Checkout, stack: str, head: Side, overrides: Mapping[str, str]
-) -> None:
+def _check_alone(report: Report, scratch: Checkout, stack: str, head: Side, overrides: Mapping[str, str]) -> Events:
+    """Previews the working tree from an empty state, and adds its errors and policy violations."""
+    options = planning.policy_pack_options(scratch, stack)
     workspace = planning.create_offline_workspace(scratch, stack, overrides)
-    options, python = planning.policy_pack_options(scratch, stack), Environments(head, head).prepare_head()
+    python = Environments(head, head).prepare_head()
     events, journal = offline.run_preview(workspace, *options, head=head, python=python)
     _add_failures(report, events, journal)
+    return events
+
+
+def _describe_new_stack(report: Report, events: Events, stack: str, base_root: Path, head: Side) -> None:
     count = sum(not step.is_component for step in events.steps.values())
     report.add(Section.OTHER, f"create a new stack with {count} resources. To list them, omit --base")
     report.notes.append(f"The base has no stack {stack} of the project {head.name}.")
+    for name in list_vanished_stacks(base_root, head):
+        reason = "If the new stack replaces it, its data stays behind. Use `pulumi stack rename` to keep it."
+        report.add(Section.DATA_LOSS, f"the stack {name} has disappeared", [reason])
+
+
+def _describe_broken_base(report: Report, reason: str) -> None:
+    report.hide_secrets(reason)
+    report.add(Section.NOT_COMPARED, "all resources, because the base does not run", dedent(reason).splitlines())
+    report.may_miss_data_loss = True
+    report.notes.append("The working tree was checked alone, for errors and policy violations.")
 
 
 def _add_failures(report: Report, events: Events, journal: Journal) -> None:

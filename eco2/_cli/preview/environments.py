@@ -52,7 +52,10 @@ class Environments:
         entries = list_entries(requirements.get_requirements_path(self.head.project))
         key = content_hash(self.fingerprint, *(f"{entry.text} {entry.path}" for entry in entries), *contents)
         cache = Cache(get_cache_root())
-        folder = cache.ensure(_CACHE_KIND, key, lambda folder: self._install(self.head, missing, folder))
+        try:
+            folder = cache.ensure(_CACHE_KIND, key, lambda folder: self._install(self.head, missing, folder))
+        except CliError as error:
+            return self._fall_back(missing, error)
         cache.prune_entries(_CACHE_KIND, [key], _CACHED_ENVIRONMENTS)
         return str(folder / "bin" / "python")
 
@@ -64,8 +67,20 @@ class Environments:
             own.symlink_to(shared)
         if not (missing := self._list_missing(self.base)):
             return ""
-        self._install(self.base, missing, folder)
+        try:
+            self._install(self.base, missing, folder)
+        except CliError as error:
+            return self._fall_back(missing, error)
         return str(folder / "bin" / "python")
+
+    def _fall_back(self, missing: list[Entry], error: CliError) -> str:
+        """Chooses the project's environment if both sides lack the same packages. The program may not import them."""
+        shared = {entry.text for entry in self._list_entries(self.base)}
+        shared &= {entry.text for entry in self._list_entries(self.head)}
+        if any(entry.path or entry.name in self._distributions or entry.text not in shared for entry in missing):
+            raise error
+        say(f"warning: {error}\nContinuing with the project's environment.")
+        return ""
 
     def list_doubts(self) -> Iterator[str]:
         """Yields the changes of dependencies for which both sides may have run the same version."""
@@ -74,10 +89,12 @@ class Environments:
             for name in () if requirements.get_toolchain(self.head.project) == "uv" else _LOCK_FILES:
                 if has_changed(_find_upwards(self.base, name), _find_upwards(self.head, name)):
                     yield f"{name} has changed, but both sides may have run the same installed packages"
-        elif not self._list_missing(self.head) and not self._list_missing(self.base):
+        else:
+            reinstalled = {entry.name for side in (self.base, self.head) for entry in self._list_missing(side)}
             before = {entry.name: entry.text for entry in self._list_entries(self.base)}
             for entry in entries:
-                if entry.name and (old := before.get(entry.name, entry.text)) != entry.text and "==" not in old:
+                old = before.get(entry.name, entry.text)
+                if entry.name and entry.name not in reinstalled and old != entry.text and "==" not in old:
                     yield f"the requirement of {entry.name} has changed, but both sides ran the same version"
 
     @cached_property
@@ -97,15 +114,12 @@ class Environments:
     def _is_installed(self, entry: Entry, side: Side) -> bool:
         if entry.path:
             return self._has_local_package(entry, entry.path, side)
-        if not (found := self._distributions.get(entry.name)):
-            # Pulumi would also run without a package that nobody has installed.
-            texts = ({other.text for other in self._list_entries(each)} for each in (self.base, self.head))
-            return entry.is_constraint or all(entry.text in found for found in texts)
+        found = self._distributions.get(entry.name)
+        if entry.is_constraint and not found:
+            return True
         if entry.url:
-            source = _read_source(found)
-            revision = source.get("vcs_info", {}).get("requested_revision", "")
-            return bool(source) and f"{source['url']}@{revision}".removesuffix("@") == entry.url.removeprefix("git+")
-        return entry.specifier.contains(found.version, prereleases=True)
+            return entry.url.removeprefix("git+") in map(_read_url, self._distributions.values())
+        return found is not None and entry.specifier.contains(found.version, prereleases=True)
 
     def _has_local_package(self, entry: Entry, path: Path, side: Side) -> bool:
         old, new = (self._translate(path, side, other) for other in (self.base, self.head))
@@ -171,6 +185,13 @@ class Environments:
 
 def _read_source(distribution: metadata.Distribution) -> dict[str, Any]:
     return dict(json.loads(distribution.read_text("direct_url.json") or "{}"))
+
+
+def _read_url(distribution: metadata.Distribution) -> str:
+    """Returns the URL from which a package was installed, with its Git revision, or ""."""
+    source = _read_source(distribution)
+    revision = source.get("vcs_info", {}).get("requested_revision", "")
+    return f"{source.get('url', '')}@{revision}".removesuffix("@")
 
 
 def _has_same_files(wheel: Path, installed: metadata.Distribution) -> bool:

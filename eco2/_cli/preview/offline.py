@@ -34,6 +34,8 @@ def adapt_pulumi(workspace: Workspace, head: Side | None = None, base: Side | No
     own_code = head.project if head and is_checkout(head.project) else ""
     folders = (*injected.__path__, str(own_code), os.environ.get("PYTHONPATH"))
     variables = {**options.to_variables(), "PYTHONPATH": os.pathsep.join(filter(None, folders))}
+    # Pulumi would download the plugin of every installed SDK. Older versions reject this as a flag, but ignore it here.
+    variables["PULUMI_OPTION_SKIP_PLUGIN_PRE_INSTALL"] = "true"
     if not has_official_pulumi():
         variables["PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION"] = "true"
         if python:
@@ -45,7 +47,8 @@ def adapt_pulumi(workspace: Workspace, head: Side | None = None, base: Side | No
 def run_preview(
     workspace: Workspace, *options: str, head: Side, base: Side | None = None, python: str = ""
 ) -> tuple[Events, Journal]:
-    events = adapt_pulumi(workspace, head, base, python).preview(*options)
+    # Pulumi.yaml may ask for a refresh, but the base's resources exist nowhere.
+    events = adapt_pulumi(workspace, head, base, python).preview("--refresh=false", *options)
     journal = Journal.read(workspace.checkout.scratch / JOURNAL)
     if not journal and not events.errors and not events.violations:
         events.errors.append(Message("", _NOT_ADAPTED))

@@ -47,6 +47,8 @@ class Report:
     """Notes that also apply if nothing has changed."""
     origins: dict[str, str] = field(default_factory=dict)
     """What each placeholder stands for."""
+    may_miss_data_loss: bool = False
+    """Whether no resource was compared. That needs the same acknowledgement as a loss of data."""
     _secrets: set[str] = field(default_factory=set, repr=False)
 
     def add(self, section: Section, title: str, details: Iterable[str] = ()) -> None:
@@ -65,7 +67,7 @@ class Report:
 
     @property
     def _needs_acknowledgement(self) -> bool:
-        return Section.DATA_LOSS in self.entries and not self.allows_data_loss
+        return (Section.DATA_LOSS in self.entries or self.may_miss_data_loss) and not self.allows_data_loss
 
     def text(self) -> str:
         """Returns the report. Control characters are escaped, so that a name cannot forge or erase a line."""
@@ -96,7 +98,8 @@ class Report:
         if self.entries:
             yield ""
             if self._needs_acknowledgement:
-                yield "To accept the loss of data, pass --allow-data-loss, or label the pull request allow-data-loss."
+                risk = "the loss of data" if Section.DATA_LOSS in self.entries else "a possible loss of data"
+                yield f"To accept {risk}, pass --allow-data-loss, or label the pull request allow-data-loss."
         yield from self.caveats
         yield from self.notes if self.entries else ()
 

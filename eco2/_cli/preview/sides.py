@@ -13,6 +13,10 @@ from eco2._project.stack_file import find_stack_file, list_stacks, read_stack_fi
 _PROJECT_FILE = "Pulumi.yaml"
 
 
+class BrokenBase(CliError):
+    """The base does not run, so nothing can be compared with it."""
+
+
 @dataclass(frozen=True)
 class Side:
     root: Path
@@ -30,7 +34,10 @@ class Side:
 
 def find_base(root: Path, head: Side, stack: str) -> Side | None:
     """Returns the base's project of the same name, or None if the stack is new. Raises ``CliError``."""
-    same_folder = _read_projects(root, filter(Path.is_file, [root / head.location / _PROJECT_FILE]))
+    file = root / head.location / _PROJECT_FILE
+    same_folder = list(_read_projects(root, filter(Path.is_file, [file])))
+    if file.is_file() and not same_folder:
+        raise BrokenBase(f"{file} is not a valid project file")
     found = [side for side in same_folder if side.name == head.name and _has_stack(side, stack)]
     if not found:
         projects = _read_projects(root, root.rglob(_PROJECT_FILE))

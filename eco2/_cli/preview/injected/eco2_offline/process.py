@@ -10,6 +10,8 @@ OPTIONS = Options(**json.loads(os.environ[VARIABLE]))
 JOURNAL = Journal()
 ROOT = OPTIONS.base or OPTIONS.working_tree or os.getcwd()
 _INSTALLED = (sys.prefix, sys.base_prefix, os.path.dirname(__file__))
+_LAUNCHER = "pulumi-language-python-exec"
+"""This script comes with the Pulumi CLI, which may be installed inside the repository."""
 
 
 def is_within(path: str, folder: str) -> bool:
@@ -17,8 +19,10 @@ def is_within(path: str, folder: str) -> bool:
 
 
 def is_installed(path: str) -> bool:
-    """Returns whether a file belongs to Python, to an installed package or to this one."""
-    return "site-packages" in path or path.startswith("<") or any(is_within(path, folder) for folder in _INSTALLED)
+    """Returns whether a file belongs to Python, to Pulumi, to an installed package or to this one."""
+    if "site-packages" in path or path.startswith("<") or path.endswith(_LAUNCHER):
+        return True
+    return any(is_within(path, folder) for folder in _INSTALLED)
 
 
 def format_location(frames: list[tuple[str, int]]) -> str:

@@ -3,6 +3,7 @@
 import atexit
 import os
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 from . import sources
@@ -10,8 +11,10 @@ from .process import JOURNAL, OPTIONS
 
 
 def adapt_process() -> None:
-    if OPTIONS.python and sys.orig_argv[0] != OPTIONS.python:
-        os.execv(OPTIONS.python, [OPTIONS.python, *sys.orig_argv[1:]])
+    if OPTIONS.python:
+        # The new process cannot recognise itself by its name, because macOS's framework builds rewrite that.
+        variables = os.environ | replace(OPTIONS, python="").to_variables()
+        os.execve(OPTIONS.python, [OPTIONS.python, *sys.orig_argv[1:]], variables)
     if OPTIONS.base:
         sources.import_from_base()
 
