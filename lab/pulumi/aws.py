@@ -2,100 +2,96 @@
 
 It knows only the inputs of a resource, and not which changes replace it. Any call that would read or
 change an account fails with an explanation.
+
+It serves gRPC itself, because the provider classes of Pulumi's SDK drop the checksums of assets and archives.
 """
 
 import json
-import sys
-from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from importlib import metadata
-from typing import Any, NoReturn
+from typing import Any
 
-from pulumi.provider.experimental.property_value import PropertyValue
-from pulumi.provider.experimental.provider import (
-    CheckRequest,
-    CheckResponse,
-    ConfigureRequest,
-    ConfigureResponse,
-    CreateRequest,
-    CreateResponse,
-    DiffRequest,
-    DiffResponse,
-    ParameterizeRequest,
-    ParameterizeResponse,
-    Provider,
-    UpdateRequest,
-    UpdateResponse,
-)
-from pulumi.provider.experimental.server import main as serve
-from pulumi.runtime.rpc import UNKNOWN
+import grpc
+from google.protobuf.json_format import MessageToDict
+from pulumi.runtime import rpc
+from pulumi.runtime.proto import plugin_pb2, provider_pb2_grpc
+from pulumi.runtime.proto import provider_pb2 as provider
 
 from lab.pulumi.plugin import exit_with_engine
 
 POLICIES = ("assumeRolePolicy", "policy")
 """Programs may write these inputs as objects. The official plugin converts them to JSON text."""
+_MESSAGE_BYTES = 400 * 2**20
+"""The engine's own limit."""
 
 
-def refuse_operation(reason: str) -> NoReturn:
+def refuse_operation(reason: str, context: grpc.ServicerContext) -> None:
     """Reject an operation that previews do not need."""
-    raise RuntimeError(
+    context.abort(
+        grpc.StatusCode.UNKNOWN,
         f"{reason}: this is the lab's stand-in for Pulumi's AWS plugin, which takes part in previews and has no "
-        "account. Use the official Pulumi CLI, which installs the real plugin by itself (docs/how-to/aws.md)"
+        "account. Use the official Pulumi CLI, which installs the real plugin by itself (docs/how-to/aws.md)",
     )
 
 
-class PreviewProvider(Provider):
+class PreviewProvider(provider_pb2_grpc.ResourceProviderServicer):
     """Accepts all inputs, and rejects all real operations."""
 
-    async def configure(self, request: ConfigureRequest) -> ConfigureResponse:
-        return ConfigureResponse(accept_secrets=True, supports_preview=True)
+    def GetPluginInfo(self, request: Any, context: grpc.ServicerContext) -> Any:
+        versions = (sdk.version for sdk in metadata.distributions(name="pulumi-aws"))
+        return plugin_pb2.PluginInfo(version=next(versions, "0.0.0"))
 
-    async def parameterize(self, request: ParameterizeRequest) -> ParameterizeResponse:
-        package: Any = request.parameters
-        return ParameterizeResponse(package.name, package.version)
+    def Configure(self, request: Any, context: grpc.ServicerContext) -> Any:
+        return provider.ConfigureResponse(acceptSecrets=True, supportsPreview=True)
 
-    async def check(self, request: CheckRequest) -> CheckResponse:
-        inputs = request.new_inputs
-        return CheckResponse(
-            inputs={**inputs, **{key: policy_to_json(inputs[key]) for key in POLICIES if key in inputs}}
-        )
+    def Parameterize(self, request: Any, context: grpc.ServicerContext) -> Any:
+        return provider.ParameterizeResponse(name=request.value.name, version=request.value.version)
 
-    async def create(self, request: CreateRequest) -> CreateResponse:
+    def Check(self, request: Any, context: grpc.ServicerContext) -> Any:
+        for key in request.news.fields.keys() & POLICIES:
+            request.news[key] = policy_to_json(MessageToDict(request.news.fields[key]))
+        return provider.CheckResponse(inputs=request.news)
+
+    def Create(self, request: Any, context: grpc.ServicerContext) -> Any:
         if not request.preview:
-            refuse_operation(f"{request.urn} cannot be created")
-        return CreateResponse(resource_id="", properties=request.properties)
+            refuse_operation(f"{request.urn} cannot be created", context)
+        return provider.CreateResponse(properties=request.properties)
 
-    async def diff(self, request: DiffRequest) -> DiffResponse:
-        old, new = request.old_state, request.new_inputs
-        changed = sorted(key for key in old.keys() | new.keys() if old.get(key) != new.get(key))
-        return DiffResponse(changes=bool(changed), diffs=changed)
+    def Diff(self, request: Any, context: grpc.ServicerContext) -> Any:
+        """Let the engine compare the inputs."""
+        return provider.DiffResponse(changes=provider.DiffResponse.DIFF_UNKNOWN)
 
-    async def update(self, request: UpdateRequest) -> UpdateResponse:
+    def Update(self, request: Any, context: grpc.ServicerContext) -> Any:
         if not request.preview:
-            refuse_operation(f"{request.urn} cannot be updated")
-        return UpdateResponse(properties=request.news)
+            refuse_operation(f"{request.urn} cannot be updated", context)
+        return provider.UpdateResponse(properties=request.news)
 
-    async def _refuse_read_or_delete(self, request: Any) -> NoReturn:
-        refuse_operation(f"{request.urn} cannot be read or deleted")
+    def Read(self, request: Any, context: grpc.ServicerContext) -> Any:
+        refuse_operation(f"{request.urn} cannot be read", context)
 
-    read = delete = _refuse_read_or_delete
+    def Delete(self, request: Any, context: grpc.ServicerContext) -> Any:
+        refuse_operation(f"{request.urn} cannot be deleted", context)
 
-    async def invoke(self, request: Any) -> NoReturn:
-        refuse_operation(f"{request.tok} cannot be asked")
+    def Invoke(self, request: Any, context: grpc.ServicerContext) -> Any:
+        refuse_operation(f"{request.tok} cannot be asked", context)
 
 
-def policy_to_json(policy: PropertyValue) -> PropertyValue:
-    """Return a policy as JSON. If it contains an unknown value, the result is unknown."""
-    if not isinstance(policy.value, Mapping):
+def policy_to_json(policy: Any) -> Any:
+    """Return a policy as JSON. If it contains an unknown or secret value, the result is unknown or secret."""
+    plain = json.loads(json.dumps(policy), object_hook=rpc.unwrap_rpc_secret)
+    if not isinstance(plain, dict):
         return policy
-    text = json.dumps(policy, default=_unwrap_value, sort_keys=True, separators=(",", ":"))
-    return PropertyValue(UNKNOWN if UNKNOWN in text else text, is_secret=policy.contains_secret())
-
-
-def _unwrap_value(value: Any) -> Any:
-    return value.value if isinstance(value, PropertyValue) else dict(value)
+    text = json.dumps(plain, sort_keys=True, separators=(",", ":"))
+    if rpc.UNKNOWN in text:
+        text = rpc.UNKNOWN
+    return text if plain == policy else rpc.wrap_rpc_secret(text)
 
 
 def main() -> None:
     exit_with_engine()
-    version = next((sdk.version for sdk in metadata.distributions(name="pulumi-aws")), "0.0.0")
-    serve(sys.argv[1:], version, PreviewProvider())
+    server = grpc.server(ThreadPoolExecutor(), options=[("grpc.max_receive_message_length", _MESSAGE_BYTES)])
+    provider_pb2_grpc.add_ResourceProviderServicer_to_server(PreviewProvider(), server)
+    port = server.add_insecure_port("127.0.0.1:0")
+    server.start()
+    print(port, flush=True)  # noqa: T201 - the protocol's handshake
+    server.wait_for_termination()

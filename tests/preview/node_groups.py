@@ -14,7 +14,6 @@ from pulumi.provider.experimental import provider
 from pulumi.provider.experimental.property_value import PropertyValue
 from pulumi.provider.experimental.server import main as serve
 
-from lab.pulumi.aws import PreviewProvider
 from lab.pulumi.plugin import exit_with_engine
 
 NODE_GROUP = "aws:eks/nodeGroup:NodeGroup"
@@ -28,7 +27,13 @@ def file_of(group_id: str) -> Path:
     return Path(os.environ["NODE_GROUPS"]) / group_id
 
 
-class NodeGroups(PreviewProvider):
+class NodeGroups(provider.Provider):
+    async def configure(self, request: provider.ConfigureRequest) -> provider.ConfigureResponse:
+        return provider.ConfigureResponse(accept_secrets=True, supports_preview=True)
+
+    async def check(self, request: provider.CheckRequest) -> provider.CheckResponse:
+        return provider.CheckResponse(inputs=request.new_inputs)
+
     async def diff(self, request: provider.DiffRequest) -> provider.DiffResponse:
         changed = [key for key, value in request.new_inputs.items() if request.old_state.get(key) != value]
         replaces = [key for key in changed if key in REPLACING and request.type.endswith(NODE_GROUP)]

@@ -2,7 +2,7 @@
 
 from fnmatch import fnmatchcase
 
-from eco2._cli.preview.differences import Difference, get_value_at_path
+from eco2._cli.preview.differences import Difference, get_value_at_path, is_asset
 from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
 from infra.library._data import holds_data
@@ -79,6 +79,7 @@ _IN_PLACE = Names(
     maintenance="engineVersion *VersionUpgrade ?*Window *WindowInDays applyImmediately",
     settings="*parameterGroupName *optionGroupName ?*Seconds value",
     backups="backup* *finalSnapshot* pointInTimeRecovery versioning",
+    uploads="etag sourceHash contentType",
     expiry="*retention* lifecycle?* ttl",
     protection="deletionProtection* forceDestroy forceDelete imageTagMutability imageScanningConfiguration",
     availability="multiAz* automaticFailover?*",
@@ -140,4 +141,4 @@ def may_move_data(step: Step, change: Difference) -> bool:
 def is_in_place(change: Difference) -> bool:
     if change.field in _SIZES and isinstance(change.old, int | float) and isinstance(change.new, int | float):
         return change.new > change.old
-    return change.field in _IN_PLACE
+    return change.field in _IN_PLACE or is_asset(change.new)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
+from eco2._cli.preview.injected.eco2_offline.protocol import ARCHIVE, ASSET, MANIFESTS
 from eco2._cli.preview.redaction import HIDDEN, redact
 from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
 from eco2._engine.events import Step
@@ -17,7 +18,11 @@ _CONTEXT_CHARACTERS = 20
 _PATH_CHARACTERS = 90
 _REMOVED_CHARACTERS = 60
 """The start of a removed value is enough to recognise it."""
-_SECRET_FIELDS = ("data", "stringData")
+_SECRET_FIELDS = {
+    "core/Secret": ("data", "stringData"),
+    # These manifests may contain Secrets.
+    f"{MANIFESTS}yaml/v2:ConfigGroup": ("objs", "yaml"),
+}
 _HIDDEN = {SPECIAL: SECRET}
 
 
@@ -60,6 +65,8 @@ class Difference:
             return [f"{self.path}: removed {_truncate_text(format_value(self.old), _REMOVED_CHARACTERS)}"]
         if _is_secret(self.old) or _is_secret(self.new):
             return [f"{self.path}: the secret value changes"]
+        if is_asset(self.old) and is_asset(self.new):
+            return [f"{self.path}: the content changes"]
         if all(isinstance(text, str) and "\n" in text for text in (self.old, self.new)):
             _, _, *lines = difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0, lineterm="")
             return [f"{self.path}:", *(f"  {line[0]} {_truncate_text(line[1:])}" for line in lines if line[0] != "@")]
@@ -89,6 +96,8 @@ def diff_step(step: Step) -> list[Difference]:
 def diff_values(old: Any, new: Any, path: str = "") -> Iterator[Difference]:
     """Yields the smallest parts that differ. Two unknown values count as equal."""
     if old == new or (is_unknown(old) and UNKNOWN in str(new)):
+        return
+    if is_asset(old) and is_asset(new) and old.get("hash", old) == new.get("hash", new):
         return
     old, new = _parse_documents(old, new)
     if _is_object(old) and _is_object(new):
@@ -147,6 +156,8 @@ def format_value(value: Any) -> str:
     """Formats a value on one line."""
     if _is_secret(value):
         return HIDDEN
+    if is_asset(value):
+        return "[file]" if value[SPECIAL] == ASSET else "[archive]"
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{key}: {format_value(item)}" for key, item in value.items()) + "}"
     if isinstance(value, list):
@@ -158,18 +169,23 @@ def is_unknown(value: Any) -> bool:
     return value == UNKNOWN if isinstance(value, str) else False
 
 
+def is_asset(value: Any) -> bool:
+    """Recognises Pulumi's assets and archives."""
+    return isinstance(value, Mapping) and value.get(SPECIAL) in (ASSET, ARCHIVE)
+
+
 def _is_secret(value: Any) -> bool:
     """Recognises the secrets of the engine and those of a stack file."""
     return isinstance(value, Mapping) and (value.get(SPECIAL) == SECRET or value.keys() == {"secure"})
 
 
 def _is_object(value: Any) -> bool:
-    return isinstance(value, Mapping) and not _is_secret(value)
+    return isinstance(value, Mapping) and not _is_secret(value) and not is_asset(value)
 
 
 def _hide_secret_data(step: Step, values: Mapping[str, Any]) -> Mapping[str, Any]:
     """Masks the values that are confidential even if the program has not marked them."""
-    names = _SECRET_FIELDS if step.kind == "core/Secret" else ("kubeconfig",)
+    names = _SECRET_FIELDS.get(step.kind, ("kubeconfig",))
     return {key: _HIDDEN if key in names and value is not None else value for key, value in values.items()}
 
 

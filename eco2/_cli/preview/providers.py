@@ -5,7 +5,7 @@ from typing import Any
 
 from eco2._cli.preview import data
 from eco2._cli.preview.differences import Difference, diff_step, diff_values
-from eco2._cli.preview.injected.eco2_offline.protocol import CLUSTER_DIGEST
+from eco2._cli.preview.injected.eco2_offline.protocol import CLUSTER_DIGEST, MANIFESTS
 from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.settings import Settings
@@ -25,13 +25,14 @@ _HARMLESS = Names(
     switches="skip* suppress* enable* upsert*",
 )
 _CONNECTION = (CLUSTER_DIGEST, "kubeconfig", "context", "cluster")
+_DEFAULT_KUBERNETES = "urn:pulumi:stack::project::pulumi:providers:kubernetes::default"
 
 
 def add_changes(report: Report, events: Events, old: Settings, new: Settings) -> None:
     users: dict[tuple[str, str], list[Step]] = {}
     for step in events.steps.values():
         if step.old_provider and step.provider and step.operation in ("same", "update", "replace"):
-            users.setdefault((_get_urn(step.old_provider), _get_urn(step.provider)), []).append(step)
+            users.setdefault(_get_provider_urns(step), []).append(step)
     for (old_urn, new_urn), steps in users.items():
         before, after = _get_inputs(events, old_urn, old, is_old=True), _get_inputs(events, new_urn, new, is_old=False)
         report.hide_secrets([before, after])
@@ -64,8 +65,11 @@ def _get_inputs(events: Events, urn: str, settings: Settings, *, is_old: bool) -
     return {} if step is None else step.old if is_old else step.new
 
 
-def _get_urn(reference: str) -> str:
-    return reference.rpartition("::")[0]
+def _get_provider_urns(step: Step) -> tuple[str, str]:
+    """Returns the resource's provider before and after the step."""
+    if step.type.startswith(MANIFESTS):
+        return step.old.get("provider") or _DEFAULT_KUBERNETES, step.new.get("provider") or _DEFAULT_KUBERNETES
+    return step.old_provider.rpartition("::")[0], step.provider.rpartition("::")[0]
 
 
 def _get_package(urn: str) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from eco2._cli.preview import access, data, differences, failures, restarts, safeguards
 from eco2._cli.preview.differences import Difference, get_value_at_path
-from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
+from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.render.plan import SECRET, UNKNOWN
 from eco2._engine.events import Events, Step, is_default_provider
@@ -96,6 +96,8 @@ def _classify(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Sec
     """Returns the section of an updated value, and a remark for its title."""
     if is_stand_in and data.replaces(step, change):
         return Section.DATA_LOSS if data.loses_data(step) else Section.REMOVED, ", which probably replaces it"
+    if step.type.startswith(MANIFESTS):
+        return Section.NOT_COMPARED, ", whose objects are unknown"
     if access.changes_access(step, change):
         return Section.ACCESS, ""
     if safeguards.changes_resource(step, change):

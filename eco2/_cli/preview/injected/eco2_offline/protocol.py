@@ -11,6 +11,12 @@ VARIABLE = "ECO2_OFFLINE"
 PLACEHOLDER = re.compile(r"unknown-[0-9a-f]{12}")
 CLUSTER_DIGEST = "eco2Cluster"
 """A Kubernetes provider gets this input instead of the settings that would connect it to a cluster."""
+MANIFESTS = "kubernetes-manifests:"
+"""Charts, YAML files and kustomizations get this package in their type, so that the stand-in serves them."""
+SIGNATURE = "4dabf18193072939515e22adb298388d"
+"""The key with which the engine marks the following kinds of values."""
+ASSET = "c44067f5952c0a294b673a41bacd8c17"
+ARCHIVE = "0def7320c3a5731c473e5ecbe6d01bc7"
 
 
 def make_placeholder(*origin: object) -> str:

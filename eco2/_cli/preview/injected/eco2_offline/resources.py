@@ -12,14 +12,15 @@ from google.protobuf.message_factory import GetMessageClass
 from pulumi.runtime.proto import resource_pb2, resource_pb2_grpc
 from pulumi.runtime.rpc import UNKNOWN
 
-from . import lookups
+from . import files, lookups
 from .placeholders import Placeholder, list_leaves
 from .process import JOURNAL, OPTIONS, ROOT
-from .protocol import CLUSTER_DIGEST, make_placeholder, make_resource_id
+from .protocol import CLUSTER_DIGEST, MANIFESTS, make_placeholder, make_resource_id
 
 _PROVIDER = "pulumi:providers:"
 _CONNECTION = ("kubeconfig", "context", "cluster")
 _DYNAMIC_CODE = "__provider"
+_MANIFEST_PATHS = ("chart", "directory", "file", "files")
 _Call = Callable[[Any], Any]
 
 
@@ -74,9 +75,14 @@ def _register_package(send: _Call, request: Any) -> Any:
 
 
 def _register(send: _Call, request: Any) -> Any:
+    if OPTIONS.base:
+        files.replace_missing_assets(request.object)
+    if request.remote and request.type.startswith("kubernetes:"):
+        _detach_manifests(request)
     if request.remote and not lookups.is_real(request.type):
         # Only its real plugin knows the children of such a component, so it is compared as one resource.
-        request.remote, request.custom = False, True
+        request.remote = False
+        request.custom = True
     if not request.custom:
         return send(request)
     _provide_plugin(request.type)
@@ -93,6 +99,20 @@ def _register(send: _Call, request: Any) -> Any:
     if OPTIONS.working_tree and not request.type.startswith(_PROVIDER):
         _complete_response(request, response)
     return response
+
+
+def _detach_manifests(request: Any) -> None:
+    """Gives a chart, YAML file or kustomization to the stand-in. The Kubernetes plugin needs a cluster to expand it."""
+    name = f"{request.type.rpartition(':')[2]} {request.name}"
+    Placeholder.create(f"the objects of {name}", request.type, request.name, is_lookup=True)
+    inputs = MessageToDict(request.object)
+    paths = list_leaves([inputs.get(key) for key in _MANIFEST_PATHS])
+    request.object["contents"] = files.list_assets(path for path in paths if isinstance(path, str))
+    provider = request.provider or request.providers.get("kubernetes", "")
+    request.object["provider"] = provider.rpartition("::")[0]
+    request.type = MANIFESTS + request.type.removeprefix("kubernetes:")
+    for field in ("provider", "providers", "version"):
+        request.ClearField(field)
 
 
 def _provide_plugin(token: str) -> None:
