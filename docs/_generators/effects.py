@@ -8,10 +8,11 @@ class Effect(StrEnum):
     IN_PLACE = "in place"
     RESTART = "restart"
     REFUSED = "refused"
+    HIDES_DATA = "**hides data**"
     LOSES_DATA = "**loses data**"
 
 
-IN_PLACE, RESTART, REFUSED, LOSES_DATA = Effect
+IN_PLACE, RESTART, REFUSED, HIDES_DATA, LOSES_DATA = Effect
 Effects = Mapping[str, Effect]
 """The effects of one argument by the kind of change. An empty key stands for any change."""
 
@@ -99,7 +100,7 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
     "SharedVolume": {
         "storage": _SIZE,
         **_always(REFUSED, "storage_class read_write_many"),
-        **_always(RESTART, "folders"),
+        "folders": {"added": RESTART, "moved or removed": HIDES_DATA},
     },
     "RedisResults": {"storage": _SIZE, **_always(RESTART, "memory high_availability")},
     "Beat": {"storage": {**_SIZE, "removed": LOSES_DATA}, **_always(RESTART, "cpu memory env pod options")},

@@ -56,6 +56,11 @@ class Step:
         return f"{group.partition('/')[0]}/{kind.removesuffix('Patch')}"
 
     @property
+    def parent_types(self) -> list[str]:
+        """The types of the components that contain the resource, with the outermost first."""
+        return self.urn.split("::")[2].split("$")[:-1]
+
+    @property
     def metadata(self) -> Json:
         found = (self.old or self.new).get("metadata")
         return found if self.is_kubernetes and isinstance(found, Mapping) else {}

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 from docs._generators.effects import Effect
+from eco2._cli.preview.mounts import find_hidden_data
+from eco2._engine.events import Step
 from infra.library._changes import get_value_at_path
 from infra.library._data import holds_data
 from tests.certificates import Authority
@@ -53,6 +55,13 @@ def loses_data(step: Json) -> bool:
     return is_deleted and holds_data(step["type"], step["old"]["inputs"])
 
 
+def hides_data(step: Json) -> bool:
+    if step["op"] != "update":
+        return False
+    old, new = (step[side].get("inputs") or {} for side in ("old", "new"))
+    return any(find_hidden_data(Step(operation="update", urn=step["urn"], type=step["type"], old=old, new=new)))
+
+
 def restarts(step: Json) -> bool:
     paths = RESTARTING.get(step["type"].rpartition(":")[2], "").split()
     return step["op"] in ("update", "replace") and any(
@@ -65,6 +74,8 @@ def observed(steps: list[Json]) -> Effect:
     assert steps
     if any(map(loses_data, steps)):
         return Effect.LOSES_DATA
+    if any(map(hides_data, steps)):
+        return Effect.HIDES_DATA
     return Effect.RESTART if any(map(restarts, steps)) else Effect.IN_PLACE
 
 

@@ -93,6 +93,23 @@ def diff_step(step: Step) -> list[Difference]:
     ]
 
 
+def list_added_values(step: Step) -> list[Difference]:
+    """Returns the inputs of a new resource, with one difference for each plain value or list item."""
+    inputs = _hide_secret_data(step, step.new)
+    names = (name for name in inputs if name not in ("apiVersion", "kind", "metadata") and not name.startswith("__"))
+    return [added for name in names for added in _split_value(inputs[name], name)]
+
+
+def _split_value(value: Any, path: str) -> Iterator[Difference]:
+    if _is_object(value):
+        for key, item in value.items():
+            yield from _split_value(item, f"{path}.{key}")
+    elif isinstance(value, list):
+        yield from (Difference(path, None, item) for item in value)
+    elif value is not None:
+        yield Difference(path, None, value)
+
+
 def diff_values(old: Any, new: Any, path: str = "") -> Iterator[Difference]:
     """Yields the smallest parts that differ. Two unknown values count as equal."""
     if old == new or (is_unknown(old) and UNKNOWN in str(new)):
@@ -127,7 +144,10 @@ def _diff_lists(old: list[Any], new: list[Any], path: str) -> Iterator[Differenc
 
 
 def get_item_name(item: Any) -> str:
-    name = item.get("name") or item.get("alert") if isinstance(item, Mapping) else None
+    """Returns what identifies an item of a list. Several mounts can have the same name, so their path comes first."""
+    if not isinstance(item, Mapping):
+        return ""
+    name = item.get("mountPath") or item.get("name") or item.get("alert")
     return name if isinstance(name, str) else ""
 
 

@@ -22,12 +22,13 @@ class Section(Enum):
     REFUSED = "Refused changes", "refused"
     DATA_LOSS = "Data that would be lost", "losing data"
     NOT_COMPARED = "Changes that could not be compared", "not compared"
+    DISRUPTIONS = "Possible outages and hidden data", "disruptive"
     SAFEGUARDS = "Changed safeguards", "changing safeguards"
     ACCESS = "New network paths and permissions", "changing access"
     REMOVED = "Replacements and deletions", "replaced or deleted"
     RESTARTS = "Pods that restart", "restarting"
     OTHER = "Other changes", "other"
-    ADVISORIES = "Policy advisories on changed resources", "advisory"
+    ADVISORIES = "New policy advisories", "advisory"
 
 
 _ROUTINE = {Section.SETTINGS, Section.RESTARTS, Section.OTHER, Section.ADVISORIES}

@@ -3,7 +3,7 @@
 import re
 from dataclasses import replace
 
-from eco2._cli.preview import access, data, differences, failures, restarts, safeguards
+from eco2._cli.preview import access, advisories, data, differences, disruptions, restarts, safeguards
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
@@ -18,7 +18,7 @@ _DIGEST = re.compile(r"[0-9a-f]{12,64}")
 
 
 def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) -> None:
-    """Adds every step that changes a resource, and the advisories about those resources.
+    """Adds every step that changes a resource, and the advisories that those steps introduce.
 
     With ``has_stand_ins``, only the Kubernetes plugin has told the engine which changes replace a resource.
     """
@@ -33,7 +33,8 @@ def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) 
         is_compared = has_stand_ins and step.type.startswith(_PROVIDER) and step.old and step.new
         if not (is_compared or (is_default_provider(step.urn) and step.operation in ("create", "delete"))):
             _add_step(report, step, steps, is_stand_in=has_stand_ins and not step.is_kubernetes)
-    _add_advisories(report, events, changed)
+    disruptions.add_changes(report, [step for step in steps if step.urn not in failed])
+    advisories.add_advisories(report, events, changed)
     if not events.errors and (outputs := report.format_changes(differences.diff_values(*events.outputs))):
         report.add(Section.OTHER, "update the stack's outputs", outputs)
 
@@ -55,24 +56,6 @@ def _add_options(report: Report, step: Step) -> None:
             report.add(section, f"turn {'on' if option.new else 'off'} the option {option.path}", [step.title])
 
 
-def _add_advisories(report: Report, events: Events, changed: list[Step]) -> None:
-    """Adds one line for each rule."""
-    urns, titles = {step.urn for step in changed}, {step.title for step in changed}
-    by_rule: dict[str, list[str]] = {}
-    undecided = set()
-    for finding in dict.fromkeys([*events.advisories, *filter(failures.is_undecided, events.violations)]):
-        if finding.urn in urns or titles.intersection(finding.text.split(": ")):
-            rule = finding.text.partition(": ")[0]
-            if failures.is_undecided(finding):
-                undecided.add(rule)
-            else:
-                by_rule.setdefault(rule, []).append(finding.text.splitlines()[0])
-    for first, *others in map(sorted, by_rule.values()):
-        report.add(Section.ADVISORIES, first + (f" ({len(others)} more like this)" if others else ""))
-    if undecided:
-        report.add(Section.ADVISORIES, f"{', '.join(sorted(undecided))}: undecided, because a value is unknown")
-
-
 def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: bool) -> None:
     title = f"{'rerun' if (step.kind, step.operation) == (_JOB, 'replace') else step.operation} {step.title}"
     if step.operation == "delete" and step.old_options.get("retainOnDelete"):
@@ -88,6 +71,9 @@ def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: boo
             section, remark = _classify(step, change, is_stand_in=is_stand_in)
             if section is not Section.OTHER or not grants or not access.is_listed_as_grant(change):
                 report.add(section, title + remark, _format_changes(report, step, [change]))
+    elif values := safeguards.list_new_values(step, stack):
+        if lines := [line for line in report.format_changes(values) if line not in grants]:
+            report.add(Section.SAFEGUARDS, title, lines)
     elif not grants:
         report.add(Section.OTHER, title)
 

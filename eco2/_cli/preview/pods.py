@@ -1,0 +1,32 @@
+"""Reads the pod template in a workload's inputs, of which any part may be secret or unknown."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from eco2._cli.preview.differences import get_value_at_path
+from eco2._engine.events import Json
+
+_TEMPLATES = {
+    "apps/DaemonSet": "spec.template",
+    "apps/Deployment": "spec.template",
+    "apps/ReplicaSet": "spec.template",
+    "apps/StatefulSet": "spec.template",
+    "batch/CronJob": "spec.jobTemplate.spec.template",
+    "batch/Job": "spec.template",
+    "core/Pod": "",
+}
+
+
+def get_template(kind: str, inputs: Json) -> Json:
+    """Returns an empty object if the kind has no pods."""
+    return get_object(inputs, _TEMPLATES[kind]) if kind in _TEMPLATES else {}
+
+
+def get_object(value: Any, path: str) -> Json:
+    found = get_value_at_path(value, path)
+    return found if isinstance(found, Mapping) else {}
+
+
+def list_objects(value: Any, path: str) -> list[Json]:
+    found = get_value_at_path(value, path)
+    return [item for item in found if isinstance(item, Mapping)] if isinstance(found, list) else []
