@@ -128,10 +128,11 @@ def _omit_shown_edits(entries: Mapping[str, list[str]], shown: set[str]) -> dict
 
 
 def _group_entries(entries: Mapping[str, list[str]]) -> Iterator[tuple[str, list[str]]]:
-    """Lists each detail once, below all the entries that have it."""
+    """Lists each detail once, below all the entries that have it. Entries without details share a line per kind."""
     owners: dict[tuple[str, ...], dict[str, None]] = {}
     for title, details in entries.items():
-        for block in _split_blocks(details) or [(title, "")]:
+        line = title.rpartition(" ")[0] if title.startswith(("create ", "update ")) else title
+        for block in _split_blocks(details) or [(line, "")]:
             owners.setdefault(block, {})[title] = None
     groups: dict[tuple[str, ...], list[str]] = {}
     for block, titles in owners.items():

@@ -3,7 +3,7 @@
 import re
 from dataclasses import replace
 
-from eco2._cli.preview import access, advisories, data, differences, disruptions, restarts, safeguards
+from eco2._cli.preview import access, advisories, data, differences, disruptions, restarts, safeguards, workers
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
@@ -62,8 +62,11 @@ def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: boo
         report.add(Section.OTHER, f"stop managing {step.title}, which is retained")
         return
     changes = differences.diff_step(step) if step.old and step.new else []
-    if grants := access.find_added_access(report, step, stack):
-        report.add(Section.ACCESS, title, grants)
+    grants = access.find_added_access(report, step, stack)
+    if unusual := workers.omit_usual_access(report, step, stack, grants):
+        report.add(Section.ACCESS, title, unusual)
+    elif grants and step.operation != "replace":
+        report.add(Section.OTHER, title)
     if step.operation in ("delete", "replace") and step.kind != _JOB:
         _add_removal(report, step, title, _format_changes(report, step, changes))
     elif changes:
