@@ -149,6 +149,35 @@ class TestProject:
         assert len(report.splitlines()) <= 15
 
     @pytest.mark.long
+    def test_new_queue_or_worker_is_ok_and_short_unless_it_gets_more_access(self, tmp_path: Path) -> None:
+        site = create_repository(tmp_path / "site", "django")
+        for workers in (
+            'Worker(queues=["celery", "mail"], cpu="100m")',
+            'Worker(cpu="100m"), "mail": Worker(queues=["mail"])',
+        ):
+            site.shell("git checkout --quiet .")
+            site.edit(PROGRAM, 'Worker(cpu="100m")', workers)
+            report = site.shell("eco2 preview --base main --stack prod")
+            assert report.startswith("OK")
+            assert len(report.splitlines()) <= 25
+        site.edit(PROGRAM, "flower=", 'egress=[__import__("eco2").Egress.internet(25)], flower=')
+        access = section(site.shell("eco2 preview --base main --stack prod"), Section.ACCESS)
+        assert re.search(r"worker-mail.* on TCP 25", access)
+        assert "5672" not in access
+
+    @pytest.mark.long
+    def test_moved_uploads_and_stopped_web_process_need_a_review(self, tmp_path: Path) -> None:
+        site = create_repository(tmp_path / "site", "django")
+        site.edit(PROGRAM, "flower=", 'shared=__import__("eco2").SharedVolume(["/srv/media"]), flower=')
+        site.shell(COMMIT)
+        site.edit(PROGRAM, "/srv/media", "/srv/data/media")
+        site.edit(PROGRAM, "replicas=2", "replicas=0")
+        report = site.shell("eco2 preview --base main --stack prod")
+        assert "no longer sees the stored files at /srv/media" in section(report, Section.DISRUPTIONS)
+        assert "stops all of its pods" in section(report, Section.DISRUPTIONS)
+        assert not section(report, Section.ADVISORIES), "the images have not changed"
+
+    @pytest.mark.long
     def test_new_stack_is_summarized(self, shop: Repository) -> None:
         shop.shell("cp Pulumi.dev.yaml Pulumi.test.yaml && cp policies/dev.json policies/test.json")
         assert "create a new stack with" in shop.shell("eco2 preview --base main --stack test")
@@ -161,7 +190,7 @@ class TestProject:
         assert "Traceback" not in report
         assert "delete" not in report
         error = shop.shell(f"{COMMIT} && git checkout --quiet HEAD^ -- . && eco2 preview --base main", fails=True)
-        assert re.search(r"(?s)the base main \S+ does not run.*misspelt", error)
+        assert re.search(r"(?s)the base does not run.*misspelt", error)
 
     @pytest.mark.long
     def test_render_asks_for_the_programs_secret(self, shop: Repository) -> None:

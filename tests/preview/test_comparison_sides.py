@@ -1,14 +1,21 @@
 """Each side of `eco2 preview --base` runs its own code and settings, whatever the repository's layout is."""
 
+import json
 import os
 import sys
 import sysconfig
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from importlib import metadata
 from pathlib import Path
 
 import pytest
 
+from eco2._base.paths import Checkout
+from eco2._cli.preview import offline
+from eco2._cli.preview.planning import preview_stack
 from eco2._cli.preview.report import Section
+from tests.common.clients import ROOT
 from tests.common.package import UV, build_wheel
 from tests.preview.repository import COMMIT, Repository, create_small_project, section
 
@@ -176,3 +183,66 @@ def test_queue_removed_in_a_package_of_a_uv_project_blocks(tmp_path: Path, monke
     repository.shell(COMMIT)
     write_library(repository, ONE)
     assert_reports_are_protected(repository)
+
+
+@pytest.mark.parametrize("file", ["__main__.py", "Pulumi.dev.yaml", "Pulumi.yaml"])
+def test_repair_of_a_broken_base_passes_with_the_label(tmp_path: Path, file: str) -> None:
+    repository = create_queues(tmp_path)
+    repository.append(file, "[")
+    report = repository.shell(f"{COMMIT} && git checkout --quiet HEAD^ -- . && {PREVIEW}", fails=True)
+    assert f"deploy/{file}" in section(report, Section.NOT_COMPARED)
+    assert "label the pull request allow-data-loss" in report
+    assert repository.shell(f"{PREVIEW} --allow-data-loss").startswith("Review carefully")
+
+
+def test_label_accepts_no_crash_and_stderr_explains_it(tmp_path: Path) -> None:
+    repository = create_queues(tmp_path, "import os\nos.write(2, b'The licence has expired.\\n')\nos._exit(3)")
+    report = repository.shell(f"{PREVIEW} --allow-data-loss", fails=True)
+    assert "The licence has expired." in section(report, Section.ERRORS)
+
+
+def test_broken_policy_file_is_named_and_can_be_repaired(tmp_path: Path) -> None:
+    repository = create_small_project(tmp_path, "", has_policies=True)
+    repository.edit("policies/dev.json", "{", "{,")
+    assert "dev.json:1: invalid JSON" in repository.shell(f"{COMMIT} && eco2 preview", fails=True)
+    repository.edit("policies/dev.json", "{,", "\ufeff{")
+    assert "dev.json:1: invalid JSON" in section(repository.shell(PREVIEW), Section.NOT_COMPARED)
+
+
+def test_requirement_that_only_the_environment_lacks_is_installed(tmp_path: Path) -> None:
+    repository = create_queues(tmp_path, "from common import QUEUES")
+    write_library(repository, BOTH)
+    repository.shell(f"mv {build_wheel(tmp_path / 'wheels', repository.folder.parent / 'libs' / 'common')} .")
+    install_and_commit(repository, "--no-index")
+    repository.append("requirements.txt", "-f .\ncommon==1")
+    assert repository.shell(f"{COMMIT} && {PREVIEW}").startswith("No changes")
+
+
+def test_unused_requirement_need_not_be_installable(tmp_path: Path) -> None:
+    repository = create_queues(tmp_path)
+    install_and_commit(repository, "--no-index")
+    repository.append("requirements.txt", "private-tool==1")
+    assert repository.shell(f"{COMMIT} && {PREVIEW}").startswith("No changes")
+
+
+def test_plugin_of_an_installed_sdk_is_not_downloaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    downloads = []
+
+    class PluginServer(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            downloads.append(self.path)
+            self.send_error(404)
+
+    repository = create_small_project(tmp_path, "")
+    install_and_commit(repository, "--no-index")
+    [site] = repository.folder.glob(".venv/lib/*/site-packages")
+    # Downloads are always disabled for the lab's own engine.
+    monkeypatch.setattr(offline, "has_official_pulumi", lambda: True)
+    with HTTPServer(("127.0.0.1", 0), PluginServer) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        plugin = {"resource": True, "server": f"http://127.0.0.1:{server.server_port}"}
+        Repository(site).write("pulumi_acme/pulumi-plugin.json", json.dumps(plugin))
+        Repository(site).write("pulumi_acme-1.0.0.dist-info/METADATA", "Name: pulumi_acme\nVersion: 1.0.0\n")
+        code = preview_stack(Checkout(ROOT, called_in=repository.folder), "dev", {})
+        server.shutdown()
+    assert (code, downloads) == (0, [])

@@ -48,8 +48,13 @@ def test_stacks_pass_policies_with_expected_advisories(
     for result in plans.values():
         assert POLICY_PACK in result.stdout, "nobody has looked at the plan"
         assert "[mandatory]" not in result.stdout
-    assert "[advisory]  limit-images-by-tag" in plans["dev"].stdout
+    assert plans["dev"].stdout.count("[advisory]  limit-images-by-tag") == 1
     assert re.findall(r"\[advisory\]  ([\w-]+)", plans["prod"].stdout) == ["require-tls"], "its images have digests"
+
+
+def test_preview_ends_with_the_contents_of_the_plan(plans: dict[str, subprocess.CompletedProcess[str]]) -> None:
+    for stack, brokers in (("dev", "1 broker"), ("prod", "3 brokers")):
+        assert plans[stack].stdout.splitlines()[-5].startswith(f"  RabbitMQ    {brokers}, ")
 
 
 def test_missing_stack_file_is_reported() -> None:

@@ -1,13 +1,17 @@
 """Tests the section into which each kind of change goes."""
 
 import json
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from eco2._cli.preview import risks
 from eco2._cli.preview.report import Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
 from eco2._cli.render.plan import SECRET, SPECIAL
+from eco2._engine.events import Events, Message, Step
+from infra.library.rabbitmq.definitions import any_of
 from tests.unit.cli.preview.steps import pod, report_of, step
 
 DATABASE, DEPLOYMENT, POLICY = "aws:rds/instance:Instance", "apps/v1:Deployment", "aws:iam/policy:Policy"
@@ -64,7 +68,17 @@ def test_deletion_blocks_unless_the_kind_is_stateless(kind: str, has_stand_ins: 
     assert report_of(step("delete", kind, {"a": 1}), has_stand_ins=has_stand_ins).is_blocked
 
 
-@pytest.mark.parametrize("kind", ["aws:iam/role:Role", "core/v1:ConfigMap", "core/v1:NamespacePatch", DEPLOYMENT])
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "aws:iam/role:Role",
+        "core/v1:ConfigMap",
+        "core/v1:NamespacePatch",
+        "external-secrets.io/v1:ExternalSecret",
+        "bitnami.com/v1alpha1:SealedSecret",
+        DEPLOYMENT,
+    ],
+)
 def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
     assert report_of(step("delete", kind, {"a": 1})).entries.keys() == {Section.REMOVED}
 
@@ -84,6 +98,7 @@ def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
         (DATABASE, {"publiclyAccessible": False}, {"publiclyAccessible": True}, Section.ACCESS),
         ("rabbitmq.com/v1beta1:Queue", {"spec": {"name": "a"}}, {"spec": {"name": "b"}}, Section.NOT_COMPARED),
         ("helm.sh/v3:Release", {"values": {"persistence": True}}, {"values": {}}, Section.NOT_COMPARED),
+        ("aws:s3/bucket:Bucket", {"acl": "private"}, {"acl": "private", "lifecycleRules": [{}]}, Section.SAFEGUARDS),
         (POSTGRES, backups(30), backups(1), Section.SAFEGUARDS),
         (POSTGRES, backups(30), {"spec": {}}, Section.SAFEGUARDS),
         (POSTGRES, backups(7), backups(30), Section.OTHER),
@@ -178,3 +193,79 @@ def test_removed_setting_is_listed_first(key: str, is_safeguard: bool) -> None:
     add_setting_changes(report, Settings({f"eco2:{key}": "1"}, None, {}), Settings({}, None, {}))
     assert report.text().splitlines()[3] == f'  eco2:{key}: removed "1"'
     assert (Section.SAFEGUARDS in report.entries) == is_safeguard
+
+
+@pytest.mark.parametrize(
+    ("kind", "inputs", "text"),
+    [
+        ("aws:s3/x:BucketLifecycleConfiguration", {"rules": [{"expiration": {"days": 1}}]}, "{days: 1}"),
+        ("aws:s3/x:BucketVersioning", {"versioningConfiguration": {"status": "Suspended"}}, "Suspended"),
+        ("aws:ecr/x:LifecyclePolicy", {"repository": "shop"}, "shop"),
+        (DATABASE, {"storageEncrypted": False}, "storageEncrypted: added false"),
+    ],
+)
+def test_new_resource_shows_its_safeguards(kind: str, inputs: Any, text: str) -> None:
+    assert text in str(report_of(step("create", kind, new=inputs)).entries[Section.SAFEGUARDS])
+
+
+@pytest.mark.parametrize(("pattern", "verdict"), [("^new$", "OK"), (".*", "Review"), ("(", "Review")])
+def test_new_message_limit_is_ok_only_for_new_queues(pattern: str, verdict: str) -> None:
+    queue = "rabbitmq.com/v1beta1:Queue"
+    limit = {"spec": {"pattern": pattern, "definition": {"message-ttl": 1}}}
+    report = report_of(
+        step("same", queue, {"spec": {"name": "old"}}, {"spec": {"name": "old"}}, "old"),
+        step("create", queue, new={"spec": {"name": "new"}}),
+        step("create", "rabbitmq.com/v1beta1:Policy", new=limit),
+    )
+    assert report.text().startswith(verdict)
+
+
+@pytest.mark.parametrize("inputs", [{"publiclyAccessible": True}, {"acl": "public-read"}, {"a": [{"b": "0.0.0.0/0"}]}])
+def test_new_public_resource_is_new_access(inputs: Any) -> None:
+    assert report_of(step("create", DATABASE, new=inputs)).entries.keys() == {Section.ACCESS}
+
+
+def service(kind: str) -> dict[str, Any]:
+    return {"spec": {"type": kind, "ports": [{"port": 80}]}}
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new", "path", "is_new"),
+    [
+        (DEPLOYMENT, pod(image="a:1"), pod(image="a:1", args=["b"]), "spec.template.spec.containers[0].image", False),
+        (DEPLOYMENT, pod(image="a:1"), pod(image="a:2"), "spec.template.spec.containers[0].image", True),
+        (DEPLOYMENT, pod(image="a:1"), pod(image="a:2"), "A finding of another pack", True),
+        (SERVICE, service("ClusterIP"), service("LoadBalancer"), "spec.ports[0].port", True),
+    ],
+)
+def test_only_new_advisories_are_listed(kind: str, old: Any, new: Any, path: str, is_new: bool) -> None:
+    update = step("update", kind, old, new)
+    advisory = Message("", f"rule: {update.title}: {path} is this, wanted that")
+    report = report_of()
+    risks.add_changes(report, Events({update.urn: update}, advisories=[advisory]))
+    assert (Section.ADVISORIES in report.entries) == is_new
+
+
+def worker(name: str, old: str, new: str, parent: str) -> list[Step]:
+    """Returns a worker with its queue, and with a Permission that has these patterns."""
+    labels = {"metadata": {"labels": {"app.kubernetes.io/name": "shop"}}}
+    queue = {"spec": {"name": name}}
+    steps = [
+        step("same", DEPLOYMENT, labels, labels, f"shop-worker-{name}"),
+        step("same", "rabbitmq.com/v1beta1:Queue", queue, queue, name),
+        step("update" if old else "create", PERMISSION, reads(old) if old else None, reads(new), f"shop-worker-{name}"),
+    ]
+    return [replace(child, urn=child.urn.replace("::shop::", f"::shop::{parent}$")) for child in steps]
+
+
+@pytest.mark.parametrize(
+    ("parent", "pattern", "verdict"),
+    [
+        ("eco2:celery:CeleryApp", any_of(["mail-v2.eu"]), "OK"),
+        ("eco2:celery:CeleryApp", ".*", "Review"),
+        ("acme:index:App", any_of(["mail-v2.eu"]), "Review"),
+    ],
+)
+def test_only_the_usual_permissions_of_a_new_worker_are_ok(parent: str, pattern: str, verdict: str) -> None:
+    steps = [*worker("mail", "^(mail)$", "^(mail)$", parent), *worker("mail-v2.eu", "", pattern, parent)]
+    assert report_of(*steps).text().startswith(verdict)

@@ -9,7 +9,7 @@ from typing import Any
 
 from google.protobuf.struct_pb2 import ListValue, Struct
 
-from .process import ROOT, is_within
+from .process import ROOT, is_installed, is_within
 from .protocol import ARCHIVE, ASSET, SIGNATURE
 
 _INDEXES = ("kustomization.yaml", "kustomization.yml", "Kustomization", "Chart.yaml")
@@ -37,7 +37,7 @@ def list_assets(patterns: Iterable[str]) -> dict[str, dict[str, str]]:
     seen = set()
     while pending:
         path = pending.pop().resolve()
-        if path in seen or not is_within(str(path), ROOT):
+        if path in seen or is_installed(str(path)) or not is_within(str(path), ROOT):
             continue
         seen.add(path)
         if path.is_dir():
