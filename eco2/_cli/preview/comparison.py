@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from contextlib import redirect_stdout
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from textwrap import dedent
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
@@ -113,7 +112,7 @@ def _describe_new_stack(report: Report, events: Events, stack: str, base_root: P
 
 def _describe_broken_base(report: Report, reason: str) -> None:
     report.hide_secrets(reason)
-    report.add(Section.NOT_COMPARED, "all resources, because the base does not run", dedent(reason).splitlines())
+    report.add(Section.NOT_COMPARED, "all resources, because the base does not run", reason.splitlines())
     report.may_miss_data_loss = True
     report.notes.append("The working tree was checked alone, for errors and policy violations.")
 

@@ -37,7 +37,7 @@ def add_failures(report: Report, events: Events) -> None:
 
 
 def summarize_errors(events: Events, journal: Journal) -> str:
-    text = last_lines("\n".join(_shorten(error.text) for error in _list_causes(events)))
+    text = "\n".join(_shorten(error.text) for error in _list_causes(events))
     hint = [unknowns.describe_lookups(journal, has_failed=True)] if journal.lookups else []
     return "\n".join([redaction.redact(text, redaction.find_secrets(text)), *hint])
 

@@ -35,7 +35,7 @@ _TOPICS = {
     },
 }
 """The rows of the overview, each with its kinds and their nouns."""
-_PACKAGES = {"kubernetes": "Kubernetes object", "aws": "AWS resource"}
+_PACKAGES = {"kubernetes": "Kubernetes object", "aws": "AWS resource", "pulumi": "provider"}
 _COLOR = re.compile(r"\x1b\[[0-9;]*m")
 _ADVISORY = re.compile(r" +- \[advisory\].*?  (?P<rule>\S+)")
 _MESSAGE_INDENT = " " * 10

@@ -18,7 +18,7 @@ _WORDS = Names(
 _PHRASES = Names(
     availability="*highAvailability* *multiAz* *waitAof*",
     buckets="*publicAccessBlock*",
-    expiry="*lifecycleConfiguration* *lifecyclePolicy* *lifecycleRule*",
+    expiry="*lifecycleConfiguration* lifecyclePolicy* *lifecycleRule*",
 )
 """These are matched against a name's words without their separators."""
 _ORDINARY = Names(

@@ -14,11 +14,12 @@ from .protocol import ARCHIVE, ASSET, SIGNATURE
 
 _INDEXES = ("kustomization.yaml", "kustomization.yml", "Kustomization", "Chart.yaml")
 """These files can include other folders."""
+_MISSING = {SIGNATURE: ASSET, "text": "The base lacks this file."}
 _OUTER_PATH = re.compile(r"\.\./[\w./-]*")
 
 
 def replace_missing_assets(value: Any) -> None:
-    """Empties the assets that the base lacks, such as a built archive that Git ignores. They then count as changed."""
+    """Replaces the assets that the base lacks, such as a built archive that Git ignores. They then count as changed."""
     if isinstance(value, ListValue):
         for item in value.items():
             replace_missing_assets(item)
@@ -26,7 +27,7 @@ def replace_missing_assets(value: Any) -> None:
         fields: dict[str, Any] = dict(value.items())
         if fields.get(SIGNATURE) in (ASSET, ARCHIVE) and not os.path.exists(fields.get("path", ".")):
             del value["path"]
-            value.update({"text": ""} if fields[SIGNATURE] == ASSET else {"assets": {}})
+            value.update(_MISSING if fields[SIGNATURE] == ASSET else {"assets": {"missing": _MISSING}})
         for item in fields.values():
             replace_missing_assets(item)
 
