@@ -1,4 +1,4 @@
-"""Diagnoses why a stack's pods are not running."""
+"""Explains the problems of a stack's pods, and finds the setting or the command that fixes each."""
 
 import re
 from collections import defaultdict
@@ -15,13 +15,12 @@ from eco2._cli.doctor.remedies import (
     update_command,
     workload_setting,
 )
-from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, find_condition, is_ready, join_names
+from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, is_ready, join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
-from infra.library.kubernetes._pod_failures import NOT_PULLED, container_statuses
+from infra.library.kubernetes._pod_failures import Cause, Problem, container_statuses, diagnose_pod, last_termination
 
-_NOT_CREATED = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
 _NOT_PREPARED = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _MISSING = re.compile(r'(?P<kind>secret|configmap) "(?P<name>[^"]+)" not found')
 _EXCEPTION = re.compile(r"[\w.]+(Error|Exception): ")
@@ -99,17 +98,14 @@ class PodExaminer:
 
     def find_fault(self, pod: Object) -> PodFault | None:
         """Returns the pod's fault, or None if Kubernetes reports none."""
-        scheduled = find_condition(pod, "PodScheduled")
-        if scheduled.get("status") == "False":
-            return self._diagnose_scheduling(pod, scheduled.get("message", ""))
-        for container in container_statuses(pod):
-            if fault := self._diagnose_container(pod, container):
+        for problem in diagnose_pod(pod):
+            if fault := self._explain(problem):
                 return fault
         has_begun = any("waiting" not in container["state"] for container in container_statuses(pod))
         complaints = [] if has_begun else self.snapshot.events(pod, *_NOT_PREPARED)
         # Mounts and sandboxes often fail once, until the node sees a new Secret or has a free IP address.
         is_lasting = self.snapshot.age_in_seconds(pod) > GRACE_SECONDS
-        return self._diagnose_startup(pod, complaints[0]) if complaints and is_lasting else None
+        return self._explain_startup(pod, complaints[0]) if complaints and is_lasting else None
 
     def describe_unready(self, pod: Object) -> PodFault:
         """Describes an unready pod for which Kubernetes reports no fault."""
@@ -128,9 +124,19 @@ class PodExaminer:
             command=_logs_command(pod, running),
         )
 
-    def _diagnose_scheduling(self, pod: Object, message: str) -> PodFault:
-        # Drop the rest of the message, which only says that preemption would not help.
-        reason = re.split(r"\. (?:no new claims to deallocate, )?preemption:", message)[0]
+    def _explain(self, problem: Problem) -> PodFault | None:
+        match problem.cause:
+            case Cause.SCHEDULING:
+                return self._explain_scheduling(problem.pod, problem.summary)
+            case Cause.IMAGE:
+                return self._explain_image_pull(problem.pod, problem.container_status)
+            case Cause.CONTAINER:
+                return self._explain_startup(problem.pod, problem.summary)
+            case Cause.CRASH if self._is_still_crashing(problem.container_status):
+                return self._explain_crash(problem.pod, problem.container_status)
+        return None
+
+    def _explain_scheduling(self, pod: Object, reason: str) -> PodFault:
         has_domain = any(toleration.get("key") == "domain" for toleration in pod["spec"].get("tolerations", ()))
         if "Insufficient" in reason:
             remedy = f"Add nodes, or lower the requests in {resources_setting(self.stack, find_owning_workload(pod))}."
@@ -143,16 +149,7 @@ class PodExaminer:
             remedy = ""
         return PodFault(f"A pod cannot be scheduled: {quote_message(reason)}", remedy)
 
-    def _diagnose_container(self, pod: Object, container: Object) -> PodFault | None:
-        wait = container["state"].get("waiting", {})
-        if wait.get("reason") in NOT_PULLED:
-            return self._diagnose_image_pull(pod, container)
-        if wait.get("reason") in _NOT_CREATED:
-            return self._diagnose_startup(pod, wait.get("message", wait["reason"]))
-        termination = self._crash_state(pod, container)
-        return self._diagnose_crash(pod, container, termination) if termination else None
-
-    def _diagnose_image_pull(self, pod: Object, container: Object) -> PodFault:
+    def _explain_image_pull(self, pod: Object, container: Object) -> PodFault:
         image = _get_container_image(pod["spec"], container["name"])
         wait = container["state"]["waiting"]
         # Between retries, the kubelet adds this prefix to the registry's error.
@@ -182,7 +179,7 @@ class PodExaminer:
             (_get_container_image(template.get("spec", {}), container) for template in templates if template), ""
         )
 
-    def _diagnose_startup(self, pod: Object, message: str) -> PodFault:
+    def _explain_startup(self, pod: Object, message: str) -> PodFault:
         if not (missing := _MISSING.search(message)):
             return PodFault(f"A pod cannot be started: {quote_message(message)}")
         kind = "Secret" if missing["kind"] == "secret" else "ConfigMap"
@@ -195,20 +192,15 @@ class PodExaminer:
             )
         return PodFault(summary, f"Create it in the namespace {namespace_of(pod)}.")
 
-    def _crash_state(self, pod: Object, container: Object) -> Object | None:
-        """Returns the container's termination state if it is crashing, or else None."""
-        if container["ready"]:
-            return None
-        state, before = container["state"], container.get("lastState", {}).get("terminated")
-        if now := state.get("terminated"):
-            return dict(now) if now["exitCode"] or pod["spec"].get("restartPolicy") == "Always" else None
-        if not before:
-            return None
-        is_recent = self.snapshot.seconds_since(before.get("finishedAt") or "1970-01-01T00:00Z") < _RECENT_SECONDS
-        backs_off = state.get("waiting", {}).get("reason") == "CrashLoopBackOff"
-        return dict(before) if backs_off or (is_recent and container["restartCount"] > 1) else None
+    def _is_still_crashing(self, container: Object) -> bool:
+        """A container that runs again may be unready for another reason than its last crash."""
+        if "running" not in container["state"]:
+            return True
+        ended = last_termination(container).get("finishedAt") or "1970-01-01T00:00Z"
+        return bool(container["restartCount"] > 1 and self.snapshot.seconds_since(ended) < _RECENT_SECONDS)
 
-    def _diagnose_crash(self, pod: Object, container: Object, termination: Object) -> PodFault:
+    def _explain_crash(self, pod: Object, container: Object) -> PodFault:
+        termination = last_termination(container)
         if termination.get("reason") == "OOMKilled":
             remedy = f"Raise the memory limit in {resources_setting(self.stack, find_owning_workload(pod))}."
             return PodFault("A container runs out of memory (OOMKilled).", remedy)

@@ -1,4 +1,4 @@
-"""Tells pods that will not start from pods that are only slow. Pulumi's hooks and the commands share these rules."""
+"""Diagnoses pods, and tells those that will not start from slow ones. Pulumi's hooks and all commands share it."""
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -14,9 +14,12 @@ RESOURCES = "pods,replicasets,deployments,statefulsets,events"
 SCALE_UP_FIELDS = "reason=TriggeredScaleUp"
 SCALE_UPS = ("events", "--all-namespaces", f"--field-selector={SCALE_UP_FIELDS}")
 """kubectl's arguments for further ``objects``: a pod may wait for a node that another namespace has requested."""
-NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError")
 POLL_SECONDS = 10
 
+_NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError")
+_NOT_STARTED = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
+_PREEMPTION = re.compile(r" (?:no new claims to deallocate, )?preemption:")
+"""The rest of the scheduler's message only says that preemption would not help."""
 _PATIENCE_SECONDS = 45
 _SCHEDULING_PATIENCE_SECONDS = 75
 """This leaves a cluster autoscaler time to announce a node."""
@@ -48,6 +51,12 @@ class Problem:
     summary: str
     details: str = ""
     container: str = ""
+    may_resolve: bool = False
+    """Whether a release should wait, because a volume or a Secret may still come, or a Job may try again."""
+
+    @property
+    def container_status(self) -> Object:
+        return next(status for status in container_statuses(self.pod) if status["name"] == self.container)
 
     def __str__(self) -> str:
         metadata = self.pod["metadata"]
@@ -70,32 +79,53 @@ class FailureDetector:
     def find_failure(self, problems: Iterable[Problem], objects: Sequence[Object], now: float) -> Problem | None:
         """Returns a problem that has lasted, and that the cluster is not about to resolve."""
         for problem in problems:
-            key, is_unscheduled = (problem.pod["metadata"]["uid"], problem.cause), problem.cause is Cause.SCHEDULING
-            if is_unscheduled and _expects_room(problem.pod, objects):
-                self._since[key] = now
-            patience = _SCHEDULING_PATIENCE_SECONDS if is_unscheduled else _PATIENCE_SECONDS
-            may_start = self._may_recover(problem) if problem.cause is Cause.CRASH else _is_pulling(problem, objects)
-            if now - self._since.setdefault(key, now) >= patience and not may_start:
+            has_lasted = self._track_duration(problem, objects, now)
+            if problem.cause is Cause.CRASH:
+                may_start = self._track_crashes(problem)
+            else:
+                may_start = _is_pulling(problem, objects)
+            if has_lasted and not may_start:
                 return problem
         return None
 
-    def _may_recover(self, crash: Problem) -> bool:
-        """Returns whether the container has had too few attempts, or has been running since the last look."""
-        status = next(status for status in container_statuses(crash.pod) if status["name"] == crash.container)
-        uid, is_running = crash.pod["metadata"]["uid"], "running" in status["state"]
-        before, self._crashes[uid] = self._crashes.get(uid), status["restartCount"] + (not is_running)
-        return self._crashes[uid] < _CRASHES or (is_running and self._crashes[uid] == before)
+    def _track_duration(self, problem: Problem, objects: Sequence[Object], now: float) -> bool:
+        """Records when the problem began, and returns whether it has lasted too long."""
+        key = (problem.pod["metadata"]["uid"], problem.cause)
+        is_unscheduled = problem.cause is Cause.SCHEDULING
+        # The time does not count while the cluster is making room for the pod.
+        if key not in self._since or (is_unscheduled and _expects_room(problem.pod, objects)):
+            self._since[key] = now
+        patience = _SCHEDULING_PATIENCE_SECONDS if is_unscheduled else _PATIENCE_SECONDS
+        return now - self._since[key] >= patience
+
+    def _track_crashes(self, crash: Problem) -> bool:
+        """Records the number of crashes, and returns whether the container may still recover."""
+        uid = crash.pod["metadata"]["uid"]
+        is_running = "running" in crash.container_status["state"]
+        crashes: int = crash.container_status["restartCount"]
+        if not is_running:
+            # The latest crash has not led to a restart yet.
+            crashes += 1
+        has_kept_running = is_running and crashes == self._crashes.get(uid)
+        self._crashes[uid] = crashes
+        return crashes < _CRASHES or has_kept_running
+
+
+def diagnose_pod(pod: Object) -> Iterator[Problem]:
+    """Yields everything in the pod's status that keeps it from running."""
+    for condition in pod["status"].get("conditions", ()):
+        if condition["type"] == "PodScheduled" and condition["status"] == "False":
+            yield _diagnose_scheduling(pod, condition)
+    for status in container_statuses(pod):
+        if problem := _diagnose_container(pod, status):
+            yield problem
 
 
 def find_problem(pod: Object) -> Problem | None:
-    """Returns what keeps the pod from running at this moment, except for a volume or a Secret that it waits for."""
+    """Returns the pod's first problem that can fail a release."""
     if "deletionTimestamp" in pod["metadata"] or pod["status"].get("phase") in ("Succeeded", "Failed"):
         return None
-    for condition in pod["status"].get("conditions", ()):
-        message = re.split(r" (?:no new claims to deallocate, )?preemption:", condition.get("message", ""))[0]
-        if condition.get("reason") == "Unschedulable" and "persistentvolumeclaim" not in message.lower():
-            return Problem(pod, Cause.SCHEDULING, message, _NO_ROOM if "Insufficient" in message else "")
-    return next(filter(None, (_find_container_problem(pod, status) for status in container_statuses(pod))), None)
+    return next((problem for problem in diagnose_pod(pod) if not problem.may_resolve), None)
 
 
 def list_problems(kind: str, namespace: str, name: str, objects: Sequence[Object]) -> list[Problem]:
@@ -106,6 +136,11 @@ def list_problems(kind: str, namespace: str, name: str, objects: Sequence[Object
 
 def container_statuses(pod: Object) -> list[Object]:
     return [*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())]
+
+
+def last_termination(status: Object) -> Object:
+    """Returns how a container has last ended, or an empty dict."""
+    return status["state"].get("terminated") or status.get("lastState", {}).get("terminated") or {}
 
 
 def revision_of(obj: Object) -> int:
@@ -134,23 +169,40 @@ def _list_newest_pods(kind: str, name: str, objects: Sequence[Object]) -> Iterat
         yield from [obj] if obj["kind"] == "Pod" else _list_newest_pods(obj["kind"], obj["metadata"]["name"], objects)
 
 
-def _find_container_problem(pod: Object, status: Object) -> Problem | None:
-    name, state = status["name"], status["state"]
-    reason, message = (state.get("waiting", {}).get(key, "") for key in ("reason", "message"))
-    if reason in NOT_PULLED:
+def _diagnose_scheduling(pod: Object, condition: Object) -> Problem:
+    message = _PREEMPTION.split(condition.get("message", ""))[0]
+    advice = _NO_ROOM if "Insufficient" in message else ""
+    may_resolve = condition.get("reason") != "Unschedulable" or "persistentvolumeclaim" in message.lower()
+    return Problem(pod, Cause.SCHEDULING, message, advice, may_resolve=may_resolve)
+
+
+def _diagnose_container(pod: Object, status: Object) -> Problem | None:
+    name = status["name"]
+    waiting = status["state"].get("waiting", {})
+    reason = waiting.get("reason", "")
+    message = waiting.get("message", "")
+    if reason in _NOT_PULLED:
         return Problem(pod, Cause.IMAGE, status["image"], message, name)
-    if reason in ("CreateContainerConfigError", "CreateContainerError") and not message.endswith('" not found'):
-        return Problem(pod, Cause.CONTAINER, message, container=name)
-    end = state.get("terminated") or status.get("lastState", {}).get("terminated")
-    if status["ready"] or not end or pod["spec"].get("restartPolicy") == "Never":
+    if reason in _NOT_STARTED:
+        lacks_object = message.endswith('" not found')
+        return Problem(pod, Cause.CONTAINER, message or reason, container=name, may_resolve=lacks_object)
+    return _diagnose_crash(pod, status)
+
+
+def _diagnose_crash(pod: Object, status: Object) -> Problem | None:
+    end = last_termination(status)
+    policy = pod["spec"].get("restartPolicy", "Always")
+    if status["ready"] or not end or (end["exitCode"] == 0 and policy != "Always"):
         return None
     how = "ran out of memory" if end.get("reason") == "OOMKilled" else f"exited with code {end['exitCode']}"
-    return Problem(pod, Cause.CRASH, f"the container {name} {how}.", end.get("message", ""), name)
+    summary = f"the container {status['name']} {how}."
+    return Problem(pod, Cause.CRASH, summary, end.get("message", ""), status["name"], may_resolve=policy == "Never")
 
 
 def _is_pulling(problem: Problem, objects: Sequence[Object]) -> bool:
     """Reads the events, because the status keeps showing the last error while the kubelet pulls again."""
-    started, failed = (_last_event_time(problem.pod, objects, reason) for reason in ("Pulling", "Failed"))
+    started = _last_event_time(problem.pod, objects, "Pulling")
+    failed = _last_event_time(problem.pod, objects, "Failed")
     return problem.cause is Cause.IMAGE and started > failed
 
 

@@ -54,6 +54,7 @@ class Update(ClusterClient):
 
     def unschedulable_pod(self, reason: str = "2 Insufficient memory") -> None:
         condition = {"reason": "Unschedulable", "message": f"0/2 nodes are available: {reason}. preemption: none"}
+        condition |= {"type": "PodScheduled", "status": "False"}
         self.pod({})["status"] = {"phase": "Pending", "conditions": [condition]}
 
     def event(self, reason: str, time: str = "2026-01-01T00:00:00Z") -> None:
@@ -104,6 +105,12 @@ def test_crash_without_a_message_quotes_the_log(update: Update) -> None:
 def test_pod_that_may_still_start_is_no_failure(update: Update, container: Object) -> None:
     update.pod(container)
     assert not update.failure(end=600)
+
+
+@pytest.mark.parametrize("reason", ["CreateContainerConfigError", "CreateContainerError", "RunContainerError"])
+def test_container_that_cannot_start_fails(update: Update, reason: str) -> None:
+    update.pod({"state": {"waiting": {"reason": reason, "message": "no such file"}}})
+    assert update.failure() == "The pod shop/new-pod cannot start: no such file"
 
 
 def test_pod_of_an_earlier_release_is_no_failure(update: Update) -> None:

@@ -69,10 +69,11 @@ class DeployedCluster(ClusterClient):
         return self.objects[-1]
 
     def pod(self, path: str, owner: str, labels: dict[str, str]) -> Object:
-        container = {"name": "main", "ready": True, "restartCount": 0, "state": RUNS, "lastState": {}}
+        container = {"name": "main", "image": IMAGE, "ready": True, "restartCount": 0, "state": RUNS, "lastState": {}}
         spec = {"containers": [{"name": "main", "image": IMAGE}], "restartPolicy": "Always"}
         pod = self.add("Pod", path, spec, {"phase": "Running", "containerStatuses": [container], **READY})
-        pod["metadata"] |= {"labels": labels, "ownerReferences": [{"name": owner}]}
+        kind = "ReplicaSet" if "pod-template-hash" in labels else "StatefulSet"
+        pod["metadata"] |= {"labels": labels, "ownerReferences": [{"kind": kind, "name": owner}]}
         return pod
 
     def deployment(self, name: str, annotations: dict[str, str], vhost: str = "eco2") -> None:
