@@ -12,6 +12,7 @@ from eco2._engine.jobs import JobOutput, is_own_job, stop_job
 from eco2._engine.pulumi import Pulumi, Show
 from eco2._engine.recovery import clear_pending_creations, refresh
 from eco2._engine.state import State
+from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.watcher import PodWatcher, Workload
 from infra.library.kubernetes._pod_failures import POLL_SECONDS
 
@@ -22,16 +23,21 @@ class UpdateFailed(CliError):
 
 class WatchedUpdate:
     def __init__(self, pulumi: Pulumi, clusters: Clusters, show_progress: Callable[[], None] = lambda: None) -> None:
-        self._pulumi, self._clusters, self._show_progress = pulumi, clusters, show_progress
+        self._pulumi = pulumi
+        self._clusters = clusters
+        self._show_progress = show_progress
         self.events = Events()
-        self._watcher, self._jobs = PodWatcher(clusters.of_provider), JobOutput(self.events, clusters)
-        self._failure, self._next_look = "", time.monotonic() + POLL_SECONDS
+        self._watcher = PodWatcher(clusters.of_provider)
+        self._stuck_pods = StuckPods(clusters.of_provider)
+        self._jobs = JobOutput(self.events, clusters)
+        self._failure = ""
+        self._next_look = time.monotonic() + POLL_SECONDS
 
     def run(self, *options: str, show: Show) -> State:
         """Returns the new state. Raises ``UpdateFailed`` and ``StackLocked``."""
         arguments = ("up", "--yes", "--skip-preview", *options)
         try:
-            outcome = self._pulumi.operate(*arguments, show=show, events=self.events, must_stop=self._has_failed)
+            outcome = self._pulumi.operate(*arguments, show=show, events=self.events, must_stop=self._supervise)
         except (KeyboardInterrupt, OSError):
             self._clean_up(stops_jobs=True)
             raise
@@ -40,9 +46,16 @@ class WatchedUpdate:
             self._clean_up(stops_jobs=False)
             cause = "Pulumi was killed." if outcome.code < 0 else "Pulumi has printed the cause above."
             raise UpdateFailed(self._failure or cause)
+        self.replace_stuck_pods()
         if failure := self.find_earlier_failure():
             raise UpdateFailed(failure)
         return clear_pending_creations(self._pulumi, State.read(self._pulumi))
+
+    def replace_stuck_pods(self) -> None:
+        self._stuck_pods.retry_deployments(Workload.of_steps(self.events.running))
+        # Pulumi waits neither for every operator, nor for a StatefulSet that an earlier update has corrected.
+        kept = (step for step in self.events.steps.values() if step.operation in ("same", "update"))
+        self._stuck_pods.unblock_stateful_sets(Workload.of_steps([*kept, *self.events.running]))
 
     def find_failure(self, now: float) -> str:
         """Returns the error of a pod that Pulumi waits for and that will not start, or ""."""
@@ -56,10 +69,12 @@ class WatchedUpdate:
         unchanged = (step for step in self.events.steps.values() if step.operation == "same")
         return self._watcher.find_failed_rollout(Workload.of_steps(unchanged))
 
-    def _has_failed(self) -> bool:
+    def _supervise(self) -> bool:
+        """Shows the progress and replaces stuck pods, at intervals. Returns whether the update must stop."""
         if time.monotonic() >= self._next_look:
             self._show_progress()
             self._jobs.show_new_lines()
+            self.replace_stuck_pods()
             self._failure = self.find_failure(time.monotonic())
             self._next_look = time.monotonic() + POLL_SECONDS
         if self._failure:

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import NamedTuple
 
 from eco2._base.errors import CliError
@@ -20,6 +19,7 @@ from infra.library.kubernetes._pod_failures import (
     find_problem,
     list_problems,
 )
+from infra.library.kubernetes._rollout_status import STATEFUL_KINDS, has_been_available
 
 DATABASES = "databases.postgresql.cnpg.io"
 
@@ -29,7 +29,6 @@ _DEPENDENCIES = ("StatefulSet", "Job", "RabbitmqCluster", "Cluster", "Database",
 _LOG_LINES = 20
 _EXTENSION_SECONDS = 45
 """CloudNativePG tries again after 30 s."""
-_LONG_BACKOFF_SECONDS = 60
 
 
 class Workload(NamedTuple):
@@ -43,21 +42,22 @@ class Workload(NamedTuple):
 
     @classmethod
     def of_resource(cls, resource: Resource) -> "Workload":
-        kind, metadata = resource["type"].rpartition(":")[2], metadata_of(resource)
+        kind = resource["type"].rpartition(":")[2]
+        metadata = metadata_of(resource)
         return cls(kind, str(metadata.get("namespace", "default")), str(metadata.get("name")), resource["provider"])
 
     @classmethod
     def of_steps(cls, steps: Iterable[Step]) -> set["Workload"]:
         own = (step for step in steps if step.type.startswith("kubernetes:"))
         found = (cls.of_resource({"type": step.type, "inputs": step.new, "provider": step.provider}) for step in own)
-        return {workload for workload in found if workload.kind in (_DEPLOYMENT, *_DEPENDENCIES)}
+        return {workload for workload in found if workload.kind in (_DEPLOYMENT, *_DEPENDENCIES, *STATEFUL_KINDS)}
 
     def list_problems(self, objects: Sequence[Object]) -> list[Problem]:
         return list_problems(self.kind, self.namespace, self.name, objects)
 
 
 class PodWatcher:
-    """Skips what it cannot read, which leaves the decision to the release's timeout."""
+    """Only reads the cluster. It skips what it cannot read, which leaves the decision to the release's timeout."""
 
     def __init__(self, cluster_of: Callable[[str], ClusterClient]) -> None:
         """``cluster_of`` returns the cluster of a provider."""
@@ -69,9 +69,9 @@ class PodWatcher:
 
     def find_failure(self, awaited: set[Workload], now: float) -> str:
         """Returns the error of a problem that has lasted, or ""."""
-        new, self._examined = awaited - self._examined, self._examined | awaited
+        self._examined |= awaited
         for provider in {workload.provider for workload in awaited}:
-            if failure := self._find_pod_failure(provider, awaited, new, now):
+            if failure := self._find_pod_failure(provider, awaited, now):
                 return failure
         return self._find_extension_failure(awaited, now)
 
@@ -81,8 +81,7 @@ class PodWatcher:
         for provider in {workload.provider for workload in deployments}:
             for live in self._read_objects("deployments", provider, deployments):
                 workload = Workload(_DEPLOYMENT, live["metadata"]["namespace"], live["metadata"]["name"], provider)
-                reasons = [condition.get("reason") for condition in live["status"].get("conditions", ())]
-                if workload in deployments and "NewReplicaSetAvailable" not in reasons:
+                if workload in deployments and not has_been_available(live):
                     for problem in workload.list_problems(self._read_objects(RESOURCES, provider, [workload])):
                         return _describe(self._cluster_of(provider), problem)
         return ""
@@ -95,26 +94,33 @@ class PodWatcher:
                     return error
         return ""
 
-    def _find_pod_failure(self, provider: str, awaited: set[Workload], new: set[Workload], now: float) -> str:
+    def _find_pod_failure(self, provider: str, awaited: set[Workload], now: float) -> str:
         if not any(map(find_problem, self._read_objects("pods", provider, awaited))):
             return ""
-        cluster, objects = self._cluster_of(provider), self._read_objects(RESOURCES, provider, self._examined)
-        may_crash, problems = any(workload.kind in _DEPENDENCIES for workload in awaited), []
+        cluster = self._cluster_of(provider)
+        objects = self._read_objects(RESOURCES, provider, self._examined)
+        may_crash = any(workload.kind in _DEPENDENCIES for workload in awaited)
+        problems = []
         for workload in sorted(workload for workload in awaited if workload.provider == provider):
             for problem in workload.list_problems(objects):
-                if workload in new and workload.kind == _DEPLOYMENT and _has_long_backoff(problem):
-                    _retry_now(cluster, problem.pod)
-                elif problem.cause is not Cause.CRASH or not may_crash:
+                if problem.cause is not Cause.CRASH or not may_crash:
                     problems.append(problem)
         failure = self._detector.find_failure(problems, [*objects, *read_scale_ups(cluster, problems)], now)
         return _describe(cluster, failure) if failure else ""
 
     def _read_objects(self, resources: str, provider: str, workloads: Iterable[Workload]) -> list[Object]:
-        objects = []
-        for namespace in {workload.namespace for workload in workloads if workload.provider == provider}:
-            with suppress(CliError):
-                objects += self._cluster_of(provider).fetch(resources, f"--namespace={namespace}")
-        return objects
+        return read_objects(self._cluster_of, resources, provider, workloads)
+
+
+def read_objects(
+    cluster_of: Callable[[str], ClusterClient], resources: str, provider: str, workloads: Iterable[Workload]
+) -> list[Object]:
+    """Returns the readable objects in the namespaces of this provider's workloads."""
+    objects = []
+    for namespace in {workload.namespace for workload in workloads if workload.provider == provider}:
+        with suppress(CliError):
+            objects += cluster_of(provider).fetch(resources, f"--namespace={namespace}")
+    return objects
 
 
 def read_scale_ups(cluster: ClusterClient, problems: Iterable[Problem]) -> list[Object]:
@@ -123,12 +129,6 @@ def read_scale_ups(cluster: ClusterClient, problems: Iterable[Problem]) -> list[
         if any(problem.cause is Cause.SCHEDULING for problem in problems):
             return cluster.fetch(*SCALE_UPS)
     return []
-
-
-def _retry_now(cluster: ClusterClient, pod: Object) -> None:
-    """Replaces a failed pod of an earlier update. Its cause may be fixed, but it retries only every 5 minutes."""
-    with suppress(CliError):
-        cluster.run("delete", "pod", *_locate(pod), "--wait=false")
 
 
 def _describe(cluster: ClusterClient, problem: Problem) -> str:
@@ -146,11 +146,6 @@ def find_extension_error(database: Object) -> str:
             path = "{namespace}/{name}".format(**database["metadata"])
             return f"The database {path} cannot create the extension {extension['name']}: {extension.get('message')}"
     return ""
-
-
-def _has_long_backoff(problem: Problem) -> bool:
-    age = datetime.now(UTC) - datetime.fromisoformat(problem.pod["metadata"]["creationTimestamp"])
-    return problem.cause in (Cause.CRASH, Cause.IMAGE) and age.total_seconds() > _LONG_BACKOFF_SECONDS
 
 
 def _locate(pod: Object) -> tuple[str, str]:

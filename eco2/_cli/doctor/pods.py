@@ -20,6 +20,7 @@ from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 from infra.library.kubernetes._pod_failures import Cause, Problem, container_statuses, diagnose_pod, last_termination
+from infra.library.kubernetes._rollout_status import format_delete_command, is_starting_up, list_blocking_pods
 
 _NOT_PREPARED = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _MISSING = re.compile(r'(?P<kind>secret|configmap) "(?P<name>[^"]+)" not found')
@@ -98,6 +99,8 @@ class PodExaminer:
 
     def find_fault(self, pod: Object) -> PodFault | None:
         """Returns the pod's fault, or None if Kubernetes reports none."""
+        if not is_starting_up(pod) and (fault := self._explain_blocked_update(pod)):
+            return fault
         for problem in diagnose_pod(pod):
             if fault := self._explain(problem):
                 return fault
@@ -109,6 +112,8 @@ class PodExaminer:
 
     def describe_unready(self, pod: Object) -> PodFault:
         """Describes an unready pod for which Kubernetes reports no fault."""
+        if fault := self._explain_blocked_update(pod):
+            return fault
         running = next(
             (
                 container
@@ -122,6 +127,17 @@ class PodExaminer:
         return PodFault(
             f"A pod is running but is not ready.{self._quote_last_log_line(pod, running)}",
             command=_logs_command(pod, running),
+        )
+
+    def _explain_blocked_update(self, pod: Object) -> PodFault | None:
+        """Such a pod's own error is out of date: the settings that have caused it may already be corrected."""
+        owner = self.snapshot.find_object("StatefulSet", find_owning_workload(pod))
+        if not owner or pod not in list_blocking_pods(owner, self.snapshot.objects):
+            return None
+        return PodFault(
+            f"The pod {name_of(pod)} still has earlier settings, because a StatefulSet waits for an unready pod.",
+            "Delete the pod, which keeps its persistent volumes.",
+            format_delete_command(pod),
         )
 
     def _explain(self, problem: Problem) -> PodFault | None:

@@ -21,13 +21,17 @@ from eco2._engine.kubectl import is_true
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.recovery import refresh
 from eco2._engine.state import JOB, metadata_of
+from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.update import UpdateFailed
+from eco2._engine.watcher import Workload
 from infra.library._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 
 
 def roll_back(stack: Stack, *, yes: bool) -> None:
     """Returns the stack to its previous images, without running migrations. Raises ``CliError``."""
-    key, keys, updates = require_app_image_key(stack), list_image_keys(stack), history.read_updates(stack.pulumi)
+    key = require_app_image_key(stack)
+    keys = list_image_keys(stack)
+    updates = history.read_updates(stack.pulumi)
     objects = live_images.find_live_objects(stack, updates, keys)
     workloads = [obj for obj in objects if obj.resource["type"] != JOB]
     jobs = list(filter(_is_unfinished_job, objects))
@@ -109,6 +113,7 @@ def _replace_images(stack: Stack, images: Mapping[str, str], workloads: Sequence
             rollouts.wait_until_ready(stack.clusters, list(filter(rollouts.is_awaited, changed)))
         except UpdateFailed as error:
             failures.append(str(error))
+    StuckPods(stack.clusters.of_provider).unblock_stateful_sets(Workload.of_resource(obj.resource) for obj in workloads)
     if failures:
         raise CliError(
             f"The rollback has failed. {' '.join(failures)}\nIf the program or a setting has caused this, revert that "

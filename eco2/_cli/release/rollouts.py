@@ -7,9 +7,11 @@ from eco2._base.console import say
 from eco2._engine.clusters import Clusters
 from eco2._engine.kubectl import Object
 from eco2._engine.state import DEPLOYMENT, Resource, State, container_images, metadata_of
+from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.update import UpdateFailed
 from eco2._engine.watcher import PodWatcher, Workload
 from infra.library.kubernetes._pod_failures import POLL_SECONDS
+from infra.library.kubernetes._rollout_status import is_rolled_out
 
 _TIMEOUT_SECONDS = 600
 """The default of Pulumi's Kubernetes provider."""
@@ -29,36 +31,48 @@ def list_deployments(state: State, images: Collection[str]) -> list[Resource]:
 
 def wait_until_ready(clusters: Clusters, deployments: Sequence[Resource]) -> None:
     """Expects the images in each resource's ``outputs``. Raises ``UpdateFailed``."""
-    watcher, started = PodWatcher(clusters.of_provider), time.monotonic()
+    watcher = PodWatcher(clusters.of_provider)
+    stuck_pods = StuckPods(clusters.of_provider)
+    started = next_check = time.monotonic()
     limits = (int(_get_annotation(resource, "pulumi.com/timeoutSeconds") or 0) for resource in deployments)
-    seconds, next_check = max([_TIMEOUT_SECONDS, *limits]), started
-    while deployments := [resource for resource, live in clusters.fetch(deployments) if not _is_ready(resource, live)]:
-        workloads, now = set(map(Workload.of_resource, deployments)), time.monotonic()
+    seconds = max([_TIMEOUT_SECONDS, *limits])
+    while deployments := _check_rollouts(clusters, deployments):
+        workloads = set(map(Workload.of_resource, deployments))
+        now = time.monotonic()
         names = ", ".join(sorted(map(str, workloads)))
         if now - started > seconds:
             raise UpdateFailed(f"The pods of {names} are not ready after {seconds} s.")
         if now >= next_check:
             say(f"Waiting for the pods of {names} ...")
             next_check = now + POLL_SECONDS
+            stuck_pods.retry_deployments(workloads)
             if failure := watcher.find_failure(workloads, now):
                 raise UpdateFailed(failure)
         time.sleep(_LOOK_SECONDS)
 
 
-def _is_ready(resource: Resource, live: Object | None) -> bool:
-    name = Workload.of_resource(resource)
-    if live is None or not container_images(resource["outputs"]).items() <= container_images(live).items():
-        found = f"now names {' and '.join(container_images(live).values())}" if live else "does not exist"
-        raise UpdateFailed(f"The Deployment {name} {found}. Something else has changed it.")
-    status, wanted = live["status"], live["spec"]["replicas"]
-    counts = {status.get(key, 0) for key in ("replicas", "updatedReplicas", "availableReplicas")}
-    is_ready = counts == {wanted} and status.get("observedGeneration", 0) >= live["metadata"]["generation"]
-    if is_ready and not wanted:
-        say(f"{name} is scaled to zero, so it has no pod to check.")
-    if not is_ready and live["spec"].get("paused"):
-        resume = f"kubectl -n {name.namespace} rollout resume deployment/{name.name}"
-        raise UpdateFailed(f"The Deployment {name} is paused. Run: {resume}")
-    return bool(is_ready)
+def _check_rollouts(clusters: Clusters, deployments: Sequence[Resource]) -> list[Resource]:
+    """Returns the Deployments that are still rolling out. Raises ``UpdateFailed`` if one of them cannot finish."""
+    unfinished = []
+    for resource, found in clusters.fetch(deployments):
+        name = Workload.of_resource(resource)
+        live = _require_expected_images(resource, found)
+        if is_rolled_out(live):
+            if not live["spec"]["replicas"]:
+                say(f"{name} is scaled to zero, so it has no pod to check.")
+        elif live["spec"].get("paused"):
+            resume = f"kubectl -n {name.namespace} rollout resume deployment/{name.name}"
+            raise UpdateFailed(f"The Deployment {name} is paused. Run: {resume}")
+        else:
+            unfinished.append(resource)
+    return unfinished
+
+
+def _require_expected_images(resource: Resource, live: Object | None) -> Object:
+    if live and container_images(resource["outputs"]).items() <= container_images(live).items():
+        return live
+    found = f"now names {' and '.join(container_images(live).values())}" if live else "does not exist"
+    raise UpdateFailed(f"The Deployment {Workload.of_resource(resource)} {found}. Something else has changed it.")
 
 
 def _get_annotation(resource: Resource, key: str) -> str:

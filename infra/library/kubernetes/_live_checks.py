@@ -25,7 +25,8 @@ from ._ownership import (
     current_stack_name,
     get_annotation,
 )
-from ._rollout import wait_for_rollout, warn_if_unschedulable
+from ._rollout import wait_for_rollout, warn_if_unschedulable, warn_of_unready_pods
+from ._rollout_status import STATEFUL_KINDS
 from ._shared import SHARED
 from .labels import PART_OF
 
@@ -62,6 +63,7 @@ class _ProviderHooks:
         )
         self.rollout = pulumi.ResourceHook(f"eco2-rollout{suffix}", self._check_object_after_update)
         self.scheduling = pulumi.ResourceHook(f"eco2-scheduling{suffix}", self._watch_scheduling)
+        self.unready_pods = pulumi.ResourceHook(f"eco2-unready-pods{suffix}", self._check_pods_before_update)
         self._watches: dict[str, asyncio.Task[None]] = {}
 
     async def _wait_for_cluster(self) -> list[pulumi.Resource]:
@@ -76,6 +78,10 @@ class _ProviderHooks:
         old, new = await _parse_declared_object(step.old_inputs), await _parse_declared_object(step.new_inputs)
         if (cluster := await self._cluster) and old and new:
             await check_shared_update(cluster, old, new)
+
+    async def _check_pods_before_update(self, step: pulumi.ResourceHookArgs) -> None:
+        if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
+            await warn_of_unready_pods(cluster, new)
 
     async def _watch_scheduling(self, step: pulumi.ResourceHookArgs) -> None:
         if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
@@ -109,9 +115,16 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
         props = {**props, "metadata": _add_owner_annotation(given)}
     # A preview checks only the few objects that reveal a conflict. The update checks all of them.
     in_preview = names_owner or resource.type_ == _NAMESPACE or (is_shared and is_deployment)
+    before_update = None
+    if is_shared:
+        before_update = hooks.release
+    elif is_deployment and is_ours:
+        before_update = hooks.scheduling
+    elif resource.type_.rpartition(":")[2] in STATEFUL_KINDS:
+        before_update = hooks.unready_pods
     binding = pulumi.ResourceHookBinding(
         before_create=[hooks.owner if in_preview else hooks.existing],
-        before_update=[hooks.release] if is_shared else [hooks.scheduling] if is_deployment and is_ours else None,
+        before_update=[before_update] if before_update else None,
         after_update=[hooks.rollout] if is_deployment and (is_ours or is_shared) else None,
     )
     opts = pulumi.ResourceOptions.merge(resource.opts, pulumi.ResourceOptions(hooks=binding, depends_on=hooks.is_ready))

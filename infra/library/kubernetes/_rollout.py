@@ -14,6 +14,7 @@ from ._api import ALL_NAMESPACES, ClusterReadError
 from ._live import LiveCluster, Object
 from ._ownership import Declared, get_annotation
 from ._pod_failures import POLL_SECONDS, RESOURCES, SCALE_UP_FIELDS, Cause, FailureDetector, Problem, list_problems
+from ._rollout_status import format_delete_command, is_rolled_out, is_stalled, list_stateful_sets, list_unready_pods
 
 _DEFAULT_SECONDS = 600
 """The provider's default timeout."""
@@ -26,13 +27,14 @@ async def wait_for_rollout(cluster: LiveCluster, deployment: Declared) -> None:
     if get_annotation(deployment.metadata, "pulumi.com/skipAwait") in ("true", "ready"):
         return
     seconds = int(get_annotation(deployment.metadata, "pulumi.com/timeoutSeconds") or _DEFAULT_SECONDS)
-    deadline, detector = time.monotonic() + seconds, FailureDetector()
+    deadline = time.monotonic() + seconds
+    detector = FailureDetector()
     try:
-        while not _is_rolled_out(live := await _watch_status(cluster, deployment)):
+        while not is_rolled_out(live := await _watch_status(cluster, deployment)):
             problems, objects = await _read_problems(cluster, deployment)
             if failure := detector.find_failure(problems, objects, time.monotonic()):
                 raise pulumi.RunError(f"The rollout of {deployment} has failed. {failure}")
-            if _is_stalled(live) or time.monotonic() > deadline:
+            if is_stalled(live) or time.monotonic() > deadline:
                 lines = [f"The rollout of {deployment} has failed: it did not finish in time.", *map(str, problems)]
                 raise pulumi.RunError("\n".join(lines))
     except ClusterReadError as error:
@@ -43,27 +45,24 @@ async def _watch_status(cluster: LiveCluster, deployment: Declared) -> Object:
     """Returns the Deployment as soon as it is rolled out, or else after ``POLL_SECONDS``."""
     end = time.monotonic() + POLL_SECONDS
     while live := await cluster.get("deployments.v1.apps", deployment.name, deployment.namespace):
-        if _is_rolled_out(live) or time.monotonic() >= end:
+        if is_rolled_out(live) or time.monotonic() >= end:
             return live
         await asyncio.sleep(_STATUS_POLL_SECONDS)
     raise ClusterReadError("it no longer exists")
 
 
-def _get_current_status(live: Object) -> Object:
-    """Returns an empty status while the controller has not seen the update."""
-    status: Object = live.get("status", {})
-    return status if status.get("observedGeneration", 0) >= live["metadata"]["generation"] else {}
-
-
-def _is_rolled_out(live: Object) -> bool:
-    status = _get_current_status(live)
-    updated, total, available = (status.get(key, 0) for key in ("updatedReplicas", "replicas", "availableReplicas"))
-    return bool(status) and max(live["spec"]["replicas"], total) <= updated <= available
-
-
-def _is_stalled(live: Object) -> bool:
-    conditions = _get_current_status(live).get("conditions", ())
-    return any(condition.get("reason") == "ProgressDeadlineExceeded" for condition in conditions)
+async def warn_of_unready_pods(cluster: LiveCluster, owner: Declared) -> None:
+    """Names the command for each pod that can block the update of a StatefulSet."""
+    objects = []
+    with suppress(ClusterReadError):
+        for resource in ("statefulsets", "pods"):
+            objects += await cluster.list_objects(resource, owner.namespace or "default")
+    for stateful_set in list_stateful_sets(owner.kind, owner.name, objects):
+        for pod in list_unready_pods(stateful_set, objects):
+            pulumi.log.warn(
+                f"A pod of {owner} is not ready, and Kubernetes may not replace it. If this update corrects the "
+                f"cause but keeps waiting, run: {format_delete_command(pod)}"
+            )
 
 
 async def warn_if_unschedulable(cluster: LiveCluster, deployment: Declared) -> None:

@@ -127,7 +127,55 @@ def test_pod_counts_only_while_pulumi_waits_for_it(update: Update) -> None:
 def test_failed_pod_of_a_repeated_release_is_replaced_once(update: Update) -> None:
     update.pod(CRASHING)["metadata"]["creationTimestamp"] = "2020-01-01T00:00:00Z"
     assert update.failure()
+    assert not update.deleted, "looking for a failure has deleted a pod"
+    update.watcher.replace_stuck_pods()
+    update.watcher.replace_stuck_pods()
     assert update.deleted == ["new-pod"]
+
+
+def add_store(update: Update, *pods: tuple[str, Object], kind: str = "StatefulSet", op: str = "update") -> Object:
+    """Adds a StatefulSet with the revision "new". Each pod is given by its revision and its container's status."""
+    update.step("resourcePreEvent", f"kubernetes:group/v1:{kind}", "db", op)
+    store = update.add("StatefulSet", "db", "/" if kind == "StatefulSet" else f"{kind}/db")
+    store["metadata"]["generation"] = 2
+    store["status"] = {"observedGeneration": 2, "updateRevision": "new"}
+    for ordinal, (revision, container) in enumerate(pods):
+        pod = update.pod(container, "StatefulSet/db")
+        pod["metadata"] |= {"name": f"db-{ordinal}", "labels": {"controller-revision-hash": revision}}
+        pod["status"]["phase"] = "Pending" if container in (NOT_PULLED, NO_SECRET) else "Running"
+    return store
+
+
+@pytest.mark.parametrize("op", ["update", "same"])
+@pytest.mark.parametrize("kind", ["StatefulSet", "RabbitmqCluster", "Prometheus"])
+@pytest.mark.parametrize("container", [NOT_PULLED, CRASHING, NO_SECRET])
+def test_pod_that_blocks_a_stateful_set_is_replaced_once(update: Update, container: Object, kind: str, op: str) -> None:
+    add_store(update, ("old", RUNNING | {"ready": True}), ("old", container), kind=kind, op=op)
+    update.watcher.replace_stuck_pods()
+    update.watcher.replace_stuck_pods()
+    assert update.deleted == ["db-1"]
+
+
+@pytest.mark.parametrize(
+    ("pods", "changes"),
+    [
+        pytest.param([("old", RUNNING)], {}, id="loads its data"),
+        pytest.param([("old", CRASHING), ("new", NOT_PULLED)], {}, id="the new version is broken"),
+        pytest.param([("old", CRASHING)], {"spec": {"updateStrategy": {"type": "OnDelete"}}}, id="manual updates"),
+        pytest.param([("old", CRASHING)], {"spec": {"updateStrategy": {"rollingUpdate": {"partition": 1}}}}, id="held"),
+        pytest.param([("new", CRASHING)], {"status": {"observedGeneration": 1, "updateRevision": "old"}}, id="stale"),
+    ],
+)
+def test_stateful_pod_is_kept_if_deleting_it_could_harm(update: Update, pods: list[Any], changes: Object) -> None:
+    add_store(update, *pods).update(changes)
+    update.watcher.replace_stuck_pods()
+    assert not update.deleted
+
+
+def test_pod_that_never_ran_is_replaced_while_a_new_peer_waits_for_it(update: Update) -> None:
+    add_store(update, ("old", NOT_PULLED), ("new", RUNNING))
+    update.watcher.replace_stuck_pods()
+    assert update.deleted == ["db-0"]
 
 
 def test_unchanged_deployment_fails_only_if_its_rollout_is_unfinished(update: Update) -> None:

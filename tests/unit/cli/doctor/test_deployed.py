@@ -216,6 +216,14 @@ def test_manually_changed_image_suggests_revert(cluster: DeployedCluster) -> Non
     cluster.failure("401 Unauthorized", "differs from the image in eco2:appImage", "pulumi up --stack dev --refresh")
 
 
+@pytest.mark.parametrize("state", [waiting_state("ImagePullBackOff"), RUNS])
+def test_outdated_pod_of_a_stateful_set_gets_its_delete_command(cluster: DeployedCluster, state: Object) -> None:
+    status = {"replicas": 1, "observedGeneration": 2, "updateRevision": "corrected"}
+    cluster.add("StatefulSet", "redis/redis", {"replicas": 1}, status)["metadata"]["generation"] = 2
+    cluster.stop("redis", state)["metadata"]["labels"] = {"controller-revision-hash": "mistyped"}
+    assert "redisImage" not in cluster.failure("earlier settings", "kubectl -n redis delete pod redis-0")
+
+
 def test_library_project_image_failure_names_its_setting(cluster: DeployedCluster) -> None:
     cluster.stop("scan-api", waiting_state("ErrImageNeverPull"))
     cluster.failure("correct shop:image", is_eco2=False, image_key="shop:image", config={"shop:image": IMAGE})
