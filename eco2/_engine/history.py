@@ -7,10 +7,12 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import takewhile
+from typing import Any
 
 from eco2._engine.pulumi import Pulumi
 
-ROLLBACK_STARTED, ROLLBACK_FINISHED = "eco2 rollback started", "eco2 rollback"
+ROLLBACK_STARTED = "eco2 rollback started"
+ROLLBACK_FINISHED = "eco2 rollback"
 INTERRUPTED = "eco2 found an interrupted update"
 _MAX_ENTRIES = 200
 
@@ -29,11 +31,25 @@ def read_updates(pulumi: Pulumi) -> list[Update]:
     entries = json.loads(pulumi.run("stack", "history", "--json", f"--page-size={_MAX_ENTRIES}"))
     updates = []
     for entry in takewhile(lambda entry: (entry["kind"], entry["result"]) != ("destroy", "succeeded"), entries):
-        is_rollback = entry["message"] in (ROLLBACK_STARTED, ROLLBACK_FINISHED)
-        if entry["message"] == INTERRUPTED:
+        marker = _get_marker(entry)
+        is_rollback = marker in (ROLLBACK_STARTED, ROLLBACK_FINISHED)
+        if marker == INTERRUPTED:
             updates.append(Update({}, has_succeeded=False, is_rollback=False))
         elif entry["kind"] == "update" or is_rollback:
             settings = {key: setting["value"] for key, setting in entry["config"].items() if "value" in setting}
-            has_succeeded = entry["result"] == "succeeded" and entry["message"] != ROLLBACK_STARTED
+            has_succeeded = entry["result"] == "succeeded" and marker != ROLLBACK_STARTED
             updates.append(Update(settings, has_succeeded, is_rollback, entry.get("endTime") or ""))
     return updates
+
+
+def _get_marker(entry: Mapping[str, Any]) -> str:
+    """Returns the entry's message if eco2 can have written it, or else ""."""
+    message = str(entry["message"])
+    environment = entry.get("environment") or {}
+    # Without --message, Pulumi records the title of the current commit, which can be any text.
+    records_flags = "pulumi.version" in environment
+    if records_flags and "pulumi.flag.message" not in environment:
+        return ""
+    # Version 0.2 rolled back with an update.
+    is_former_rollback = entry["kind"] == "update" and message == ROLLBACK_FINISHED
+    return message if entry["kind"] == "refresh" or is_former_rollback else ""

@@ -18,6 +18,7 @@ from eco2._project.build_context import PRIVATE_FILES, find_ignore_file
 from eco2._project.requirements import PACK
 from eco2._project.stack_file import read_stack_file
 from eco2._project.wheel import Wheel
+from infra.library._rollback import REFUSE_DATA_LOSS
 
 IMAGE = "image"
 """The project's setting that names the image of its Dockerfile."""
@@ -68,6 +69,9 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
     """
     copies = _files_to_copy(checkout.root, checkout.root / EXAMPLES[example])
     project = _build_project_file(read_stack_file(checkout.root / "Pulumi.yaml"), name or destination.resolve().name)
+    # The lab writes its scratch project again for each command, so that project may belong to a running stack.
+    if destination.parent != checkout.scratch:
+        project["config"][REFUSE_DATA_LOSS] = {"value": "true"}
     if has_image := Path(_DOCKERFILE) in copies:
         project["config"][IMAGE] = {"type": "string", "description": "The image that is built from the Dockerfile"}
     texts = {

@@ -11,7 +11,7 @@ from typing import Annotated, Any, TypeVar, get_type_hints
 
 import pulumi
 
-from ..library._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
+from ..library._rollback import REFUSE_DATA_LOSS, ROLLED_BACK_AT, ROLLED_BACK_TO
 from ..library.checks import SettingsError, at_least
 from ..library.kubernetes._live_checks import check_whole_stack
 from ..library.kubernetes.flows import ANYWHERE as ANYWHERE
@@ -304,11 +304,8 @@ def groups() -> dict[str, type[Group]]:
 def misspelt(given: Iterable[str]) -> list[str]:
     """Returns a warning for each unknown key in this namespace. Pulumi accepts such keys silently."""
     known = [f"{CONFIG_NAMESPACE}:{key}" for key in config_keys()]
-    unknown = [
-        key
-        for key in given
-        if key.startswith(f"{CONFIG_NAMESPACE}:") and key not in (*known, ROLLED_BACK_TO, ROLLED_BACK_AT)
-    ]
+    accepted = (*known, REFUSE_DATA_LOSS, ROLLED_BACK_TO, ROLLED_BACK_AT)
+    unknown = [key for key in given if key.startswith(f"{CONFIG_NAMESPACE}:") and key not in accepted]
     suggestions = {key: get_close_matches(key, known, 1) for key in unknown}
     return [
         f"{key} is not a setting and is ignored" + (f"; did you mean {matches[0]}?" if matches else "")

@@ -1,4 +1,4 @@
-"""The names through which `eco2 rollback` and `eco2 deploy` tell the components about an earlier release."""
+"""The settings and variables of `eco2 rollback` and `eco2 deploy` that the program must also know."""
 
 ROLLED_BACK_TO = "eco2:rolledBackTo"
 """The setting that names the image of a rollback. That image's migration may reject the newer schema."""
@@ -6,3 +6,5 @@ ROLLED_BACK_AT = "eco2:rolledBackAt"
 """The setting with the creation time of the stack's newest object at a rollback. A newer database is still empty."""
 UNRECORDED_VARIABLE = "ECO2_UNRECORDED_OBJECTS"
 """The environment variable that lists the URNs of the objects that a killed update was creating, one per line."""
+REFUSE_DATA_LOSS = "eco2:refuseDataLoss"
+"""The setting that makes `eco2 deploy` require --allow-data-loss. `eco2 init` sets it for new projects."""

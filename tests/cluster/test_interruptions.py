@@ -230,7 +230,8 @@ def test_rollback_from_an_older_checkout_keeps_a_newer_queue_and_its_task(app: A
 
 def test_deploy_shows_the_loss_of_a_queue_and_asks_despite_a_pipe(app: App) -> None:
     before = app.state()
-    output = app.run("echo n | script -qc 'eco2 deploy --keep-image | tee ../log' /dev/null", "older")
+    assert "Blocked" in app.run("eco2 deploy --keep-image", "older", fails=True)
+    output = app.run("echo n | script -qc 'eco2 deploy --keep-image --allow-data-loss | tee ../log' /dev/null", "older")
     assert re.search(r"(?s)Data that would be lost:\s+delete Queue \S*reports.*Nothing was deployed", output), output
     assert "Go ahead?" in output
     assert app.state() == before

@@ -1,5 +1,6 @@
 """Runs `eco2 deploy`: it reports what the update would change, runs it, and checks the pods."""
 
+import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -10,25 +11,36 @@ from eco2._cli.preview import failures, risks
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.release import rollouts, steps
 from eco2._cli.release.images import list_image_keys
-from eco2._cli.release.releases import find_current_release
+from eco2._cli.release.releases import find_current_release, was_rolled_back
 from eco2._cli.stack import Stack
 from eco2._cli.target import format_command
+from eco2._engine.events import Events
 from eco2._engine.history import Update
 from eco2._engine.kubectl import ClusterError
-from eco2._engine.pulumi import Pulumi, show_on_terminal
+from eco2._engine.pulumi import show_on_terminal
 from eco2._engine.update import UpdateFailed, WatchedUpdate
 from eco2._project import policy_packs
-from infra.library._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
+from infra.library._rollback import REFUSE_DATA_LOSS, ROLLED_BACK_AT, ROLLED_BACK_TO
 
 
 def deploy(
-    stack: Stack, updates: Sequence[Update], images: Mapping[str, str], packs: Mapping[Path, Path], *, yes: bool
+    stack: Stack, updates: Sequence[Update], images: Mapping[str, str], packs: Mapping[Path, Path], *, yes: bool, allows_data_loss: bool = False
 ) -> None:
     """Updates the stack, with ``images`` in place of those in its file. Raises ``CliError``."""
-    released = [image for key in list_image_keys(stack) if (image := stack.with_settings(images).get(key))]
-    settings, policies = {**images, **_keep_rollback(updates, released)}, policy_packs.format_options(packs)
+    by_key = {key: image for key in list_image_keys(stack) if (image := stack.with_settings(images).get(key))}
+    released = list(by_key.values())
+    settings = {**images, **_keep_rollback(updates, released)}
+    policies = policy_packs.format_options(packs)
     with steps.with_release_settings(stack, settings) as pulumi:
-        steps.confirm(_report_changes(stack, pulumi, policies), yes=yes)
+        say("Previewing the update ...")
+        # An update alone checks some policies only after its changes.
+        events = pulumi.preview(*policies)
+        report = _build_report(stack, events)
+        _add_rolled_back_images(report, updates, by_key)
+        _decide_on_data_loss(report, stack, is_allowed=allows_data_loss)
+        say(report.text())
+        _refuse_if_blocked(report, events)
+        steps.confirm(report.text().partition("\n")[0], yes=yes)
         try:
             state = WatchedUpdate(pulumi, stack.clusters).run("--suppress-progress", *policies, show=show_on_terminal)
             steps.save_settings(stack, settings)
@@ -50,10 +62,8 @@ def _keep_rollback(updates: Sequence[Update], images: Sequence[str]) -> dict[str
     return {key: kept.get(key, "") for key in (ROLLED_BACK_TO, ROLLED_BACK_AT)}
 
 
-def _report_changes(stack: Stack, pulumi: Pulumi, policies: Sequence[str]) -> str:
-    """Prints the report, and returns its verdict. An update alone checks some policies only after its changes."""
-    say("Previewing the update ...")
-    events, report = pulumi.preview(*policies), Report(f"stack {stack.name}", allows_data_loss=True)
+def _build_report(stack: Stack, events: Events) -> Report:
+    report = Report(f"stack {stack.name}")
     with suppress(ClusterError):
         report.subject += f" in the context {stack.cluster().get_context_name()}"
     failures.add_failures(report, events)
@@ -62,8 +72,31 @@ def _report_changes(stack: Stack, pulumi: Pulumi, policies: Sequence[str]) -> st
     else:
         report.add(Section.OTHER, f"create a new stack with {len(events.writes)} resources")
     report.notes += [line for warning in dict.fromkeys(events.warnings) for line in f"warning: {warning}".splitlines()]
-    say(report.text())
-    if report.is_blocked:
+    return report
+
+
+def _add_rolled_back_images(report: Report, updates: Sequence[Update], images: Mapping[str, str]) -> None:
+    for key, image in images.items():
+        if was_rolled_back(updates, key, image):
+            report.add(Section.SAFEGUARDS, "release an image that was rolled back", [image])
+
+
+def _decide_on_data_loss(report: Report, stack: Stack, *, is_allowed: bool) -> None:
+    """Projects of earlier versions lack the setting, and their pipelines must keep working."""
+    report.allows_data_loss = is_allowed or not stack.is_on(REFUSE_DATA_LOSS)
+    if Section.DATA_LOSS in report.entries and report.allows_data_loss and not is_allowed:
+        report.notes.append(
+            "warning: this update loses data. To refuse such updates unless you pass --allow-data-loss, run: "
+            f"pulumi config set --stack {shlex.quote(stack.name)} {REFUSE_DATA_LOSS} true"
+        )
+
+
+def _refuse_if_blocked(report: Report, events: Events) -> None:
+    if Section.ERRORS in report.entries or Section.REFUSED in report.entries:
         hint = " If a policy does not suit this stack, configure it in policies/, or add --skip-policies."
         raise CliError(f"The preview has failed, so nothing was deployed.{hint if events.violations else ''}")
-    return report.text().partition("\n")[0]
+    if report.is_blocked:
+        raise CliError(
+            "The update would lose data, so nothing was deployed. Check that this checkout is up to date. To accept "
+            "the loss, add --allow-data-loss."
+        )

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from eco2._base.errors import CliError
-from eco2._cli.images.building import UNBUILT
+from eco2._cli.images.building import UNBUILT, was_built_here
 from eco2._engine.history import Update
 
 
@@ -18,7 +18,8 @@ def find_current_release(updates: Sequence[Update]) -> Update | None:
 
 def choose_rollback_images(updates: Sequence[Update], keys: Sequence[str], *, is_intact: bool = True) -> dict[str, str]:
     """Returns the images by key. ``is_intact`` tells whether the cluster runs only the current release."""
-    releases, current = _list_good_releases(updates, keys), find_current_release(updates)
+    releases = _list_good_releases(updates, keys)
+    current = find_current_release(updates)
     if current and not current.has_succeeded:
         return images_of(current, keys)
     if releases and updates[0].has_succeeded and is_intact:
@@ -29,6 +30,28 @@ def choose_rollback_images(updates: Sequence[Update], keys: Sequence[str], *, is
             "pass it to `eco2 deploy` with --image."
         )
     return releases[-1]
+
+
+def was_rolled_back(updates: Sequence[Update], key: str, image: str) -> bool:
+    """Returns whether a rollback has removed this image, and no release has restored it since."""
+    is_undone = False
+    for update in updates:
+        is_release = update.has_succeeded or update.is_rollback
+        if _is_same_image(update.settings.get(key, ""), image) and (is_release or is_undone):
+            return is_undone
+        # A rollback undoes the failed attempts before it, and the last release unless it returns to that release.
+        if is_release:
+            is_undone = update.is_rollback
+    return False
+
+
+def _is_same_image(first: str, second: str) -> bool:
+    first_name, _, first_digest = first.partition("@")
+    second_name, _, second_digest = second.partition("@")
+    # The tag of an image that eco2 builds identifies its sources. Each build of them can have another digest.
+    if first_name == second_name and (was_built_here(first) or not first_digest or not second_digest):
+        return True
+    return bool(first_digest) and first_digest == second_digest
 
 
 def _list_good_releases(updates: Sequence[Update], keys: Sequence[str]) -> list[dict[str, str]]:

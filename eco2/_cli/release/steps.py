@@ -16,13 +16,11 @@ from eco2._cli.stack import Stack
 from eco2._cli.target import open_stack
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.recovery import recover, with_adoption
-from eco2._project import requirements
 
 
 def open_for_release(checkout: Checkout, name: str) -> Stack:
     """Returns the stack with a state that agrees with its clusters. Raises ``CliError``."""
     stack = open_stack(checkout, name, for_update=True)
-    requirements.install_requirements(stack.folder)
     state = recover(stack.pulumi, stack.clusters, stack.state)
     return stack if state == stack.state else replace(stack, resources=state.resources, pending=state.pending)
 

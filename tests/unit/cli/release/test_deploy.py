@@ -1,0 +1,68 @@
+"""Tests what `eco2 deploy` decides between its preview and its update."""
+
+from dataclasses import replace
+from unittest.mock import Mock
+
+import pytest
+
+from eco2._base.errors import CliError
+from eco2._base.paths import Checkout
+from eco2._cli.release import deploy
+from eco2._cli.stack import Stack, load_stack
+from eco2._engine.events import Events, Step
+from eco2._engine.history import Update
+from eco2._engine.pulumi import Pulumi
+from eco2._engine.state import State
+from eco2._project.project import create_project
+from infra.config.settings import misspelt
+
+QUEUE = "kubernetes:rabbitmq.com/v1beta1:Queue"
+DELETION = Step(operation="delete", urn=f"dev::shop::{QUEUE}::mail", type=QUEUE, old={"metadata": {"name": "mail"}})
+
+
+@pytest.fixture
+def update(monkeypatch):
+    run = Mock(return_value=State())
+    monkeypatch.setattr(deploy.WatchedUpdate, "run", run)
+    return run
+
+
+@pytest.fixture
+def stack(tmp_path, monkeypatch, update):
+    """Returns a deployed stack of a new project. Its preview deletes a queue."""
+    monkeypatch.setattr(State, "read", lambda _: State(({"urn": DELETION.urn, "type": QUEUE},)))
+    monkeypatch.setattr(Stack, "cluster", lambda _: Mock(get_context_name=lambda: "test"))
+    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events(steps={DELETION.urn: DELETION}))
+    create_project(Checkout.locate_current(), tmp_path / "shop", "celery")
+    return load_stack(tmp_path / "shop", "dev")
+
+
+@pytest.mark.parametrize("yes", [False, True])
+def test_new_project_refuses_to_lose_data(stack, update, yes, capsys):
+    with pytest.raises(CliError, match="add --allow-data-loss"):
+        deploy.deploy(stack, [], {}, {}, yes=yes)
+    assert "Blocked:" in capsys.readouterr().out
+    update.assert_not_called()
+
+
+def test_accepted_data_loss_is_deployed_without_a_warning(stack, update, capsys):
+    deploy.deploy(stack, [], {}, {}, yes=True, allows_data_loss=True)
+    assert "warning" not in capsys.readouterr().out
+    assert not misspelt(stack.declared)
+    update.assert_called_once()
+
+
+def test_released_project_deploys_and_learns_how_to_refuse_data_loss(stack, update, capsys):
+    deploy.deploy(replace(stack, declared={}), [], {}, {}, yes=True)
+    assert "pulumi config set --stack dev eco2:refuseDataLoss true" in capsys.readouterr().out
+    update.assert_called_once()
+
+
+def test_rolled_back_image_needs_a_careful_review(stack, monkeypatch, capsys):
+    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events())
+    rollback = Update({"shop:image": "shop:1"}, has_succeeded=True, is_rollback=True)
+    release = Update({"shop:image": "shop:2"}, has_succeeded=True, is_rollback=False)
+    deploy.deploy(stack.with_settings(release.settings), [rollback, release], {}, {}, yes=True)
+    output = capsys.readouterr().out
+    assert "Review carefully:" in output
+    assert "was rolled back\n    shop:2" in output
