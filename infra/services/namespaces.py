@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import pulumi
 
 from .._app import topology
-from ..library.kubernetes import _priority, namespaces
+from ..library.kubernetes import _priority, _readiness_gates, namespaces
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
 
 OPERATORS = OPERATORS_NAMESPACE
@@ -38,7 +38,7 @@ class NamespacesArgs(namespaces.NamespacesArgs):
 
     def _extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:
         is_gated = self.has_readiness_gates and namespace == SCAN
-        return {"elbv2.k8s.aws/pod-readiness-gate-inject": "enabled"} if is_gated else {}
+        return dict.fromkeys(_readiness_gates.READINESS_GATE_LABELS, "enabled") if is_gated else {}
 
     def _has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
         return self.in_mesh and namespace in APP

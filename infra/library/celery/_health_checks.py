@@ -10,6 +10,7 @@ from typing import TypeVar
 import pulumi
 
 from .._inputs import InputMap, derive, merge_maps, reshape
+from ..kubernetes._readiness_gates import READINESS_GATE_LABELS
 from .web import Ingress, Web, _Server
 
 T = TypeVar("T")
@@ -24,7 +25,6 @@ _ALB = "alb.ingress.kubernetes.io/"
 _ALB_REQUEST_SETTINGS = ("healthcheck-path", "healthcheck-port", "success-codes", "backend-protocol-version")
 _ALB_SUCCESS_CODES = "200-499"
 """Django answers 400 to an IP address. The controller registers only pods whose own probes succeed."""
-_READINESS_GATES = "elbv2.k8s.aws/pod-readiness-gate-inject"
 
 
 def ingress_of(server: _Server) -> Ingress | None:
@@ -62,16 +62,16 @@ def service_annotations(server: _Server, path: pulumi.Input[str]) -> InputMap[st
 
 
 def namespace_labels(servers: Iterable[_Server]) -> dict[str, pulumi.Input[str]]:
-    """Returns the label that keeps a new pod unready until the ALB finds it healthy.
+    """Returns the labels that keep a new pod unready until the ALB finds it healthy.
 
-    It applies to the whole namespace, so every exposed server must have our check. One that fails would stall updates.
+    They apply to the whole namespace, so every exposed server must have our check. One that fails would stall updates.
     """
     routes = [ingress_of(server) for server in servers if server.host]
     annotations = [route.annotations for route in routes if route]
     if not routes or None in routes:
         return {}
     value = reshape(lambda *given: "" if any(map(_has_own_alb_check, given)) else "enabled", *annotations)
-    return {_READINESS_GATES: value} if value else {}
+    return dict.fromkeys(READINESS_GATE_LABELS, value) if value else {}
 
 
 def warn_if_gke_lacks_path(name: str, web: Web) -> None:

@@ -29,7 +29,9 @@ def service_annotations(stack: Recording, name: str = "shop-web") -> dict[str, s
 
 def is_gated(stack: Recording) -> bool:
     [namespace] = (found for found in stack.of_kind("Namespace") if found.metadata["name"] == "shop")
-    return namespace.metadata["labels"].get(GATES) == "enabled"
+    labels = namespace.metadata["labels"]
+    assert labels.get("eks.amazonaws.com/pod-readiness-gate-inject") == labels.get(GATES), "EKS Auto Mode differs"
+    return labels.get(GATES) == "enabled"
 
 
 @pytest.mark.parametrize("route", [Ingress(class_name="gce"), Ingress(annotations={CLASS: "gce-internal"})])

@@ -10,7 +10,7 @@ from tests.unit.infra.services.test_api_service import AWS, OFFICE, PRIVATE, aws
 
 CONTROLLER = {"apiLoadBalancerClass": "service.k8s.aws/nlb", "clientCidrs": OFFICE}
 BY_IP = CONTROLLER | {"apiLoadBalancerTargets": "ip"}
-GATES = "elbv2.k8s.aws/pod-readiness-gate-inject"
+GATES = ("elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject")
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def gated_namespaces(stack: Recording) -> list[str]:
     return [
         namespace.metadata["name"]
         for namespace in stack.of_kind("Namespace")
-        if namespace.metadata["labels"].get(GATES) == "enabled"
+        if all(namespace.metadata["labels"].get(label) == "enabled" for label in GATES)
     ]
 
 
