@@ -230,7 +230,7 @@ def test_no_task_is_lost_when_a_worker_is_killed(shop: Shop) -> None:
 def test_no_task_is_lost_when_pool_processes_are_killed(shop: Shop) -> None:
     [worker] = shop.workers("reports")
     with assert_no_task_lost(shop):
-        _, *pool = find_processes("python", worker["metadata"]["uid"])
+        _init, _worker, *pool = find_processes("python", worker["metadata"]["uid"])
         kill_processes(pool)
         wait_for("the worker to miss them", lambda: "SIGKILL" in shop.log(worker))
 

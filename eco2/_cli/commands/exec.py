@@ -4,6 +4,9 @@ The pod has the image, variables, secrets and volumes of a running process, and 
 traffic. The command gets your terminal and standard input, and its exit code is passed on. The pod is removed when the
 command ends, and also if you interrupt eco2 or lose the connection.
 
+The command has that process' permissions on the broker. `celery purge` therefore runs as a worker by default, and
+empties only that worker's queues.
+
 You need the permissions to create, patch and delete Jobs, and pods/exec and pods/attach.
 """
 

@@ -1,6 +1,7 @@
 """Runs `eco2 exec`. Only the command writes to standard output."""
 
 import json
+import re
 import secrets
 import subprocess
 import sys
@@ -11,6 +12,7 @@ from contextlib import contextmanager, suppress
 
 from eco2._base.errors import CliError
 from eco2._base.processes import run_in_terminal
+from eco2._cli.doctor.brokers import CONSUMES
 from eco2._cli.doctor.snapshot import is_ready, namespaced_name
 from eco2._cli.release import one_off_job
 from eco2._cli.release.processes import app_of, read_workloads, select_processes
@@ -21,14 +23,18 @@ from eco2._engine.watcher import read_scale_ups
 from infra.library.celery._network import one_off_name
 from infra.library.kubernetes import _pod_failures as failures
 
-_INTERRUPTED, _KILLED = 130, 137
+_INTERRUPTED = 130
+_KILLED = 137
+_PURGE = re.compile(r"\bcelery\s(.*\s)?(queue\.)?purge(?![\w.-])|\bcontrol\.purge\(")
+"""Only a queue's workers may purge it. `celery purge` hides the broker's refusal, and reports an empty queue."""
 
 
 def run_one_off(stack: Stack, command: Sequence[str], *, process: str = "", memory: str = "") -> int:
     """Returns the command's exit code. Raises ``CliError``."""
     cluster = stack.cluster()
-    job = plan_job(stack, cluster, process, memory)
-    name, namespace = name_of(job), f"--namespace={namespace_of(job)}"
+    job = plan_job(stack, cluster, process, memory, command)
+    name = name_of(job)
+    namespace = f"--namespace={namespace_of(job)}"
     sys.stderr.write(f"Starting {namespaced_name(job)} ...\n")
     try:
         cluster.run("create", "--filename=-", stdin=json.dumps(job))
@@ -48,13 +54,17 @@ def run_one_off(stack: Stack, command: Sequence[str], *, process: str = "", memo
     return code
 
 
-def plan_job(stack: Stack, cluster: ClusterClient, process: str, memory: str) -> Object:
+def plan_job(stack: Stack, cluster: ClusterClient, process: str, memory: str, command: Sequence[str] = ()) -> Object:
     deployments = read_workloads(stack, cluster, "Deployment")
     workers = {_identify_app(found): found for found in deployments if one_off_job.is_celery_process(found)}
     if not workers:
         raise CliError(f"The stack {stack.name} has no deployed CeleryApp. For its other pods, use `kubectl exec`.")
     candidates = [deployment for deployment in deployments if _identify_app(deployment) in workers]
-    deployment = _choose_deployment(select_processes(candidates, process) if process else candidates)
+    is_purge = bool(_PURGE.search(" ".join(command)))
+    preferred = ("worker",) if is_purge else ("web", "worker")
+    deployment = _choose_deployment(select_processes(candidates, process) if process else candidates, preferred)
+    if is_purge:
+        _warn_of_other_queues(deployment, candidates)
     namespace, app = _identify_app(deployment)
     if f"{namespace}/{one_off_name(app)}" not in stack.list_object_names("NetworkPolicy"):
         raise CliError(
@@ -72,12 +82,25 @@ def _identify_app(deployment: Object) -> tuple[str, str]:
     return namespace_of(deployment), app_of(deployment)
 
 
-def _choose_deployment(candidates: Sequence[Object]) -> Object:
-    """Prefers the web process, and then a worker."""
+def _list_queues(deployment: Object) -> set[str]:
+    return set(deployment["metadata"].get("annotations", {}).get(CONSUMES, "").split(",")) - {""}
+
+
+def _warn_of_other_queues(chosen: Object, deployments: Sequence[Object]) -> None:
+    for other in deployments:
+        queues = ", ".join(sorted(_list_queues(other) - _list_queues(chosen)))
+        if queues and _identify_app(other) == _identify_app(chosen):
+            sys.stderr.write(
+                f"warning: {name_of(chosen)} may not purge {queues}. For that, use --process {name_of(other)}.\n"
+            )
+
+
+def _choose_deployment(candidates: Sequence[Object], kinds: Sequence[str]) -> Object:
+    """Prefers the processes of these kinds, in their order."""
     if len(set(map(_identify_app, candidates))) > 1:
         names = ", ".join(map(namespaced_name, candidates))
         raise CliError(f"The stack has several apps. Choose a process with --process: {names}.")
-    prefixes = (f"{app_of(candidates[0])}-{kind}" for kind in ("web", "worker"))
+    prefixes = (f"{app_of(candidates[0])}-{kind}" for kind in kinds)
     preferred = (found for prefix in prefixes for found in candidates if name_of(found).startswith(prefix))
     return next(preferred, candidates[0])
 
@@ -88,7 +111,8 @@ def _wait_for_pod(cluster: ClusterClient, job: str, namespace: str) -> str:
     def read(resource: str, *arguments: str) -> list[Object]:
         return cluster.fetch(resource, *arguments, namespace)
 
-    detector, deadline = failures.FailureDetector(), time.monotonic() + one_off_job.START_SECONDS
+    detector = failures.FailureDetector()
+    deadline = time.monotonic() + one_off_job.START_SECONDS
     while time.monotonic() < deadline:
         time.sleep(1)
         if not (pods := read("pods", f"--selector=job-name={job}")):

@@ -24,6 +24,7 @@ _PYTHON = ("python", "-I", "-S", "-c")
 _WAIT = f"""
 import os, select, signal
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # The kernel then reaps orphaned processes.
 os.symlink("/proc/%d" % os.getpid(), "{_MAIN_PROCESS}")
 while select.select([0], [], [], {_SILENCE_SECONDS})[0] and os.read(0, 1024):
     pass

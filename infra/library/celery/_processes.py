@@ -32,7 +32,7 @@ def launcher_files() -> dict[str, str]:
 
 
 def build_container_command(process: Worker | Beat) -> list[pulumi.Input[str]]:
-    """Returns the command. Python is the container's first process, so Celery gets SIGTERM and finishes its tasks."""
+    """Returns the command. It uses no shell, so Celery gets SIGTERM and finishes its tasks."""
     if isinstance(process, Beat):
         arguments: list[pulumi.Input[str]] = ["beat", f"--schedule={SCHEDULE_FOLDER}/schedule"]
     else:

@@ -12,10 +12,12 @@ import sys
 
 import celery
 import eco2_hook  # type: ignore[import-not-found]
+import eco2_init  # type: ignore[import-not-found]
 
 
 def main() -> None:
-    # A container's first process ignores signals without a handler. Celery adds its handlers only after the import.
+    eco2_init.continue_in_child()
+    # Celery adds its own handlers only after the import.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     python_loads_hook = eco2_hook.is_installed()
     eco2_hook.install()

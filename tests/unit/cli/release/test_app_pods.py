@@ -14,6 +14,7 @@ from eco2._cli.release.one_off import plan_job
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of
 from infra.library._rollback import ROLLED_BACK_TO
+from infra.library.celery.arguments import Worker
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.library.test_celery_app import IMAGE, app, existing_broker
 from tests.unit.infra.library.test_celery_whole_app import MIGRATE, container, peers, shop
@@ -84,6 +85,30 @@ def test_one_off_pod_copies_the_version_that_serves() -> None:
     old["spec"]["template"]["spec"]["containers"][0]["image"] = "shop:old"
     cluster.objects.append(old | {"kind": "ReplicaSet", "status": {"availableReplicas": 1}})
     assert cluster.one_off_pod("worker")["spec"]["containers"][0]["image"] == "shop:old"
+
+
+@pytest.mark.parametrize(
+    ("command", "process"),
+    [
+        (["celery", "purge", "-f"], "shop-worker-default"),
+        (["sh", "-c", "python -m celery -A shop purge; date"], "shop-worker-default"),
+        (["python", "-c", "app.control.purge()"], "shop-worker-default"),
+        (["celery", "call", "shop.purge"], "shop-web"),
+        (["python", "manage.py", "purge"], "shop-web"),
+    ],
+)
+def test_exec_purges_as_a_worker(command: list[str], process: str) -> None:
+    cluster = RecordedCluster(shop())
+    [own] = plan_job(cluster.stack, cluster, "", "", command)["spec"]["template"]["spec"]["containers"]
+    assert own["envFrom"] == container(shop(), process)["envFrom"]
+
+
+def test_exec_names_the_process_that_may_purge_another_queue(capsys: pytest.CaptureFixture[str]) -> None:
+    cluster = RecordedCluster(record(lambda: app(workers={"a": Worker(), "b": Worker(queues=["celery", "mail"])})))
+    plan_job(cluster.stack, cluster, "worker-a", "", ["celery", "purge"])
+    assert capsys.readouterr().err.endswith("may not purge mail. For that, use --process shop-worker-b.\n")
+    plan_job(cluster.stack, cluster, "worker-b", "", ["celery", "purge"])
+    assert not capsys.readouterr().err
 
 
 def test_exec_needs_a_known_process_if_there_are_several_apps() -> None:

@@ -65,3 +65,35 @@ def test_startup_warns_about_untested_celery(launcher: Path, version: str, warns
         "celery.signals.beat_init.send(celery.beat.Service(app, scheduler_cls=celery.beat.Scheduler))"
     )
     assert ("is tested only up to" in python(program, launcher, **SETTINGS)) == warns
+
+
+LEAVES_ORPHANS = """
+import os, signal, subprocess, sys, time
+orphans = [int(subprocess.check_output("true & echo $!; exec true", shell=True)) for _ in range(10)]
+while any(os.path.exists(f"/proc/{pid}") for pid in orphans):
+    time.sleep(0.05)
+sys.exit(7)
+"""
+SIGNALS_INIT = """
+import os, signal, sys, time
+signal.signal(signal.{0}, lambda *_: sys.exit(7))
+os.kill(1, signal.{0})
+time.sleep(600)
+"""
+
+
+@pytest.mark.privileged
+@pytest.mark.parametrize(
+    ("app", "code"),
+    [
+        pytest.param(LEAVES_ORPHANS, 7, id="reaps orphans"),
+        pytest.param(SIGNALS_INIT.format("SIGTERM"), 7, id="forwards a warm shutdown"),
+        pytest.param(SIGNALS_INIT.format("SIGQUIT"), 7, id="forwards a cold shutdown"),
+        pytest.param("import signal; signal.raise_signal(signal.SIGKILL)", 137, id="reports a kill"),
+    ],
+)
+def test_launcher_is_an_init_process(launcher: Path, tmp_path: Path, app: str, code: int) -> None:
+    (tmp_path / "shop.py").write_text(app)
+    command = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, launcher, "worker"]
+    variables = {**SETTINGS, "CELERY_APP": "shop"}
+    assert subprocess.run(command, cwd=tmp_path, env=variables, timeout=120, check=False).returncode == code
