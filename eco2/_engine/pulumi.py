@@ -21,6 +21,7 @@ from eco2._base.processes import last_lines
 from eco2._base.subprocesses import call_program, find_program
 from eco2._engine import locks
 from eco2._engine.events import Events, Message
+from eco2._engine.progress import hide_routine_warnings
 
 _VARIABLES = {
     "PULUMI_SKIP_UPDATE_CHECK": "true",
@@ -119,7 +120,7 @@ class Pulumi:
                 if events:
                     events.feed(data.read())
                 if show and (news := text.read()):
-                    show(news)
+                    show(hide_routine_warnings(news))
 
             stack.callback(read_news)
             has_color = show is show_on_terminal and sys.stdout.isatty() and "NO_COLOR" not in os.environ

@@ -13,11 +13,14 @@ from eco2._engine.state import DEPLOYMENT, JOB, Resource, State, container_image
 from infra.library._rollback import UNRECORDED_VARIABLE
 from infra.library.kubernetes._shared import SHARED
 
+_WITHOUT_PROGRAM = ("--run-program=false", "--exec-kind=auto.inline")
+"""Unless the program counts as inline, as in the Automation API, even a refresh installs its packages."""
+
 
 def refresh(pulumi: Pulumi, urns: Iterable[str], *options: str) -> None:
     """Reads these resources into the state. With none, it only adds a history entry. Raises ``CliError``."""
     targets = [f"--target={urn}" for urn in sorted(urns) or ["**::pulumi:pulumi:Stack::**"]]
-    outcome = pulumi.operate("refresh", "--yes", "--skip-preview", *targets, *options)
+    outcome = pulumi.operate("refresh", "--yes", "--skip-preview", *_WITHOUT_PROGRAM, *targets, *options)
     if outcome.code:
         raise CliError(f"Pulumi could not refresh the stack's state:\n{outcome.last_lines}")
 

@@ -84,7 +84,9 @@ def image(user: User) -> str:
     """Deploys the Celery template, and returns the image that the command reports."""
     user.run_shell("eco2 init shop --example celery")
     user.run(f"eco2 setup --stack dev --yes {user.app_flags}")
-    [deployed] = re.findall(r"(?m)^Deployed (\S+)\.$", user.run("eco2 deploy"))
+    output = user.run("eco2 deploy")
+    assert not re.search(r"(?m)warning: .*(exit code 0|status: \[[^]]*\]|availability\.)$", output), output
+    [deployed] = re.findall(r"(?m)^Deployed (\S+)\.$", output)
     return deployed
 
 
@@ -105,7 +107,10 @@ def test_crashing_release_is_rolled_back_without_losing_data(user: User, image: 
     assert user.images() > {image}
     assert user.evaluate("add.delay(1, 2).get(60)") == 3, "the old workers keep running"
 
+    user.run("mv stacks/.venv ../installed")
     assert f"Rolled back to {image}." in user.run("eco2 rollback")
+    assert not (user.folder / "shop/stacks/.venv").exists(), "the rollback has installed the program"
+    user.run("mv ../installed stacks/.venv")
     wait_for("only the previous image", lambda: user.images() == {image}, 120, every_seconds=2)
     assert user.stores() == stores
     assert user.evaluate(f"[app.AsyncResult('{finished}').get(60), report.delay(1).get(60)]") == [42, 1]
@@ -149,6 +154,41 @@ def test_destroying_a_second_stack_keeps_operators_and_waiting_tasks(user: User,
     assert user.evaluate(f"{waiting}.state") == "PENDING"
     user.run(f"{scale}=1")
     assert user.evaluate(f"{waiting}.get(180)") == 2
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("image")
+def test_waiting_task_is_deleted_only_on_request(user: User) -> None:
+    user.run("kubectl scale -n shop deployment/shop-worker-reports --replicas=0")
+    wait_for("the worker to stop", lambda: "worker-reports" not in user.run("kubectl get pods -n shop"), 120, 2)
+    user.evaluate("report.delay(1).id")
+    program = user.folder / "shop/stacks/__main__.py"
+    original = program.read_text()
+    program.write_text(re.sub(r'.*"reports": Worker.*', "", original))
+    refusal = user.run_shell("eco2 deploy", "shop", check=False)
+    program.write_text(original)
+    assert refusal.returncode == 1, refusal.stdout
+    assert re.search(r"(?s)Blocked.*delete Queue.*an image that was rolled back", refusal.stdout), refusal.stdout
+
+    [option] = re.findall(r"use (--process [\w-]+)", user.run("eco2 exec -- celery purge -f 2>&1"))
+    assert "Purged 1 message" in user.run(f"eco2 exec {option} -- celery purge -f")
+
+
+@pytest.mark.long
+def test_corrected_image_replaces_the_redis_pod_that_never_started(user: User, image: str) -> None:
+    finished = user.evaluate("add.delay(20, 22).id")
+    file = user.folder / "shop/Pulumi.dev.yaml"
+    original = file.read_text()
+    user.run(f"pulumi config set --stack dev eco2:redisImage {image.partition('/')[0]}/mistyped:1")
+    failure = user.run_shell("eco2 deploy --keep-image --skip-policies", "shop", check=False)
+    file.write_text(original)
+    assert "cannot pull its image" in failure.stderr, failure.stdout + failure.stderr
+
+    output = user.run("eco2 deploy --keep-image")
+
+    assert "kubectl -n shop delete pod shop-redis-0" in output, "the program's hook has not named the command"
+    assert "Replacing the failed pod shop/shop-redis-0" in output
+    assert user.evaluate(f"app.AsyncResult('{finished}').get(60)") == 42
 
 
 @pytest.mark.long

@@ -266,4 +266,6 @@ def test_only_unfinished_updates_are_refreshed(update: Update) -> None:
     update.pulumi.operate.side_effect = [Outcome(255, "", ""), Outcome(0, "", "")]
     with pytest.raises(UpdateFailed):
         update.watcher.run(show=print)
-    update.pulumi.operate.assert_called_with("refresh", "--yes", "--skip-preview", "--target=worker")
+    command, *options = update.pulumi.operate.call_args.args
+    assert command == "refresh"
+    assert [option for option in options if option.startswith(("--target", "--message"))] == ["--target=worker"]
