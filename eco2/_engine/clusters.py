@@ -7,6 +7,7 @@ import json
 import shlex
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import cached_property
 
@@ -20,6 +21,7 @@ SETTINGS = ("context", "kubeconfig", "cluster")
 _WITNESSES = {"namespace": 0, "deployment.apps": 1, "serviceaccount": 2}
 """The types to compare first. A user who cannot list namespaces can usually list the others."""
 _MAX_LISTINGS = 12
+_PARALLEL_READS = 4
 
 
 class WrongCluster(ClusterError):
@@ -31,7 +33,9 @@ class Clusters:
 
     def __init__(self, pulumi: Pulumi, state: State, configured: Callable[[], ClusterClient] = ClusterClient) -> None:
         """``configured`` returns the cluster that the stack's settings give the default provider."""
-        self._pulumi, self._state, self._configured = pulumi, state, configured
+        self._pulumi = pulumi
+        self._state = state
+        self._configured = configured
         self._verified: dict[str, ClusterClient] = {}
 
     @cached_property
@@ -59,8 +63,14 @@ class Clusters:
 
     def fetch(self, resources: Iterable[Resource]) -> Iterator[tuple[Resource, Object | None]]:
         """Yields each resource with its live object, or with None if that does not exist."""
-        for (provider, kind, namespace), group in _group(resources).items():
-            live = {name_of(obj): obj for obj in self.of_provider(provider).fetch(kind, f"--namespace={namespace}")}
+        groups = _group(resources)
+        with ThreadPoolExecutor(_PARALLEL_READS) as pool:
+            listings = [
+                pool.submit(self.of_provider(provider).fetch, kind, f"--namespace={namespace}")
+                for provider, kind, namespace in groups
+            ]
+        for group, listing in zip(groups.values(), listings, strict=True):
+            live = {name_of(obj): obj for obj in listing.result()}
             yield from ((resource, live.get(metadata_of(resource)["name"])) for resource in group)
 
     @cached_property

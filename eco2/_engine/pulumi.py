@@ -28,9 +28,13 @@ _VARIABLES = {
     # Pulumi offers --event-log only with its debug commands.
     "PULUMI_DEBUG_COMMANDS": "true",
 }
-ENGINE_VARIABLES = {
+_TUNING = {
     # Collect garbage less often. By default, it takes about 10% of a preview.
     "GOGC": "400",
+}
+"""The user's environment overrides these variables."""
+ENGINE_VARIABLES = {
+    **_TUNING,
     # An installed Pulumi can find the AWS stand-in only on PATH.
     "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
     # With https_proxy set, Python's gRPC would call the engine through the proxy and hang.
@@ -140,7 +144,7 @@ class Pulumi:
             process = subprocess.Popen(
                 [find_program("pulumi", self.environment), *arguments, *options],
                 cwd=self.folder,
-                env={**os.environ, **_VARIABLES, **self.environment},
+                env={**_TUNING, **os.environ, **_VARIABLES, **self.environment},
                 stdin=subprocess.DEVNULL,
                 stdout=stdout,
                 stderr=stderr,

@@ -74,7 +74,8 @@ class WatchedUpdate:
         if time.monotonic() >= self._next_look:
             self._show_progress()
             self._jobs.show_new_lines()
-            self.replace_stuck_pods()
+            if self.events.running:
+                self.replace_stuck_pods()
             self._failure = self.find_failure(time.monotonic())
             self._next_look = time.monotonic() + POLL_SECONDS
         if self._failure:

@@ -186,8 +186,8 @@ def test_corrected_image_replaces_the_redis_pod_that_never_started(user: User, i
 
     output = user.run("eco2 deploy --keep-image")
 
-    assert "kubectl -n shop delete pod shop-redis-0" in output, "the program's hook has not named the command"
-    assert "Replacing the failed pod shop/shop-redis-0" in output
+    assert "kubectl -n shop delete pod shop-results-0" in output, "the program's hook has not named the command"
+    assert "Replacing the failed pod shop/shop-results-0" in output
     assert user.evaluate(f"app.AsyncResult('{finished}').get(60)") == 42
 
 

@@ -12,6 +12,7 @@ interruption, run the command again, or roll back.
 """
 
 from argparse import ArgumentParser, Namespace
+from concurrent.futures import ThreadPoolExecutor
 
 from eco2._base.paths import Checkout
 from eco2._cli.arguments import add_release_options
@@ -42,18 +43,22 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
         images.check_image_name(image)
     stack = open_for_release(checkout, arguments.stack)
     requirements.install_requirements(stack.folder)
-    updates = read_updates(stack.pulumi)
+    in_lab = is_in_lab(checkout, stack.name)
+    with ThreadPoolExecutor() as pool:
+        history = pool.submit(read_updates, stack.pulumi)
+        pinned = images.pin_image(stack, image) if image and not in_lab else {}
+    updates = history.result()
     packs = {} if arguments.skip_policies else policy_packs.find_packs(stack.folder, stack.name)
     chosen = images.find_running_images(stack, updates) if arguments.keep_image else {}
     if stack.image_key and not image and not chosen:
         build_context.warn_of_private_files(stack.folder)
     answers = {"yes": arguments.yes, "allows_data_loss": arguments.allow_data_loss}
-    if is_in_lab(checkout, stack.name):
+    if in_lab:
         from lab.lifecycle import prepare_release
 
         chosen = {images.require_app_image_key(stack): image} if image else chosen
         with prepare_release(checkout, stack.name, chosen, packs) as packs:
             deploy(stack.with_current_file(), updates, {}, packs, **answers)
     else:
-        chosen = images.pin_image(stack, image) if image else chosen or images.build_images(stack, updates)
+        chosen = pinned or chosen or images.build_images(stack, updates)
         deploy(stack, updates, chosen, packs, **answers)

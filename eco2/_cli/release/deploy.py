@@ -24,7 +24,13 @@ from infra.library._rollback import REFUSE_DATA_LOSS, ROLLED_BACK_AT, ROLLED_BAC
 
 
 def deploy(
-    stack: Stack, updates: Sequence[Update], images: Mapping[str, str], packs: Mapping[Path, Path], *, yes: bool, allows_data_loss: bool = False
+    stack: Stack,
+    updates: Sequence[Update],
+    images: Mapping[str, str],
+    packs: Mapping[Path, Path],
+    *,
+    yes: bool,
+    allows_data_loss: bool = False,
 ) -> None:
     """Updates the stack, with ``images`` in place of those in its file. Raises ``CliError``."""
     by_key = {key: image for key in list_image_keys(stack) if (image := stack.with_settings(images).get(key))}

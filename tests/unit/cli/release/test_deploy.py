@@ -32,7 +32,7 @@ def stack(tmp_path, monkeypatch, update):
     """Returns a deployed stack of a new project. Its preview deletes a queue."""
     monkeypatch.setattr(State, "read", lambda _: State(({"urn": DELETION.urn, "type": QUEUE},)))
     monkeypatch.setattr(Stack, "cluster", lambda _: Mock(get_context_name=lambda: "test"))
-    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events(steps={DELETION.urn: DELETION}))
+    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events(has_summary=True, steps={DELETION.urn: DELETION}))
     create_project(Checkout.locate_current(), tmp_path / "shop", "celery")
     return load_stack(tmp_path / "shop", "dev")
 
@@ -59,7 +59,7 @@ def test_released_project_deploys_and_learns_how_to_refuse_data_loss(stack, upda
 
 
 def test_rolled_back_image_needs_a_careful_review(stack, monkeypatch, capsys):
-    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events())
+    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events(has_summary=True))
     rollback = Update({"shop:image": "shop:1"}, has_succeeded=True, is_rollback=True)
     release = Update({"shop:image": "shop:2"}, has_succeeded=True, is_rollback=False)
     deploy.deploy(stack.with_settings(release.settings), [rollback, release], {}, {}, yes=True)
