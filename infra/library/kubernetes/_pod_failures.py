@@ -80,11 +80,8 @@ class FailureDetector:
         """Returns a problem that has lasted, and that the cluster is not about to resolve."""
         for problem in problems:
             has_lasted = self._track_duration(problem, objects, now)
-            if problem.cause is Cause.CRASH:
-                may_start = self._track_crashes(problem)
-            else:
-                may_start = _is_pulling(problem, objects)
-            if has_lasted and not may_start:
+            is_recovering = problem.cause is Cause.CRASH and self._track_crashes(problem)
+            if has_lasted and not is_recovering and not _is_pulling(problem, objects):
                 return problem
         return None
 

@@ -77,7 +77,7 @@ def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
     manifest, webhooks = _cluster_manifest(operators), operators.topology_webhooks
     release = _load_release(manifest, webhooks)
     return OperatorArgs(
-        objects=_with_own_certificates(manifest.objects(), "cluster-operator"),
+        objects=_with_own_certificates(_copy_manifest(_load_objects(manifest)), "cluster-operator"),
         image=images.cluster_operator,
         pull_policy=images.pull_policy,
         env={"ENABLE_WEBHOOKS": str(webhooks).lower()} if release.webhook_port else {},
@@ -92,7 +92,7 @@ def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs
     manifest, webhooks = _topology_manifest(operators), operators.topology_webhooks
     release = _load_release(manifest, webhooks)
     return OperatorArgs(
-        objects=manifest.objects(),
+        objects=_copy_manifest(_load_objects(manifest)),
         image=images.topology_operator,
         pull_policy=images.pull_policy,
         env={
@@ -119,9 +119,15 @@ def _topology_manifest(operators: Operators) -> Manifest:
 
 
 @cache
+def _load_objects(manifest: Manifest) -> list[KubernetesObject]:
+    """Parses each manifest only once. Copy the result before you change it."""
+    return manifest.objects()
+
+
+@cache
 def _load_release(manifest: Manifest, webhooks: bool) -> OperatorRelease:
     """Cached, because NetworkPolicies, monitors and users all ask. The checksum fixes the manifest's content."""
-    return parse_release(manifest.key, manifest.objects(), with_cert_manager=webhooks)
+    return parse_release(manifest.key, _load_objects(manifest), with_cert_manager=webhooks)
 
 
 def _with_own_certificates(objects: list[KubernetesObject], prefix: str) -> list[KubernetesObject]:
