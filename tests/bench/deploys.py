@@ -1,6 +1,6 @@
 """Compares how soon `eco2 deploy --image` changes the cluster: ``python -m tests.bench.deploys [COMMIT]``.
 
-It replaces this checkout's lab with an empty one. Each version is installed as a package, and deploys its own stack of
+It replaces this machine's lab with an empty one. Each version is installed as a package, and deploys its own stack of
 the Celery template. The versions then take turns at changing the image. The clock stops when the API server shows the
 new image in a Deployment. CPU time includes Pulumi, its plugins and kubectl, but not the cluster.
 """
