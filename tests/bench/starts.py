@@ -13,22 +13,23 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+WORKER = "celery -A app worker"
 PROGRAMS = {
-    "scan-api": "app.api",
-    "scan-worker": "app.worker scan",
-    "reward-worker": "app.worker reward",
-    "webhook-worker": "app.worker webhook",
-    "character": "app.character",
-    "savers": "app.savers users",
-    "authz": "app.authz serve",
-    "celery-beat": "app.beat",
-    "migration": "app.character.migrate",
-    "catalogue reload": "app.character.catalogue reload",
-    "gateway (Compose)": "app.gateway",
+    "scan-api": "python -m app.api",
+    "scan-worker": WORKER,
+    "reward-worker": WORKER,
+    "webhook-worker": WORKER,
+    "character": "python -m app.character",
+    "savers": "python -m app.savers users",
+    "authz": "python -m app.authz serve",
+    "celery-beat": "python -m app.beat",
+    "migration": "python -m app.character.migrate",
+    "catalogue reload": "python -m app.character.catalogue reload",
+    "gateway (Compose)": "python -m app.gateway",
 }
 ENVIRONMENT = {
     **dict.fromkeys(("RABBITMQ_HOST", "REDIS_HOST", "POSTGRES_HOST", "CHARACTER_HOST"), "127.0.0.1"),
-    **dict.fromkeys(("RABBITMQ_USERNAME", "RABBITMQ_PASSWORD", "REDIS_PASSWORD", "POSTGRES_PASSWORD"), "unused"),
+    **dict.fromkeys(("RABBITMQ_PASSWORD", "REDIS_PASSWORD", "POSTGRES_PASSWORD"), "unused"),
     **dict.fromkeys(("MODEL_VISION", "MODEL_ANSWER", "WEBHOOK_SECRET"), "unused"),
     "MODEL_BASE_URL": "http://127.0.0.1:1/v1",
 }
@@ -51,22 +52,31 @@ class UnpackedImage:
 
     def starts(self) -> dict[str, float]:
         """Returns the startup CPU time in milliseconds, by program."""
-        return {name: self._start_seconds(command) * 1000 for name, command in PROGRAMS.items()}
+        return {name: self._start_seconds(name) * 1000 for name in PROGRAMS}
 
-    def _start_seconds(self, command: str) -> float:
+    def _command(self, name: str) -> str:
+        """Returns the command with which the image's own commit deploys a program."""
+        has_celery_worker = (self._root / "srv/app/worker/_worker.py").exists()
+        if PROGRAMS[name] == WORKER and not has_celery_worker:
+            return f"python -m app.worker {name.removesuffix('-worker')}"
+        return PROGRAMS[name]
+
+    def _start_seconds(self, name: str) -> float:
+        command = self._command(name)
         words = [
             *("unshare", "--net", "--pid", "--kill-child"),
             *("chroot", f"--userspec={self._config['User']}", str(self._root)),
-            *("env", f"--chdir={self._config['WorkingDir']}", "python", "-m", *command.split()),
+            *("env", f"--chdir={self._config['WorkingDir']}", *command.split()),
         ]
         environment = dict(entry.split("=", 1) for entry in self._config["Env"]) | ENVIRONMENT
+        environment["RABBITMQ_USERNAME"] = name  # selects a worker's queues
         log = self._root / "start.log"
         with log.open("w") as output, subprocess.Popen(words, env=environment, stdout=output, stderr=output) as parent:
             program = _wait_until_quiet(parent.pid)
             for pid in program:
                 os.kill(pid, signal.SIGKILL)
             _, status, usage = os.wait4(parent.pid, 0)
-        assert program or status == 0, f"python -m {command} failed:\n{log.read_text()}"
+        assert program or status == 0, f"{command} failed:\n{log.read_text()}"
         return usage.ru_utime + usage.ru_stime
 
 
