@@ -17,7 +17,7 @@ PEAK = 5.0
 BUSY = 0.6
 """The highest planned CPU utilization. Above it, waiting times grow quickly."""
 SLOTS = int(ScanWorkerSettings.model_fields["worker_concurrency"].default)
-DAYS = (10**4, 10**6, 10**8)
+DAYS = (10**4, 10**5, 10**6)
 
 
 @dataclass(frozen=True)

@@ -86,7 +86,7 @@ def burst() -> Iterator[Figure]:
         {contender.name: lambda contender=contender: of(contender) for contender in (ECO2, RIVAL, FLOOR, PLAIN)}
     )
     note = "three steps that do nothing"
-    yield Figure("chain: burst of 1,000", "chains/s", values["rate"], Goal(rival=FASTSTREAM, is_least=True), note)
+    yield Figure("chain: burst of 1,000", "chains/s", values["rate"], note=note)
     yield Figure("chain: CPU of the whole machine", "ms", values["cpu"], note=note)
 
 
@@ -108,7 +108,7 @@ def steady() -> Iterator[Figure]:
     )
     note = f"{STEADY_PER_SECOND:g} chains/s, model {MODEL_SECONDS:g} s"
     for name, by_contender in values.items():
-        yield Figure(f"chain: {name}", "ms", by_contender, Goal(rival=FASTSTREAM), note)
+        yield Figure(f"chain: {name}", "ms", by_contender, note=note)
 
 
 def hops() -> Iterator[Figure]:

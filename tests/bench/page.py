@@ -9,7 +9,7 @@ from typing import Any
 from tests.bench import capacity
 from tests.bench.chains import FASTSTREAM, PLAIN
 from tests.bench.pipeline import SCANS_A_SECOND
-from tests.bench.posts import BARE, POSTS_A_SECOND
+from tests.bench.posts import BASELINE, POSTS_A_SECOND
 from tests.bench.previews import CONFIG_MAPS, PREVIEW
 from tests.bench.recognition import MODEL_TIME, PHOTOS
 from tests.bench.record import MAX_STEAL
@@ -44,15 +44,17 @@ SECTIONS = (
     ),
     Section(
         "Built-in model",
-        f"The default model recognizes a photo that the API has already scaled down. Each round takes the median of "
-        f"{PHOTOS} calls, outside the cluster. With this model, add this time to each scan.",
+        "`make run` uses the built-in model. A stack uses it only if you set `model` to `builtin`; then add this time "
+        "to each scan. The model recognizes a photo that the API has already scaled down. Each round takes the median "
+        f"of {PHOTOS} calls, outside the cluster.",
         {MODEL_TIME: "Time per scan (s)"},
     ),
     Section(
         "Task chains",
         "A chain is three tasks and nothing else. All frameworks use the same broker, quorum queues, publisher "
-        "confirms and late acknowledgements. The Eco² column is the application's own worker, which does without "
-        "Celery's results, events and time limits. It does not apply to apps that you deploy with `CeleryApp`.",
+        "confirms and late acknowledgements. The Eco² column runs ordinary Celery tasks in the worker of "
+        "`celery -A app worker`, with its metrics and [optimizations](workers.md#optimizations). It does not apply to "
+        "apps that you deploy with `CeleryApp`.",
         {
             "chain: burst of 1,000": "Highest rate (chains/s)",
             "chain: overhead, p50": "Median latency (ms)",
@@ -61,8 +63,9 @@ SECTIONS = (
     ),
     Section(
         "Uploads",
-        "An upload is a POST while no worker runs. Eco² decodes, scales and stores the photo, and publishes the scan. "
-        "The bare FastAPI endpoint only reads the form.",
+        "An upload is a POST while no worker runs. Both servers decode the photo, scale it to the same size and "
+        "encode it. The baseline calls Pillow's `thumbnail()` with its defaults, outside the cluster, and discards the "
+        "result. Eco² runs behind the gateway, and also stores the photo and publishes the scan.",
         {POSTS_A_SECOND: "Highest rate (uploads/s)"},
     ),
     Section(
@@ -78,7 +81,7 @@ FIGURES = [name for section in SECTIONS for name in section.rows]
 RIVALS = {
     FASTSTREAM: "FastStream",
     PLAIN.name: "Celery with its defaults",
-    BARE: "Bare FastAPI",
+    BASELINE: "FastAPI with Pillow",
     CONFIG_MAPS: "Baseline",
 }
 

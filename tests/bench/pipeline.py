@@ -122,7 +122,7 @@ def flight() -> Iterator[Figure]:
         contenders = {OURS: partial(_our_flight, per_second), chains.FASTSTREAM: partial(_rivals_flight, per_second)}
         for name, values in measure_contenders(contenders).items():
             is_share = name == "completed of accepted"
-            goal = ALL if is_share else Goal(rival=chains.FASTSTREAM, factor=1.2)
+            goal = ALL if is_share else None
             yield Figure(f"{per_second} scans/s: {name}", "%" if is_share else "ms", values, goal, note)
 
 

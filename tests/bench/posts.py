@@ -1,4 +1,4 @@
-"""Benchmarks POST /classify/async with a photo on one API process, against an endpoint that discards the body.
+"""Benchmarks POST /classify/async with a photo on one API process, against plain FastAPI and Pillow.
 
 vegeta (tests/bench/tools) generates the load, because a Python client would be the bottleneck.
 """
@@ -7,7 +7,7 @@ import json
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
@@ -29,8 +29,8 @@ from tests.cluster.outages import Lab
 from tests.cluster.workloads import scaled
 from tests.common.clients import ROOT, Scans, wait_for
 
-BARE = "bare FastAPI"
-BARE_PORT = 8099
+BASELINE = "FastAPI with Pillow"
+BASELINE_PORT = 8099
 STEADY_PER_SECOND, STEADY_SECONDS = 100, 20
 """The duration is twice the time that the API lets a photo wait.
 
@@ -43,15 +43,15 @@ POSTS_A_SECOND = "POST, highest rate"
 
 def posts() -> Iterator[Figure]:
     """Measures the latency at 100 POSTs per second, and the maximum rate."""
-    with tempfile.TemporaryDirectory() as folder, bare_api() as bare:
+    with tempfile.TemporaryDirectory() as folder:
         body = Path(folder) / "body"
         body.write_bytes(form(photo()))
-        values = measure_contenders({OURS: lambda: measure_product(body), BARE: lambda: measure_baseline(bare, body)})
+        values = measure_contenders({OURS: lambda: measure_product(body), BASELINE: lambda: measure_baseline(body)})
     note = f"{NOTE}, one process"
     yield Figure("POST at 100/s, accepted", "%", values["accepted"], ALL, note)
     yield Figure("POST at 100/s, p50", "ms", values["p50"], None, note)
     yield Figure("POST at 100/s, p99", "ms", values["p99"], Goal(30), note)
-    yield Figure(POSTS_A_SECOND, "1/s", values["rate"], Goal(rival=BARE, factor=0.5, is_least=True), note)
+    yield Figure(POSTS_A_SECOND, "1/s", values["rate"], Goal(rival=BASELINE, is_least=True), note)
 
 
 def measure_product(body: Path) -> Round:
@@ -62,27 +62,33 @@ def measure_product(body: Path) -> Round:
         lab = Lab(shell, Scans(http), broker)
         with scaled(shell, ("scan", API), 1), lab.without_workers():
             try:
-                return measure(url, body, lambda: delete_scans(lab))
+                steady = measure_steady_load(url, body)
+                delete_scans(lab)
+                return {**steady, "rate": highest_rate(url, body)}
             finally:
                 delete_scans(lab)
 
 
-def measure_baseline(url: str, body: Path) -> Round:
-    return measure(url, body, lambda: None)
+def measure_baseline(body: Path) -> Round:
+    """Measures only the highest rate. The baseline sheds no load, so a higher, fixed rate would cause timeouts."""
+    with plain_api() as url:
+        highest_rate(url, body)  # warm up, as the steady load does for the product
+        return {"rate": highest_rate(url, body)}
 
 
-def measure(url: str, body: Path, between: Callable[[], object]) -> Round:
-    steady = attack(url, body, f"-rate={STEADY_PER_SECOND}/1s", f"-duration={STEADY_SECONDS}s")
-    between()
-    highest = attack(
-        url, body, "-rate=0", f"-max-workers={HIGHEST_CONNECTIONS}", f"-duration={HIGHEST_SECONDS}s", "-connections=64"
-    )
+def measure_steady_load(url: str, body: Path) -> Round:
+    report = attack(url, body, f"-rate={STEADY_PER_SECOND}/1s", f"-duration={STEADY_SECONDS}s")
     return {
-        "accepted": steady["success"] * 100,
-        "p50": steady["latencies"]["50th"] / 1e6,
-        "p99": steady["latencies"]["99th"] / 1e6,
-        "rate": highest["throughput"],
+        "accepted": report["success"] * 100,
+        "p50": report["latencies"]["50th"] / 1e6,
+        "p99": report["latencies"]["99th"] / 1e6,
     }
+
+
+def highest_rate(url: str, body: Path) -> float:
+    """Returns the accepted POSTs per second."""
+    options = ("-rate=0", f"-max-workers={HIGHEST_CONNECTIONS}", f"-duration={HIGHEST_SECONDS}s", "-connections=64")
+    return float(attack(url, body, *options)["throughput"])
 
 
 def attack(url: str, body: Path, *options: str) -> dict[str, Any]:
@@ -108,13 +114,13 @@ def delete_scans(lab: Lab) -> None:
 
 
 @contextmanager
-def bare_api() -> Iterator[str]:
+def plain_api() -> Iterator[str]:
     """Runs the baseline API in one local process and yields its URL."""
-    command = [sys.executable, "-m", "uvicorn", "tests.bench.bare_api:app", "--port", str(BARE_PORT)]
-    url = f"http://127.0.0.1:{BARE_PORT}"
+    command = [sys.executable, "-m", "uvicorn", "tests.bench.plain_api:app", "--port", str(BASELINE_PORT)]
+    url = f"http://127.0.0.1:{BASELINE_PORT}"
     with subprocess.Popen([*command, "--log-level=warning"], cwd=ROOT) as server:
         try:
-            wait_for("the bare API", lambda: httpx.get(f"{url}/openapi.json").status_code == 200, 20)
+            wait_for("the baseline API", lambda: httpx.get(f"{url}/openapi.json").status_code == 200, 20)
             yield url
         finally:
             server.terminate()

@@ -22,7 +22,7 @@ MET, MISSED = 1.05, 1.15
 """A goal is met if every round is within MET times the goal, and missed if every round is beyond MISSED times."""
 MAX_STEAL = 5.0
 """A round does not count if CPU steal exceeds this percentage. This is the same margin as for MET."""
-PACKAGES = ("celery", "kombu", "amqp", "fastapi", "uvicorn", "redis", "pulumi")
+PACKAGES = ("celery", "kombu", "amqp", "fastapi", "uvicorn", "pillow", "redis", "pulumi")
 
 
 @dataclass(frozen=True)
