@@ -50,7 +50,7 @@ def model(model_client: ModelControl) -> Iterator[ModelControl]:
 @pytest.fixture(scope="session")
 def photos() -> list[Path]:
     photos = sorted((ROOT / "tests" / "data").glob("*.jpg"))
-    assert photos, "the good photos are missing, see tests/data/draw.py"
+    assert photos, "the sample photos are missing; see tests/data/draw.py"
     return photos
 
 

@@ -84,5 +84,5 @@ def sandbox() -> Iterator[Sandbox]:
         subprocess.Popen(first, env=_ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder,
     ):
         if not holder.stdout.readline():
-            pytest.fail("No network namespace could be made: that takes root and iproute2.", pytrace=False)
+            pytest.fail("Cannot create a network namespace. This requires root and iproute2.", pytrace=False)
         yield Sandbox(Path(folder), holder.pid, undo)

@@ -155,7 +155,7 @@ def test_destroy_leaves_only_final_database_snapshot(lifecycle: Lifecycle) -> No
     assert lifecycle.after == lifecycle.before
     [snapshot] = lifecycle.snapshots
     made_up = lifecycle.database["DBSubnetGroup"]["DBSubnetGroupName"]
-    assert made_up in snapshot, "the snapshot of a later stack needs another name"
+    assert made_up in snapshot, "the snapshot's name is not unique to this stack"
 
 
 def test_iam_policy_allows_every_call(lifecycle: Lifecycle) -> None:

@@ -74,7 +74,7 @@ def plan_changes(sandbox: Sandbox, account: Account) -> Planner:
         tofu.write("prod", module(prod(**settings | changes), tofu.schemas))
         return tofu.plan(folder, "-refresh=false")
 
-    assert not {GROUP, TEMPLATE} & set(plan({})), "the state is not that of these settings"
+    assert not {GROUP, TEMPLATE} & set(plan({})), "the plan has changes although the settings are unchanged"
     return plan
 
 

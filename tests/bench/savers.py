@@ -95,4 +95,4 @@ def rows_per_second(shell: Shell, table: str, prefix: str) -> float:
             if first and count >= EVENTS:
                 return (count - first[1]) / (time.monotonic() - first[0])
             time.sleep(0.1)
-    raise AssertionError(f"{count} of {EVENTS} events have become rows")
+    raise AssertionError(f"only {count} of {EVENTS} events were saved")

@@ -54,7 +54,7 @@ def image_bytes(shell: Shell) -> int:
         for image in node["status"]["images"]
         if any(name.endswith(digest) for name in image["names"])
     }
-    assert len(sizes) == 1, f"no node, or not all, have the image {container['image']}: {sizes}"
+    assert len(sizes) == 1, f"the image {container['image']} is missing, or its size differs by node: {sizes}"
     return int(sizes.pop())
 
 

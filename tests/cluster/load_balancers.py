@@ -49,7 +49,7 @@ def gke_request(service: Json, pod: Json) -> HealthRequest:
     is_simple = get.get("scheme") == "HTTP" and not get.get("host") and headers.keys() <= {"Host"}
     if not is_simple or get["port"] not in (port["name"], port["containerPort"]):
         probe, get, headers = {"timeoutSeconds": 15, "periodSeconds": 15}, {"path": "/"}, {}
-    assert probe["timeoutSeconds"] <= probe["periodSeconds"], "Compute Engine refuses such a health check"
+    assert probe["timeoutSeconds"] <= probe["periodSeconds"], "Compute Engine rejects a timeout above the interval"
     address = pod["status"]["podIP"]
     return HealthRequest(
         address=address,
@@ -66,7 +66,7 @@ def alb_request(ingress: Json, service: Json, pod: Json) -> HealthRequest:
     assert f"{_ALB}healthcheck-port" not in settings
     address, port = pod["status"]["podIP"], _find_serving_port(service, pod)[1]["containerPort"]
     first, _, last = settings.get(f"{_ALB}success-codes", "200").partition("-")
-    assert 200 <= int(first) <= int(last or first) <= 499, "AWS refuses other codes"
+    assert 200 <= int(first) <= int(last or first) <= 499, "AWS accepts only success codes from 200 to 499"
     return HealthRequest(
         address=address,
         port=port,

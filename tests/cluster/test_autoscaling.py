@@ -117,7 +117,7 @@ def test_workers_scale_with_backlog_without_interrupting_scans(
         last = submit(scans, rows, LAST_SCANS, first=BACKLOG)
         wait_for("every worker to hold a scan", lambda: all(map(running_tasks, pods)), every_seconds=1)
         ending = workers.scale_down_at_once()
-        assert running_tasks(ending), "it was told to end after its scans had"
+        assert running_tasks(ending), "the worker's scans finished before the scale-down began"
     workers.wait_for_end_of(ending)
     assert_completed(last)
 

@@ -24,19 +24,19 @@ def named_queues(queues: list[dict[str, Any]]) -> list[dict[str, Any]]:
 
 def test_each_fanout_listener_has_exclusive_queue(broker: Broker, shell: Shell) -> None:
     expected = count_expected_listeners(shell)
-    assert all(expected.values()), f"nobody would listen: {expected}"
+    assert all(expected.values()), f"a fanout exchange has no listeners: {expected}"
     # A terminating pod keeps its queue for a few more seconds.
     wait_for(
         "a queue for each", lambda: count_listeners(broker.list_in_vhost("queues")) == expected, timeout_seconds=30
     )
     queues = [queue for queue in without_builtins(broker.list_in_vhost("queues")) if is_anonymous(queue["name"])]
-    assert all(queue["exclusive"] and not queue["durable"] for queue in queues), "what is left of it would fill up"
+    assert all(queue["exclusive"] and not queue["durable"] for queue in queues), "a queue would outlive its listener"
 
 
 def test_khepri_and_stable_feature_flags_are_enabled(broker: Broker) -> None:
     flags = {item["name"]: item for item in broker.everywhere("feature-flags")}
     off = {name for name, flag in flags.items() if flag["state"] != "enabled"}
-    assert "khepri_db" in flags.keys() - off, "after a network cut it would take a hand to bring the brokers together"
+    assert "khepri_db" in flags.keys() - off, "Khepri is disabled, so a network partition needs manual recovery"
     assert not {name for name in off if flags[name]["stability"] != "experimental"}
 
 
@@ -121,7 +121,7 @@ def test_user_permissions_match_topology(broker: Broker, shell: Shell) -> None:
     actual.pop(administrator, None)
     assert actual == expected
     tags = {user["name"]: user["tags"] for user in broker.everywhere("users") if user["name"] != administrator}
-    assert set(map(str, tags.values())) <= {"[]"}, f"a service needs no tag: {tags}"
+    assert set(map(str, tags.values())) <= {"[]"}, f"a service user has management tags: {tags}"
 
 
 @pytest.mark.parametrize(
@@ -129,7 +129,7 @@ def test_user_permissions_match_topology(broker: Broker, shell: Shell) -> None:
 )
 def test_every_custom_resource_is_ready(kind: str, shell: Shell) -> None:
     items = shell.get(kind)["items"]
-    assert items, f"no {kind} at all"
+    assert items, f"found no {kind}"
     expected = "AllReplicasReady" if kind == "rabbitmqclusters" else "Ready"
     unready = [
         item["metadata"]["name"]
@@ -146,8 +146,8 @@ def test_worker_prefetch_is_per_consumer(broker: Broker) -> None:
     savers = (topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER)
     for queue in (*(task.queue for task in topology.TASKS), *savers):
         held = [item["prefetch_count"] for item in consumers if item["queue"]["name"] == queue]
-        assert held, f"nobody consumes {queue}"
-        assert all(count > 0 for count in held), "an unlimited consumer takes the whole backlog into its memory"
+        assert held, f"{queue} has no consumers"
+        assert all(count > 0 for count in held), "a consumer has no prefetch limit"
     for channel in broker.everywhere("channels"):
         assert not channel.get("global_prefetch_count"), "quorum queues refuse a global prefetch (540)"
 
@@ -170,4 +170,4 @@ def test_broker_log_has_no_channel_errors(shell: Shell) -> None:
     for component in ("scan-worker", "scan-api", "reward-worker", "celery-beat"):
         for pod in shell.list_pods("scan", component):
             log = shell.kubectl("logs", pod["metadata"]["name"], "--namespace=scan")
-            assert not refusals.findall(log), f"{component} met 540, 406 or 403"
+            assert not refusals.findall(log), f"{component} logged AMQP error 540, 406 or 403"

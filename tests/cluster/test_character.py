@@ -59,4 +59,4 @@ def test_rolling_update_fails_no_call(shell: Shell, lab: Lab) -> None:
         output, _ = asking.communicate()
     calls, failed = output.strip().split(maxsplit=1)
     assert int(calls) > 100
-    assert failed == "[]", "rewards would wait for the next round of their ladder at each update"
+    assert failed == "[]", "calls failed during the rolling update"

@@ -95,7 +95,9 @@ def test_rendered_stack_applied_with_kubectl_completes_scan(
     (tree / "secrets.env").write_text("".join(f"{name}={value}\n" for name, value in passwords.items()))
     fill_in, *commands = re.findall(r"(?m)^\$ (.*?)(?: +#.*)?$", (tree / "README.md").read_text())
     assert "secrets.env.example" in fill_in
-    assert commands == ["sh create-secrets.sh secrets.env", "sh apply.sh"], "docs/how-to/ci-and-gitops.md says so"
+    assert commands == ["sh create-secrets.sh secrets.env", "sh apply.sh"], (
+        "the commands differ from docs/how-to/ci-and-gitops.md"
+    )
     for command in commands:
         shell("bash", "-c", command, cwd=tree)
 

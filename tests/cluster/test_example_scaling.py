@@ -164,7 +164,9 @@ def test_update_keeps_keda_replica_count(shop: Stack, workers: Autoscaled) -> No
     after = deployment()
     assert after["spec"]["template"] != before["spec"]["template"]
     assert after["spec"]["replicas"] == 0
-    assert after["metadata"]["generation"] == before["metadata"]["generation"] + 1, "it was scaled up and down again"
+    assert after["metadata"]["generation"] == before["metadata"]["generation"] + 1, (
+        "the update also rescaled the Deployment"
+    )
 
 
 def primary_of_results(shell: Shell) -> str:

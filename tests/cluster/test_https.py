@@ -70,7 +70,7 @@ def test_gateway_serves_only_https_and_reloads_certificate(
     https_stack: Stack, shell: Shell, scans: Scans, authority: Authority, photos: list[Path]
 ) -> None:
     address = scans.http.base_url.host
-    assert https_stack.outputs["api_url"] == f"https://{address}", "the Service has kept its address"
+    assert https_stack.outputs["api_url"] == f"https://{address}", "the Service's address changed"
     trust = ssl.create_default_context(cafile=authority.certificate)
     wait_for("the nodes to know the Service's port", lambda: connects(address, 443))
 

@@ -72,7 +72,7 @@ def kill_component(shell: Shell, part: str) -> None:
     namespace, selector = PARTS[part]
     [pod] = shell.get("pods", namespace=namespace, selector=selector)["items"]
     processes = find_cgroup_processes(pod["metadata"]["uid"])
-    assert processes, f"{part} does not run"
+    assert processes, f"{part} is not running"
     kill_processes(processes)
 
 

@@ -57,7 +57,7 @@ def kill(lab: Lab, kind: Workload, program: str) -> None:
 
 def test_kill_cases_cover_every_workload(shell: Shell) -> None:
     killed = {kind for together in PROGRAMS.values() for kind in together}
-    assert kinds(shell) == killed, "nobody knows what the death of such a pod does"
+    assert kinds(shell) == killed, "the kill tests do not match the stack's workloads"
 
 
 def test_killed_pods_cause_no_loss_or_duplicates(

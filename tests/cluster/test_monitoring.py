@@ -97,7 +97,7 @@ def test_every_dashboard_query_has_data(
     try:
         wait_for("the scans to be measured", all_have_data, 2 * SCRAPES_SECONDS, every_seconds=5)
     except AssertionError as error:
-        raise AssertionError(f"without data: {queries}") from error
+        raise AssertionError(f"these queries return no data: {queries}") from error
 
 
 FAULTS = {"DeadLetters", "UnroutedMessages", "QueueWithoutConsumers", "DiskAlarm", "MemoryAlarm", "OutboxWaits"}
@@ -136,7 +136,7 @@ def test_alerts_fire_for_real_faults(
 
         wait_for("the alerts", lambda: prometheus.firing() >= FAULTS, 300, every_seconds=5)
         time.sleep(max(0.0, start + POSTGRES_OUTAGE_SECONDS - time.monotonic()))
-        assert restarts(lab.shell, *stay) == before, "a pod was restarted for the database's sake"
+        assert restarts(lab.shell, *stay) == before, "the database outage restarted a pod"
     assert_all_granted_once(scans, rows, tasks, 120)
     try:
         wait_for("the alerts to end", lambda: not FAULTS & prometheus.firing(), 120, every_seconds=5)

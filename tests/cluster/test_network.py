@@ -117,9 +117,9 @@ def test_pod_connectivity_matches_flow_table(pods: list[Pod]) -> None:
     connectivity = probe_all_pairs(pods)
     assert {pod.kind.partition("/")[0] for pod in pods} >= set(namespaces.ALL)
     unseen = {row for row in allowed_flows(pods) if row not in connectivity and row[0] != row[1]}
-    assert not unseen, f"nobody listens there, or no such pod runs: {unseen}"
+    assert not unseen, f"these flows have no running pod or no listening port: {unseen}"
     assert not mismatches(connectivity, allowed_flows(pods))
-    assert sum(results == {False} for results in connectivity.values()) > 100, "hardly anything was refused"
+    assert sum(results == {False} for results in connectivity.values()) > 100, "too few connections were blocked"
 
 
 @pytest.mark.long
@@ -166,7 +166,7 @@ def test_service_ip_follows_policies_of_its_pods(
     server = f"{namespace}/{namespace}"
     address = shell.get_cluster_ip(namespace, service)
     reached = {pod.kind for pod in pods if pod.reaches([(address, port)]) == [True]}
-    assert reached - {server} == set(CLIENTS_OF[server, port].split()), "itself it may reach anyhow"
+    assert reached - {server} == set(CLIENTS_OF[server, port].split())
 
 
 def test_broker_lists_queues_led_by_other_nodes(shell: Shell) -> None:
@@ -192,4 +192,4 @@ def test_external_clients_and_kubelet_probes_are_allowed(scans: Scans, shell: Sh
         if pod["status"]["phase"] == "Running"
         and not all(status["ready"] for status in pod["status"]["containerStatuses"])
     ]
-    assert not not_ready, "kubelet is refused by the policies"
+    assert not not_ready, "pods are not ready; the policies may block kubelet's probes"

@@ -73,7 +73,7 @@ def test_open_connection_does_not_delay_postgres_restart(shell: Shell, table: st
         start = time.monotonic()
         shell.kubectl("delete", "pod", POD, "--namespace=postgres", "--wait=false")
         wait_for("another pod", lambda: ready_pod_uids(shell) - {uid}, 2 * GRACE_SECONDS)
-        assert time.monotonic() - start < GRACE_SECONDS / 2, "it waited for its client until it was killed"
+        assert time.monotonic() - start < GRACE_SECONDS / 2, "the open connection delayed the shutdown"
     finally:
         stays.kill()
         stays.wait()

@@ -34,7 +34,7 @@ def test_each_broker_has_dedicated_data_node(shell: Shell) -> None:
 def test_user_facing_workloads_span_two_nodes(shell: Shell) -> None:
     for namespace, component in SPREAD:
         nodes = {pod["spec"]["nodeName"] for pod in shell.ready_pods(namespace, component)}
-        assert len(nodes) >= 2, f"one dead node would take {component} away"
+        assert len(nodes) >= 2, f"{component} runs on fewer than two nodes"
 
 
 def test_disruption_budgets_allow_one_eviction(shell: Shell) -> None:
@@ -44,7 +44,7 @@ def test_disruption_budgets_allow_one_eviction(shell: Shell) -> None:
     }
     assert set(budgets) == SPREAD | {("rabbitmq", BROKER), ("kube-system", "coredns")}
     for name, status in budgets.items():
-        assert status["disruptionsAllowed"] == 1, f"{name} could not be drained"
+        assert status["disruptionsAllowed"] == 1, f"the budget {name} does not allow exactly one eviction"
         assert status["desiredHealthy"] == status["expectedPods"] - 1
 
 

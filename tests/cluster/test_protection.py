@@ -29,4 +29,4 @@ def test_destroy_is_blocked_for_stateful_resources(stack: Stack, shell: Shell) -
     assert shell.kubectl("get", HOLD_DATA, "--all-namespaces", "--output=name") == before
     for kind, name, namespace in SERVERS:
         server = shell.get(kind, name, namespace=namespace)
-        assert "deletionTimestamp" not in server["metadata"], f"{name} is on its way out"
+        assert "deletionTimestamp" not in server["metadata"], f"{name} is being deleted"

@@ -26,7 +26,7 @@ def test_up_recovers_from_interruption_and_killed_processes(
         # Missing tools and images are built first.
         wait_for("the middle of the deployment", lambda: "; waiting for " in output.read_text(), 1800, every_seconds=1)
         interrupted.send_signal(signal.SIGINT)
-    assert interrupted.returncode != 0, "an interrupted up must not look like a finished one"
+    assert interrupted.returncode != 0, "the interrupted command reported success"
     kill_processes(find_cgroup_processes(LAB_PROCESSES))
     request.getfixturevalue("shell")
     scans: Scans = request.getfixturevalue("scans")

@@ -35,7 +35,9 @@ def assert_accessible(page: ScanPage) -> None:
     for size in (SMALL_PHONE, PHONE):
         page.tab.set_viewport_size(size)
         assert not page.tab.evaluate(_TOO_WIDE), f"scrolls sideways at {size['width']} px"
-        assert page.tab.evaluate(_TOO_SMALL, MIN_TARGET_SIZE) == [], f"fingers miss these at {size['width']} px"
+        assert page.tab.evaluate(_TOO_SMALL, MIN_TARGET_SIZE) == [], (
+            f"touch targets are too small at {size['width']} px"
+        )
     page.tab.evaluate("document.documentElement.style.fontSize = '200%'")
-    assert not page.tab.evaluate(_TOO_WIDE), "scrolls sideways with letters of twice the size"
+    assert not page.tab.evaluate(_TOO_WIDE), "the page scrolls sideways at 200% text size"
     assert page.errors == []

@@ -116,7 +116,7 @@ class Load:
     def wait(self) -> None:
         """Waits for the response to the last POST."""
         self._thread.join(self.seconds + _TIMEOUT_SECONDS)
-        assert not self._thread.is_alive(), "a POST has no end"
+        assert not self._thread.is_alive(), "timed out waiting for the response to a POST"
 
     @property
     def accepted(self) -> list[Post]:

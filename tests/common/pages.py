@@ -163,14 +163,14 @@ class ScanPage:
     def expect_answer(self) -> None:
         expect(self.find("#answer")).to_be_visible(timeout=_SCAN_MS)
         expect(self.find("#bar")).to_have_attribute("aria-valuenow", "100")
-        assert self.find("#how-steps li").count() >= 1, "the steps of disposal are not shown"
+        assert self.find("#how-steps li").count() >= 1, "the disposal steps are not shown"
 
     def expect_failure(self, title: str, timeout_ms: float = _SCAN_MS) -> str:
         """Waits for the failure view, and returns the sentence below its title."""
         expect(self.find("#failure-title")).to_have_text(title, timeout=timeout_ms)
         expect(self.find("#failure-title")).to_be_focused()
         reason = self.find("#failure-text").inner_text()
-        assert is_korean(reason), f"people read Korean, not {reason!r}"
+        assert is_korean(reason), f"the error message is not in Korean: {reason!r}"
         return reason
 
 

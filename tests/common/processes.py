@@ -33,7 +33,7 @@ def memory_within(growth_bytes: int, pids: list[int]) -> Iterator[None]:
     before = {pid: _peak_bytes(pid) for pid in pids}
     yield
     growth = {pid: _peak_bytes(pid) - before[pid] for pid in pids}
-    assert max(growth.values()) < growth_bytes, f"bytes by process: {growth}"
+    assert max(growth.values()) < growth_bytes, f"memory grew too much (bytes by process): {growth}"
 
 
 def _peak_bytes(pid: int) -> int:
@@ -65,7 +65,7 @@ def group_seconds(pid: int) -> float:
                 return int(usage.read_text()) / 1e9
             if (hierarchy / group / "cgroup.controllers").exists():
                 return int((hierarchy / group / "cpu.stat").read_text().split()[1]) / 1e6
-    raise AssertionError(f"process {pid} is in no control group that counts CPU")
+    raise AssertionError(f"process {pid} is not in a cgroup with CPU accounting")
 
 
 def machine_seconds() -> float:

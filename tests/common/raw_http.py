@@ -37,7 +37,7 @@ class RawConnection:
         """Reads the next response, which must have a JSON body and a Content-Length."""
         head, rest = self._read_until(b"\r\n\r\n", b"")
         length = _LENGTH.search(head + b"\r\n")
-        assert length, f"no answer: {head!r}"
+        assert length, f"the response has no Content-Length: {head!r}"
         while len(rest) < int(length[1]):
             rest += self._read_chunk()
         headers = httpx.Headers([tuple(line.split(b": ", 1)) for line in head.split(b"\r\n")[1:]])
@@ -58,7 +58,7 @@ class RawConnection:
 
     def _read_chunk(self) -> bytes:
         data = self.socket.recv(65536)
-        assert data, "the connection was closed before there was an answer"
+        assert data, "the connection closed before the response was complete"
         return data
 
 

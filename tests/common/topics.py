@@ -31,7 +31,7 @@ def published(servers: str, prefix: str) -> Iterator[tuple[str, str]]:
             continue
         event = json.loads(message.value())
         if event["subject"].startswith(prefix):
-            assert message.key().decode() == event["subject"], "a user's events would lose their order"
+            assert message.key().decode() == event["subject"], "the message is not keyed by its user"
             assert event["type"].startswith(message.topic())
             yield event["type"], event["id"]
     consumer.close()

@@ -319,7 +319,7 @@ class Application:
         self.exec(service, "sh", "-c", "echo 5 >/proc/1/clear_refs")  # reset the peak
         started, before = self._inspect(service)["State"]["StartedAt"], self._peak_bytes(service)
         yield
-        assert self._inspect(service)["State"]["StartedAt"] == started, f"{service} has ended"
+        assert self._inspect(service)["State"]["StartedAt"] == started, f"{service} restarted"
         assert self._peak_bytes(service) - before < growth_bytes
 
     def _peak_bytes(self, service: str) -> int:

@@ -73,8 +73,8 @@ def test_heavy_polling_does_not_block_other_clients(photo: Path, scans: Scans, m
             time.sleep(0.1)
         all_seconds = time.monotonic() - all_began
     assert polling.result() == [b"HTTP/1.1 200 OK"] * POLLS
-    assert others > 5, "the polls were over before anybody could be disturbed"
-    assert slowest < all_seconds / 2, "others waited for the polls"
+    assert others > 5, "too few requests overlapped with the polling"
+    assert slowest < all_seconds / 2, "the polling blocked other requests"
 
 
 def open_streams(scans: Scans) -> float:
@@ -119,7 +119,7 @@ def test_concurrent_idempotency_key_starts_one_scan(scans: Scans, model: ModelCo
     assert (repeated.status_code, repeated.json()["task_id"]) == (202, task_id)
     assert scans.finish(task_id)["status"] == "completed"
     called = model.read_counters()["counters"]["markers"][marker]
-    assert set(called.values()) == {1}, f"a scan was paid for more than once: {called}"
+    assert set(called.values()) == {1}, f"the model was not called exactly once per step: {called}"
 
 
 def test_idempotent_retry_overtakes_stalled_upload(scans: Scans, model: ModelControl) -> None:
@@ -144,12 +144,12 @@ def test_idempotent_retry_overtakes_stalled_upload(scans: Scans, model: ModelCon
         assert (response.status, response.document) == (202, newer.json())
     assert scans.finish(newer.json()["task_id"])["status"] == "completed"
     called = model.read_counters()["counters"]["markers"][marker]
-    assert set(called.values()) == {1}, f"a scan was paid for more than once: {called}"
+    assert set(called.values()) == {1}, f"the model was not called exactly once per step: {called}"
 
 
 def test_stored_photo_is_upright_without_gps_data(scans: Scans, model: ModelControl, application: Application) -> None:
     taken = Image.open(SIDEWAYS)
-    assert taken.getexif(), "this photo must have something to lose"
+    assert taken.getexif(), "the test photo has no EXIF data"
     with model.set(vision_seconds=5.0):
         task_id = scans.submit(SIDEWAYS)
         stored = application.redis(binary=True).get(photo_key(task_id))
@@ -157,9 +157,9 @@ def test_stored_photo_is_upright_without_gps_data(scans: Scans, model: ModelCont
     kept.load()
     assert kept.format == "JPEG"
     assert MIN_DECODED_SIDE <= max(kept.size) <= LONGEST_SIDE
-    assert kept.height > kept.width, "the model would see the thing lying on its side"
+    assert kept.height > kept.width, "the photo was not rotated upright"
     assert not kept.getexif()
-    assert set(kept.info) <= {"jfif", "jfif_version", "jfif_unit", "jfif_density"}, "more than the picture is kept"
+    assert set(kept.info) <= {"jfif", "jfif_version", "jfif_unit", "jfif_density"}, "the photo still has metadata"
     for mark in (b"Exif", b"http://ns.adobe.com", b"GPS", b"ICC_PROFILE", b"Photoshop"):
         assert mark not in stored
     assert scans.finish(task_id)["status"] == "completed"

@@ -162,7 +162,7 @@ def test_any_scan_outcome_frees_one_slot(pods: ApiPods, end: Callable[[ApiPods, 
     pods.call("check_limits", USER, None)
     pods.accept()
     pods.refuses(TooManyOpenScans)
-    assert pods.redis.scard(user_limit_keys(USER)[0]) == 2, "ended scans pile up"
+    assert pods.redis.scard(user_limit_keys(USER)[0]) == 2, "finished scans still count towards the user's limit"
 
 
 def test_daily_limit_reopens_at_retry_after(pods: ApiPods) -> None:
@@ -182,7 +182,7 @@ def test_daily_limit_reopens_at_retry_after(pods: ApiPods) -> None:
     assert promised <= 2
     time.sleep(promised)
     pods.accept()
-    assert wait_seconds() > DAY_SECONDS - 60, "the second scan is still within its day"
+    assert wait_seconds() > DAY_SECONDS - 60, "Retry-After ignores the second scan of the day"
     assert pods.redis.llen(times) == 2
 
 

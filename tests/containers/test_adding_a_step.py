@@ -37,7 +37,7 @@ def apply_guide(root):
             lines = hunk.splitlines(keepends=True)
             old = "".join(line[1:] for line in lines if line[0] != "+")
             new = "".join(line[1:] for line in lines if line[0] != "-")
-            assert file.read_text().count(old) == 1, f"the guide's edit does not fit {name}"
+            assert file.read_text().count(old) == 1, f"the guide's edit does not match exactly one place in {name}"
             file.write_text(file.read_text().replace(old, new))
 
 

@@ -127,6 +127,6 @@ def test_blocklist_syncs_after_broker_outage(application: Application, authz_pai
         assert (code, "notifying the pods failed" in output) == (1, True)
         assert all(authz.is_serving() and authz.refuses(OLD) and not authz.refuses(jti) for authz in authz_pair)
     wait_for("all to be in step", lambda: not any(stale_seconds()))
-    assert all(authz.refuses(jti) for authz in authz_pair), "what was kept in Redis alone was never heard of"
+    assert all(authz.refuses(jti) for authz in authz_pair), "a token blocked during the outage is still accepted"
     run_blocklist_cli(application, "unblock", jti)
     wait_for("all to let it pass", lambda: not any(authz.refuses(jti) for authz in authz_pair))

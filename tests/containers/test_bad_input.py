@@ -117,7 +117,7 @@ def accepted_count(scans: Scans) -> float:
 def nothing_is_accepted(scans: Scans) -> Iterator[None]:
     before = accepted_count(scans)
     yield
-    assert accepted_count(scans) == before, "a scan was made of it"
+    assert accepted_count(scans) == before, "the invalid request created a scan"
 
 
 def assert_problem(response: RawResponse, status: int) -> None:
@@ -126,7 +126,7 @@ def assert_problem(response: RawResponse, status: int) -> None:
     assert response.document["status"] == status
     assert response.document["title"]
     sentence = response.document["detail"]
-    assert len(sentence.split()) > 3, "a keyword helps nobody"
+    assert len(sentence.split()) > 3, "the error message is not a full sentence"
 
 
 def to_raw_response(response: httpx.Response) -> RawResponse:

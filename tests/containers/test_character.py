@@ -186,7 +186,7 @@ def test_catalogue_syncs_after_network_partition(
         wait_for_version(application, changed["version"], near)
         wait_for("the cut to be noticed", lambda: not is_synced(application, far))
         assert application.metric(far, "character_catalogue_version") < changed["version"]
-        assert application.is_ready(far), "callers would have one less to ask"
+        assert application.is_ready(far), "the network partition made the service unready"
         assert wait_for_decision(clients[1]).status is RewardStatus.GRANTED
     wait_for_version(application, changed["version"], far)
 
@@ -208,7 +208,7 @@ def test_database_outage_fails_without_recording_decision(client: CharacterClien
         with pytest.raises(CharacterUnavailable, match="the database does not accept writes"):
             request_reward(client, task, user)
         wait_for("the health service to say so", lambda: not client.is_serving())
-        assert application.is_ready(CHARACTER), "callers would find nobody to ask"
+        assert application.is_ready(CHARACTER), "the database outage made the service unready"
     wait_for("decisions again", client.is_serving)
     assert wait_for_decision(client, task, user).status is RewardStatus.OWNED
 
@@ -309,7 +309,7 @@ def test_migrated_schema_matches_table_definitions(application: Application) -> 
     finally:
         application.query(f"DROP DATABASE {new} WITH (FORCE)")
     assert output.splitlines() == ["[]"] * 2 * len(metadata.tables) + ["[0, 0, 0]"], (
-        "a migration is missing, or was disturbed"
+        "a migration is missing or has failed"
     )
 
 

@@ -41,7 +41,7 @@ def follow(scans: Scans, task_id: str) -> list[Event]:
         events += scans.events(task_id, **last)
         if events and events[-1].data["status"] in ("completed", "failed"):
             return events
-    raise AssertionError(f"{task_id} has no end: {events[-1:]}")
+    raise AssertionError(f"{task_id} did not finish; last event: {events[-1:]}")
 
 
 def assert_completed_cleanly(scans: Scans, state: redis.Redis, task_ids: Iterable[str]) -> None:
@@ -51,11 +51,11 @@ def assert_completed_cleanly(scans: Scans, state: redis.Redis, task_ids: Iterabl
         assert events[-1].data["status"] == "completed"
         progress = [event.data["progress"] for event in events]
         versions = [event.version for event in events]
-        assert progress == sorted(progress), "a step backwards"
+        assert progress == sorted(progress), "progress decreased"
         assert versions == sorted(set(versions))
         scans.settle(task_id, TIMEOUT_SECONDS)
         after = int(state.hget(task_key(task_id), "version")) - events[-1].version
-        assert after in (0, 1), "after the end nothing but the reward may be stored"
+        assert after in (0, 1), "the scan was updated more than once after its final event"
         for step in WORKER_STEPS:
             assert state.hexists(step_key(task_id, step), "output")
 
@@ -119,7 +119,7 @@ def test_disk_alarm_before_publish_loses_no_scan(
     def is_over() -> bool:
         steps = {scans.status(task_id)["step"] for task_id in task_ids}
         is_on = broker.http.get("/api/health/checks/local-alarms").status_code == 503
-        assert steps == {Step.VISION} or not is_on, "the next link cannot have been published"
+        assert steps == {Step.VISION} or not is_on, "a scan advanced although the alarm blocks publishing"
         return not is_on
 
     assert not is_over()
@@ -149,7 +149,7 @@ def test_concurrent_redelivery_gives_one_result(
     wait_for("a second copy", is_there_twice)
     faults.resume([task_id])
     assert_completed_cleanly(scans, state, [task_id])
-    assert faults.times_seen(task_id, point) == 1, "the model was asked twice"
+    assert faults.times_seen(task_id, point) == 1, "the model was not called exactly once"
 
 
 def test_poison_scan_fails_without_affecting_others(
@@ -169,6 +169,8 @@ def test_poison_scan_fails_without_affecting_others(
     assert end["status"] == "failed"
     assert end["error"]["code"] == "workers_lost"
     assert faults.times_seen(killer, begun) == deaths
-    assert [state["status"] for state in ends] == ["completed"] * len(innocents), "the killer took innocents along"
+    assert [state["status"] for state in ends] == ["completed"] * len(innocents), (
+        "the poison scan made other scans fail"
+    )
     dead = wait_for("the dead letter", lambda: broker.messages(topology.dead_letter_queue(topology.VISION.queue)))
     assert killer in [item["properties"]["headers"]["root_id"] for item in dead]

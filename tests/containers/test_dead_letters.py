@@ -79,7 +79,7 @@ def assert_fails_soon(scans: Scans, task_id: str, what: str = "the scan") -> Ite
 def assert_failed(state: Json) -> None:
     assert state["status"] == "failed"
     assert state["error"]["code"]
-    assert any("가" <= letter <= "힣" for letter in state["error"]["message"]), "people are told nothing"
+    assert any("가" <= letter <= "힣" for letter in state["error"]["message"]), "the error message is not in Korean"
 
 
 def deaths(broker: Broker, *scans: IdleScan) -> list[tuple[str, str]]:
@@ -175,7 +175,7 @@ def unrouted(broker: Broker, task_id: str) -> Json:
 
 
 def assert_kept(letter: Json) -> None:
-    assert "expiration" not in letter["properties"], "it is gone from its dead-letter queue before people can look"
+    assert "expiration" not in letter["properties"], "the dead letter would expire early"
 
 
 def test_unroutable_retry_fails_scan_and_is_dead_lettered(

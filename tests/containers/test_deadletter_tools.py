@@ -126,7 +126,9 @@ def test_requeued_scans_complete_unless_photo_expired(
     both = ("requeue", "--error=model_unavailable")
     code, output = cli(*both)
     assert (code, "opens its scan again" in output) == (DONE, True)
-    assert {scans.status(task_id)["status"] for task_id in (complete, without_photo)} == {"failed"}, "it was no dry run"
+    assert {scans.status(task_id)["status"] for task_id in (complete, without_photo)} == {"failed"}, (
+        "the dry run requeued a scan"
+    )
 
     code, output = cli(*both, "--yes")
     assert (code, "input expired" in output) == (REFUSED, True)
@@ -140,7 +142,7 @@ def test_requeued_scans_complete_unless_photo_expired(
         VISION,
         "rejected",
         "model_unavailable",
-    ), "the letter was thrown away with the refusal"
+    ), "the dead letter that could not be requeued was not kept"
 
 
 def test_dead_letters_are_archived_restored_and_deleted(broker: Broker, cli: DeadLetterCli) -> None:
@@ -153,7 +155,7 @@ def test_dead_letters_are_archived_restored_and_deleted(broker: Broker, cli: Dea
         assert cli(command, "--queue", VISION, "--yes")[0] == DONE
         assert not broker.messages(leaves)
         [letter] = broker.messages(comes_to)
-        assert letter["properties"]["headers"]["x-death"][0]["queue"] == VISION, "its history is lost"
+        assert letter["properties"]["headers"]["x-death"][0]["queue"] == VISION, "the x-death header was not preserved"
     assert cli("purge", "--queue", VISION, "--yes")[0] == DONE
     assert not broker.messages(DEAD_VISION)
 
@@ -165,7 +167,7 @@ def test_show_finds_one_of_many_dead_letters(
     task_ids = add_dead_letters(application, [rows.user_id_at(position) for position in range(count)])
     listed = cli.list("--queue", REWARD)
     code, output = cli("show", "--task-id", task_ids[-1])
-    assert len(broker.messages(DEAD_REWARD)) == count, "to look was to take"
+    assert len(broker.messages(DEAD_REWARD)) == count, "showing a dead letter changed the queue"
     assert [letter["task_id"] for letter in listed] == task_ids
     assert code == DONE
     # On a slow machine, progress messages follow the JSON output.
@@ -213,7 +215,7 @@ def test_worker_crash_during_replay_loses_nothing(
         replay(broker)
         wait_for("the first rewards", lambda: rows.granted, every_seconds=0.01)
         kill_processes(processes)
-    assert broker.messages(DEAD_REWARD), "the run was over before its worker died"
+    assert broker.messages(DEAD_REWARD), "the replay finished before the worker crashed"
     store.delete(LOCK)  # simulate the lock's expiry
     replay_until_granted(broker, rows, users)
     wait_for("the dead letters to be gone", lambda: not broker.messages(DEAD_REWARD))

@@ -220,7 +220,7 @@ def test_late_messages_and_replays_do_not_restore_erased_user(
 
     with closing(CharacterClient("127.0.0.1", application.port(CHARACTER, GRPC_PORT), timeout_seconds=20)) as client:
         assert client.grant_reward(paper_request(user, datetime.now(UTC))).status is RewardStatus.GRANTED
-    assert (user, "char-paper") in rows.granted, "a late message has used the character up"
+    assert (user, "char-paper") in rows.granted, "a late message prevented the new grant"
 
 
 @pytest.mark.rabbitmq

@@ -99,7 +99,7 @@ def test_me_lists_scans_and_characters(application: Application, scans: Scans, r
     with application.unreachable(GRPC_PORT, "scan-api", silently=True):
         response = scans.http.get("/me", headers={"X-User-ID": user})
         assert response.status_code == 503
-        assert response.elapsed < timedelta(seconds=20), "it waits for somebody who does not answer"
+        assert response.elapsed < timedelta(seconds=20), "the call to Character did not time out promptly"
     wait_for("the page again", lambda: scans.http.get("/me", headers={"X-User-ID": user}).status_code == 200)
 
 

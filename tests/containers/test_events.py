@@ -9,7 +9,7 @@ def test_stream_sends_every_step_and_ends_with_scan(photo: Path, scans: Scans, m
     events = scans.events(scans.submit(photo))
 
     versions = [event.version for event in events]
-    assert versions == sorted(set(versions)), "an id must grow: clients resume by it"
+    assert versions == sorted(set(versions)), "event IDs do not increase strictly"
     assert {event.name for event in events} == {"progress"}
     assert events[-1].data["status"] == "completed"
     steps = [event.data["step"] for event in events]

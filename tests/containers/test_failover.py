@@ -94,9 +94,9 @@ def test_position_counts_as_delivered_only_when_all_lower_ones_are_confirmed(dat
         connection.execute(write)
         connection.commit()
         after_second = end_of_log(connection)
-        assert delivered(connection, after_second + 2**30) == 0, "the first event is not committed yet"
+        assert delivered(connection, after_second + 2**30) == 0, "an uncommitted event counts as delivered"
         slow.commit()
-        assert delivered(connection, after_second) == 0, "its commit lies behind what Debezium has confirmed"
+        assert delivered(connection, after_second) == 0, "an event that Debezium has not confirmed counts as delivered"
         assert delivered(connection, end_of_log(connection)) == 2
 
         connection.execute(write)
@@ -106,4 +106,4 @@ def test_position_counts_as_delivered_only_when_all_lower_ones_are_confirmed(dat
         start_of_slot = end_of_log(connection)
         connection.execute(text("CREATE TABLE replayed ()"))
         connection.commit()
-        assert delivered(connection, start_of_slot) == 2, "a new slot has not confirmed its replay yet"
+        assert delivered(connection, start_of_slot) == 2, "a new slot's unconfirmed replay changed the position"

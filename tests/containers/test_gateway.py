@@ -291,7 +291,7 @@ def test_me_identifies_user_only_by_token(gateway: httpx.Client, issuer: Issuer)
     assert_refused(gateway.get("/me", headers=other))
     assert_refused(gateway.delete("/me", headers=other))
     assert gateway.get("/me", headers={"Authorization": f"Bearer {issuer.token()}"}).status_code == 200
-    assert gateway.get("/%6de", headers=other).status_code == 400, "another spelling names no user"
+    assert gateway.get("/%6de", headers=other).status_code == 400, "an encoded path let the header set the user"
 
 
 def test_items_need_no_token_and_follow_the_language(gateway: httpx.Client) -> None:
@@ -458,7 +458,7 @@ def test_gateway_drains_uploads_on_shutdown(
         upload.send(BODY[-1:])
         response = upload.answer()
         assert response.status == 202
-        assert draining.result(10).status_code == 200, "an open event stream is not waited for"
+        assert draining.result(10).status_code == 200, "an open event stream blocked the drain"
     assert Scans(gateway).finish(response.document["task_id"])["status"] == "completed"
 
 

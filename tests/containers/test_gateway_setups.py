@@ -124,7 +124,7 @@ def test_documented_provider_settings_accept_tokens(serve: Serve, issuer: Issuer
         other_claim = {"aud": "client_id", "client_id": "aud"}[claim]
         for wrong in ({claim: "another"}, {claim: None, other_claim: audience}):
             assert get_me(gateway, issuer.token(**claims | wrong)).json()["type"] == "urn:eco2:problem:forbidden"
-        assert gateway.get("/").status_code == 200, "the page needs no token"
+        assert gateway.get("/").status_code == 200, "the page is not served without a token"
 
 
 def test_gateway_returns_503_until_jwks_fetch_over_tls_1_3_succeeds(
@@ -147,7 +147,7 @@ def test_gateway_returns_503_until_jwks_fetch_over_tls_1_3_succeeds(
         response = get_me(gateway, issuer.token())
         assert (response.status_code, response.json()["type"]) == (503, "urn:eco2:problem:keys-unavailable")
         assert int(response.headers["retry-after"]) > 0
-        assert gateway.get("/me").status_code == 401, "that there is no token is known without keys"
+        assert gateway.get("/me").status_code == 401, "rejecting a missing token must not require the keys"
         show(application.authority)
         wait_for("the keys", lambda: get_me(gateway, issuer.token()).status_code == 200)
     assert re.search("cannot fetch the issuer's keys .*CERTIFICATE_VERIFY_FAILED", application.logs(SECOND))
@@ -196,7 +196,9 @@ def test_gateway_serves_https_and_reloads_certificate(serve: Serve, application:
         wait_for("the new certificate", lambda: handshake(ssl.TLSVersion.TLSv1_3, "h2")[2] == "second")
         status = client.get(accepted.headers["location"])
         assert status.status_code == 200
-        assert status.extensions["network_stream"] is accepted.extensions["network_stream"], "connections stay open"
+        assert status.extensions["network_stream"] is accepted.extensions["network_stream"], (
+            "the certificate reload closed the connection"
+        )
 
 
 # Terminated pods.
@@ -233,9 +235,9 @@ def test_unresponsive_api_endpoint_fails_no_request(serve: Serve, application: A
             assert burst() == {200}
             time.sleep(1)  # let the last connection attempts time out
             before = timeouts()
-            assert before > 3, "more retries at a time than Envoy allows by default"
+            assert before > 3, "the burst did not exceed Envoy's default limit of concurrent retries"
             assert burst() == {200}
-            assert timeouts() == before, "the silent address is left out"
+            assert timeouts() == before, "the unresponsive endpoint was not ejected"
 
 
 # Cross-origin requests.

@@ -62,7 +62,7 @@ def test_make_run_prints_working_scan_command(run: Run) -> None:
     *_, address, line = run("make run").splitlines()
     assert re.fullmatch(r"API http://localhost:\d+", address)
     output = " ".join(run(line).split())
-    assert "This looks like a frying pan." in output, "the built-in model answers unless another one is named"
+    assert "This looks like a frying pan." in output, "the built-in model did not recognize the photo"
     assert f"Steps: 1. {advice_for_item('frying-pan', 'en').disposal_steps[0]}" in output
     assert "Reward: you earned Metally!" in output
     assert not re.search("[가-힣]", output)
@@ -85,7 +85,7 @@ def test_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
             page.open()
         assert features.value.json()["questions"] is False
         page.choose(DATA / "real" / "cup.jpg")
-        assert page.find("#question").is_hidden(), "the built-in model answers no questions"
+        assert page.find("#question").is_hidden(), "the question field is shown, but the built-in model ignores it"
         page.ask(DATA / "real" / "cup.jpg")
         page.expect_answer()
         assert page.find("#thing").inner_text() == "머그잔"
@@ -165,10 +165,10 @@ def test_backup_is_restored_into_a_new_instance(run: Run) -> None:
         " > character.dump"
     )
     run("make stop DATA=delete")
-    assert not run("python3 -m eco2 compose ps --quiet").strip(), "authz ends too, though no issuer is set"
+    assert not run("python3 -m eco2 compose ps --quiet").strip(), "containers are still running"
     proxy = f"export http_proxy={NO_PROXY_THERE} no_proxy=localhost,127.0.0.1; "
     *_, line = run(proxy + "MODEL=stand-in make run").splitlines()
-    assert "Reward: " in run(line), "services call each other without the proxy"
+    assert "Reward: " in run(line), "the scan got no reward; internal calls may be using the proxy"
     assert "char-cup" not in run(f"{characters} list")
     run(
         "python3 -m eco2 compose exec -T postgres pg_restore --username=postgres --dbname=character"

@@ -59,7 +59,7 @@ def test_transient_model_fault_is_retried_with_backoff(scans: Scans, model: Mode
         start = time.monotonic()
         task_id, marker = submit(scans, "once")
         assert scans.finish(task_id)["status"] == "completed"
-        assert time.monotonic() - start >= sum(DELAYS_SECONDS[:2]), "the retries came sooner than the ladder says"
+        assert time.monotonic() - start >= sum(DELAYS_SECONDS[:2]), "the retries ran before their delays had passed"
     assert calls(model, marker) == 3
 
 
@@ -148,7 +148,7 @@ def test_persistent_model_fault_fails_scan_after_retries(
     assert [(death["queue"], death["reason"]) for death in dead["x-death"]] == [
         (topology.VISION.queue, "rejected"),
         (topology.SCAN_LADDER[-1].name, "expired"),
-    ], "people cannot see what has happened to the message"
+    ], "x-death does not record the last retry and the rejection"
 
 
 @pytest.mark.usefixtures("short_model_timeout")
@@ -164,4 +164,4 @@ def test_pending_retries_do_not_block_other_scans(scans: Scans, model: ModelCont
         ends = [scans.finish(task_id, timeout_seconds=0.75 * all_slots_held_seconds) for task_id in others]
         assert {end["status"] for end in ends} == {"completed"}
         assert {scans.finish(task_id)["status"] for task_id in waiting} == {"completed"}
-        assert time.monotonic() - start >= DELAYS_SECONDS[-1], "the model was asked again before its time"
+        assert time.monotonic() - start >= DELAYS_SECONDS[-1], "the retry ran before its delay had passed"

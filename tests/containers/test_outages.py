@@ -52,16 +52,16 @@ def outbox_entries(application: Application) -> float:
 def assert_only_delayed(load: Load, application: Application, model: ModelControl) -> None:
     assert load.accepted
     left = load.not_completed(timeout_seconds=120)
-    assert not left, f"{len(left)} of {len(load.accepted)} scans that were answered 202 have no answer: {left}"
+    assert not left, f"{len(left)} of {len(load.accepted)} accepted scans did not complete: {left}"
     wait_for("an empty outbox", lambda: outbox_entries(application) == 0)
     calls = load.model_calls(model)
-    assert calls == [ONCE_PER_STEP] * len(calls), "the model was called twice for a step: its first answer was lost"
+    assert calls == [ONCE_PER_STEP] * len(calls), "the model was not called exactly once per step"
 
 
 def assert_posts_unaffected(load: Load) -> None:
-    assert not load.refused, f"clients felt the broker: {[str(post) for post in load.refused[:5]]}"
+    assert not load.refused, f"the broker fault made POSTs fail: {[str(post) for post in load.refused[:5]]}"
     slowest = max(load.posts, key=lambda post: post.seconds)
-    assert slowest.seconds < CONFIRM_SECONDS, f"as late as if it had waited for the broker: {slowest}"
+    assert slowest.seconds < CONFIRM_SECONDS, f"a POST took longer than the broker's confirm timeout: {slowest}"
 
 
 class ExpiringMessages:
@@ -74,7 +74,7 @@ class ExpiringMessages:
         self._before = self._count()
         self._moment = time.time() + EXPIRE_SECONDS
         assert all(ConfirmingPublisher(connection).publish([self._publication(message_id) for message_id in self.ids]))
-        assert time.time() < self._moment, "the first messages expire before the last is there"
+        assert time.time() < self._moment, "messages began to expire before all were published"
 
     def wait_until_some_have_arrived(self) -> int:
         """Returns the number of messages at the first poll that finds any."""
@@ -135,8 +135,8 @@ def test_broker_crash_loses_no_scan_reward_or_expiring_message(
             kill_processes(processes)
             rewarded += submit(scans, rows, some, first=some)
             wait_for("the metric to tell what waits", lambda: outbox_entries(application) >= some)
-    assert arrived < EXPIRING, "the broker died too late to prove anything"
-    assert application.restarts("rabbitmq") == restarts + 1, "it came back, but not with its first start"
+    assert arrived < EXPIRING, "all messages had arrived before the broker crashed"
+    assert application.restarts("rabbitmq") == restarts + 1, "the broker did not restart exactly once"
     assert_posts_unaffected(load)
     assert_only_delayed(load, application, model)
     expiring.wait_until_all_have_arrived()

@@ -46,7 +46,7 @@ def test_page_shows_answer_for_photo(page: ScanPage, photo: Path, model: ModelCo
         for label in LABELS:
             expect(page.find("#stages").get_by_text(label, exact=True)).to_be_visible()
         page.expect_item()
-        assert page.find("#answer").is_hidden(), "what was recognised is shown before the answer is there"
+        assert page.find("#answer").is_hidden(), "the recognized item did not appear before the answer"
         page.expect_answer()
     page.tab.screenshot(path=tmp_path / "page.png", full_page=True)
     labels, shown = zip(*page.tab.evaluate("window.bar"), strict=True)
@@ -101,7 +101,7 @@ def test_document_with_jpg_extension_is_rejected_in_korean(page: ScanPage, tmp_p
     letter.write_text("not a photo")
     page.ask(letter)
     page.expect_failure("사진을 읽을 수 없어요")
-    assert page.find("#retry").is_hidden(), "the same file would be refused again"
+    assert page.find("#retry").is_hidden(), "a retry is offered for an invalid file"
 
 
 def test_page_does_not_upload_non_image_file(page: ScanPage, tmp_path: Path) -> None:

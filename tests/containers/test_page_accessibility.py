@@ -90,7 +90,7 @@ def test_page_works_with_keyboard_only(page: ScanPage, photo: Path, model: Model
     for stop in ("#home", "#language", "#photo", "#question"):
         keyboard.press("Tab")
         expect(page.find(stop)).to_be_focused()
-        assert page.tab.evaluate(_HAS_RING), f"nothing shows that {stop} has the focus"
+        assert page.tab.evaluate(_HAS_RING), f"{stop} has no focus indicator"
 
     keyboard.press("Shift+Tab")
     with page.tab.expect_file_chooser() as opened:
@@ -99,7 +99,7 @@ def test_page_works_with_keyboard_only(page: ScanPage, photo: Path, model: Model
         keyboard.press("Space")
     opened.value.set_files(photo)
     expect(page.find("#preview")).to_be_visible()
-    assert page.tab.evaluate(_HAS_RING), "nothing shows any more where the focus is"
+    assert page.tab.evaluate(_HAS_RING), "the focus indicator disappeared"
     keyboard.press("Tab")
     keyboard.type("라벨도 떼야 하나요?")
     keyboard.press("Tab")
@@ -139,6 +139,6 @@ def test_page_respects_reduced_motion(page: ScanPage, photo: Path, model: ModelC
     with model.set(answer_seconds=10.0):
         in_progress(page, photo)
         moving = "document.getAnimations().filter(one => one.playState === 'running').length"
-        assert page.tab.evaluate(moving) > 0, "this test looks for something that is not there"
+        assert page.tab.evaluate(moving) > 0, "the page has no animation to disable"
         page.tab.emulate_media(reduced_motion="reduce")
         assert page.tab.evaluate(moving) == 0

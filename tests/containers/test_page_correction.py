@@ -67,7 +67,7 @@ def test_user_can_correct_wrong_answer(
         expect(page.find("#reward-box")).to_be_hidden()
         page.find("#source").click()
         expect(page.find("#source-list a")).to_have_count(len(describe_rule(right.rule).sources))
-        assert len(page.submissions) == 1, "choosing an item must not make a scan"
+        assert len(page.submissions) == 1, "choosing an item submitted another scan"
         assert_accessible(page)
 
         page.tab.go_back()

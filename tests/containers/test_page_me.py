@@ -42,7 +42,7 @@ def test_new_character_is_shown_as_soon_as_it_is_granted(page: ScanPage, photo: 
     page.expect_answer()
     expect(page.find("#reward")).to_contain_text("새 캐릭터를 만났어요: ")
     earned = page.find("#reward").inner_text().partition(": ")[2]
-    assert requests == [], "nobody wanted to know"
+    assert requests == [], "the page requested /me before the user opened it"
     open_me(page)
     expect(page.find("#me-characters strong")).to_have_text([earned])
     expect(page.find("#me-summary")).to_have_text("1번 물어봤어요. 캐릭터 1개를 만났어요.")

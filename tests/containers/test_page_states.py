@@ -25,14 +25,14 @@ def test_failed_scan_shows_reason_and_retries_same_photo(page: ScanPage, photo: 
     with model.set(fault="error500"):
         page.ask(photo)
         reason = page.expect_failure("답을 찾지 못했어요")
-    assert reason == page.status()["error"]["message"], "the server knows the reason better than the page"
+    assert reason == page.status()["error"]["message"], "the page does not show the server's error message"
 
     page.press_until("#retry")
     page.tab.keyboard.press("Enter")
     page.expect_answer()
     failed, tried_again = page.submissions
-    assert tried_again.form == failed.form, "another photo was sent"
-    assert tried_again.key != failed.key, "the failed scan would be given back"
+    assert tried_again.form == failed.form, "the retry sent a different form"
+    assert tried_again.key != failed.key, "the retry reused the failed scan's idempotency key"
 
 
 def test_photo_chosen_before_page_load_is_accepted(page: ScanPage, photo: Path) -> None:
@@ -91,7 +91,7 @@ def test_photo_refused_by_model_has_no_retry_button(page: ScanPage, photo: Path,
     page.tab.route(STATUS, lambda route: route.fulfill(json=REFUSED))
     page.ask(photo)
     assert page.expect_failure("답을 찾지 못했어요") == "이 사진은 분석할 수 없어요."
-    assert page.find("#retry").is_hidden(), "the model would refuse it again"
+    assert page.find("#retry").is_hidden(), "a retry is offered for a photo that the model refused"
     page.press_until("#restart")
     page.tab.keyboard.press("Space")
     expect(page.find("#start-title")).to_be_focused()
@@ -105,7 +105,7 @@ def test_timed_out_scan_can_be_watched_further(page: ScanPage, photo: Path, mode
         page.expect_item()
         page.tab.clock.fast_forward("04:50")
         expect(page.find("#notice")).to_contain_text("평소보다 오래")
-        assert page.find("#failure").is_hidden(), "given up too early"
+        assert page.find("#failure").is_hidden(), "the page timed out too early"
         reached = page.find("#bar").get_attribute("aria-valuenow")
         page.tab.clock.fast_forward("00:15")
         page.expect_failure("아직 답이 나오지 않았어요")
@@ -117,7 +117,7 @@ def test_timed_out_scan_can_be_watched_further(page: ScanPage, photo: Path, mode
         expect(page.find("#thing")).to_be_visible()
         page.context.set_offline(False)
         page.expect_answer()
-    assert len(page.submissions) == 1, "looking again must not make another scan"
+    assert len(page.submissions) == 1, "resuming submitted another scan"
 
 
 def test_timed_out_scan_can_be_resubmitted(page: ScanPage, photo: Path, model: ModelControl) -> None:
@@ -144,7 +144,7 @@ def test_page_reports_lost_connection_and_reconnects(page: ScanPage, photo: Path
         expect(page.find("#bar")).to_have_attribute("aria-valuenow", before or "")
         page.context.set_offline(False)
         expect(page.find("#notice")).to_be_empty(timeout=NOTICE_MS)
-        assert page.find("#answer").is_hidden(), "it was to come back before the end"
+        assert page.find("#answer").is_hidden(), "the scan finished before the page reconnected"
         page.expect_answer()
     assert len(page.submissions) == 1
 
@@ -159,7 +159,7 @@ def test_missed_result_is_shown_after_reconnect(page: ScanPage, photo: Path, mod
         page.tab.route(EVENTS, lambda route: route.abort("connectionrefused"))
         page.reload()  # the open stream would still deliver events
         wait_for("the scan's end", lambda: page.status()["status"] == "completed")
-        assert page.find("#answer").is_hidden(), "the end was not missed"
+        assert page.find("#answer").is_hidden(), "the answer arrived although the page was disconnected"
         page.tab.unroute(STATUS)
         expect(page.find("#answer")).to_be_visible(timeout=2 * NOTICE_MS)
     expect(page.find("#notice")).to_be_empty()
@@ -178,7 +178,7 @@ def test_broken_stream_is_reopened(page: ScanPage, photo: Path, model: ModelCont
     with model.set(answer_seconds=8.0):
         page.ask(photo)
         page.expect_answer()
-    assert next(tries) > 3, "no stream was opened after those that broke"
+    assert next(tries) > 3, "the page did not reopen the stream"
 
 
 def test_page_polls_status_when_stream_is_unavailable(page: ScanPage, photo: Path, model: ModelControl) -> None:
@@ -193,7 +193,7 @@ def test_expired_scan_returns_to_start_page(page: ScanPage) -> None:
     for scan in ("00000000-0000-4000-8000-000000000000", "garbage", "../x?y#z"):
         page.open(f"#scan={scan}")
         page.expect_failure("결과를 볼 수 있는 시간이 지났어요", NOTICE_MS)
-        assert page.find("#retry").is_hidden(), "there is no photo to send again"
+        assert page.find("#retry").is_hidden(), "a retry is offered without a photo"
         page.press_until("#restart")
         page.tab.keyboard.press("Enter")
         expect(page.find("#start-title")).to_be_focused()
@@ -221,10 +221,10 @@ def test_busy_server_retry_resends_same_submission(
         page.find("#retry").click()
     waited = page.tab.evaluate("Date.now() - window.refused")
     if "retry-after" in headers:
-        assert waited > 1_000, "the server asked for two seconds"
+        assert waited > 1_000, "the page ignored Retry-After"
     page.expect_answer()
     first, second = page.submissions
-    assert first == second, "with another key an answer that was lost would make two scans of one photo"
+    assert first == second, "the retry differs from the first submission"
 
 
 def test_network_error_retry_resends_same_submission(page: ScanPage, photo: Path, model: ModelControl) -> None:

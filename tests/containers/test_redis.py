@@ -31,7 +31,7 @@ def assert_retry_after(response: httpx.Response, status: int) -> None:
     assert response.status_code == status, response.text
     assert response.headers["content-type"] == "application/problem+json"
     assert response.headers["retry-after"].isdigit()
-    assert response.elapsed.total_seconds() <= ANSWER_SECONDS, "the client has given up meanwhile"
+    assert response.elapsed.total_seconds() <= ANSWER_SECONDS, "the error response took too long"
 
 
 async def follow(base_url: httpx.URL, task_id: str) -> list[Json]:
@@ -50,7 +50,7 @@ async def follow(base_url: httpx.URL, task_id: str) -> list[Json]:
                             states += [json.loads(value)] if field == "data" else []
                 await asyncio.sleep(0.3)
     except TimeoutError as error:
-        raise AssertionError(f"{task_id}: its stream tells no end, last seen {states[-1:]}") from error
+        raise AssertionError(f"the stream of {task_id} has no final event; last state: {states[-1:]}") from error
     return states
 
 
@@ -69,7 +69,7 @@ def running_scans(scans: Scans, photo: Path, model: ModelControl) -> Iterator[li
             received = stream.result()
             assert received[-1]["status"] == "completed", received[-1]
             progress = [state["progress"] for state in received]
-            assert progress == sorted(progress), "a client saw its scan go backwards"
+            assert progress == sorted(progress), "progress decreased"
 
 
 def wait_until_answered(model: ModelControl) -> None:
@@ -105,15 +105,15 @@ def test_redis_outage_is_reported_and_loses_no_scan(
                 unready = scans.http.get("/readyz")
                 assert_retry_after(unready, 503)
                 assert "Redis" in unready.json()["detail"]
-                assert scans.http.get("/livez").status_code == 200, "clients would be refused instead of told"
+                assert scans.http.get("/livez").status_code == 200, "the Redis outage failed the liveness check"
             wait_for("Redis to be back", lambda: scans.http.get("/readyz").status_code == 200)
             just_taken = [scans.submit(photo) for _ in range(4)]
             kill_redis(application)
         wait_for("Redis to be back", lambda: scans.http.get("/readyz").status_code == 200)
     impolite = [str(post) for post in load.refused if not post.has_retry_after]
-    assert not impolite, f"clients were told neither 503 nor when to come back: {impolite}"
+    assert not impolite, f"POSTs failed without a retryable response: {impolite}"
     left = load.not_completed(timeout_seconds=90)
-    assert not left, f"{len(left)} of {len(load.accepted)} scans that were answered 202 are lost: {left}"
+    assert not left, f"{len(left)} of {len(load.accepted)} accepted scans did not complete: {left}"
     assert {scans.finish(task_id)["status"] for task_id in just_taken} == {"completed"}
 
 
@@ -191,10 +191,12 @@ def test_full_redis_rejects_new_scans_and_resumes_running_ones(
         wait_until_answered(model)
         assert_retry_after(scans.post(photo), 429)
         states = [scans.status(task_id)["status"] for task_id in under_way]
-        assert states == ["processing"] * len(under_way), "there was room for what the model has said"
+        assert states == ["processing"] * len(under_way), "a scan finished although Redis should be full"
         fill(0.93)
         for task_id in under_way:
-            assert scans.finish(task_id)["status"] == "completed", "it was answered 202, and there is room for it"
+            assert scans.finish(task_id)["status"] == "completed", (
+                "an accepted scan did not complete after memory was freed"
+            )
         fill(0.93)
         wait_for("a refusal", lambda: scans.post(photo).status_code != 202)
         assert_retry_after(scans.post(photo), 429)

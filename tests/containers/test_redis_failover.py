@@ -32,9 +32,9 @@ def group(application: Application, tmp_path: Path) -> Iterator[SentinelGroup]:
 
 def assert_all_complete(load: Load) -> None:
     impolite = [str(post) for post in load.refused if not post.has_retry_after]
-    assert not impolite, f"clients were told neither 503 nor when to come back: {impolite}"
+    assert not impolite, f"POSTs failed without a retryable response: {impolite}"
     left = load.not_completed(TIMEOUT_SECONDS)
-    assert not left, f"{len(left)} of {len(load.accepted)} scans that were answered 202 are lost: {left}"
+    assert not left, f"{len(left)} of {len(load.accepted)} accepted scans did not complete: {left}"
 
 
 def switch_over_under_load(group: SentinelGroup, scans: Scans) -> None:
@@ -84,7 +84,7 @@ def test_switchover_rejects_no_scan_and_crash_loses_no_confirmed_write(
 
     later = submit_until_accepted(scans, rows.user_id_at(len(under_way)))
     assert group.redis_cli(group.successor_of(primary), "exists", "filler") == "0", (
-        "the failover has taken nothing back"
+        "the test needs a failover that loses unconfirmed writes"
     )
     assert_all_granted_once(scans, rows, [*under_way, later], TIMEOUT_SECONDS)
     assert_streams_continue(scans, photo, model)
@@ -103,7 +103,7 @@ def test_clients_fail_over_when_primary_and_sentinel_are_unreachable(
         with application.frozen(primary, "sentinel-0"):
             died = time.monotonic() - start
             while group.primary() == primary:
-                assert application.is_ready(API), "the pod would leave its Service, and come back late"
+                assert application.is_ready(API), "the failover made the API unready"
             load.wait()
             assert_streams_continue(scans, photo, model)
             assert_all_complete(load)
@@ -117,7 +117,7 @@ def test_clients_fail_over_when_primary_and_sentinel_are_unreachable(
         f"accepted again after {again:.1f} s; {len(load.refused)} refused; then {median:.3f} s for a POST\n"
     )
     assert {post.status for post in late} == {202}
-    assert median < 0.4, "POSTs wait for the server or the Sentinel that is away"
+    assert median < 0.4, "POSTs wait for the unreachable primary or Sentinel"
 
 
 @pytest.mark.long

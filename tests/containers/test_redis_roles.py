@@ -107,7 +107,7 @@ def test_replicas_wait_for_last_primary_after_full_restart(pods: RedisPods) -> N
     pods.start(*SENTINELS, *other_servers(primary))
     wait_for("a failover to be given up", lambda: any(map(pods.has_given_up, SENTINELS)), WELL_SECONDS)
     assert pods.primary() == primary
-    assert pods.run(FIRST, "ready"), "the StatefulSet would never make the primary's pod"
+    assert pods.run(FIRST, "ready"), "the replica is not ready, so the StatefulSet would never create the primary"
     assert not pods.run(THIRD, "ready")
     pods.start(primary)
     pods.wait_until_all_have("new")

@@ -68,7 +68,7 @@ def test_rewards_are_saved_promptly_in_batches(
     with Arrivals(rows) as arrivals:
         assert_all_granted_once(scans, rows, submit(scans, rows, 60), 60)
     seconds = percentile(arrivals.seconds_since(rows.decided), 0.5)
-    assert seconds <= 3 * FLUSH_SECONDS, "events wait for longer than for a batch"
+    assert seconds <= 3 * FLUSH_SECONDS, "saving took much longer than the flush interval"
     for saver in SAVERS:
         count, written = (after - then for then, after in zip(before[saver], inserts(saver), strict=True))
         assert written / count >= 5, f"{saver} inserts {written / count:.1f} rows at a time"
@@ -99,9 +99,9 @@ def test_rewards_are_granted_once_after_character_outage(
         nothing = scans.submit_url(UNKNOWN, user=rows.user_id_at(SOME))
         tasks = submit(scans, rows, SOME)
         ends = [scans.finish(task) for task in tasks]
-        assert {end["status"] for end in ends} == {"completed"}, "a neighbour's outage reached the clients"
+        assert {end["status"] for end in ends} == {"completed"}, "the Character outage made scans fail"
         assert {reward_of(end)["status"] for end in ends} == {"pending"}
-        assert reward_of(scans.settle(nothing)) == {"status": "none"}, "nobody waits for what cannot come"
+        assert reward_of(scans.settle(nothing)) == {"status": "none"}, "an ineligible scan waits for Character"
         wait_for("the last retry to fail", all_are_dead)
         wait_for_replays(application)
         wait_for("all to be there still: an outage uses no replay up", all_are_dead)
@@ -132,8 +132,10 @@ def test_rewards_are_saved_once_after_read_only_postgres_recovers(
         tasks = submit(scans, rows, SOME)
         assert {scans.finish(task)["status"] for task in tasks} == {"completed"}
         wait_for_replays(application)
-        assert not rows.granted + of_event.ownerships + of_event.copies, "it was not read-only"
-        assert application.restarts(CHARACTER, *SAVERS) == before, "a service was restarted for the database's sake"
+        assert not rows.granted + of_event.ownerships + of_event.copies, (
+            "rows were written although PostgreSQL should be read-only"
+        )
+        assert application.restarts(CHARACTER, *SAVERS) == before, "the database outage restarted a service"
     wait_for("the event's rows", lambda: len(of_event.ownerships) == len(of_event.copies) == 1)
     assert_all_granted_once(scans, rows, tasks, 120)
 
@@ -160,5 +162,7 @@ def test_replay_skips_poison_messages(fast_replays: None, application: Applicati
     )
     with no_replay(application):
         for queue in poison:
-            assert len(broker.messages(topology.dead_letter_queue(queue))) == 1, "it would die for ever"
+            assert len(broker.messages(topology.dead_letter_queue(queue))) == 1, (
+                "the poison message left its dead-letter queue"
+            )
             assert not broker.messages(topology.archive_queue(queue))

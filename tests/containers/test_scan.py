@@ -16,7 +16,7 @@ GOOD_PHOTOS = sorted((ROOT / "tests" / "data").glob("*.jpg"))
 
 def assert_moves_forward(history: list[Json]) -> None:
     progress = [state["progress"] for state in history]
-    assert progress == sorted(progress), f"progress fell: {progress}"
+    assert progress == sorted(progress), f"progress decreased: {progress}"
     for field, order in (("step", STEPS), ("status", STATUSES)):
         positions = [order.index(state[field]) for state in history]
         assert positions == sorted(positions), f"{field} went back: {[state[field] for state in history]}"
@@ -34,7 +34,7 @@ def test_photo_gets_a_korean_answer_step_by_step(photo: Path, scans: Scans, mode
     assert_moves_forward(history)
     assert {state["step"] for state in history} >= {"scan", "answer", "complete"}
     middle = [state for state in history if state["step"] in ("analyze", "answer")]
-    assert middle[-1]["partial_result"]["classification"], "after the first step the client can show what it is"
+    assert middle[-1]["partial_result"]["classification"], "the partial result has no classification"
     last = history[-1]
     assert (last["status"], last["step"], last["progress"]) == ("completed", "complete", 100)
     assert last["result"]["classification"]["major_category"] == "재활용폐기물"
@@ -67,7 +67,7 @@ def test_same_idempotency_key_starts_one_scan(photo: Path, scans: Scans, model: 
     other = scans.http.post(
         "/classify/async", json={"image_url": "https://x.example.com/a.jpg"}, headers={"X-User-ID": "tester", **headers}
     )
-    assert other.status_code == 422, "the same key with another body is a client's mistake, never a second scan"
+    assert other.status_code == 422, "the key was not rejected for a different body"
 
 
 @pytest.mark.usefixtures("clean_queues")

@@ -78,7 +78,7 @@ def test_scan_is_one_trace_end_to_end(
     wait_for("all spans of the scan", is_whole)
     spans = collector.of_trace(TRACE)
     assert "\n".join(span_tree(spans, CALLERS_SPAN)) == EXPECTED_TREE.strip()
-    assert len(spans) == len(EXPECTED_TREE.strip().splitlines()), "a span of the trace hangs in the air"
+    assert len(spans) == len(EXPECTED_TREE.strip().splitlines()), "the trace has spans outside the expected tree"
 
     by_kind = {(span.service, span.name): span.kind for span in spans}
     assert by_kind["scan-api", "POST /classify/async"] == SERVER
@@ -90,14 +90,14 @@ def test_scan_is_one_trace_end_to_end(
         ("character-worker", "process character.save_ownership"),
         ("users-worker", "process users.save_character"),
     ]
-    assert all(span.trace_id != TRACE for span in saver_spans(collector)), "a batch is of many scans"
+    assert all(span.trace_id != TRACE for span in saver_spans(collector)), (
+        "a batch's span is part of a single scan's trace"
+    )
 
     all_attributes = [span.attributes for span in spans]
     assert {attributes[names.TASK_ID] for attributes in all_attributes if names.TASK_ID in attributes} == {task_id}
     assert {name for attributes in all_attributes for name in attributes} <= NAMES
-    assert not [body for body in collector.bodies if rows.prefix.encode() in body], (
-        "whose scan it was is nobody's matter"
-    )
+    assert not [body for body in collector.bodies if rows.prefix.encode() in body], "a span contains the user ID"
 
 
 def saver_spans(collector: Collector) -> list[Span]:

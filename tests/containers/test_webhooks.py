@@ -108,8 +108,10 @@ def test_failed_webhook_is_retried(scans: Scans, receiver: Receiver, application
     with application.quick_retries():
         task_id = submit(scans)
         wait_for("the third try", lambda: len(receiver.of(task_id)) == 3)
-    assert len({headers["webhook-id"] for headers in receiver.of(task_id)}) == 1, "it could not know the repetition"
-    assert "/elsewhere" not in {path for path, _, _ in receiver.calls}, "a redirect may lead inside"
+    assert len({headers["webhook-id"] for headers in receiver.of(task_id)}) == 1, (
+        "the webhook ID changed between attempts"
+    )
+    assert "/elsewhere" not in {path for path, _, _ in receiver.calls}, "the worker followed a redirect"
     log = application.logs(WEBHOOKS)
     assert f"{HOST_NAME} answers 500" in log
     for secret in ("made-up-secret", *(headers["webhook-signature"] for headers in receiver.of(task_id))):
@@ -149,7 +151,7 @@ def test_unresponsive_receiver_does_not_delay_others(receiver: Receiver, applica
         wait_for("the first call", lambda: called(SILENT))
         end_scans("quick", "/quick", 1)
         wait_for("the other user's webhook", lambda: called("/quick"))
-        assert ended("retried") == retried, "it has waited until a silent call was given up"
+        assert ended("retried") == retried, "the webhook was delayed until another receiver timed out"
         assert ended("waited_for_slot")
     finally:
         receiver.wakes.set()

@@ -35,7 +35,7 @@ def kubeconform(tree: Path, schemas: str) -> list[str]:
     report = json.loads(_run(command))
     findings = [f"{resource['filename']}: {resource['msg']}" for resource in report.get("resources") or []]
     summary = report["summary"]
-    assert summary["valid"] + len(findings) == len(files(tree)), f"kubeconform left files out: {summary}"
+    assert summary["valid"] + len(findings) == len(files(tree)), f"kubeconform skipped files: {summary}"
     return findings
 
 
@@ -44,7 +44,7 @@ def kube_score(tree: Path, disabled: Iterable[str]) -> list[str]:
     ignored = [f"--ignore-test={check}" for check in disabled]
     output = _run([programs()["kube-score"], "score", "--output-format=ci", *ignored, *files(tree)])
     lines = output.splitlines()
-    assert any(line.startswith("[OK]") for line in lines), f"kube-score judged nothing: {output[:500]}"
+    assert any(line.startswith("[OK]") for line in lines), f"kube-score reported no passed check: {output[:500]}"
     return [line for line in lines if line.startswith("[CRITICAL]")]
 
 
@@ -55,7 +55,7 @@ def checkov(tree: Path, disabled: Iterable[str]) -> list[str]:
     options = ["--framework=kubernetes", "--skip-download", "--quiet", "--compact", "--output=json"]
     skipped = f"--skip-check={','.join(disabled)}"
     report = json.loads(_run(["unshare", "--net", CHECKOV, f"--directory={tree}", skipped, *options]))
-    assert report["summary"]["passed"] > 500, f"checkov judged next to nothing: {report['summary']}"
+    assert report["summary"]["passed"] > 500, f"checkov passed too few checks: {report['summary']}"
     assert not report["summary"]["parsing_errors"]
     return [
         f"{check['check_id']} {check['resource']}: {check['check_name']}"

@@ -128,7 +128,7 @@ class Recording:
     def one_of_aws(self, kind: str, name: str | None = None) -> RecordedResource:
         """Returns the only AWS resource of that kind. Pass ``name`` if there are several."""
         found = [resource for resource in self.of_aws(kind) if name in (None, resource.name)]
-        assert len(found) == 1, f"{len(found)} resources {kind} {name or ''}"
+        assert len(found) == 1, f"expected one {kind} {name or ''}, found {len(found)}"
         return found[0]
 
     def one(self, kind: str, name: str, namespace: str | None = None) -> RecordedResource:
@@ -138,7 +138,7 @@ class Recording:
             for resource in self.of_kind(kind)
             if resource.metadata["name"] == name and namespace in (None, resource.metadata.get("namespace"))
         ]
-        assert len(found) == 1, f"{len(found)} objects {kind} {name}"
+        assert len(found) == 1, f"expected one {kind} {name}, found {len(found)}"
         return found[0]
 
     def dependencies_of(self, resource: RecordedResource) -> list[RecordedResource]:

@@ -26,7 +26,7 @@ def test_queue_names_are_defined_only_in_topology(folder: str) -> None:
     typed = [
         f"{path}: {found}" for path in tracked_files(f"{folder}/*.py") if (found := name.findall(path.read_text()))
     ]
-    assert not typed, "import the name from app.topology: a name typed twice drifts apart"
+    assert not typed, "queue names are hard-coded; import them from app.topology"
 
 
 @pytest.mark.parametrize("folder", ["infra", "policies", "app/gateway"])

@@ -46,4 +46,4 @@ def test_documented_make_targets_exist() -> None:
         result = subprocess.run(["bash", "-c", dry], cwd=ROOT, capture_output=True, text=True, check=False)
         assert result.returncode == 0, f"{command}: {result.stderr}"
         missing = [file for file in re.findall(r"tests/\w+/test_\w+\.py", result.stdout) if not (ROOT / file).exists()]
-        assert not missing, f"{command} asks for {missing}"
+        assert not missing, f"{command} uses unknown targets: {missing}"

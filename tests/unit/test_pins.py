@@ -21,7 +21,7 @@ def test_python_packages_are_pinned_with_hashes(lock: Path) -> None:
     lines = [" ".join(line.split()) for line in text.splitlines() if line.strip()]
     assert len(lines) > 15
     loose = [line for line in lines if not REQUIREMENT.fullmatch(line)]
-    assert not loose, "pip would take whatever the index has, or another index"
+    assert not loose, "some requirements are not pinned with hashes"
 
 
 def test_deploy_lock_is_subset_without_test_tools() -> None:
@@ -36,7 +36,7 @@ def test_deploy_lock_is_subset_without_test_tools() -> None:
 def test_go_modules_are_pinned_with_checksums(module: Path) -> None:
     text = re.sub(r"(?ms)^exclude \(.*?^\)", "", module.read_text())
     required = re.findall(r"^(?:require )?\s*([\w.-]+\.[a-z]+/\S+) ([^\s=]\S*)", text, re.MULTILINE)
-    assert all(VERSION.fullmatch(version) for _, version in required), "make would build what is newest that day"
+    assert all(VERSION.fullmatch(version) for _, version in required), "a Go module has no exact version"
     if not required:
         return
     sums = module.with_name("go.sum").read_text()
@@ -44,4 +44,4 @@ def test_go_modules_are_pinned_with_checksums(module: Path) -> None:
     replaced = dict(re.findall(r"^(?:replace )?\s*(\S+) (?:v\S+ )?=> (\S+ v\S+)", text, re.MULTILINE))
     fetched = [replaced.get(name, f"{name} {version}") for name, version in required]
     missing = [module_version for module_version in fetched if f"{module_version}/go.mod h1:" not in sums]
-    assert not missing, "nobody could tell whether it is what was pinned"
+    assert not missing, "go.sum lacks checksums"

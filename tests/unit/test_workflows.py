@@ -60,24 +60,24 @@ def scripts() -> Iterator[str]:
 def test_actions_are_pinned_to_commits_with_version_comment(file: Path) -> None:
     used = re.findall(r"^\s*(?:- )?uses: (.+)$", file.read_text(), re.MULTILINE)
     loose = [line for line in used if not line.startswith("./") and not PIN.fullmatch(line)]
-    assert not loose, "a tag can be moved to other code by whoever takes over the action"
+    assert not loose, "some actions are not pinned to a commit with a version comment"
 
 
 def test_action_has_one_version() -> None:
     pins = {pin for file in FILES for pin in PIN.findall(file.read_text())}
     assert pins
     names = [pin.partition("@")[0] for pin in pins]
-    assert sorted(names) == sorted(set(names)), f"one was moved and forgotten elsewhere: {sorted(pins)}"
+    assert sorted(names) == sorted(set(names)), f"an action is pinned to several versions: {sorted(pins)}"
 
 
 @pytest.mark.parametrize(("workflow", "job"), jobs())
 def test_jobs_have_timeout_and_explicit_permissions(workflow: dict[Any, Any], job: dict[str, Any]) -> None:
     if "uses" not in job:
-        assert job["timeout-minutes"] <= 60, "a job that hangs would run for six hours"
+        assert job["timeout-minutes"] <= 60
     if triggers(workflow) == {"workflow_call"}:
-        assert "permissions" not in job, "its rights are those of the job that calls it"
+        assert "permissions" not in job, "a reusable workflow must inherit its caller's permissions"
     else:
-        assert workflow["permissions"] == {}, "a job that names no rights would get the repository's default"
+        assert workflow["permissions"] == {}, "jobs would inherit default permissions"
         assert job["permissions"]
         assert set(job["permissions"].values()) <= {"read", "write"}
 
@@ -87,8 +87,8 @@ def test_forks_get_no_write_permissions(workflow: dict[Any, Any], job: dict[str,
     if "pull_request" in triggers(workflow):
         writes = {name for name, right in job["permissions"].items() if right == "write"}
         if writes and OWN_BRANCHES not in job.get("if", ""):
-            assert writes == {"pull-requests"}, "GitHub reduces this permission to read for a fork"
-            assert OWN_BRANCHES in job["steps"][-1]["env"]["PULL_REQUEST"], "the comment would fail a fork's check"
+            assert writes == {"pull-requests"}, "the job may write only to pull requests"
+            assert OWN_BRANCHES in job["steps"][-1]["env"]["PULL_REQUEST"], "posting the comment would fail for a fork"
 
 
 @pytest.mark.parametrize("file", WORKFLOWS, ids=lambda file: file.stem)
@@ -106,7 +106,7 @@ def test_workflows_use_only_safe_triggers(file: Path) -> None:
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
 def test_workflows_use_no_stored_or_persisted_credentials(file: Path) -> None:
     assert not re.search(r"secrets[.\[]|^\s*secrets:", file.read_text(), re.MULTILINE), (
-        "the cloud's role is taken by OIDC"
+        "the workflow uses stored secrets instead of OIDC"
     )
     for step in steps(read(file)):
         if step.get("uses", "").startswith("actions/checkout@"):
@@ -115,7 +115,7 @@ def test_workflows_use_no_stored_or_persisted_credentials(file: Path) -> None:
 
 def test_scripts_contain_no_expression_interpolation() -> None:
     found = [script for script in scripts() if "${{" in script]
-    assert not found, "a title or a branch's name would be run as shell; hand it over by env"
+    assert not found, "expressions in scripts allow shell injection; pass the values through env"
 
 
 @pytest.mark.parametrize("file", WORKFLOWS, ids=lambda file: file.stem)
@@ -141,8 +141,8 @@ def test_every_stack_has_preview_drift_and_update_jobs() -> None:
     assert sorted(job["with"]["stack"] for job in updates) == STACKS
     for job in updates:
         stack = job["with"]["stack"]
-        assert job["with"]["environment"] == stack, "the environment is where somebody has to approve"
-        assert job["concurrency"] == {"group": f"up-{stack}"}, "an update that has begun is never cut short"
+        assert job["with"]["environment"] == stack, "the update would skip the environment's approval"
+        assert job["concurrency"] == {"group": f"up-{stack}"}, "updates must queue without cancelling each other"
 
 
 def test_pulumi_cli_version_matches_sdk() -> None:
@@ -163,7 +163,7 @@ def test_plan_job_uses_installed_pulumi_without_go() -> None:
 
 def test_comment_does_not_depend_on_other_checks() -> None:
     preview = read(ROOT / ".github" / "workflows" / "pull-request.yml")["jobs"]["preview"]
-    assert "needs" not in preview, "a violation also fails the unit tests, and the last passing comment would stay"
+    assert "needs" not in preview, "a failed check would skip the preview and leave an outdated comment"
 
 
 def test_only_the_stack_workflow_deploys() -> None:
@@ -249,7 +249,7 @@ def run_job(github, tmp_path_factory):
     """Runs the steps of stack.yml from the preview on, as a runner would, with mocks of Pulumi and GitHub."""
     workflow = read(ROOT / ".github" / "workflows" / "stack.yml")
     job = workflow["jobs"]["pulumi"]
-    assert workflow["defaults"]["run"]["shell"] == "bash", "without it, tee would hide Pulumi's exit code"
+    assert workflow["defaults"]["run"]["shell"] == "bash", "without bash's pipefail, tee would hide Pulumi's exit code"
     first = next(index for index, step in enumerate(job["steps"]) if step.get("run", "").startswith("pulumi "))
 
     def run(
@@ -296,7 +296,9 @@ def run_job(github, tmp_path_factory):
         conditions = {"always()": True, "inputs.command == 'up'": command == "up"}
         passed, log = failing != "setup", ""
         for step in job["steps"][first:]:
-            assert step.keys() <= {"id", "name", "if", "env", "run"}, "this runner does not know other keys"
+            assert step.keys() <= {"id", "name", "if", "env", "run"}, (
+                "the step has keys that the test runner does not support"
+            )
             terms = step["if"].split(" && ") if "if" in step else []
             outcome = "skipped"
             if (passed or "always()" in terms) and all(conditions[term] for term in terms):

@@ -266,7 +266,7 @@ class SpanRecorder:
         """Stops recording, and returns the spans by name. The names must be unique."""
         spans = self.all()
         by_name = {span.name: span for span in spans}
-        assert len(by_name) == len(spans), "two spans of one name"
+        assert len(by_name) == len(spans), "two spans have the same name"
         return by_name
 
 

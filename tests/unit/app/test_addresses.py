@@ -74,7 +74,7 @@ def test_unsafe_url_is_rejected(url: str) -> None:
     with pytest.raises(Problem) as refused:
         check_image_url(url)
     assert refused.value.status == 422
-    assert refused.value.detail.startswith("image_url "), "the client must learn which field to change"
+    assert refused.value.detail.startswith("image_url "), "the error does not name the field"
 
 
 @pytest.mark.parametrize("url", PRIVATE)

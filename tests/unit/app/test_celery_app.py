@@ -24,16 +24,14 @@ def test_prefetch_is_per_consumer(celery: Application) -> None:
         transport=transport, qos_semantics_matches_spec=transport.qos_semantics_matches_spec(broker)
     )
     consumer = SimpleNamespace(app=celery, connection=connection)
-    assert Tasks.qos_global(None, consumer) is False, (
-        "quorum queues refuse it (540), and the worker reconnects for ever"
-    )
+    assert Tasks.qos_global(None, consumer) is False, "quorum queues reject a global prefetch limit (error 540)"
 
 
 def test_celery_declares_no_queues(celery: Application) -> None:
     for queue in celery.amqp.queues.values():
-        assert queue.no_declare, f"{queue.name}: a declaration with other arguments than the broker's ends in a 406"
+        assert queue.no_declare, f"Celery would declare {queue.name}, which can fail with error 406"
         assert queue.exchange.no_declare
-        assert not queue.queue_arguments, "Celery would take it for a quorum queue and declare 28 delay queues"
+        assert not queue.queue_arguments, "Celery would detect a quorum queue and declare 28 delay queues"
     assert not celery.conf.task_create_missing_queues
     assert not celery.conf.worker_enable_remote_control
 
@@ -63,4 +61,4 @@ def test_broker_password_allows_special_characters(celery: Application) -> None:
 
 def test_result_backend_is_disabled(celery: Application) -> None:
     assert not celery.conf.result_backend
-    assert not celery.conf.result_expires, "beat would send a task that cleans up results at four in the morning"
+    assert not celery.conf.result_expires, "beat would schedule Celery's result cleanup"

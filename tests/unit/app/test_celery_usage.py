@@ -58,7 +58,9 @@ found.finalize()
 print(type(found).__name__, "app.worker._telemetry" in sys.modules)
 """
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
-    assert result.stdout.split() == ["Application", "False"], "a sender would export the metrics of a worker"
+    assert result.stdout.split() == ["Application", "False"], (
+        "Celery found another app, or imported the worker's metrics"
+    )
 
 
 def test_documented_unit_test_passes_without_settings() -> None:

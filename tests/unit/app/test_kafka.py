@@ -105,7 +105,7 @@ def test_offsets_are_stored_after_batch_save(run: Run) -> None:
     kafka, batches = FakeKafka(*(write_event(scan(str(n))) for n in range(5))), []
 
     def save(events: Sequence[Event]) -> None:
-        assert kafka.stored == sum(map(len, batches)), "read for good before it was saved"
+        assert kafka.stored == sum(map(len, batches)), "offsets were stored before their batch was saved"
         batches.append([event.user_id for event in events])
 
     run(kafka, save)

@@ -46,6 +46,4 @@ def module_of(file: PackagePath) -> str:
 def test_image_has_every_module_that_the_app_imports() -> None:
     needed = set(imported_modules())
     assert needed >= {"celery", "fastapi", "opentelemetry.exporter.otlp.proto.http.trace_exporter"}
-    assert needed <= set(installed_modules()), (
-        f"a pod would end in a ModuleNotFoundError: {needed - set(installed_modules())}"
-    )
+    assert needed <= set(installed_modules()), f"the image lacks these modules: {needed - set(installed_modules())}"

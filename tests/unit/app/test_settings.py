@@ -77,7 +77,7 @@ def test_validation_errors_hide_environment(worker_env: pytest.MonkeyPatch) -> N
 
 def test_repr_hides_api_secrets(environment: Mapping[str, str]) -> None:
     shown = repr(ApiSettings())
-    assert not [secret for secret in SECRETS if environment[secret] in shown], "a traceback would carry it into the log"
+    assert not [secret for secret in SECRETS if environment[secret] in shown], "the repr contains a secret"
 
 
 def test_shutdown_timeout_fits_grace_period(worker_env: pytest.MonkeyPatch) -> None:

@@ -25,7 +25,7 @@ def ids(items: tuple[Queue, ...]) -> list[str]:
 def test_topology_names_are_unique() -> None:
     for things in (topology.QUEUES, topology.EXCHANGES, topology.POLICIES, topology.ALL_SERVICES):
         names = [thing.name for thing in things]
-        assert len(names) == len(set(names)), f"two of these share a name, one would overwrite the other: {names}"
+        assert len(names) == len(set(names)), f"there are duplicate names: {names}"
 
 
 @pytest.mark.parametrize("queue", topology.QUEUES, ids=ids(topology.QUEUES))
@@ -41,7 +41,7 @@ def test_dead_letter_queue_exists_is_bound_and_outlives_its_source(queue: Queue)
     assert any(
         (binding.exchange, binding.queue, binding.routing_key) == (topology.DLX.name, dead.name, dead.name)
         for binding in topology.BINDINGS
-    ), f"what dies in {queue.name} would be lost"
+    ), f"the dead-letter queue of {queue.name} is not bound"
     assert dead.message_ttl is not None
     assert dead.message_ttl > (queue.message_ttl or timedelta(0))
 
@@ -58,18 +58,18 @@ def test_dead_letter_route_is_at_least_once_and_bounded(queue: Queue) -> None:
     definition = policy_of(queue).definition
     if queue.dead_letters is None:
         is_copy = queue.name == topology.DEAD_SCANS
-        assert is_copy or queue in topology.ARCHIVES, f"{queue.name} drops what dies in it"
+        assert is_copy or queue in topology.ARCHIVES, f"{queue.name} has no dead-letter route"
         return
     assert definition["dead-letter-strategy"] == "at-least-once"
-    assert definition["overflow"] == "reject-publish", "without it RabbitMQ falls back to at-most-once"
-    assert "max-length-bytes" in definition, "without a bound one queue can fill the disk for all"
+    assert definition["overflow"] == "reject-publish", "at-least-once dead-lettering requires reject-publish"
+    assert "max-length-bytes" in definition, "an unbounded queue can fill the broker's disk"
 
 
 @pytest.mark.parametrize("queue", topology.RETRY_QUEUES, ids=ids(topology.RETRY_QUEUES))
 def test_retry_queue_returns_to_source_queue(queue: Queue) -> None:
     definition = policy_of(queue).definition
     assert definition["dead-letter-exchange"] == topology.DEFAULT_EXCHANGE
-    assert "dead-letter-routing-key" not in definition, "the message's own key names the queue it came from"
+    assert "dead-letter-routing-key" not in definition, "a retry must keep its routing key to return to its queue"
 
 
 def test_dead_scans_queue_receives_every_lost_scan() -> None:
@@ -77,7 +77,7 @@ def test_dead_scans_queue_receives_every_lost_scan() -> None:
         (binding.exchange, binding.routing_key) for binding in topology.BINDINGS if binding.queue == topology.DEAD_SCANS
     }
     dead = {(topology.DLX.name, topology.dead_letter_queue(task.queue)) for task in topology.SCAN_TASKS}
-    assert bound == dead | {(topology.UNROUTED.name, "")}, "such a scan would stay under way for ever"
+    assert bound == dead | {(topology.UNROUTED.name, "")}, "some dead-lettered scans would never be marked as failed"
 
 
 def test_dead_scans_queue_drops_head_on_overflow() -> None:
@@ -91,12 +91,12 @@ def test_published_exchanges_have_alternate_exchange() -> None:
     without = [
         exchange.name for exchange in topology.EXCHANGES if exchange.name in published and not exchange.alternate
     ]
-    assert not without, f"the broker confirms and drops what {without} cannot route"
+    assert not without, f"these exchanges drop unroutable messages: {without}"
 
 
 def test_no_queue_is_consumed_by_two_services() -> None:
     taken = [queue for service in topology.SERVICES for queue in service.consumes]
-    assert len(taken) == len(set(taken)), "one service's slow messages would hold up the other's"
+    assert len(taken) == len(set(taken))
 
 
 def test_bindings_reference_existing_objects() -> None:
@@ -114,7 +114,7 @@ def test_every_queue_has_binding() -> None:
 def test_alternate_exchanges_exist_and_lead_to_a_queue() -> None:
     bound = {binding.exchange for binding in topology.BINDINGS}
     alternates = {exchange.alternate for exchange in topology.EXCHANGES if exchange.alternate}
-    assert alternates <= bound, f"unroutable messages would vanish in {alternates - bound}"
+    assert alternates <= bound, f"these alternate exchanges have no queue: {alternates - bound}"
 
 
 @pytest.mark.parametrize("task", topology.TASKS, ids=[task.name for task in topology.TASKS])
@@ -147,4 +147,6 @@ def test_service_permissions_cover_only_own_resources(service: topology.Service)
     assert queues == set(service.consumes)
     assert exchanges == set(service.publishes)
     everything = [*QUEUES, *(exchange.name for exchange in topology.EXCHANGES)]
-    assert not [name for name in everything if permits(service.configure, name)], "the topology is the operator's alone"
+    assert not [name for name in everything if permits(service.configure, name)], (
+        "the service may configure the operator's resources"
+    )

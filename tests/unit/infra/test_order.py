@@ -34,15 +34,17 @@ def namespaced(resources: list[RecordedResource], kind: str) -> set[tuple[str, s
 def test_topology_depends_on_broker_and_operator(kind: str, each_stack: Recording) -> None:
     for resource in each_stack.of_kind(kind):
         needed = each_stack.dependencies_of(resource)
-        assert "RabbitmqCluster" in kinds(needed), f"{resource.name} would be declared on no broker"
+        assert "RabbitmqCluster" in kinds(needed), f"{resource.name} does not depend on the broker"
         operators = names(needed, "Deployment")
-        assert "messaging-topology-operator" in operators, f"the finalizer of {resource.name} would hang for ever"
+        assert "messaging-topology-operator" in operators, f"{resource.name} does not depend on the topology operator"
 
 
 def test_vhost_objects_depend_on_vhost(each_stack: Recording) -> None:
     for kind in ("Exchange", "Queue", "Policy", "Binding", "Permission"):
         for resource in each_stack.of_kind(kind):
-            assert "Vhost" in kinds(each_stack.dependencies_of(resource)), f"{resource.name} would be refused"
+            assert "Vhost" in kinds(each_stack.dependencies_of(resource)), (
+                f"{resource.name} does not depend on the vhost"
+            )
 
 
 def test_binding_depends_on_exchange_and_queue(each_stack: Recording) -> None:
@@ -75,7 +77,7 @@ def test_app_depends_on_topology_user_and_stores(service: str, each_stack: Recor
     needed = each_stack.dependencies_of(each_stack.one("Deployment", service))
     for kind in ("Queue", "Exchange", "Binding", "Policy"):
         assert names(needed, kind) == {resource.metadata["name"] for resource in each_stack.of_kind(kind)}, (
-            f"a message to a missing {kind.lower()} is lost"
+            f"the workload does not depend on every {kind}"
         )
     assert service in names(needed, "Permission")
     assert names(needed, "StatefulSet") >= STORES[service]
@@ -111,7 +113,7 @@ def test_reward_worker_depends_on_character(each_stack: Recording) -> None:
 
 def test_beat_depends_on_reward_worker(each_stack: Recording) -> None:
     needed = each_stack.dependencies_of(each_stack.one("Deployment", "celery-beat"))
-    assert "reward-worker" in names(needed, "Deployment"), "its tasks would pile up"
+    assert "reward-worker" in names(needed, "Deployment")
 
 
 def test_pod_depends_on_service_account(each_stack: Recording) -> None:
@@ -120,7 +122,9 @@ def test_pod_depends_on_service_account(each_stack: Recording) -> None:
     ):
         accounts = namespaced(each_stack.dependencies_of(resource), "ServiceAccount")
         account = resource.spec["template"]["spec"]["serviceAccountName"]
-        assert (resource.metadata["namespace"], account) in accounts, f"no pod of {resource.name} could be made"
+        assert (resource.metadata["namespace"], account) in accounts, (
+            f"{resource.name} does not depend on its ServiceAccount"
+        )
 
 
 def test_pod_depends_on_services_it_calls(each_stack: Recording) -> None:
@@ -137,7 +141,7 @@ def test_pod_depends_on_services_it_calls(each_stack: Recording) -> None:
             ):
                 name, namespace, suffix = variable["value"].split(".")
                 assert (namespace, name) in known, (
-                    f"{resource.name}: {variable['name']} is nobody, and DNS remembers that"
+                    f"{resource.name} does not depend on the Service in {variable['name']}"
                 )
                 assert suffix == "svc"
                 checked += 1
@@ -149,5 +153,5 @@ def test_namespaced_objects_depend_on_namespace(each_stack: Recording) -> None:
         namespace = resource.metadata.get("namespace")
         if namespace is not None:
             assert namespace in names(each_stack.dependencies_of(resource), "Namespace"), (
-                f"{resource.name} needs {namespace}"
+                f"{resource.name} does not depend on the namespace {namespace}"
             )

@@ -37,7 +37,7 @@ def assert_priority_class(name: str, stack: Recording) -> None:
     created = stack.one("PriorityClass", name)
     for resource, chosen in priority_classes(stack):
         assert chosen == name, resource.urn
-        assert created in stack.dependencies_of(resource), "the API server refuses a pod whose class does not exist"
+        assert created in stack.dependencies_of(resource), "the workload does not depend on its PriorityClass"
 
 
 def test_every_store_has_priority_class(each_stack: Recording) -> None:

@@ -58,7 +58,7 @@ def test_prod_protects_stateful_resources(dev: Recording, prod: Recording) -> No
         "Repository",
         "NodeGroup",
     }
-    assert not any(resource.protected for resource in dev.resources), "a development stack must be easy to throw away"
+    assert not any(resource.protected for resource in dev.resources), "the dev stack has protected resources"
 
 
 def test_manifest_checksum_mismatch_fails_program() -> None:

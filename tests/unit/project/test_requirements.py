@@ -152,7 +152,7 @@ def test_update_converts_released_project_idempotently(tmp_path: Path) -> None:
     project.update_project(HERE, tmp_path)
     assert (tmp_path / "Pulumi.yaml").read_text().startswith("# ours\n")
     assert requirements.find_outdated_environment(tmp_path) == tmp_path / "stacks" / ".venv"
-    assert AWS in required(tmp_path), "its program could import the SDK before"
+    assert AWS in required(tmp_path), "the update removed the AWS SDK from the requirements"
     before = {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()}
     project.update_project(HERE, tmp_path)
     assert {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()} == before

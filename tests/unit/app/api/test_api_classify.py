@@ -32,7 +32,7 @@ def assert_problem(response: Any, status: int) -> dict[str, Any]:
     document: dict[str, Any] = response.json()
     assert document["status"] == status
     assert document["type"].startswith("urn:eco2:problem:")
-    assert document["detail"].endswith((".", "?")) or "errors" in document, "a sentence helps, a keyword does not"
+    assert document["detail"].endswith((".", "?")) or "errors" in document, "the detail is not a full sentence"
     return document
 
 
@@ -119,7 +119,7 @@ def test_idempotent_retry_returns_same_scan(api: Api) -> None:
     key = {"Idempotency-Key": "k1"}
     first, second = api.post(**photo(), headers=key), api.post(**photo(), headers=key)
     assert (second.status_code, second.json()) == (202, first.json())
-    assert len(api.scans.scans) == 1, "the same photo would be paid for twice"
+    assert len(api.scans.scans) == 1, "the retry created a second scan"
 
 
 @pytest.mark.parametrize("user", ["auth0|5f7c", "minji+eco2@example.com", "CN=민지,OU=앱", "x" * 255])
@@ -130,15 +130,15 @@ def test_user_id_accepts_provider_subject_formats(api: Api, user: str) -> None:
 
 
 def test_idempotency_keys_do_not_collide_across_users() -> None:
-    assert idempotency_key("a:b", "c") != idempotency_key("a", "b:c"), "one user would see another one's scan"
-    assert idempotency_key("old.user_1-2", "c") == "idempotency:old.user_1-2:c", "keys of before would be forgotten"
+    assert idempotency_key("a:b", "c") != idempotency_key("a", "b:c"), "the keys of different users collide"
+    assert idempotency_key("old.user_1-2", "c") == "idempotency:old.user_1-2:c", "the format of stored keys changed"
 
 
 def test_idempotency_key_is_scoped_to_user(api: Api) -> None:
     key = {"Idempotency-Key": "k1"}
     first = api.post(json=ADDRESS, headers=key)
     second = api.post(json=ADDRESS, headers=key | {"X-User-ID": "u2"})
-    assert first.json()["task_id"] != second.json()["task_id"], "one user would see another one's scan"
+    assert first.json()["task_id"] != second.json()["task_id"], "two users got the same scan"
 
 
 @pytest.mark.parametrize("other", [photo("blue"), {"json": ADDRESS}])
@@ -154,7 +154,7 @@ def test_idempotency_key_is_reusable_after_failure(api: Api, fault: Exception | 
     api.scans.fault = fault
     assert api.post(headers=key, **({"json": ADDRESS} if fault else {"json": {}})).status_code in (422, 503)
     api.scans.fault = None
-    assert api.post(json=ADDRESS, headers=key).status_code == 202, "a client that corrects itself would be locked out"
+    assert api.post(json=ADDRESS, headers=key).status_code == 202, "the failed request used up its idempotency key"
 
 
 @pytest.mark.parametrize(

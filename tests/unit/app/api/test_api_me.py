@@ -11,7 +11,7 @@ from tests.unit.app.conftest import Api
 def test_me_is_empty_for_new_user(api: Api) -> None:
     response = api.client.get("/me", headers={"X-User-ID": "new"})
     assert response.json() == {"scans": [], "characters": [], "last_visit": None}
-    assert response.headers["Cache-Control"] == "no-store", "a cache would show it to the next user"
+    assert response.headers["Cache-Control"] == "no-store", "a cache could serve the response to another user"
 
 
 @pytest.mark.parametrize("method", ["GET", "DELETE"])

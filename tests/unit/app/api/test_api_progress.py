@@ -55,7 +55,7 @@ def test_stream_sends_current_state_and_ends_with_scan(api: Api, seen: dict[str,
     assert response.headers["content-type"].startswith("text/event-stream")
     [event] = events(response.text)
     assert (event["event"], event["id"], json.loads(event["data"])) == ("progress", "8", STATUS)
-    assert api.hub.streams == 0, "a stream that has ended would count for ever"
+    assert api.hub.streams == 0, "the finished stream is still registered"
 
 
 @pytest.mark.parametrize("result", [{"answer": "캔"}, {"answer": "캔", "reward": {"status": "none"}}, None])
@@ -87,16 +87,14 @@ def test_change_during_stream_open_is_sent_once(api: Api, monkeypatch: pytest.Mo
 
     monkeypatch.setattr(api.scans, "read", look)
     received = events(api.client.get(f"/task/{TASK}/events").text)
-    assert [event["id"] for event in received] == ["7", "8"], (
-        "the client would wait for the end of a scan that has ended"
-    )
+    assert [event["id"] for event in received] == ["7", "8"], "an event was missed or duplicated"
 
 
 @pytest.mark.parametrize("path", ["/", "/livez", f"/task/{TASK}/status", f"/task/{TASK}/events"])
 def test_routes_support_head(api: Api, path: str) -> None:
     api.scans.records[TASK] = replace(DONE, status=Status.PROCESSING)
     assert api.client.head(path).status_code == 200
-    assert api.hub.streams == 0, "the answer would not end before the scan does"
+    assert api.hub.streams == 0, "the HEAD request left a stream open"
 
 
 def test_stream_limit_returns_503(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -118,7 +116,7 @@ def test_unavailable_stream_lets_browser_reconnect(
 
     monkeypatch.setattr(api.scans, "read", fail)
     response = api.client.get(f"/task/{TASK}/events", headers={"Accept": "text/event-stream"})
-    assert (response.status_code, response.text) == (200, ""), "after an error it would never ask again"
+    assert (response.status_code, response.text) == (200, ""), "EventSource does not reconnect after an error status"
     assert response.headers["content-type"].startswith("text/event-stream")
     assert api.hub.streams == 0
 
@@ -129,7 +127,7 @@ def test_redis_outage_fails_readiness_but_not_liveness(api: Api) -> None:
     unready = api.client.get("/readyz")
     assert unready.status_code == 503
     assert "redis" in unready.text
-    assert api.client.get("/livez").status_code == 200, "the pod would be restarted for Redis' sake"
+    assert api.client.get("/livez").status_code == 200, "the Redis outage failed the liveness check"
 
 
 @pytest.mark.parametrize(
@@ -164,7 +162,7 @@ def test_page_sends_security_headers(api: Api, path: str, kind: str) -> None:
     assert kind in headers["content-type"]
     policy = headers["content-security-policy"]
     assert "default-src 'self'" in policy
-    assert "unsafe" not in policy, "a script that gets into the page would run"
+    assert "unsafe" not in policy, "the content security policy allows unsafe sources"
     assert "http" not in policy
     assert "frame-ancestors 'none'" in policy
     assert headers["x-content-type-options"] == "nosniff"
@@ -173,7 +171,7 @@ def test_page_sends_security_headers(api: Api, path: str, kind: str) -> None:
 
 def test_page_assets_are_revalidated(api: Api) -> None:
     script = api.client.get("/web/page.js")
-    assert script.headers["cache-control"] == "no-cache", "page and scripts of two versions would be mixed"
+    assert script.headers["cache-control"] == "no-cache", "browsers could keep an outdated script"
     again = api.client.get("/web/page.js", headers={"If-None-Match": script.headers["etag"]})
     assert again.status_code == 304
 
@@ -182,7 +180,7 @@ def test_metrics_count_requests_by_route_not_by_scan(api: Api) -> None:
     api.client.get(f"/task/{TASK}/status")
     text = api.client.get("/metrics").text
     assert 'http_requests_total{route="/task/{task_id}/status",status="404"}' in text
-    assert TASK not in text, "each scan would make a time series of its own"
+    assert TASK not in text, "a metric label contains the scan ID"
     assert "scan_outbox_entries 0.0" in text
     assert "scan_outbox_oldest_seconds 0.0" in text
 
@@ -202,7 +200,7 @@ def test_docs_page_lists_all_routes_without_scripts(api: Api) -> None:
     assert page.headers["content-type"].startswith("text/html")
     assert "POST /classify/async" in page.text
     assert "header X-User-ID: The user&#x27;s id" in page.text
-    assert "<script" not in page.text, "it would be empty without the internet"
+    assert "<script" not in page.text
 
 
 def test_echoed_path_is_truncated(api: Api) -> None:

@@ -109,7 +109,7 @@ def test_dead_letter_from_other_queue_is_ignored(queue: str) -> None:
 @pytest.mark.parametrize("task", topology.SCAN_TASKS, ids=lambda task: task.name)
 def test_dead_letters_of_every_step_are_handled(task: topology.Task) -> None:
     assert resulting_failure(FakeDeadLetter(death_headers(task.queue))), (
-        f"a scan whose message dies in {task.queue} would never end"
+        f"a dead letter from {task.queue} does not fail its scan"
     )
 
 
@@ -142,9 +142,9 @@ def test_dead_letter_is_retried_until_scan_is_settled(
     copy, dead_letters = FakeDeadLetter(), consumer(fail_scan)
     dead_letters.handle_message(copy)
     dead_letters.retry_waiting()
-    assert len(answers) == 2, "without a pause the state store would be asked all the time"
+    assert len(answers) == 2, "the store was queried again without a delay"
     for _ in range(2):
-        assert not copy.acknowledged, "the scan would stay under way for ever"
+        assert not copy.acknowledged, "the dead letter was acknowledged before its scan was settled"
         now += 1.5
         dead_letters.retry_waiting()
     assert copy.acknowledged
@@ -162,7 +162,7 @@ def test_store_outage_is_not_retried_per_dead_letter(monkeypatch: pytest.MonkeyP
     dead_letters = consumer(fail_scan)
     for _ in range(100):
         dead_letters.handle_message(FakeDeadLetter())
-    assert calls == 1, "the broker would hear no heartbeat for minutes"
+    assert calls == 1, "the unavailable store was called again for other dead letters"
     now += 1.5
     dead_letters.retry_waiting()
     assert calls == 2

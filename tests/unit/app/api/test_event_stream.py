@@ -50,7 +50,7 @@ class Stream:
 
     async def end(self) -> str:
         await asyncio.wait_for(self.running, 2)
-        assert self.hub.streams == 0, "a stream that has ended keeps its place"
+        assert self.hub.streams == 0, "the finished stream is still registered"
         return b"".join(self.client.sent).decode()
 
 

@@ -31,7 +31,9 @@ def objects(schema: Any) -> Iterator[dict[str, Any]]:
 def test_schemas_suit_strict_structured_output(form: type[BaseModel]) -> None:
     for schema in objects(form.model_json_schema()):
         assert schema["additionalProperties"] is False
-        assert set(schema["required"]) == set(schema["properties"]), "endpoints answer 400 to an optional property"
+        assert set(schema["required"]) == set(schema["properties"]), (
+            "strict structured output rejects optional properties"
+        )
 
 
 def test_classification_schema_lists_allowed_values() -> None:

@@ -92,7 +92,7 @@ def test_subscribing_ends_earlier_streams_only() -> None:
         return ended, received
 
     ended, received = asyncio.run(act())
-    assert ended == [None], "it may have missed the scan's end, and would wait for it for ever"
+    assert ended == [None], "a stream that may have missed events was not closed"
     assert received == [2]
 
 
@@ -110,7 +110,7 @@ def test_all_streams_share_one_subscription() -> None:
         return redis.subscribed, received
 
     subscribed, received = asyncio.run(act())
-    assert subscribed == 1, "each client would cost Redis a connection"
+    assert subscribed == 1
     assert received == [[2]] * 50
 
 
@@ -128,7 +128,7 @@ def test_ping_timeout_resubscribes(monkeypatch: pytest.MonkeyPatch) -> None:
         return ended, redis.subscribed
 
     ended, subscribed = asyncio.run(act())
-    assert ended == [None], "a node that has died closes no connection: the stream would wait for ever"
+    assert ended == [None], "the ping timeout did not close the stream"
     assert subscribed > 1
 
 
@@ -138,5 +138,5 @@ def test_closed_hub_ends_all_streams() -> None:
     event_hub.close()
     assert asyncio.run(collect_versions(early)) == [None]
     assert asyncio.run(collect_versions(event_hub.watch_scan("a"))) == [None], (
-        "the process would wait for it and be killed"
+        "a new stream on a closed hub did not end"
     )

@@ -112,20 +112,20 @@ def test_entries_are_published_and_deleted() -> None:
 def test_refused_entry_stays_in_the_outbox_until_it_is_published() -> None:
     broker = FakeBroker(refusals=5)
     run_until_empty(FakeOutbox(["a", "b", "c"]), broker)
-    assert sorted(broker.published) == ["a", "b", "c"], "an accepted scan would be lost with the broker's outage"
+    assert sorted(broker.published) == ["a", "b", "c"], "a refused entry was lost or duplicated"
 
 
 def test_broker_refusal_stops_whole_batch() -> None:
     broker = FakeBroker(refusals=2)
     run_until_empty(FakeOutbox(["a", "b", "c"]), broker, threads=1)
-    assert broker.attempts == 2 + 3, "each of a batch would wait in vain for a confirm, long after the broker is back"
+    assert broker.attempts == 2 + 3, "the relay continued the batch after the broker refused a message"
 
 
 def test_relay_publishes_while_redis_is_full() -> None:
     outbox, broker = FakeOutbox(["a"]), FakeBroker()
     outbox.is_full = True
     run_until_empty(outbox, broker)
-    assert broker.published == ["a"], "what would make room again waits for room"
+    assert broker.published == ["a"]
 
 
 def test_entries_of_dead_relay_are_claimed() -> None:
@@ -148,7 +148,7 @@ def test_relay_finishes_batch_on_shutdown() -> None:
     begun.wait(5)
     threading.Timer(0.02, may_end.set).start()
     outbox_relay.stop()
-    assert (published, outbox.waiting) == (["a"], []), "the scan would wait until another process takes it over"
+    assert (published, outbox.waiting) == (["a"], [])
 
 
 @pytest.mark.parametrize("fault", [ConnectionError, LookupError])

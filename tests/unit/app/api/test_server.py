@@ -84,7 +84,7 @@ def test_shutdown_drains_keepalive_connections() -> None:
                 assert "connection" not in (await http.post("/", content=b"{}")).headers
             asking = [asyncio.create_task(request_until_closed(http)) for http in https]
             await asyncio.sleep(0.3)
-            assert not any(task.done() for task in asking), "told to leave before the server ends"
+            assert not any(task.done() for task in asking), "a connection was closed before the shutdown"
             serving.end()
             await asyncio.gather(*asking)
             assert serving.app.closed
@@ -120,7 +120,7 @@ def test_liveness_follows_event_loop() -> None:
     async def run() -> None:
         async with RunningServer() as serving:
             serving.seconds = STILL_SECONDS
-            assert not serving.health.is_alive, "nothing can have gone round since"
+            assert not serving.health.is_alive, "a stalled event loop is reported as alive"
             await asyncio.sleep(0.3)
             assert serving.health.is_alive
 

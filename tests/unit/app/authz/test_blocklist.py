@@ -36,7 +36,7 @@ def test_token_is_blocked_until_it_expires(blocklist: BlockList) -> None:
 def test_empty_blocklist_counts_as_loaded(blocklist: BlockList) -> None:
     assert not blocklist.is_loaded
     blocklist.replace({}, version=0)
-    assert blocklist.is_loaded, "no pod would ever be ready before somebody blocks a token"
+    assert blocklist.is_loaded
 
 
 def test_blocklist_applies_changes(blocklist: BlockList) -> None:
@@ -50,7 +50,7 @@ def test_blocklist_applies_changes(blocklist: BlockList) -> None:
 def test_already_loaded_changes_are_ignored(blocklist: BlockList) -> None:
     blocklist.replace({}, version=2)
     blocklist.apply(block(1))
-    assert not blocklist.is_blocked("a"), "the token was unblocked after that"
+    assert not blocklist.is_blocked("a"), "an outdated change blocked the token again"
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_blocklist_accepts_version_reset(blocklist: BlockList) -> None:
     blocklist.replace({"a": NOW + 60}, version=90)
     blocklist.replace({}, version=0)
     blocklist.apply(block(1))
-    assert blocklist.is_blocked("a"), "changes would be ignored until the count has caught up"
+    assert blocklist.is_blocked("a"), "a change after the version reset was ignored"
 
 
 def test_load_drops_expired_entries() -> None:

@@ -43,8 +43,10 @@ def test_user_id_comes_only_from_token() -> None:
     assert response.status.code == 0
     [user] = response.ok_response.headers
     assert (user.header.key, user.header.value) == ("x-user-id", "user-1")
-    assert user.append_action == HeaderValueOption.OVERWRITE_IF_EXISTS_OR_ADD, "a client could name another user"
-    assert not response.ok_response.headers_to_remove, "Envoy removes after it has set"
+    assert user.append_action == HeaderValueOption.OVERWRITE_IF_EXISTS_OR_ADD, (
+        "the client's own user header is not overwritten"
+    )
+    assert not response.ok_response.headers_to_remove, "Envoy would remove the header after setting it"
 
 
 def test_blocked_token_is_refused() -> None:
@@ -59,7 +61,7 @@ def test_missing_token_follows_allow_anonymous() -> None:
     assert_denied(check({"x-user-id": "somebody"}))
     response = check({"x-user-id": "somebody"}, allow_anonymous=True)
     assert response.status.code == 0
-    assert list(response.ok_response.headers_to_remove) == ["x-user-id"], "anybody could be anyone"
+    assert list(response.ok_response.headers_to_remove) == ["x-user-id"], "an anonymous client could set any user ID"
 
 
 @pytest.mark.parametrize(

@@ -57,8 +57,8 @@ def test_broker_outage_only_marks_blocklist_stale(sync: BlockListSync, health_se
     synchronize(sync)
     assert sync.stale_seconds == 0
     sync._on_lost()
-    assert sync.stale_seconds > 0, "nobody would see that changes are missed"
-    assert sync.is_ready, "every user would be refused because a few tokens might not be"
+    assert sync.stale_seconds > 0, "the blocklist is not reported as stale"
+    assert sync.is_ready, "the broker outage made authz unready"
     synchronize(sync)
     assert sync.stale_seconds == 0
 

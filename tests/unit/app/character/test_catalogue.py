@@ -15,7 +15,7 @@ def encode(document: object) -> bytes:
 
 def test_each_middle_category_earns_a_character_of_its_own(catalogue: Catalogue) -> None:
     earned = [catalogue.snapshot.match(category) for category in RECYCLABLE_MIDDLE_CATEGORIES]
-    assert None not in earned, "scans of that category would never be rewarded"
+    assert None not in earned, "a category has no character"
     assert len({character.code for character in earned if character}) == len(RECYCLABLE_MIDDLE_CATEGORIES) == 12
 
 
@@ -49,7 +49,7 @@ def test_late_message_does_not_restore_deleted_character(catalogue: Catalogue) -
 def test_catalogue_version_includes_deleted_rows(catalogue: Catalogue) -> None:
     before = catalogue.snapshot.version
     catalogue.apply(row(version=before + 1, deleted=True))
-    assert catalogue.snapshot.version == before + 1, "decisions would name a state in which it was still there"
+    assert catalogue.snapshot.version == before + 1, "the deletion did not increase the version"
 
 
 def test_moved_label_matches_newest_row_in_any_order(catalogue: Catalogue) -> None:
@@ -62,7 +62,7 @@ def test_moved_label_matches_newest_row_in_any_order(catalogue: Catalogue) -> No
 def test_snapshot_is_immutable(catalogue: Catalogue) -> None:
     held = catalogue.snapshot
     catalogue.apply(row(version=40, dialog="later"))
-    assert held.rows["char-paper"].dialog != "later", "one decision would be made by two catalogues"
+    assert held.rows["char-paper"].dialog != "later", "a later change modified the snapshot"
 
 
 def test_empty_catalogue_has_version_zero() -> None:
@@ -88,7 +88,7 @@ def test_change_applies_without_reload(catalogue: Catalogue) -> None:
     ids=["no text", "too deep", "a list", "unknown", "no row", "no version"],
 )
 def test_unreadable_message_triggers_reload(catalogue: Catalogue, body: bytes) -> None:
-    assert not apply_message(catalogue, body), "a change would be missed"
+    assert not apply_message(catalogue, body), "the unreadable message did not trigger a reload"
 
 
 def test_reload_message_triggers_reload(catalogue: Catalogue) -> None:

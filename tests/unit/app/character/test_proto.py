@@ -21,4 +21,4 @@ def regenerated(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.parametrize("name", GENERATED)
 def test_generated_modules_match_proto(regenerated: Path, name: str) -> None:
     kept = ROOT / Path(PROTO).parent / name
-    assert kept.read_text() == (regenerated / name).read_text(), "run `make proto`: services and clients would disagree"
+    assert kept.read_text() == (regenerated / name).read_text(), "the generated module is outdated; run `make proto`"

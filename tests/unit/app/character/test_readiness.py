@@ -65,7 +65,7 @@ def test_decision_health_follows_database_writability(
     assert serving_status() == (False, False)
     ready.update_readiness()
     assert serving_status() == expected
-    assert ready.is_ready, "a database's outage would take every pod out of the Service"
+    assert ready.is_ready, "the database outage made the service unready"
 
 
 def test_readiness_does_not_block_on_frozen_database(
@@ -79,7 +79,7 @@ def test_readiness_does_not_block_on_frozen_database(
     assert serving_status() == (True, True)
     now[0] += 3
     ready.update_readiness()
-    assert serving_status() == (True, False), "dead letters would be replayed into an outage and use their attempts up"
+    assert serving_status() == (True, False), "a frozen database must disable decisions but keep the service ready"
     database.check_database()
     ready.update_readiness()
     assert serving_status() == (True, True)
@@ -98,7 +98,7 @@ def test_readiness_fails_during_shutdown(serving_status: ServingStatus, catalogu
     ready.update_readiness()
     ready.begin_shutdown()
     ready.update_readiness()
-    assert serving_status() == (False, False), "a look that was under way must not call clients back"
+    assert serving_status() == (False, False), "a check in progress restored readiness during the shutdown"
     assert not ready.is_ready
 
 

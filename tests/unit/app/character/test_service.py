@@ -218,7 +218,7 @@ def test_database_error_returns_unavailable(service: Service, failure: Exception
         service.ask()
 
 
-@pytest.mark.parametrize("fault", [IntegrityError("INSERT", {}, LOST), AssertionError("a fault of ours")])
+@pytest.mark.parametrize("fault", [IntegrityError("INSERT", {}, LOST), AssertionError("internal error")])
 def test_internal_error_is_retryable(service: Service, fault: Exception) -> None:
     service.decisions.answer = fault
     with pytest.raises(CharacterUnavailable):
@@ -229,14 +229,14 @@ def test_missing_catalogue_returns_unavailable(serve: Serve) -> None:
     service = serve(Catalogue())
     with pytest.raises(CharacterUnavailable, match="not loaded"):
         service.ask()
-    assert not service.decisions.questions, "a scan would be kept as worth nothing for ever"
+    assert not service.decisions.questions, "a reward was decided without a catalogue"
 
 
 def test_client_retries_unavailable_service(service: Service) -> None:
     service.decisions.answer = OperationalError("INSERT", {}, LOST)
     with pytest.raises(CharacterUnavailable):
         service.ask()
-    assert len(service.decisions.questions) == 3, "each rolling update would cost rewards a round of the retry ladder"
+    assert len(service.decisions.questions) == 3
 
 
 def test_client_retries_call_that_the_server_cancels(
@@ -276,7 +276,7 @@ def test_old_failing_connection_is_replaced(monkeypatch: pytest.MonkeyPatch) -> 
     client = CharacterClient("127.0.0.1", 1, timeout_seconds=2)
     assert not client.is_serving()
     assert not client.is_serving()
-    assert len(begun) == 1, "a new connection for each call would find no pod more, and cost more"
+    assert len(begun) == 1, "the connection was replaced too early"
     for renewals in (1, 2, 3):
         now[0] += 6
         assert not client.is_serving()
@@ -295,7 +295,7 @@ def test_rejected_request_keeps_connection(service: Service, monkeypatch: pytest
 
 def test_client_reports_health_status(service: Service) -> None:
     statuses = health_pb2.HealthCheckResponse
-    assert not service.client.is_serving(), "a service that has said nothing yet is not well"
+    assert not service.client.is_serving(), "the service counts as healthy before it has reported a status"
     service.health_servicer.set(SERVICE, statuses.SERVING)
     assert service.client.is_serving()
     service.health_servicer.set(SERVICE, statuses.NOT_SERVING)

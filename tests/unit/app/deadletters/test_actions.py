@@ -82,7 +82,7 @@ def test_requeue_reopens_failed_scan(command: CommandLine, broker: FakeBroker) -
     assert command("requeue --all --yes") is ExitCode.DONE
     assert command.output == ["1 letters requeued, 0 refused"]
     assert command.scans.reopened == [letter.task_id]
-    assert not broker.published, "its chain would run twice"
+    assert not broker.published, "the message was also published directly, so the chain would run twice"
     assert not broker.queues[DEAD_ANSWER]
 
 
@@ -107,7 +107,7 @@ def test_requeue_of_unfailed_scan_needs_readable_message(command: CommandLine, b
     assert command("requeue --all --yes") is ExitCode.REFUSED
     assert command.output[-1] == "1 letters requeued, 1 refused"
     assert [item.routing_key for item in broker.published] == [ANSWER]
-    assert broker.queues[DEAD_ANSWER] == [poison], "its death would fail the scan that is under way"
+    assert broker.queues[DEAD_ANSWER] == [poison], "the unreadable message was requeued"
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_purge_deletes_only_selected_messages(command: CommandLine, broker: Fake
     broker.queues[DEAD_REWARD] = [old, young]
     assert command("purge --older-than 1d --yes") is ExitCode.DONE
     assert command.output == ["1 letters deleted, 0 refused"]
-    assert broker.queues[DEAD_REWARD] == [young], "a letter of unknown age was taken for an old one"
+    assert broker.queues[DEAD_REWARD] == [young], "a dead letter of unknown age was purged"
 
 
 def test_requeue_rejects_unknown_queue(command: CommandLine, broker: FakeBroker) -> None:
@@ -147,7 +147,7 @@ def test_dry_run_changes_nothing(words: str, command: CommandLine, broker: FakeB
     assert command(f"{words} --all") is ExitCode.DONE
     assert (broker.queues[DEAD_REWARD], broker.published, command.scans.reopened) == (letters, [], [])
     assert command.output[-2:] == ["and 132 more", f"would {words} 152 letters: nothing is done without --yes"]
-    assert len(command.output) == 22, "a hundred thousand lines help nobody"
+    assert len(command.output) == 22, "the listing was not truncated as expected"
 
 
 def test_limit_applies_across_queues(command: CommandLine, broker: FakeBroker) -> None:
@@ -204,7 +204,7 @@ def test_filters_select_matching_dead_letters(words: str, found: int, command: C
 def test_list_needs_redis_only_for_error_filter(command: CommandLine, broker: FakeBroker) -> None:
     broker.queues[DEAD_ANSWER], command.scans.is_down = [scan_letter() for _ in range(250)], True
     assert command("list --limit 250") is ExitCode.DONE
-    assert command.stderr.count("cannot read the scans") == 1, "each page would wait for Redis, and say so"
+    assert command.stderr.count("cannot read the scans") == 1, "the Redis error was not reported exactly once"
     with pytest.raises(ConnectionError):
         command("list --error model_unavailable")
 

@@ -76,7 +76,7 @@ class FakeQueueConnection:
         return self
 
     def basic_qos(self, size: int, count: int, for_all: bool) -> None:
-        assert not for_all, "quorum queues refuse it"
+        assert not for_all, "quorum queues reject a global prefetch limit"
         self.window = count
 
     def basic_consume(self, queue: str, callback: Callable[[FakeMessage], None]) -> None:
@@ -127,7 +127,7 @@ def test_each_message_is_seen_once_and_in_order() -> None:
         pages = [[int(letter.body) for letter in page] for page in browser.pages(15)]
     assert pages == [list(range(1, 16)), list(range(16, 31)), list(range(31, 36))]
     assert not connection.acknowledged
-    assert connection.consumers == 4, "a consumer's window was full, and nothing came any more"
+    assert connection.consumers == 4, "each full prefetch window needs a new consumer"
     assert connection.is_closed
 
 
@@ -143,7 +143,7 @@ def test_deleted_messages_free_prefetch_slots() -> None:
 def test_browser_ignores_later_messages() -> None:
     with browse(FakeQueueConnection(20), 5) as browser:
         [page] = browser.pages(10)
-    assert len(page) == 5, "letters that were put back and died again would be met again"
+    assert len(page) == 5, "the page includes messages that arrived later"
 
 
 def test_browsing_ends_when_other_consumer_holds_the_rest() -> None:
@@ -178,7 +178,7 @@ def test_move_deletes_only_confirmed_messages() -> None:
     with browse(connection, 3, True, False, True) as browser:
         [page] = browser.pages(3)
         assert browser.move([(letter, copy_for_archive(letter)) for letter in page]) == [True, False, True]
-    assert connection.acknowledged == [1, 3], "a letter that is in no other queue was taken out of its own"
+    assert connection.acknowledged == [1, 3], "the acknowledged messages differ from the confirmed ones"
 
 
 def test_move_deletes_nothing_without_confirm() -> None:

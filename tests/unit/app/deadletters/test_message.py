@@ -21,7 +21,7 @@ RULE = topology.RULE.queue
 def test_work_queue_skips_delay_queues_in_death_header() -> None:
     waited = [death(topology.dead_letter_queue(RULE), "expired"), death(RULE), death(topology.SCAN_LADDER[0].name)]
     letter = reward_letter(queue=topology.archive_queue(RULE), headers={"x-death": waited})
-    assert (letter.work_queue, letter.reason) == (RULE, "rejected"), "it would be put back to where it never came from"
+    assert (letter.work_queue, letter.reason) == (RULE, "rejected")
     assert letter.died_at == DIED_AT.replace(tzinfo=UTC)
 
 
@@ -108,7 +108,7 @@ def event_letter(queue: str, body: bytes | None = None, content_type: str = CONT
 def test_reward_and_event_are_readable() -> None:
     assert reward_letter().is_readable
     for queue in (topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER):
-        assert event_letter(queue).is_readable, "it would never be saved"
+        assert event_letter(queue).is_readable
 
 
 def test_every_replayed_queue_has_a_reader() -> None:
@@ -132,7 +132,7 @@ def test_every_replayed_queue_has_a_reader() -> None:
     ],
 )
 def test_invalid_reward_is_unreadable(fault: dict[str, Any]) -> None:
-    assert not reward_letter(**fault).is_readable, "it would use up its tries and be archived"
+    assert not reward_letter(**fault).is_readable
 
 
 @pytest.mark.parametrize(

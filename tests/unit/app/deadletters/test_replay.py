@@ -47,7 +47,7 @@ def metric_value(metric: Any, *labels: str) -> float:
 
 def test_scan_queues_are_not_replayed() -> None:
     assert not {task.queue for task in topology.SCAN_TASKS} & set(topology.REPLAYED_QUEUES), (
-        "their clients were told that they failed"
+        "scans that were reported as failed would be replayed"
     )
 
 
@@ -94,7 +94,7 @@ def test_outage_uses_no_replay_attempt(amiss: tuple[int, int], broker: FakeBroke
 def test_outage_stops_running_replay(broker: FakeBroker) -> None:
     broker.queues[DEAD] = [reward_letter() for _ in range(30)]
     replay(broker, FakeCharacter(True, False)).replay_queue(REWARD)
-    assert len(broker.published) == 10, "more than a batch was thrown after what is down"
+    assert len(broker.published) == 10, "the replay did not stop after one batch"
 
 
 def test_dead_letter_is_replayed_once_per_run(broker: FakeBroker) -> None:
@@ -104,7 +104,7 @@ def test_dead_letter_is_replayed_once_per_run(broker: FakeBroker) -> None:
     [item] = broker.published
     broker.queues[DEAD] = [reward_letter(headers=dict(item.message.headers))]
     run.replay_queue(REWARD)
-    assert len(broker.published) == 1, "it would use up all its tries within seconds"
+    assert len(broker.published) == 1
     replay(broker).replay_queue(REWARD)
     assert len(broker.published) == 2
     assert broker.published[0].message.headers[REPLAYS_RUN] != broker.published[1].message.headers[REPLAYS_RUN]

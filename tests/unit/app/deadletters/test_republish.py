@@ -25,9 +25,9 @@ def test_republish_reaches_only_target_queue(queue: str) -> None:
 
 def test_replay_resets_retries_and_death_header() -> None:
     headers = copy_for_work_queue(reward_letter(headers=REPLAYED_HEADERS), REWARD, replay="now").message.headers
-    assert "x-death" not in headers, "a broker drops what has gone round too often"
+    assert "x-death" not in headers, "RabbitMQ could drop the message as a dead-letter cycle"
     assert (headers["retries"], headers[REPLAYS], headers[REPLAYS_RUN], headers["mine"]) == (0, 3, "now", [1])
-    assert headers[PUBLISHED_AT] > 1, "the time that messages wait would be days"
+    assert headers[PUBLISHED_AT] > 1, "the publish timestamp was not reset"
 
 
 def test_manual_requeue_resets_replay_count() -> None:
@@ -39,7 +39,7 @@ def test_replay_links_new_trace_and_archive_keeps_old() -> None:
     letter = reward_letter(headers={"traceparent": "the former"})
     headers = copy_for_work_queue(letter, REWARD).message.headers
     assert headers["eco2-trace-link"] == "the former"
-    assert "traceparent" not in headers, "a trace of last week would go on"
+    assert "traceparent" not in headers, "the replay continues the original trace"
     assert copy_for_archive(letter).message.headers["traceparent"] == "the former"
 
 

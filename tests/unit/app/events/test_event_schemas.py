@@ -33,7 +33,7 @@ GRANT = RewardGranted(task_id=TASK, user_id="u1", character=CANNY, granted_at=NO
 @pytest.mark.parametrize("name", sorted({*FORMS, *(path.stem for path in SCHEMAS.iterdir())}))
 def test_event_types_match_published_schemas(name: str) -> None:
     published = json.loads((SCHEMAS / f"{name}.json").read_text())
-    assert published == build_event_schema(name), "a published type never changes: make it the next version"
+    assert published == build_event_schema(name), "a published schema changed; add a new version instead"
 
 
 def test_no_published_schema_was_ever_changed() -> None:
@@ -41,7 +41,7 @@ def test_no_published_schema_was_ever_changed() -> None:
     for command in ("log --format=%h", "diff --stat HEAD"):
         words = ["git", *command.split(), "--diff-filter=MD", "--", str(SCHEMAS)]
         changed = subprocess.run(words, cwd=SCHEMAS, check=True, capture_output=True, text=True).stdout
-        assert not changed, "a published type never changes: make it the next version"
+        assert not changed, "a published schema changed; add a new version instead"
 
 
 @pytest.mark.parametrize("event", [SCAN, GRANT], ids=lambda event: event.type)

@@ -108,5 +108,5 @@ def test_lone_surrogate_is_rejected() -> None:
 def test_event_error_omits_field_values() -> None:
     with pytest.raises(UnreadableEvent) as unreadable:
         read_event(body_with(data__user_id="secret user"), CONTENT_TYPE, RewardGranted)
-    assert "secret" not in str(unreadable.value), "the log would carry users' data"
+    assert "secret" not in str(unreadable.value), "the error contains a field's value"
     assert "user_id" in str(unreadable.value)

@@ -59,7 +59,7 @@ def test_partial_auth_settings_are_rejected(generate_config: Any, half: dict[str
 def test_only_public_read_routes_skip_authentication(generate_config: Any, keys: dict[str, str]) -> None:
     [host] = public_listener(generate_config(**ISSUER, **keys))["route_config"]["virtual_hosts"]
     free = [route["typed_per_filter_config"][CHECK].get("disabled", False) for route in host["routes"]]
-    assert free == [False, False, False, True, True], "an earlier route would let others in"
+    assert free == [False, False, False, True, True], "the wrong routes skip authentication"
     changes, about_users = (route["match"] for route in host["routes"][1:3])
     [method] = changes["headers"]
     assert (method["string_match"]["safe_regex"]["regex"], method["invert_match"]) == ("GET|HEAD|OPTIONS", True)

@@ -101,7 +101,7 @@ def connect(client: Any, server: Server, ca_file: Path | str) -> Exception:
             client(settings(server.port, rabbitmq_ca_file=str(ca_file))).connect()
         except Exception as failure:
             return failure
-    raise AssertionError("no server was there")
+    raise AssertionError("the connection unexpectedly succeeded")
 
 
 @CLIENTS
@@ -132,7 +132,7 @@ def test_tls_rejects_untrusted_ca(client: Any, authority: Authority, untrusted_a
 def test_tls_client_sends_no_password_to_plaintext_broker(client: Any, authority: Authority) -> None:
     server = Server(None)
     connect(client, server, authority.certificate)
-    assert {word[:1] for word in server.received} == {b"\x16"}, "a client's first byte in TLS"
+    assert {word[:1] for word in server.received} == {b"\x16"}, "a connection did not start with a TLS handshake"
 
 
 @CLIENTS

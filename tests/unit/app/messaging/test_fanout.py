@@ -85,7 +85,7 @@ def listen(exchange: MemoryExchange, source: FakeSource) -> Iterator[Listen]:
 def wait_until(look: Callable[[], object], what: str) -> None:
     deadline = time.monotonic() + 5
     while not look():
-        assert time.monotonic() < deadline, f"not within 5 s: {what}"
+        assert time.monotonic() < deadline, f"timed out after 5 s waiting for {what}"
         time.sleep(0.005)
 
 
@@ -129,7 +129,7 @@ def test_listener_is_unsynced_until_source_loads(source: FakeSource, listen: Lis
     synced = threading.Event()
     listener = listen(on_synced=synced.set)
     time.sleep(0.1)
-    assert not listener.is_synced, "an empty catalogue would decide that nothing is earned"
+    assert not listener.is_synced
     source.fault = None
     assert synced.wait(5)
     assert listener.is_synced
@@ -147,9 +147,9 @@ def test_reconnect_rebinds_and_reloads(source: FakeSource, listen: Listen, monke
             raise ConnectionResetError("cut")
 
     monkeypatch.setattr(Connection, "heartbeat_check", heartbeat_check)
-    assert lost.wait(5), "nobody would know that changes may be missed"
+    assert lost.wait(5), "the lost connection was not reported"
     wait_until(lambda: listener.is_synced and len(source.loaded) == 2, "a second load")
-    assert not farewells, "a broker that has fallen silent would be waited for without end"
+    assert not farewells, "a graceful close would hang on an unresponsive broker"
 
 
 def test_listener_reloads_periodically(source: FakeSource, listen: Listen) -> None:
@@ -162,7 +162,7 @@ def test_slow_load_does_not_count_as_stall(source: FakeSource, listen: Listen) -
     source.while_loading = lambda: ends.wait(5) and None
     listener = listen()
     time.sleep(0.05)
-    assert listener.silence_seconds == 0, "a frozen database would have every pod restarted"
+    assert listener.silence_seconds == 0, "the load time counts as a stall"
     ends.set()
     wait_until(lambda: listener.is_synced, "in step")
 
@@ -183,7 +183,7 @@ def test_deleted_queue_is_redeclared(
 
     # Simulate the deletion, because the in-memory broker creates any queue that is read from.
     monkeypatch.setattr(Queue, "queue_declare", first_is_gone)
-    assert lost.wait(5), "nobody would know that changes may be missed"
+    assert lost.wait(5), "the lost queue was not reported"
     wait_until(lambda: listener.is_synced and len(source.loaded) == 2, "a second load")
     exchange.publish("later")
     wait_until(lambda: source.received == [b"later"], "messages by the new queue")
@@ -195,4 +195,4 @@ def test_existing_queue_is_not_redeclared(source: FakeSource, listen: Listen, mo
     wait_until(lambda: listener.is_synced, "in step")
     time.sleep(0.2)
     assert listener.is_synced
-    assert len(source.loaded) == 1, "it would load its source again and again"
+    assert len(source.loaded) == 1, "the source was reloaded"

@@ -33,7 +33,7 @@ def test_worker_retries_publish_until_confirmed(celery: Application, monkeypatch
     broker = FakeBroker(refusals=5).serve(monkeypatch)
     celery.use_publisher(WorkerPublisher(WorkerSettings()))
     vision_scan.apply_async(["id"], retry=False)
-    assert len(broker.sent) == 1, "the chain would end here, with its message acknowledged"
+    assert len(broker.sent) == 1
 
 
 def test_publish_outside_worker_is_not_retried(celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -48,7 +48,7 @@ def test_shutdown_during_publish_requeues_message(celery: Application, monkeypat
     celery.publisher.going_down.set()
     with pytest.raises(Reject) as rejected:
         vision_scan.apply_async(["id"], retry=False)
-    assert rejected.value.requeue, "dead-lettered, a healthy scan would be lost"
+    assert rejected.value.requeue, "the message was dead-lettered instead of requeued"
 
 
 def test_non_waiting_task_is_dead_lettered_on_full_queue(celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -56,14 +56,14 @@ def test_non_waiting_task_is_dead_lettered_on_full_queue(celery: Application, mo
     celery.use_publisher(WorkerPublisher(WorkerSettings(), waits_for_room=False))
     with pytest.raises(Reject) as rejected:
         vision_scan.apply_async(["id"], retry=False)
-    assert not rejected.value.requeue, "it would come again at once, and again"
+    assert not rejected.value.requeue, "the message was requeued instead of dead-lettered"
 
 
 def test_messages_are_persistent_and_timestamped(celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:
     broker = FakeBroker().serve(monkeypatch)
     vision_scan.apply_async(["id"], headers={"other": 1})
     [sent] = broker.sent
-    assert sent.options["delivery_mode"] == 2, "it would be gone after the broker's restart"
+    assert sent.options["delivery_mode"] == 2, "the message is not persistent"
     assert set(sent.headers) >= {"other", PUBLISHED_AT}
 
 

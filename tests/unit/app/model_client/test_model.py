@@ -188,7 +188,7 @@ def test_invalid_response_is_retryable(server: FakeModelServer, behaviour: Behav
     server.behaviour = behaviour
     with pytest.raises(ModelUnavailable):
         call_model(server.url)
-    assert len(server.requests) == 1, "the steps' own retries would be multiplied"
+    assert len(server.requests) == 1, "the client retried, although the task does that"
 
 
 @pytest.mark.parametrize("behaviour", [pytest.param(hanging, id="hangs"), pytest.param(dripping, id="drips")])
@@ -237,7 +237,7 @@ def test_truncated_response_is_retried_only_once(server: FakeModelServer) -> Non
     server.behaviour = respond_with(200, completion('{"text": "he', finish_reason="length"))
     with pytest.raises(ModelRejected, match="more than"):
         call_model(server.url)
-    assert len(server.requests) == 2, "each is paid for"
+    assert len(server.requests) == 2
 
 
 @pytest.mark.parametrize(
@@ -258,7 +258,7 @@ def test_configuration_errors_raise_misconfigured(server: FakeModelServer, behav
     with pytest.raises(ModelMisconfigured) as misconfigured:
         call_model(server.url)
     assert misconfigured.value.cause is cause
-    assert misconfigured.value.retry_after_seconds >= 30, "thousands of scans may ask again so often"
+    assert misconfigured.value.retry_after_seconds >= 30, "the retry delay is too short for a configuration error"
 
 
 def test_invalid_key_is_logged_once_until_fixed(server: FakeModelServer, caplog: pytest.LogCaptureFixture) -> None:
@@ -334,7 +334,7 @@ def test_connection_is_reused_until_closed(server: FakeModelServer) -> None:
         for _ in range(3):
             client.complete(**question)
             time.sleep(0.1)
-        assert len(server.callers) == 3, "a call over a closed connection would cost the scan a retry"
+        assert len(server.callers) == 3, "the closed connection was not replaced"
 
 
 def test_connection_is_not_reused_near_uvicorns_idle_timeout(

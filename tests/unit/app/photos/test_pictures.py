@@ -109,8 +109,8 @@ def test_exif_rotation_is_applied_and_metadata_removed() -> None:
     exif[ORIENTATION] = 6
     exif[GPS] = {1: "N", 2: (37.0, 33.0, 0.0)}
     photo = decoded(prepare_photo(encoded(picture, "JPEG", exif=exif, comment=b"at home")))
-    assert photo.size == (200, 400), "the model would see the thing lying on its side"
-    assert not photo.getexif(), "where a photo was taken is nobody's business"
+    assert photo.size == (200, 400), "the photo was not rotated upright"
+    assert not photo.getexif(), "the photo still has EXIF data"
     assert "comment" not in photo.info
 
 
@@ -197,7 +197,9 @@ def test_high_bit_depth_greyscale_is_scaled_to_8_bits(format: str, mode: str, wh
     picture = Image.new(mode, (width, 100), white * 0.4 if mode == "F" else white * 2 // 5)
     picture.paste(white, (0, 0, width // 2, 100))
     photo = decoded(prepare_photo(encoded(picture, format)))
-    assert photo.getpixel((photo.width - 9, 9)) == pytest.approx((102, 102, 102), abs=1), "the model would see white"
+    assert photo.getpixel((photo.width - 9, 9)) == pytest.approx((102, 102, 102), abs=1), (
+        "the pixel values were not scaled"
+    )
 
 
 @pytest.mark.parametrize("format", ["GIF", "PNG", "WEBP", "AVIF", "TIFF"])
@@ -213,12 +215,12 @@ def test_downscaling_keeps_thin_lines(mode: str) -> None:
     for x in range(1, 4096, 4):
         stripes.paste("black", (x, 0, x + 2, 64))
     photo = decoded(prepare_photo(encoded(stripes.convert(mode), "PNG")))
-    assert photo.getpixel((500, 5)) == pytest.approx((127, 127, 127), abs=3), "lines came out black or white by chance"
+    assert photo.getpixel((500, 5)) == pytest.approx((127, 127, 127), abs=3), "the pixels were not averaged"
 
 
 def test_transparency_becomes_white() -> None:
     photo = decoded(prepare_photo(encoded(Image.new("RGBA", (10, 10), (255, 0, 0, 0)), "PNG")))
-    assert photo.getpixel((5, 5)) == (255, 255, 255), "black would be taken for a part of the thing"
+    assert photo.getpixel((5, 5)) == (255, 255, 255)
 
 
 @pytest.mark.parametrize("mode", ["L", "P", "CMYK", "1"])

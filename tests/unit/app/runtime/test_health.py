@@ -16,7 +16,7 @@ def test_disconnected_worker_is_alive_but_not_ready(health: ConsumerHealth, cloc
     health.consuming()
     health.connecting()
     clock.now += 10 * STILL_SECONDS
-    assert health.is_alive, "a broker's outage would restart every worker, and with them the scans in flight"
+    assert health.is_alive, "the broker outage failed the liveness check"
     assert not health.is_ready
 
 
@@ -39,7 +39,7 @@ def test_stopping_worker_is_alive_but_not_ready(health: ConsumerHealth, clock: C
     health.consuming()
     health.going_down()
     clock.now += STILL_SECONDS
-    assert health.is_alive, "the probe would kill it before its steps have finished"
+    assert health.is_alive, "the liveness check fails during a graceful shutdown"
     assert not health.is_ready
 
 

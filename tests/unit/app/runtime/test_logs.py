@@ -9,7 +9,7 @@ def log_line(message: str, *args: object, error: Exception | None = None) -> dic
         "app", logging.WARNING, __file__, 1, message, args, (type(error), error, None) if error else None
     )
     text = JsonFormatter().format(record)
-    assert "\n" not in text, "a collector would take one record for several"
+    assert "\n" not in text, "the record spans several lines"
     parsed: dict[str, str] = json.loads(text)
     return parsed
 

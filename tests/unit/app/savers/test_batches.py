@@ -122,7 +122,7 @@ class FakeBroker:
         self.acks.append((delivery_tag, multiple))
 
     def basic_reject(self, delivery_tag: int, requeue: bool) -> None:
-        assert not requeue, "it would come again at once, for ever"
+        assert not requeue, "requeueing would redeliver the message in a loop"
         self.rejected.append(delivery_tag)
 
     def basic_qos(self, *_: Any) -> None: ...
@@ -155,7 +155,7 @@ def script(monkeypatch: pytest.MonkeyPatch) -> Script:
 def test_full_batch_is_saved_with_single_ack(script: Script) -> None:
     broker = script("a", "b", "c")
     broker.run()
-    assert broker.store.calls == [3], "rows would be inserted one by one"
+    assert broker.store.calls == [3], "the rows were not saved as one batch"
     assert broker.acks == [(3, True)]
 
 
@@ -163,7 +163,7 @@ def test_partial_batch_is_flushed_after_timeout(script: Script) -> None:
     broker = script("a", SECONDS - 1, "b", 60.0)
     broker.run()
     assert broker.store.saved == ["a", "b"]
-    assert broker.store.called_at == [pytest.approx(100 + SECONDS)], "an event would wait longer than promised"
+    assert broker.store.called_at == [pytest.approx(100 + SECONDS)]
 
 
 def test_empty_batch_is_not_saved(script: Script) -> None:
@@ -183,7 +183,7 @@ def test_next_batch_fills_during_save(script: Script) -> None:
 
     broker._script.append(end)
     broker.run()
-    assert seen == [[(3, True)]], "a message would be acknowledged that is not saved"
+    assert seen == [[(3, True)]], "the acknowledgement does not cover exactly the saved batch"
     assert broker.acks == [(3, True), (5, True)]
     assert broker.store.calls == [3, 2]
 
@@ -200,7 +200,7 @@ def test_unreadable_message_is_dead_lettered_individually(script: Script) -> Non
 def test_only_rejected_rows_are_dead_lettered(script: Script) -> None:
     broker = script("a", "bad", "c")
     broker.run()
-    assert broker.store.saved == ["a", "c"], "good events would be lost for a bad one"
+    assert broker.store.saved == ["a", "c"], "valid events were not saved"
     assert (broker.rejected, broker.acks) == ([2], [(3, True)])
 
 
@@ -225,10 +225,10 @@ def test_outage_backoff_is_capped(script: Script) -> None:
     broker.run()
     call_times = broker.store.called_at
     waits = [after - before for before, after in itertools.pairwise(call_times)][:-1]
-    assert min(waits) > 0, "an outage would be a busy loop"
+    assert min(waits) > 0, "a retry has no delay"
     assert waits[-1] > waits[0]
-    assert max(waits) <= 5, "rows would be late after the outage has ended"
-    assert broker.heartbeats > 60, "the broker would take the connection for dead"
+    assert max(waits) <= 5
+    assert broker.heartbeats > 60, "too few heartbeats were sent during the outage"
 
 
 def test_outage_during_row_fallback_dead_letters_nothing(script: Script) -> None:
@@ -264,4 +264,4 @@ def test_row_fallback_applies_only_to_data_errors(script: Script) -> None:
     broker = script("a", "b")
     broker.store.is_down = True
     broker.run()
-    assert broker.store.calls == [2], "an outage would cost one timeout a row"
+    assert broker.store.calls == [2], "the batch was retried row by row during an outage"

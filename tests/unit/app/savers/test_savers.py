@@ -34,7 +34,7 @@ def event(user: str = "u1", code: str = "char-can", name: str = "캐니", minute
 
 def test_same_ownership_has_the_same_id_in_both_tables() -> None:
     [owned], [copy] = build_ownership_rows([event()]), build_user_character_rows([event()])
-    assert owned["id"] == copy["id"], "an event that comes twice would make two rows"
+    assert owned["id"] == copy["id"]
     assert owned["id"] != build_ownership_rows([event(user="u2")])[0]["id"]
 
 
@@ -42,14 +42,16 @@ def test_ownership_keeps_first_grant_and_copy_keeps_last() -> None:
     first, second = event(name="alt"), event(name="neu", minutes=1)
     for events in ([first, second], [second, first]):
         owned, [copy] = build_ownership_rows(events), build_user_character_rows(events)
-        assert [row["task_id"] for row in owned] == [first.task_id, second.task_id], "the first may have been erased"
-        assert copy["name"] == "neu", "PostgreSQL refuses to update a row twice in one statement"
+        assert [row["task_id"] for row in owned] == [first.task_id, second.task_id], (
+            "both grants are needed, in order, because the first may have been erased"
+        )
+        assert copy["name"] == "neu", "the copy does not come from the latest event"
 
 
 def test_row_order_is_deterministic() -> None:
     events = [event(user=f"u{number}") for number in range(20)]
     forth, back = build_ownership_rows(events), build_ownership_rows(events[::-1])
-    assert forth == back, "two savers would lock each other out"
+    assert forth == back, "different row orders can deadlock two savers"
 
 
 class FakeDatabase:
@@ -84,7 +86,7 @@ def test_batch_is_one_idempotent_statement() -> None:
     assert owned.endswith("ON CONFLICT DO NOTHING")
     assert "ON CONFLICT (user_id, character_code) DO UPDATE SET" in copies
     assert copies.endswith("WHERE user_characters.updated_at < excluded.updated_at"), (
-        "an old event would undo a new one"
+        "an older event could overwrite a newer one"
     )
 
 
@@ -145,7 +147,7 @@ def test_saver_without_database_is_alive_but_not_ready() -> None:
     database = DatabaseWatch(lambda: is_there, pause_seconds=5, patience_seconds=12)
     health = SaverHealth(database)
     health.consuming()
-    assert (health.is_alive, health.is_ready) == (True, False), "the pod would be restarted for the database's sake"
+    assert (health.is_alive, health.is_ready) == (True, False)
     assert "postgres" in health.complaint
     database.check_database()
     assert health.is_ready

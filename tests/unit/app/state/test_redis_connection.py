@@ -37,13 +37,13 @@ async def ping_broken_server(monkeypatch: pytest.MonkeyPatch, on_connect: str) -
 def test_timed_out_command_is_not_retried(environment: Mapping[str, str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connection, "_ANSWER_SECONDS", 0.05)
     found = asyncio.run(ping_broken_server(monkeypatch, "hangs"))
-    assert found == (1, redis.TimeoutError), "clients would wait twice as long to hear that Redis is away"
+    assert found == (1, redis.TimeoutError)
 
 
 def test_command_is_retried_after_disconnect(environment: Mapping[str, str], monkeypatch: pytest.MonkeyPatch) -> None:
     connections, error = asyncio.run(ping_broken_server(monkeypatch, "cuts"))
     assert issubclass(error, redis.ConnectionError)
-    assert connections > 1, "a connection that has died in the pool would fail a request"
+    assert connections > 1, "the client did not reconnect"
 
 
 class FailoverServer:
@@ -81,14 +81,14 @@ def test_read_only_error_retries_on_new_primary(
         client = connection.connect_async(ApiSettings(), 2)
         waiting = connection.connect_async(ApiSettings(), 2, listens=True)
         await client.ping()
-        assert await client.set("a", "b"), "every POST would be refused, while the API calls itself ready"
+        assert await client.set("a", "b"), "the command was not retried on the new primary"
         assert redis_.connections == 2
         await client.aclose()
 
         redis_.connections = 0
         with pytest.raises(redis.ReadOnlyError):
             await waiting.set("a", "b")
-        assert await waiting.set("a", "b"), "its loop tries again, and would for ever"
+        assert await waiting.set("a", "b"), "the client did not reconnect after the read-only error"
         await waiting.aclose()
 
         redis_.connections = 0
@@ -116,9 +116,9 @@ def test_worker_pool_timeout_exceeds_api_pool_timeout(environment: Mapping[str, 
     threads, loop = (
         connect(settings, 1).connection_pool for connect in (connection.connect_redis, connection.connect_async)
     )
-    assert threads.timeout > 5 * loop.timeout, "steps would be put off because others are at work"
+    assert threads.timeout > 5 * loop.timeout
     longest_call = ScanWorkerSettings.model_fields["model_timeout_seconds"].default
-    assert longest_call + threads.timeout < LEASE_SECONDS, "another worker would take the step over"
+    assert longest_call + threads.timeout < LEASE_SECONDS, "the lease could expire while a step waits for Redis"
 
 
 def test_redis_tls_verifies_certificate(environment: Mapping[str, str], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -127,7 +127,7 @@ def test_redis_tls_verifies_certificate(environment: Mapping[str, str], monkeypa
     pools = (connection.connect_redis(settings, 1), connection.connect_async(settings, 1))
     for redis_connection in (client.connection_pool.make_connection() for client in pools):
         assert isinstance(redis_connection, redis.SSLConnection | redis.asyncio.SSLConnection), (
-            "the password would go in plain"
+            "the connection does not use TLS"
         )
     arguments = connection.connect_redis(settings, 1).connection_pool.connection_kwargs
     assert (arguments["ssl_cert_reqs"], arguments.get("ssl_check_hostname", True)) == ("required", True)

@@ -65,7 +65,7 @@ def test_dead_sentinel_is_only_retried_periodically(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(time, "monotonic", lambda: later)
     assert [survey.sentinels_to_query(), survey.sentinels_to_query()] == [[0, 1, 2], [1, 2]]
     survey.record_responses({1: None, 2: BEFORE})
-    assert survey.sentinels_to_query() == [0, 1, 2], "one Sentinel can confirm nothing"
+    assert survey.sentinels_to_query() == [0, 1, 2], "all Sentinels must be queried if only one responds"
 
 
 def test_primary_is_cached_until_reported_down() -> None:

@@ -51,4 +51,4 @@ def test_out_of_memory_error_is_not_retried(monkeypatch: pytest.MonkeyPatch) -> 
     client = FaultyRedis(redis.OutOfMemoryError())
     with pytest.raises(redis.OutOfMemoryError):
         finish(monkeypatch, client, patience_seconds=60)
-    assert len(client.calls) == 1, "nothing says that there will soon be room"
+    assert len(client.calls) == 1

@@ -84,7 +84,7 @@ def test_granted_reward_is_published_before_it_is_shown() -> None:
         ("ask", (TASK, "u1", "금속류")),
         ("publish", event),
         ("show", (TASK, {"status": "granted", "character": SHOWN})),
-    ], "a crash in between would show a character that nobody keeps"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -105,9 +105,7 @@ def test_ineligible_result_is_shown_before_character_call(fields: dict[str, bool
     fakes = FakeDependencies(answer=CharacterUnavailable("away"))
     with pytest.raises(TemporaryFailure):
         run(fakes, REQUEST | fields)
-    assert fakes.calls == [("show", (TASK, {"status": "none"})), ("ask", (TASK, "u1", "금속류"))], (
-        "an outage would leave hope where there is none"
-    )
+    assert fakes.calls == [("show", (TASK, {"status": "none"})), ("ask", (TASK, "u1", "금속류"))]
     fakes = FakeDependencies(answer=reward(RewardStatus.NONE))
     assert run(fakes, REQUEST | fields) is True
     assert fakes.called == ["show", "ask"]
@@ -139,7 +137,7 @@ def test_shutdown_during_publish_requeues_message() -> None:
     fakes = FakeDependencies(publishing=exceptions.Reject("goes down", requeue=True))
     with pytest.raises(exceptions.Reject):
         run(fakes)
-    assert fakes.called == ["ask", "publish"], "what is not told must not be shown"
+    assert fakes.called == ["ask", "publish"], "an unpublished reward must not be shown"
 
 
 def test_character_rejection_is_not_retried() -> None:
@@ -167,7 +165,7 @@ def test_invalid_reward_request_is_dead_lettered(fault: str) -> None:
     with pytest.raises(PermanentFailure) as failure:
         run(fakes, BAD_REQUESTS[fault])
     assert fakes.calls == []
-    assert len(str(failure.value)) < 300, "the log would carry the whole message"
+    assert len(str(failure.value)) < 300, "the error message was not truncated"
 
 
 def record(**fields: str) -> Any:
@@ -184,4 +182,4 @@ def test_status_shows_the_reward_within_the_result() -> None:
 def test_legacy_record_without_reward_is_readable() -> None:
     assert record(result='{"answer": "캔", "reward": null}').result == {"answer": "캔", "reward": None}
     assert record().result is None
-    assert record(reward='{"status": "none"}').result is None, "a scan without a result has no reward to show"
+    assert record(reward='{"status": "none"}').result is None

@@ -54,9 +54,7 @@ def test_result_completes_scan_with_pending_reward_and_drops_photo() -> None:
 def test_duplicate_of_finished_step_returns_stored_output() -> None:
     step = fake_step()
     store = FakeSteps(beginning=LeaseResult.DONE, outputs={step.name: OUTPUT})
-    assert run_step(step, store, "id", may_retry=True) == (OUTPUT, False), (
-        "a crash after the store would lose the reward"
-    )
+    assert run_step(step, store, "id", may_retry=True) == (OUTPUT, False)
     step.work.assert_not_called()
 
 
@@ -83,7 +81,7 @@ def test_transient_failure_is_retried(failure: Exception) -> None:
     store = FakeSteps()
     with pytest.raises(TemporaryFailure):
         run_step(fake_step(failure), store, "id", may_retry=True)
-    assert (store.released, store.errors) == (1, []), "the retry would find the lease taken"
+    assert (store.released, store.errors) == (1, []), "the lease was not released, or the scan was failed"
 
 
 @pytest.mark.parametrize(("failure", "may_retry"), [(RETRYABLE, False), (FINAL, True)])
@@ -138,7 +136,7 @@ def test_waiting_scan_fails_at_deadline() -> None:
 def test_redis_outage_uses_no_retry() -> None:
     with pytest.raises(Postponed) as raised:
         run_step(fake_step(), FakeSteps(fault=ConnectionError()), "id", may_retry=False)
-    assert raised.value.seconds > 1, "it would be asked again at once"
+    assert raised.value.seconds > 1, "the delay is too short"
 
 
 @pytest.mark.parametrize("store", [FakeSteps(), FakeSteps(fault=ConnectionError())])
@@ -147,4 +145,4 @@ def test_lease_is_always_released(store: FakeSteps, failure: Exception | None) -
     before = store.ended
     with suppress(TemporaryFailure, Postponed):
         run_step(fake_step(failure), store, "id", may_retry=True)
-    assert store.ended == before + 1, "this process would take the step for running for ever"
+    assert store.ended == before + 1

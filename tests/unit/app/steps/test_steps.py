@@ -58,7 +58,7 @@ def test_user_input_is_json_escaped() -> None:
     given = StepInput(user="u1", photo=b"jpeg", user_input=attack, outputs={})
     run_with_model(classify_photo, model, given)
     [_, user] = model.calls[0]["messages"]
-    assert json.loads(user["content"][1]["text"]) == {"user_input": attack}, "it could pass for an instruction of ours"
+    assert json.loads(user["content"][1]["text"]) == {"user_input": attack}
 
 
 def test_expired_photo_is_not_retried() -> None:
@@ -125,7 +125,7 @@ def test_answer_calls_model_only_with_rule() -> None:
     outcome = answer()(TASK, replace(STEP_INPUT, outputs={Step.VISION: untold, Step.RULE: {"rule": None}}))
     assert outcome.result["answer"].startswith("죄송해요")
     request = RewardRequest.model_validate(outcome.output)
-    assert not request.may_earn, "a reward would be granted for a thing that nobody recognised"
+    assert not request.may_earn, "an unrecognized item is eligible for a reward"
 
 
 def test_unknown_item_prompt_includes_all_methods() -> None:

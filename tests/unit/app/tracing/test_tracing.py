@@ -74,9 +74,7 @@ print([name for name in sys.modules if name.startswith(("opentelemetry.sdk", "op
 
 
 def test_disabled_tracing_reuses_noop_span() -> None:
-    assert start_span("a", SpanKind.CLIENT, {names.TASK_ID: "x"}) is start_span("b", parent=TRACEPARENT), (
-        "it would cost something"
-    )
+    assert start_span("a", SpanKind.CLIENT, {names.TASK_ID: "x"}) is start_span("b", parent=TRACEPARENT)
 
 
 @pytest.mark.parametrize("endpoint", ["hidden:4318", "ftp://hidden", "http://", "http://hidden:port", "//hidden"])
@@ -85,7 +83,7 @@ def test_invalid_endpoint_disables_tracing(endpoint: str, caplog: pytest.LogCapt
     assert start_span("a") is start_span("b")
     [line] = caplog.records
     assert line.levelno == logging.ERROR
-    assert "hidden" not in line.getMessage(), "there may be a password in it"
+    assert "hidden" not in line.getMessage(), "the log contains the endpoint, which may include a password"
 
 
 def test_span_parent_is_explicit_current_or_none(span_recorder: SpanRecorder) -> None:
@@ -131,7 +129,7 @@ def test_span_records_only_exception_type(span_recorder: SpanRecorder) -> None:
     assert failing.attributes == {names.OUTCOME: "KeyError"}
     assert failing.status.status_code is StatusCode.ERROR
     assert failing.status.description is None
-    assert not failing.events, "an exception's text may quote data"
+    assert not failing.events, "the span records the exception's text, which may contain user data"
 
 
 def test_exception_after_outcome_is_not_span_error(span_recorder: SpanRecorder) -> None:

@@ -50,7 +50,7 @@ def test_spans_arrive_at_the_collector(collector: Collector, end: str) -> None:
     server, child = collector.of_trace(TRACE)
     assert (server.service, server.name, server.parent_id) == ("scan-api", "POST /classify/async", SPAN)
     assert (child.name, child.parent_id) == ("inner", server.span_id)
-    assert (server.kind, child.kind) == (2, 1), "OTLP's numbers for SERVER and INTERNAL"
+    assert (server.kind, child.kind) == (2, 1), "the span kinds are not SERVER and INTERNAL"
     assert server.attributes == {"eco2.task_id": "t-1", "eco2.attempt": 2**40}
     assert child.attributes == {"eco2.outcome": "failed"}
     assert child.links == {(TRACE, SPAN)}
@@ -72,7 +72,7 @@ def test_export_failure_is_logged_once_per_outage(
         return len(caplog.records)
 
     assert lines_of_a_failure() > 0
-    assert lines_of_a_failure() == 0, "a collector that is away for a night would fill the log"
+    assert lines_of_a_failure() == 0, "the same outage was logged again"
     collector.status = HTTPStatus.OK
     assert exporter.export(batch) is SpanExportResult.SUCCESS
     assert lines_of_a_failure() > 0
@@ -96,4 +96,4 @@ def test_unresponsive_collector_does_not_block() -> None:
             with start_span(f"span {number}"):
                 pass
         tracing.close()
-        assert time.monotonic() - start < 5, "more spans than the queue has room for, and nobody who takes them"
+        assert time.monotonic() - start < 5, "the full export queue blocked the caller"

@@ -159,12 +159,12 @@ def test_chain_is_one_trace_from_its_first_message_to_its_event(
     for parent, child in itertools.pairwise(order):
         actual_parent = spans[child].parent
         assert actual_parent is not None, child
-        assert actual_parent.span_id == spans[parent].context.span_id, f"{child} does not come from {parent}"
+        assert actual_parent.span_id == spans[parent].context.span_id, f"{child} is not a child of {parent}"
     assert {span.context.trace_id for span in spans.values()} == {spans["relay"].context.trace_id}
 
     event = read_event(sent.body, CONTENT_TYPE, RewardGranted)
     assert span_id(event.traceparent) == spans["publish reward.events"].context.span_id
-    assert json.loads(sent.body)["traceparent"] == event.traceparent, "as the CloudEvents' extension has it"
+    assert json.loads(sent.body)["traceparent"] == event.traceparent, "the event's body has the wrong trace context"
 
 
 def test_retry_stays_in_trace_with_attempt_number(messages: Messages, span_recorder: SpanRecorder) -> None:
@@ -172,7 +172,7 @@ def test_retry_stays_in_trace_with_attempt_number(messages: Messages, span_recor
         scan_chain(SCAN).delay()
     messages.work(TemporaryFailure("the model is away"), **{"x-delivery-count": 2, "x-acquired-count": 3})
     [retry] = messages.sent
-    assert not set(retry.headers) & {"x-delivery-count", "x-acquired-count"}, "they tell of the message before"
+    assert not set(retry.headers) & {"x-delivery-count", "x-acquired-count"}, "the retry copied the delivery headers"
     assert retry.headers["traceparent"] != TRACEPARENT
 
     spans_before = span_recorder.finished()

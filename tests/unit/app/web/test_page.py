@@ -42,7 +42,7 @@ def imports(script: Path) -> list[str]:
 
 
 def test_page_has_no_inline_script_or_style(page: Page) -> None:
-    assert page.inline == [], "the content security policy would silently drop it"
+    assert page.inline == [], "the content security policy blocks inline scripts and styles"
 
 
 def test_every_asset_exists(page: Page) -> None:
@@ -68,7 +68,7 @@ def test_element_ids_are_unique(page: Page) -> None:
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.name)
 def test_scripts_never_inject_html(script: Path) -> None:
     markup = re.findall(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write", script.read_text(encoding="utf-8"))
-    assert markup == [], "a model's answer could bring a script along"
+    assert markup == [], "a script inserts raw HTML, which allows cross-site scripting"
 
 
 @pytest.mark.parametrize("path", sorted(WEB.rglob("*.*")), ids=lambda path: path.name)
@@ -79,7 +79,7 @@ def test_assets_reference_no_external_urls(path: Path) -> None:
 
 def test_page_declares_korean_and_allows_zoom() -> None:
     html = (WEB / "index.html").read_text(encoding="utf-8")
-    assert '<html lang="ko">' in html, "a screen reader would read it with an English voice"
+    assert '<html lang="ko">' in html
     assert "user-scalable" not in html
     assert "maximum-scale" not in html
 
@@ -124,4 +124,4 @@ def test_every_failure_kind_has_message() -> None:
         kind for kinds in re.findall(r"const kinds = \{([^}]*)\}", scripts) for kind in re.findall(r'"(\w+)"', kinds)
     }
     assert {"expired", "timedOut", "tooMany", "unreachable"} <= used, "this test no longer finds the kinds"
-    assert used <= worded, "the page would show an empty view"
+    assert used <= worded, "a failure kind has no message"

@@ -117,7 +117,7 @@ def test_any_2xx_response_is_success(receiver: Receiver, name: str) -> None:
     receiver.answer = ANSWERS[name]
     assert send() is None
     receiver.may_close.clear()
-    assert send() is None, "the receiver keeps the connection open"
+    assert send() is None, "the call failed when the receiver kept the connection open"
 
 
 @pytest.mark.parametrize(
@@ -171,7 +171,7 @@ def test_hostname_resolving_to_private_ip_is_rejected(receiver: Receiver) -> Non
     assert repr(send(private="")) == repr(PermanentFailure("the address leads into a private network"))
     assert not receiver.connections
     send()
-    assert receiver.connections, "the test would not notice a connection"
+    assert receiver.connections, "the receiver does not record connections"
 
 
 def test_webhook_ignores_proxy(receiver: Receiver, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -65,7 +65,7 @@ def test_documented_verification_code_works() -> None:
     assert not manual["is_genuine"](secret, headers, body + b" ")
     assert not manual["is_genuine"](signing_secret("jisu", "stack"), headers, body)
     old = build_signed_headers(webhook, secret, datetime.now(UTC) - timedelta(minutes=6))
-    assert not manual["is_genuine"](secret, old, body), "who has seen a webhook could send it again for ever"
+    assert not manual["is_genuine"](secret, old, body), "the code accepts an old timestamp, which allows replay attacks"
 
 
 @pytest.mark.parametrize("url", PUBLIC)

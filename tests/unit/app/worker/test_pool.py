@@ -71,7 +71,9 @@ def test_failed_ack_closes_connection(pool, loop):
     [message] = finish_messages(pool, 1)
     message.ack.side_effect = BlockingIOError
     loop.timers.pop()()
-    assert message.channel.connection.sock.shutdown.called, "the message would stay with this worker"
+    assert message.channel.connection.sock.shutdown.called, (
+        "the connection stays open, so the message is not redelivered"
+    )
 
 
 def test_pool_stop_flushes_acks(pool, monkeypatch):

@@ -24,7 +24,7 @@ def load(**overlay: object) -> None:
 
 
 def test_schema_has_exactly_the_keys_that_are_read() -> None:
-    assert set(SCHEMA) == set(config_keys()), "a key in one list only is ignored, or cannot be set"
+    assert set(SCHEMA) == set(config_keys()), "Pulumi.yaml and the code have different settings"
 
 
 @pytest.mark.parametrize("key", SCHEMA)
@@ -37,14 +37,14 @@ def test_schema_key_has_description_and_matching_type(key: str) -> None:
 def test_secret_settings_are_marked_in_schema(key: str) -> None:
     is_optional = SCHEMA[key].get("default") in ("", "unset")
     assert SCHEMA[key].get("secret", False) == (config_keys()[key] == pulumi.Output[str] and not is_optional)
-    assert "default" not in SCHEMA[key] or not SCHEMA[key].get("secret"), "the engine takes none"
+    assert "default" not in SCHEMA[key] or not SCHEMA[key].get("secret"), "Pulumi does not allow a default for a secret"
 
 
 @pytest.mark.parametrize("stack", ["dev", "prod"])
 def test_stack_files_have_no_unknown_keys(stack: str) -> None:
     stack_values = read_config(f"Pulumi.{stack}.yaml")
     unknown = {key for key in stack_values if key.startswith("eco2:")} - {f"eco2:{key}" for key in SCHEMA}
-    assert not unknown, "the engine says nothing about a misspelt key"
+    assert not unknown, "Pulumi silently ignores unknown keys"
 
 
 def test_settings_page_matches_pulumi_yaml() -> None:
@@ -53,7 +53,7 @@ def test_settings_page_matches_pulumi_yaml() -> None:
     listed = re.findall(r"(?m)^\| `(\w+)` \|", written)
     assert listed[:12] == list(_COMMON)
     assert listed[12:] == list(SCHEMA)
-    assert "(../how-to/high-availability.md)" in written, "a page that a description names becomes a link"
+    assert "(../how-to/high-availability.md)" in written, "a page named in a description was not linked"
 
 
 def test_misspelt_key_gets_suggestion() -> None:
@@ -182,7 +182,7 @@ def test_required_digests_error_lists_all_images() -> None:
         load_prod(appImage="app:1", clusterOperatorImage="")
     message = str(refused.value)
     assert "appImage (app:1), clusterOperatorImage (empty, so the tag in its manifest is used)" in message
-    assert "crane digest" in message, "it must say where a digest is to be had"
+    assert "crane digest" in message, "the error does not explain how to get a digest"
     assert "redisImage" not in message
 
 
@@ -204,7 +204,7 @@ def test_prod_requires_digests_and_sets_no_images() -> None:
     stack_values = read_config("Pulumi.prod.yaml")
     assert stack_values["eco2:imageDigests"] == "required"
     assert not [key for key in stack_values if key.endswith("Image")], (
-        "a digest is of a registry that only its owner knows"
+        "the stack file sets images, which depend on the user's registry"
     )
 
 

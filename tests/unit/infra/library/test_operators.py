@@ -43,7 +43,7 @@ def test_disabled_webhooks_need_no_certificates(dev: Recording) -> None:
     assert not [resource for kind in WEBHOOK_KINDS for resource in dev.of_kind(kind)]
     assert "webhook-service" not in {resource.metadata["name"] for resource in dev.of_kind("Service")}
     pod = dev.one("Deployment", "messaging-topology-operator").spec["template"]["spec"]
-    assert "volumes" not in pod, "the pod would wait for a Secret that never comes"
+    assert "volumes" not in pod, "the pod would wait for a certificate Secret that is never created"
     assert "volumeMounts" not in container(dev, "messaging-topology-operator")
     assert env(dev, "messaging-topology-operator")["ENABLE_WEBHOOKS"] == "false"
 

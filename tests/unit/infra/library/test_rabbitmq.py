@@ -46,7 +46,7 @@ def test_no_two_brokers_share_a_node(prod: Recording) -> None:
             "labelSelector": {"matchLabels": {"app.kubernetes.io/name": "eco2-rabbitmq"}},
             "topologyKey": "kubernetes.io/hostname",
         }
-    ], "one dead node would take the majority with it"
+    ], "two brokers could be scheduled on one node"
 
 
 def test_prod_broker_memory_request_equals_limit(prod: Recording) -> None:

@@ -69,7 +69,7 @@ def test_broker_needs_only_a_name() -> None:
     spec = stack.one("RabbitmqCluster", "mq", "mq").spec
     assert (spec["replicas"], spec["persistence"], spec["affinity"]) == (1, {"storage": "10Gi"}, {})
     assert spec["rabbitmq"]["additionalPlugins"] == ["rabbitmq_prometheus", "rabbitmq_management"]
-    assert not stack.of_kind("ServiceMonitor"), "a cluster without prometheus-operator would refuse it"
+    assert not stack.of_kind("ServiceMonitor"), "a ServiceMonitor requires prometheus-operator"
 
 
 def test_network_policies_select_brokers_by_name() -> None:
@@ -131,7 +131,9 @@ def test_two_apps_share_a_broker() -> None:
         app("blog", broker)
 
     stack = record(program)
-    assert len(stack.of_kind("Queue")) == len(stack.of_kind("User")) == 2, "a repeated URN hides a resource"
+    assert len(stack.of_kind("Queue")) == len(stack.of_kind("User")) == 2, (
+        "a resource is missing; two may have the same URN"
+    )
     assert max(Counter(objects(stack)).values()) == 1
     assert len({resource.inputs["data"]["username"] for resource in stack.of_kind("Secret")}) == 2
     assert {("shop", 5672), ("blog", 5672)} <= allowed_ingress(stack, "mq")
@@ -169,7 +171,9 @@ def test_shared_namespaces_get_no_network_policies() -> None:
 
 def test_existing_broker_is_not_modified() -> None:
     stack = record(lambda: app("shop", RabbitMQ.existing("mq", namespace="infra")))
-    assert {namespace for _, namespace, _ in objects(stack)} == {"shop"}, "a first policy would shut others out"
+    assert {namespace for _, namespace, _ in objects(stack)} == {"shop"}, (
+        "objects were created outside the app's namespace"
+    )
     assert stack.of_kind("Vhost")[0].spec["rabbitmqClusterReference"] == {"name": "mq", "namespace": "infra"}
 
 

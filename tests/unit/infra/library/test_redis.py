@@ -17,7 +17,7 @@ def config(stack: Recording) -> dict[str, str]:
 def test_redis_writes_to_disk_every_second_and_never_evicts(each_stack: Recording) -> None:
     settings = config(each_stack)
     assert (settings["appendonly"], settings["appendfsync"]) == ("yes", "everysec")
-    assert settings["maxmemory-policy"] == "noeviction", "an evicted key is an accepted scan that is lost"
+    assert settings["maxmemory-policy"] == "noeviction", "eviction would lose accepted scans"
 
 
 def test_redis_start_script_repairs_aof(dev: Recording) -> None:
@@ -37,7 +37,7 @@ def test_aof_rewrite_threshold_is_raised(dev: Recording) -> None:
 
 def test_small_redis_has_lower_aof_rewrite_threshold() -> None:
     small = config(run_stack("dev", redisMaxMemory="100Mi", redisStorage="200Mi"))
-    assert int(small["auto-aof-rewrite-min-size"]) == 100 * 2**20, "its volume would be full while it is rewritten"
+    assert int(small["auto-aof-rewrite-min-size"]) == 100 * 2**20, "an AOF rewrite could fill the volume"
 
 
 def test_redis_password_is_passed_by_file(dev: Recording) -> None:
@@ -61,13 +61,11 @@ def test_redis_password_is_marked_secret(namespace: str, dev: Recording) -> None
 def test_redis_password_change_restarts_pods(kind: str, name: str, dev: Recording) -> None:
     other = run_stack("dev", redisPassword="another-password-of-redis")
     before, after = (stack.one(kind, name).spec["template"]["metadata"]["annotations"] for stack in (dev, other))
-    assert before != after, "the pods would go on with the old password until they fail"
+    assert before != after, "the pods would keep the old password"
 
 
 def test_standalone_redis_has_one_pod(each_stack: Recording) -> None:
-    assert each_stack.one("StatefulSet", *REDIS).spec["replicas"] == 1, (
-        "the Service would lead to copies that lag, take no writes, and hear of no change"
-    )
+    assert each_stack.one("StatefulSet", *REDIS).spec["replicas"] == 1
 
 
 def test_redis_service_has_stable_ip(dev: Recording) -> None:

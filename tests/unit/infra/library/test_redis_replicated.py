@@ -93,7 +93,9 @@ def test_each_pod_has_service_before_it_is_ready(kind: str, replicated: Recordin
         assert (service.spec["selector"][POD_NAME], service.spec["ports"][0]["port"]) == (name, int(port))
         assert service.spec["publishNotReadyAddresses"]
         assert "clusterIP" not in service.spec
-        assert service.metadata["annotations"]["pulumi.com/skipAwait"] == "true", "its pod comes after it"
+        assert service.metadata["annotations"]["pulumi.com/skipAwait"] == "true", (
+            "Pulumi would wait for a pod that is created later"
+        )
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -25,7 +25,9 @@ def by_name(specs: Iterable[dict[str, object]]) -> list[dict[str, object]]:
 
 def test_queue_resources_match_topology(each_stack: Recording) -> None:
     expected = [{"name": queue.name, "vhost": "eco2", "type": "quorum", "durable": True} for queue in topology.QUEUES]
-    assert specs(each_stack, "Queue") == by_name(expected), "an argument on a live queue can never be changed again"
+    assert specs(each_stack, "Queue") == by_name(expected), (
+        "the queues differ from the topology; their arguments are immutable"
+    )
 
 
 def test_exchange_resources_match_topology(each_stack: Recording) -> None:
@@ -74,7 +76,7 @@ def test_users_and_permissions_match_topology(each_stack: Recording) -> None:
 def test_user_imports_its_name_and_no_password(each_stack: Recording) -> None:
     for service in topology.SERVICES:
         imported = each_stack.one("Secret", f"{service.name}-user", service.namespace).inputs["data"]
-        assert list(imported) == ["username"], "a password given here would stand in the stack's state"
+        assert list(imported) == ["username"], "an imported password would be stored in the stack's state"
 
 
 @pytest.mark.parametrize("kind", TOPOLOGY_KINDS)
@@ -95,4 +97,4 @@ def test_every_custom_resource_is_awaited_by_its_status(each_stack: Recording) -
         if resource.type.startswith("kubernetes:rabbitmq.com/"):
             waits = resource.metadata["annotations"]["pulumi.com/waitFor"]
             expected = "AllReplicasReady" if resource.type.endswith("RabbitmqCluster") else "condition=Ready"
-            assert expected in waits, f"{resource.name}: what depends on it would start too early"
+            assert expected in waits, f"Pulumi does not wait for {resource.name} to become ready"

@@ -48,7 +48,7 @@ def test_three_instances_are_synchronous_and_spread() -> None:
 def test_instance_eviction_fits_eks_drain_timeout() -> None:
     stack = database()
     spec, budget = stack.one("Cluster", "db").spec, stack.one("PodDisruptionBudget", "db-instances").spec
-    assert spec["enablePDB"] is False, "the operator's budget would hold the primary while all nodes are cordoned"
+    assert spec["enablePDB"] is False, "the operator's disruption budget would block the primary's eviction"
     assert budget["selector"]["matchLabels"] == {"cnpg.io/cluster": "db", "cnpg.io/podRole": "instance"}
     assert (budget["maxUnavailable"], budget["unhealthyPodEvictionPolicy"]) == (1, "IfHealthyBudget")
     assert spec["stopDelay"] < 15 * 60

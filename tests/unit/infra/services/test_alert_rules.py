@@ -316,7 +316,7 @@ def spec(stack: Recording) -> dict[str, Any]:
 
 
 def promtool(*arguments: str) -> None:
-    assert PROMTOOL.exists(), "make test-cluster fetches it"
+    assert PROMTOOL.exists(), "promtool is missing; run `make test-cluster` to install it"
     result = subprocess.run([PROMTOOL, *arguments], capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
 

@@ -38,7 +38,7 @@ def test_alert_has_severity_description_and_runbook(each_stack: Recording) -> No
         notes = alert["annotations"]
         assert set(notes) == {"summary", "description", "runbook_url"}
         assert notes["runbook_url"] == f"docs/runbooks.md#{name.lower()}"
-        assert notes["description"].endswith("."), f"{name}: a sentence, for somebody who was asleep"
+        assert notes["description"].endswith("."), f"the description of {name} is not a full sentence"
 
 
 def test_rules_and_monitors_have_release_label(each_stack: Recording) -> None:
@@ -50,7 +50,7 @@ def test_rules_and_monitors_have_release_label(each_stack: Recording) -> None:
 def test_queried_series_match_recording_rules(each_stack: Recording) -> None:
     recorded = {rule["record"] for rule in rules(each_stack) if "record" in rule}
     queried = {name for rule in rules(each_stack) for name in re.findall(r"eco2:\w+:?\w*", rule["expr"])}
-    assert queried == recorded, "an alert on a series that nobody makes never fires"
+    assert queried == recorded
 
 
 @pytest.mark.parametrize(
@@ -70,14 +70,14 @@ def test_thresholds_follow_worker_threads_unless_set(overlay: dict[str, Any], ex
 
 
 def test_queries_cover_all_dead_letter_queues() -> None:
-    assert queries.REPLAYED == REPLAYED, "an alert would come too early, or never"
+    assert queries.REPLAYED == REPLAYED, "the alerts list the wrong replayed queues"
     kinds = [*queries.DEAD_LETTERS_FOR_PEOPLE, *queries.REPLAYED_DEAD_LETTERS, queries.UNDELIVERED_WEBHOOKS]
     missing = set(queries.DEAD_LETTER_QUEUES) - set(kinds)
     assert {name.rpartition(".")[2] for name in missing} == {"unrouted"}
 
 
 def test_queue_selector_escapes_names() -> None:
-    assert of_queues("x", ["a.b", "c"]) == 'x{queue=~"a\\\\.b|c"}', "a dot would stand for any character"
+    assert of_queues("x", ["a.b", "c"]) == 'x{queue=~"a\\\\.b|c"}', "the dot is not escaped"
 
 
 def test_majority_alert_uses_configured_replicas(dev: Recording, prod: Recording) -> None:

@@ -78,7 +78,9 @@ def test_load_balancer_filters_clients_and_pods_admit_nodes() -> None:
 
 def test_cluster_ip_service_admits_only_client_cidrs() -> None:
     inside = exposure(apiServiceType="ClusterIP", clientCidrs=OFFICE, apiLoadBalancerClass="example.com/lb")
-    assert inside == Exposure(port=80, target=gateway.HTTP), "Kubernetes refuses a load balancer's fields"
+    assert inside == Exposure(port=80, target=gateway.HTTP), (
+        "Kubernetes rejects load balancer fields on a ClusterIP Service"
+    )
     assert {
         row.client for row in flow_table(client_cidrs=OFFICE) if row.ports == (8080,) and row.server == GATEWAY
     } == {Addresses((OFFICE,))}
@@ -199,7 +201,7 @@ def test_classic_load_balancer_uses_tls_to_gateway() -> None:
 def test_public_service_without_tls_gets_a_warning_and_an_advisory_finding(
     overlay: dict[str, str], is_plain: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert rule("require-tls").level.value == "advisory", "it must not stop a stack whose file does not name it"
+    assert rule("require-tls").level.value == "advisory", "the rule must not block a stack by default"
     assert bool(messages("require-tls", *as_stack(run_stack("prod", **overlay)).resources)) == is_plain
     assert any("plain HTTP" in warning for warning in warnings(monkeypatch, **overlay)) == is_plain
 
@@ -207,7 +209,9 @@ def test_public_service_without_tls_gets_a_warning_and_an_advisory_finding(
 def test_documented_prod_settings_give_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     stack = run_stack("prod", **AS_DOCUMENTED)
     assert not violations_by_rule(as_stack(stack), "prod") | violations_by_rule(as_stack(stack), "prod", "advisory")
-    assert not messages("require-tokens", *as_stack(stack).resources), "also without the exception of prod.json"
+    assert not messages("require-tokens", *as_stack(stack).resources), (
+        "require-tokens fails without the exemption in prod.json"
+    )
     assert not warnings(monkeypatch, **AS_DOCUMENTED)
 
 

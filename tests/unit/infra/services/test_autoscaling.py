@@ -43,19 +43,19 @@ def management_clients(stack: Recording) -> list[Any]:
 
 def test_autoscaling_is_off_by_default(each_stack: Recording) -> None:
     assert not [resource for kind in KINDS for resource in each_stack.of_kind(kind)]
-    assert len(management_clients(each_stack)) == 1, "the topology operator"
+    assert len(management_clients(each_stack)) == 1, "only the topology operator may reach the management API"
     assert all("replicas" in resource.spec for resource in each_stack.of_kind("Deployment"))
 
 
 @pytest.mark.parametrize("name", CPU)
 def test_hpa_deployment_omits_replicas(name: str, hpa_stack: Recording) -> None:
-    assert "replicas" not in deployment(hpa_stack, name).spec, "each update would undo what the autoscaler has done"
+    assert "replicas" not in deployment(hpa_stack, name).spec, "each update would reset the autoscaler's replica count"
     assert "replicas" in deployment(hpa_stack, "reward-worker").spec
 
 
 def test_keda_deployment_omits_replicas(keda_stack: Recording) -> None:
     assert "replicas" not in deployment(keda_stack, "scan-worker").spec
-    assert deployment(keda_stack, "scan-api").spec["replicas"] == 2, "the API is still the stack's own"
+    assert deployment(keda_stack, "scan-api").spec["replicas"] == 2, "worker autoscaling changed the API's replicas"
 
 
 @pytest.mark.parametrize(("name", "least", "most"), [("scan-api", 1, 3), ("scan-worker", 2, 5)])
@@ -66,7 +66,7 @@ def test_hpa_bounds_follow_settings(name: str, least: int, most: int, hpa_stack:
     (metric,) = scaler.spec["metrics"]
     assert metric["resource"] == {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 70}}
     (container,) = deployment(hpa_stack, name).spec["template"]["spec"]["containers"]
-    assert "cpu" in container["resources"]["requests"], "of what it is a percentage"
+    assert "cpu" in container["resources"]["requests"], "a CPU utilization target requires a CPU request"
     assert deployment(hpa_stack, name) in hpa_stack.dependencies_of(scaler)
 
 
@@ -88,7 +88,7 @@ def test_scale_down_removes_one_pod_at_a_time(kind: str, hpa_stack: Recording, k
     for resource in (*hpa_stack.of_kind(kind), *keda_stack.of_kind(kind)):
         config = resource.spec.get("advanced", {}).get("horizontalPodAutoscalerConfig", resource.spec)
         down = config["behavior"]["scaleDown"]
-        assert [policy["value"] for policy in down["policies"]] == [1], "the scans of each are done again"
+        assert [policy["value"] for policy in down["policies"]] == [1]
         assert down["stabilizationWindowSeconds"] >= 60
 
 
@@ -110,7 +110,7 @@ def test_keda_bounds_and_target_follow_settings(keda_stack: Recording) -> None:
     scaler = keda_stack.one("ScaledObject", "scan-worker", "scan")
     assert scaler.spec["scaleTargetRef"] == {"name": "scan-worker"}
     assert (scaler.spec["minReplicaCount"], scaler.spec["maxReplicaCount"]) == (2, 8)
-    assert "fallback" not in scaler.spec, "a broker that restarts would take the workers away"
+    assert "fallback" not in scaler.spec, "a fallback would scale the workers down while the broker restarts"
     assert deployment(keda_stack, "scan-worker") in keda_stack.dependencies_of(scaler)
     assert scaler.metadata["annotations"]["pulumi.com/waitFor"] == "condition=Ready"
 

@@ -44,7 +44,7 @@ def attached_policies(stack: Recording, role: str) -> set[str]:
 
 def test_no_aws_resources_without_cluster_name(dev: Recording) -> None:
     assert not [resource.name for resource in dev.resources if resource.type.startswith("aws:")]
-    assert not dev.of_kind("StorageClass"), "other clusters have their own"
+    assert not dev.of_kind("StorageClass")
 
 
 def test_aws_sdk_is_imported_lazily() -> None:
@@ -57,7 +57,7 @@ def test_data_nodes_span_zones_and_update_one_at_a_time(prod: Recording) -> None
     assert (group["clusterName"], group["nodeGroupName"]) == (CLUSTER, "data")
     assert group["subnetIds"] == SUBNETS
     assert group["scalingConfig"] == {"minSize": 3, "desiredSize": 3, "maxSize": 3}
-    assert group["updateConfig"] == {"maxUnavailable": 1}, "two brokers of three are a majority, one is none"
+    assert group["updateConfig"] == {"maxUnavailable": 1}, "updating two nodes at once would lose the brokers' quorum"
     assert not group.get("forceUpdateVersion"), "EKS would not wait for the brokers' disruption budget"
     assert group["capacityType"] == "ON_DEMAND"
 
@@ -67,8 +67,8 @@ def test_no_update_replaces_or_deletes_the_data_nodes(overlay: dict[str, object]
     """tests/preview/test_data_nodes.py tests how the real engine handles these options."""
     group = aws_only(**overlay).one_of_aws("NodeGroup")
     assert group.protected
-    assert group.deleted_first is False, "an update that brings the protection is not stopped by it"
-    assert group.keeps == {"nodeGroupName"}, "the name alone: a change of anything else must be made or refused"
+    assert group.deleted_first is False, "a replacement would delete the old node group first"
+    assert group.keeps == {"nodeGroupName"}, "only changes to the name may be ignored"
 
 
 def test_node_group_depends_on_supporting_resources(prod: Recording) -> None:
@@ -80,7 +80,7 @@ def test_node_group_depends_on_supporting_resources(prod: Recording) -> None:
 
 def test_node_group_keeps_a_node_in_every_zone() -> None:
     sizes = aws_only(rabbitmqReplicas=1).one_of_aws("NodeGroup").inputs["scalingConfig"]
-    assert sizes["minSize"] == 3, "the only node could come back in another zone"
+    assert sizes["minSize"] == 3, "a zone could be left without a node"
 
 
 def test_data_nodes_are_reserved_for_brokers(prod: Recording) -> None:
@@ -93,7 +93,7 @@ def test_data_nodes_are_reserved_for_brokers(prod: Recording) -> None:
 
 def test_data_node_disk_is_encrypted(prod: Recording) -> None:
     (disk,) = template(prod).inputs["blockDeviceMappings"]
-    assert disk["deviceName"] == "/dev/xvda", "any other disk would leave the root as the image has it"
+    assert disk["deviceName"] == "/dev/xvda", "the mapping does not apply to the root volume"
     assert (disk["ebs"]["encrypted"], disk["ebs"]["volumeType"]) == ("true", "gp3")
 
 
@@ -105,14 +105,14 @@ def test_pods_cannot_reach_instance_metadata(prod: Recording) -> None:
 def test_data_node_is_private_and_in_cluster_security_group(prod: Recording) -> None:
     (interface,) = template(prod).inputs["networkInterfaces"]
     assert interface["associatePublicIpAddress"] == "false"
-    assert interface["securityGroups"] == [NODES_AND_PODS], "it could not reach the control plane"
-    assert "keyName" not in template(prod).inputs, "nobody logs in to a node"
+    assert interface["securityGroups"] == [NODES_AND_PODS], "the node is not in the cluster's security group"
+    assert "keyName" not in template(prod).inputs, "the nodes have an SSH key"
 
 
 def test_node_group_uses_launch_template(prod: Recording) -> None:
     group, launch_template = prod.one_of_aws("NodeGroup"), template(prod)
     assert group.inputs["launchTemplate"]["id"] == f"{launch_template.name}-id"
-    assert "instanceTypes" not in group.inputs, "a change of it would replace the group, and all brokers at once"
+    assert "instanceTypes" not in group.inputs, "changing instanceTypes would replace the whole node group"
     assert launch_template.inputs["instanceType"] == "m7i.large"
 
 
@@ -128,7 +128,7 @@ def test_node_role_has_worker_ecr_and_cni_policies(prod: Recording) -> None:
         for resource in prod.dependencies_of(prod.one_of_aws("NodeGroup"))
         if "Attachment" in resource.type
     }
-    assert len(attached) == 3, "a node without its rights never joins"
+    assert len(attached) == 3
 
 
 def test_node_role_omits_cni_policy_when_disabled() -> None:
@@ -168,9 +168,9 @@ def test_volumes_are_encrypted_and_outlive_their_claims(prod: Recording) -> None
     storage_class = prod.one("StorageClass", "gp3").inputs
     assert storage_class["provisioner"] == "ebs.csi.aws.com"
     assert (storage_class["parameters"]["type"], storage_class["parameters"]["encrypted"]) == ("gp3", "true")
-    assert storage_class["reclaimPolicy"] == "Retain", "a deleted claim would take the queued messages along"
+    assert storage_class["reclaimPolicy"] == "Retain", "deleting a claim would delete its data"
     assert storage_class["volumeBindingMode"] == "WaitForFirstConsumer", (
-        "the volume could be in another zone than its pod"
+        "the volume could be created in a different zone from its pod"
     )
     assert storage_class["allowVolumeExpansion"] is True
 
@@ -219,7 +219,7 @@ def test_docs_explain_deleting_nonempty_ecr_repository() -> None:
 def test_ecr_lifecycle_expires_old_images(prod: Recording) -> None:
     untagged, old = prod.one_of_aws("LifecyclePolicy").inputs["policy"]["rules"]
     assert untagged["selection"]["tagStatus"] == "untagged"
-    assert old["selection"]["countType"] == "imageCountMoreThan", "by age, the image that runs could go"
+    assert old["selection"]["countType"] == "imageCountMoreThan", "expiry by age could delete the running image"
     assert old["selection"]["countNumber"] >= 100
     assert untagged["rulePriority"] < old["rulePriority"]
 
@@ -227,13 +227,13 @@ def test_ecr_lifecycle_expires_old_images(prod: Recording) -> None:
 def test_managed_stores_replace_in_cluster_stores(managed_stores: Recording, prod: Recording) -> None:
     assert not prod.of_aws("ReplicationGroup")
     assert not prod.of_aws("Instance")
-    assert not managed_stores.of_kind("StatefulSet"), "two stores of one name would divide the data"
+    assert not managed_stores.of_kind("StatefulSet"), "an in-cluster store is still deployed"
 
 
 def test_elasticache_is_encrypted_and_requires_password(managed_stores: Recording) -> None:
     group = managed_stores.one_of_aws("ReplicationGroup")
     assert group.inputs["atRestEncryptionEnabled"] is True
-    assert group.inputs["transitEncryptionEnabled"] is True, "the password would cross the network in plain"
+    assert group.inputs["transitEncryptionEnabled"] is True
     assert group.inputs["authToken"] == "not-a-real-password"
     assert "authToken" in group.secrets
     assert group.protected
@@ -243,13 +243,13 @@ def test_elasticache_is_encrypted_and_requires_password(managed_stores: Recordin
 def test_elasticache_supports_token_rotate_and_set(step: str) -> None:
     group = aws_only(**STORES, elasticacheTokenUpdate=step).one_of_aws("ReplicationGroup")
     assert group.inputs["authTokenUpdateStrategy"] == step
-    assert not group.keeps, "the second step has no other change"
+    assert not group.keeps, "Pulumi would ignore the change of strategy"
 
 
 def test_elasticache_ignores_unset_token_strategy(managed_stores: Recording) -> None:
     group = managed_stores.one_of_aws("ReplicationGroup")
-    assert group.inputs["authTokenUpdateStrategy"] == "ROTATE", "AWS takes a new password no other way"
-    assert group.keeps == {"authTokenUpdateStrategy"}, "it would be sent once more with the password that is there"
+    assert group.inputs["authTokenUpdateStrategy"] == "ROTATE", "AWS accepts a new token only with ROTATE"
+    assert group.keeps == {"authTokenUpdateStrategy"}, "an update would rotate to the current token again"
 
 
 def test_elasticache_is_multi_az_and_never_evicts(managed_stores: Recording) -> None:
@@ -285,13 +285,13 @@ def test_rds_settings_match_app_environment(managed_stores: Recording, prod: Rec
 
 def test_rds_database_name_is_unreserved_and_stable(managed_stores: Recording) -> None:
     server = managed_stores.one_of_aws("Instance")
-    assert server.inputs["dbName"] == "eco2", "RDS refuses what its engine has reserved"
-    assert server.keeps == {"dbName"}, "another name is another instance, without the rewards"
+    assert server.inputs["dbName"] == "eco2", "RDS rejects reserved words as database names"
+    assert server.keeps == {"dbName"}, "a change of dbName would replace the instance and lose its data"
 
 
 def test_final_snapshot_name_is_unique(managed_stores: Recording) -> None:
     (subnets,) = (resource for resource in managed_stores.of_aws("SubnetGroup") if "rds" in resource.type)
-    assert "name" not in subnets.inputs, "Pulumi makes up a new one each time"
+    assert "name" not in subnets.inputs, "the name must be generated by Pulumi to be unique"
     assert managed_stores.one_of_aws("Instance").inputs["finalSnapshotIdentifier"] == f"eco2-{subnets.name}-id-final"
 
 
@@ -313,7 +313,7 @@ def test_store_security_group_admits_only_cluster(name: str, port: int, managed_
 
 @pytest.mark.parametrize("service", ["scan-api", "scan-worker", "reward-worker", "authz"])
 def test_elasticache_clients_use_tls(service: str, managed_stores: Recording, prod: Recording) -> None:
-    assert environment(managed_stores, service)["REDIS_TLS"] == "true", "it would wait for an answer that never comes"
+    assert environment(managed_stores, service)["REDIS_TLS"] == "true"
     assert "REDIS_TLS" not in environment(prod, service)
 
 

@@ -107,7 +107,7 @@ def test_iam_policy_limits_attachable_policies(managed_stores: Recording) -> Non
     (statement,) = statements_allowing("iam:AttachRolePolicy")
     attached = {resource.inputs["policyArn"] for resource in managed_stores.of_aws("RolePolicyAttachment")}
     assert set(statement["Condition"]["ArnEquals"]["iam:PolicyARN"]) == attached
-    assert not statements_allowing("iam:PutRolePolicy"), "a role could be given any right"
+    assert not statements_allowing("iam:PutRolePolicy"), "inline policies could give a role any permission"
 
 
 @pytest.mark.parametrize("action", ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "kms:Decrypt"])

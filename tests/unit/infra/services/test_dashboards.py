@@ -29,7 +29,7 @@ def test_grafana_finds_three_dashboards_by_their_label(each_stack: Recording) ->
         "Eco² Broker",
         "Eco² Dead letters",
     }
-    assert len({dashboard["uid"] for dashboard in documents(each_stack)}) == 3, "one would replace the other"
+    assert len({dashboard["uid"] for dashboard in documents(each_stack)}) == 3, "the dashboards' UIDs are not unique"
 
 
 @pytest.mark.parametrize("dashboard", ALL, ids=lambda dashboard: dashboard.name)
@@ -47,7 +47,7 @@ def test_legends_use_existing_labels(dashboard: Dashboard) -> None:
         for title, query in panel.queries.items():
             for label in re.findall(r"{{(\w+)}}", title):
                 kept = label in ("pod", "job") or label in query
-                assert kept or "eco2:queue" in query, f"{panel.title}: every line of {query} would have the same name"
+                assert kept or "eco2:queue" in query, f"{panel.title}: the legend uses a label that {query} drops"
 
 
 def test_quantiles_use_histogram_buckets() -> None:

@@ -39,7 +39,7 @@ def mentions(stack: Recording, text: str) -> list[str]:
 @pytest.mark.parametrize("overlay", [OPERATORS, BROKER], ids=["operators", "broker"])
 def test_existing_operators_replace_own_and_pass_policies(overlay: dict[str, Any]) -> None:
     stack = run_stack("prod", **overlay)
-    assert mentions(stack, "rabbitmq-system") == ["alerts"], "it is one of those whose certificates may expire"
+    assert mentions(stack, "rabbitmq-system") == ["alerts"], "only the alerts may mention the operators' namespace"
     assert mentions(stack, "messaging-topology-operator") == []
     assert violations_by_rule(as_stack(stack), "prod") == {}
 

@@ -72,7 +72,9 @@ def test_public_service_is_same_with_and_without_gateway(prod: Recording, extern
     released = ["kubernetes:core/v1:Service", "eco2:app_service:AppService", "eco2:scan:Scan", "pulumi:pulumi:Stack"]
     for stack in (prod, external_gateway):
         assert public_service(stack).name == "scan-api"
-        assert list(types_of(stack, public_service(stack))) == released, "another one would get another address"
+        assert list(types_of(stack, public_service(stack))) == released, (
+            "the Service would be replaced and get a new address"
+        )
     before, after = public_service(external_gateway), public_service(prod)
     assert before.metadata == after.metadata
     assert before.spec | {"selector": after.spec["selector"]} == after.spec
@@ -129,7 +131,7 @@ def test_gateway_drains_within_grace_period(each_stack: Recording) -> None:
     assert hook["path"] == "/drain"
     assert {"name": hook["port"], "containerPort": 9001} in container["ports"]
     assert spec["terminationGracePeriodSeconds"] > DRAIN_SECONDS + BODY_SECONDS, (
-        "an upload may begin at the last moment"
+        "the grace period is too short for an upload that starts at the end of the drain"
     )
 
 
@@ -139,9 +141,11 @@ def test_https_uses_mounted_tls_secret() -> None:
     (container,) = spec["containers"]
     (volume,) = (volume for volume in spec["volumes"] if "secret" in volume)
     assert volume["secret"] == {"secretName": "api-tls", "defaultMode": 0o440}
-    assert spec["securityContext"]["fsGroup"] == spec["securityContext"]["runAsGroup"], "or Envoy cannot read the key"
+    assert spec["securityContext"]["fsGroup"] == spec["securityContext"]["runAsGroup"], (
+        "Envoy could not read the private key"
+    )
     (mount,) = (mount for mount in container["volumeMounts"] if mount["name"] == volume["name"])
-    assert "subPath" not in mount, "such a file is never renewed"
+    assert "subPath" not in mount, "a subPath mount does not receive renewed certificates"
 
     (secret,) = json.loads(stack.one("ConfigMap", "gateway").inputs["data"]["certificate.json"])["resources"]
     assert secret["tls_certificate"] == {
@@ -181,7 +185,9 @@ def test_without_an_issuer_clients_reach_the_api_while_its_gateway_starts() -> N
     clients = Addresses(("0.0.0.0/0",))
     rows = set(flow_table())
     assert {Flow(clients, GATEWAY, (8080,)), Flow(clients, API, (8000,)), Flow(GATEWAY, API, (8000,))} <= rows
-    assert not [row for row in rows if row.client == GATEWAY and row.server == AUTHZ], "nobody asks it"
+    assert not [row for row in rows if row.client == GATEWAY and row.server == AUTHZ], (
+        "the gateway may reach authz without needing it"
+    )
 
 
 def test_gateway_cannot_be_bypassed_with_issuer() -> None:
@@ -213,7 +219,7 @@ def test_envoy_exports_metrics_used_by_alerts_and_dashboards(prod: Recording) ->
     assert len(queried) > 4
     for name in queried:
         raw = f"http_public_{name.replace('rq_xx', 'rq_5xx')}"
-        assert any(re.fullmatch(pattern, raw) for pattern in kept), f"nobody would ever see {name}"
+        assert any(re.fullmatch(pattern, raw) for pattern in kept), f"Envoy does not export {name}"
 
 
 def load(**overlay: object) -> None:

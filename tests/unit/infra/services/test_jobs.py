@@ -24,8 +24,8 @@ def test_new_image_changes_job_name(name: str, dev: Recording) -> None:
     newer = run_stack("dev", appImage="registry.example/eco2-app:2")
     before, after = (job(stack, name).metadata["name"] for stack in (dev, newer))
     assert before.startswith(f"{name}-")
-    assert before != after, "a finished Job never runs again"
-    assert job(dev, name).urn == job(newer, name).urn, "the old Job would stay for ever"
+    assert before != after, "the Job keeps its name, so it would not run again"
+    assert job(dev, name).urn == job(newer, name).urn, "the URN changed with the image"
 
 
 @pytest.mark.parametrize("name", JOBS)
@@ -36,7 +36,7 @@ def test_unrelated_setting_does_not_change_job(name: str, dev: Recording) -> Non
 
 @pytest.mark.parametrize("name", JOBS)
 def test_finished_job_is_kept(name: str, each_stack: Recording) -> None:
-    assert "ttlSecondsAfterFinished" not in job(each_stack, name).spec, "the next update would miss it and run it again"
+    assert "ttlSecondsAfterFinished" not in job(each_stack, name).spec, "the next update would recreate the deleted Job"
 
 
 @pytest.mark.parametrize("name", JOBS)
@@ -47,14 +47,14 @@ def test_job_is_awaited_and_replaced_after_failure(name: str, each_stack: Record
 @pytest.mark.parametrize("name", JOBS)
 def test_job_has_active_deadline(name: str, each_stack: Recording) -> None:
     assert job(each_stack, name).spec["activeDeadlineSeconds"] < 600, (
-        "Pulumi gives up after ten minutes and knows no reason"
+        "the Job's deadline must be shorter than Pulumi's timeout"
     )
 
 
 @pytest.mark.parametrize("name", JOBS)
 def test_each_attempt_of_a_job_leaves_its_log(name: str, each_stack: Recording) -> None:
     assert template(each_stack, name)["restartPolicy"] == "Never"
-    assert job(each_stack, name).spec["backoffLimit"] >= 1, "a database that restarts would stop the update"
+    assert job(each_stack, name).spec["backoffLimit"] >= 1, "the Job is not retried"
 
 
 def test_no_service_selects_job_pods(each_stack: Recording) -> None:

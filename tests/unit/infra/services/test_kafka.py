@@ -56,7 +56,9 @@ def test_postgres_enables_bounded_logical_wal_and_keeps_volume(own_kafka: Record
     assert "wal_level = 'logical'\nmax_slot_wal_keep_size = '1GB'\n" in settings
     before, after = (stack.one("StatefulSet", "postgres") for stack in (run_stack("prod"), own_kafka))
     assert before.spec["volumeClaimTemplates"] == after.spec["volumeClaimTemplates"]
-    assert before.spec["template"]["metadata"] != after.spec["template"]["metadata"], "nobody reads the new settings"
+    assert before.spec["template"]["metadata"] != after.spec["template"]["metadata"], (
+        "PostgreSQL would not restart with the new settings"
+    )
 
 
 def test_kafka_topics_match_topology(own_kafka: Recording) -> None:
@@ -142,7 +144,9 @@ def test_high_availability_replicates_event_services() -> None:
         assert stack.one("PodDisruptionBudget", name).spec["maxUnavailable"] == 1
     assert env(stack, "kafka-connect")["CONNECT_SCHEDULED_REBALANCE_MAX_DELAY_MS"] == "0"
     rules = stack.one("NetworkPolicy", "kafka-connect").spec["egress"]
-    assert 8083 in {port["port"] for rule in rules for port in rule["ports"]}, "one could pass no request to the other"
+    assert 8083 in {port["port"] for rule in rules for port in rule["ports"]}, (
+        "Kafka Connect pods cannot reach each other"
+    )
     tolerations = stack.one("Deployment", "outbox").spec["template"]["spec"]["tolerations"]
     assert {toleration["tolerationSeconds"] for toleration in tolerations} == {10}
 

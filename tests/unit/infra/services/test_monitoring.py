@@ -70,7 +70,7 @@ def test_monitor_selects_one_service_and_port(each_stack: Recording) -> None:
         ]
         ports = [port["name"] for service in services for port in service.spec["ports"]]
         (endpoint,) = monitor.spec["endpoints"]
-        assert ports.count(endpoint["port"]) == 1, f"{monitor.name} would find nothing, or two of each"
+        assert ports.count(endpoint["port"]) == 1, f"{monitor.name} does not match exactly one port"
 
 
 def test_metrics_service_targets_pod_port(each_stack: Recording) -> None:
@@ -96,7 +96,7 @@ def test_per_queue_metrics_have_separate_endpoint(each_stack: Recording) -> None
     assert by_queue["params"]["family"] == ["queue_coarse_metrics", "queue_consumer_count"]
     assert by_queue["path"] == "/metrics/detailed"
     assert "path" not in aggregated
-    assert by_queue["relabelings"][0]["targetLabel"] == "job", "two pages of one pod would be one series of `up`"
+    assert by_queue["relabelings"][0]["targetLabel"] == "job", "both endpoints would write the same `up` series"
 
 
 def test_scrape_timeout_is_below_interval(each_stack: Recording) -> None:
@@ -112,7 +112,7 @@ def test_prometheus_rbac_covers_only_scraped_namespaces(each_stack: Recording) -
     for resource in each_stack.of_kind("Role"):
         if resource.metadata["name"] == "prometheus":
             resources = {name for rule in resource.inputs["rules"] for name in rule["resources"]}
-            assert resources == {"pods", "services", "endpointslices"}, "of Secrets it needs to know nothing"
+            assert resources == {"pods", "services", "endpointslices"}
             assert all(rule["verbs"] == ["get", "list", "watch"] for rule in resource.inputs["rules"])
 
 
@@ -122,7 +122,9 @@ def test_only_required_crds_are_installed_without_descriptions(each_stack: Recor
     assert set(ours) <= DEFINITIONS
     schema = ours["prometheuses.monitoring.coreos.com"].spec["versions"][0]["schema"]["openAPIV3Schema"]
     assert "description" not in schema
-    assert schema["properties"]["spec"]["properties"]["description"] == {"type": "string"}, "that is a property's name"
+    assert schema["properties"]["spec"]["properties"]["description"] == {"type": "string"}, (
+        "a property named description was removed"
+    )
 
 
 def test_operator_is_scoped_to_monitoring_namespace(each_stack: Recording) -> None:
@@ -153,11 +155,13 @@ def test_existing_monitoring_namespace_is_not_created(existing_prometheus: Recor
     """
     namespaces = {namespace.metadata["name"]: namespace for namespace in existing_prometheus.of_kind("Namespace")}
     assert "monitoring" not in namespaces
-    assert namespaces["eco2-monitoring"].keeps == {"metadata.name"}, "a stack that has made the other one would lose it"
+    assert namespaces["eco2-monitoring"].keeps == {"metadata.name"}, (
+        "an update would replace an existing stack's namespace"
+    )
     everything = [
         resource for resource in existing_prometheus.resources if resource.metadata.get("namespace") == "monitoring"
     ]
-    assert not everything, "it would need what the stack does not make"
+    assert not everything, "resources use a namespace that the stack does not create"
     kinds = {
         resource.type.rpartition(":")[2] for resource in existing_prometheus.resources if in_rules_namespace(resource)
     }
@@ -195,6 +199,6 @@ def test_exporter_uses_store_password_and_does_not_affect_readiness(store: str, 
     assert exporter["name"] == "metrics"
     dead_after = exporter["livenessProbe"]["periodSeconds"] * exporter["livenessProbe"].get("failureThreshold", 3)
     unready_after = exporter["readinessProbe"]["periodSeconds"] * exporter["readinessProbe"]["failureThreshold"]
-    assert unready_after > 2 * dead_after, "a store that nobody measures still answers"
+    assert unready_after > 2 * dead_after, "a failing exporter would make the store unready before it is restarted"
     (secret,) = (entry["valueFrom"]["secretKeyRef"] for entry in exporter["env"] if "valueFrom" in entry)
     assert secret["name"] in {resource.metadata["name"] for resource in each_stack.of_kind("Secret")}

@@ -183,7 +183,7 @@ def test_egress_selectors_match_service_selectors(stack: dict[str, Any]) -> None
         behind = [
             labels for where, labels in pods_of(recording) if where == namespace and selector.items() <= labels.items()
         ]
-        assert behind, f"nobody is behind a Service of {namespace}: {selector}"
+        assert behind, f"no pod in {namespace} matches the selector {selector}"
         for other_peer, labels in peers:
             if other_peer == namespace and any(labels <= pod.items() for pod in behind):
                 assert dict(labels) == selector
@@ -267,13 +267,15 @@ def test_policies_stay_within_cni_port_limit(side: str, each_stack: Recording) -
     """The EKS network policy agent keeps 24 ports per address (MAX_PORT_PROTOCOL) and drops the rest."""
     for resource in each_stack.of_kind("NetworkPolicy"):
         ports = {port for _, numbers in peers_and_ports(resource.spec, side) for port in numbers}
-        assert len(ports) + len({"UDP", "TCP"}) <= 24, f"{resource.name}, with DNS: {sorted(ports)}"
+        assert len(ports) + len({"UDP", "TCP"}) <= 24, (
+            f"{resource.name} has too many ports, counting DNS: {sorted(ports)}"
+        )
 
 
 def test_direction_without_flows_is_omitted_from_policy(each_stack: Recording) -> None:
     job = policies(each_stack, namespaces.CHARACTER)["character-migration"]
     assert job["policyTypes"] == ["Egress"]
-    assert "ingress" not in job, "the API server stores no empty list"
+    assert "ingress" not in job, "the API server drops empty lists, which causes a permanent diff"
 
 
 USES = {"RABBITMQ_HOST": USE_BROKER, "REDIS_HOST": USE_REDIS, "POSTGRES_HOST": USE_POSTGRES}
@@ -297,7 +299,7 @@ def test_workloads_depend_on_network_policies(each_stack: Recording) -> None:
             for resource in each_stack.dependencies_of(resource)
             if is_default_deny(resource)
         }
-        assert resource.metadata["namespace"] in closed, f"{resource.name} is open for a moment"
+        assert resource.metadata["namespace"] in closed, f"{resource.name} can start before its NetworkPolicies exist"
 
 
 def is_default_deny(resource: RecordedResource) -> bool:

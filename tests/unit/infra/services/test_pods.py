@@ -96,7 +96,7 @@ def test_requests_do_not_exceed_limits(each_stack: Recording) -> None:
     sized += [(resource.name, resource.spec["resources"]) for resource in made_by_operators]
     operators, exporters = 3, 2
     assert len(sized) == len(OWN_WORKLOADS) + operators + exporters + len(made_by_operators), (
-        "each has requests and limits"
+        "unexpected number of containers with requests and limits"
     )
     for name, resources in sized:
         for kind in ("cpu", "memory", "ephemeral-storage"):
@@ -136,14 +136,14 @@ def test_dev_stack_fits_two_core_node_during_update(dev: Recording) -> None:
         for container in resource.spec["template"]["spec"]["containers"]
     )
     requested += amount(dev.one("Prometheus", "prometheus").spec["resources"]["requests"]["cpu"])
-    assert requested + OTHERS + CPU_HEADROOM <= DEV_NODE, "new pods would wait for a node for ever"
+    assert requested + OTHERS + CPU_HEADROOM <= DEV_NODE, "the node has no room for the pods of a rolling update"
 
 
 def test_no_container_has_plaintext_secret(each_stack: Recording) -> None:
     for name, pod in pods(each_stack):
         for variable in (entry for container in containers(pod) for entry in container.get("env", [])):
             if any(word in variable["name"] for word in ("PASSWORD", "KEY", "TOKEN", "SECRET")):
-                assert "secretKeyRef" in variable.get("valueFrom", {}), f"{name} has {variable['name']} in plain"
+                assert "secretKeyRef" in variable.get("valueFrom", {}), f"{name} has {variable['name']} in plaintext"
 
 
 @pytest.mark.parametrize("name", OWN_WORKLOADS)
@@ -152,7 +152,7 @@ def test_our_pods_have_a_read_only_root_and_no_token(name: str, each_stack: Reco
     assert pod["automountServiceAccountToken"] is False
     assert pod["enableServiceLinks"] is False
     assert pod["serviceAccountName"] == name
-    assert pod["securityContext"]["runAsUser"] > 10000, "a lower user may be somebody on the node"
+    assert pod["securityContext"]["runAsUser"] > 10000, "the UID could belong to a user on the node"
     assert all(container["securityContext"]["readOnlyRootFilesystem"] for container in pod["containers"])
 
 
@@ -177,9 +177,9 @@ def test_only_brokers_require_specific_nodes(each_stack: Recording) -> None:
         affinity = pod.get("affinity", {}).get("nodeAffinity", {})
         terms = affinity.get("requiredDuringSchedulingIgnoredDuringExecution", {}).get("nodeSelectorTerms", [])
         operators = {rule["operator"] for term in terms for rule in term["matchExpressions"]}
-        assert operators <= {"NotIn"}, f"{name} would wait for a node that may be tainted against it"
+        assert operators <= {"NotIn"}, f"{name} has a node affinity that requires specific nodes"
         assert set(pod.get("nodeSelector", {})) <= {"kubernetes.io/os"}, (
-            f"{name} would wait for a node that may be tainted against it"
+            f"{name} has a node selector that requires specific nodes"
         )
 
 
@@ -199,7 +199,7 @@ def test_service_selects_pods_that_exist(each_stack: Recording) -> None:
     pod_labels += [m.spec["podMetadata"]["labels"] for m in each_stack.of_kind("Prometheus")]
     for service in each_stack.of_kind("Service"):
         selector = service.spec["selector"].items()
-        assert any(selector <= labels.items() for labels in pod_labels), f"nobody answers for {service.name}"
+        assert any(selector <= labels.items() for labels in pod_labels), f"{service.name} selects no pods"
 
 
 def test_workloads_with_several_pods_are_spread(prod: Recording) -> None:
@@ -207,5 +207,5 @@ def test_workloads_with_several_pods_are_spread(prod: Recording) -> None:
         if resource.spec["replicas"] > 1:
             by_node, _by_zone = resource.spec["template"]["spec"]["topologySpreadConstraints"]
             assert by_node["topologyKey"] == "kubernetes.io/hostname"
-            assert by_node["whenUnsatisfiable"] == "DoNotSchedule", f"{resource.name}: one node could take all"
-            assert by_node["nodeTaintsPolicy"] == "Honor", "with a dead node no pod could be scheduled at all"
+            assert by_node["whenUnsatisfiable"] == "DoNotSchedule", f"all pods of {resource.name} could run on one node"
+            assert by_node["nodeTaintsPolicy"] == "Honor", "a failed node would block scheduling"

@@ -34,7 +34,7 @@ def container(stack: Recording) -> dict[str, Any]:
 
 def test_postgres_durability_settings_stay_enabled(each_stack: Recording) -> None:
     weakening = {"fsync", "full_page_writes", "synchronous_commit", "wal_level"}
-    assert not weakening & set(config(each_stack)), "an event is acknowledged because its row is on disk"
+    assert not weakening & set(config(each_stack)), "a setting weakens durability"
 
 
 def test_shared_buffers_are_quarter_of_memory(dev: Recording) -> None:
@@ -43,7 +43,7 @@ def test_shared_buffers_are_quarter_of_memory(dev: Recording) -> None:
 
 def test_idle_transactions_time_out(dev: Recording) -> None:
     assert config(dev)["idle_in_transaction_session_timeout"] == "60s"
-    assert config(dev)["tcp_keepalives_idle"] == "30s", "the system's own two hours would hold them for so long"
+    assert config(dev)["tcp_keepalives_idle"] == "30s", "dead connections would not be detected promptly"
 
 
 def test_network_connections_require_password(each_stack: Recording) -> None:
@@ -77,9 +77,11 @@ def test_config_change_restarts_postgres(overlay: dict[str, Any], dev: Recording
 def test_postgres_needs_only_binaries_from_image(dev: Recording) -> None:
     mounted = {mount["mountPath"] for mount in container(dev)["volumeMounts"]}
     assert container(dev)["command"] == ["sh", "/etc/eco2-postgres/start.sh"]
-    assert "/etc/passwd" in mounted, "initdb ends when it does not find its user there"
+    assert "/etc/passwd" in mounted, "initdb fails if its user is not in /etc/passwd"
     assert f":{pod(dev)['securityContext']['runAsUser']}:" in files(dev)["passwd"]
-    assert {"/data", "/run/postgresql"} <= mounted, "the root is read-only"
+    assert {"/data", "/run/postgresql"} <= mounted, (
+        "these paths need volumes, because the root file system is read-only"
+    )
 
 
 def test_start_script_is_valid_shell() -> None:
@@ -105,9 +107,7 @@ def test_fs_group_changes_only_on_root_mismatch(dev: Recording) -> None:
 
 def test_postgres_uses_fast_shutdown(each_stack: Recording) -> None:
     stop = container(each_stack)["lifecycle"]["preStop"]["exec"]["command"]
-    assert {"stop", "--mode=fast"} <= set(stop), (
-        "SIGTERM alone waits for every client to leave, and SIGKILL comes first"
-    )
+    assert {"stop", "--mode=fast"} <= set(stop), "PostgreSQL would wait for its clients until it is killed"
 
 
 def test_probes_tolerate_crash_recovery(each_stack: Recording) -> None:
@@ -119,7 +119,7 @@ def test_probes_tolerate_crash_recovery(each_stack: Recording) -> None:
 
 
 def test_standalone_postgres_has_one_pod(each_stack: Recording) -> None:
-    assert each_stack.one("StatefulSet", *POSTGRES).spec["replicas"] == 1, "each pod would have tables of its own"
+    assert each_stack.one("StatefulSet", *POSTGRES).spec["replicas"] == 1
 
 
 def test_postgres_service_has_stable_ip(dev: Recording) -> None:

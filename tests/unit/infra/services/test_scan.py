@@ -19,7 +19,9 @@ def test_model_key_is_marked_secret(dev: Recording) -> None:
 def test_api_rollout_has_no_downtime(each_stack: Recording) -> None:
     strategy = each_stack.one("Deployment", "scan-api").spec["strategy"]["rollingUpdate"]
     assert strategy == {"maxSurge": 1, "maxUnavailable": 0}
-    assert container(each_stack, "scan-api")["lifecycle"]["preStop"], "connections still on their way would be refused"
+    assert container(each_stack, "scan-api")["lifecycle"]["preStop"], (
+        "without a preStop hook, a terminating pod refuses connections"
+    )
 
 
 def test_worker_grace_period_covers_model_call(each_stack: Recording) -> None:
@@ -34,7 +36,7 @@ def probe_paths(stack: Recording, name: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("name", ["scan-api", "scan-worker"])
 def test_liveness_ignores_dependencies(name: str, each_stack: Recording) -> None:
-    assert probe_paths(each_stack, name)["liveness"] == "/livez", "a restart brings no dependency back"
+    assert probe_paths(each_stack, name)["liveness"] == "/livez"
     probed = container(each_stack, name)
     assert probed["livenessProbe"]["httpGet"]["port"] in {port["name"] for port in probed["ports"]}
 
@@ -43,15 +45,19 @@ def test_api_probes_use_separate_port(each_stack: Recording) -> None:
     probed = container(each_stack, "scan-api")
     requests = probed["startupProbe"]["httpGet"]["port"]
     for kind in ("liveness", "readiness"):
-        assert probed[f"{kind}Probe"]["httpGet"]["port"] != requests, "kubelet would wait behind all clients"
+        assert probed[f"{kind}Probe"]["httpGet"]["port"] != requests, "probes would queue behind client requests"
 
 
 def test_api_readiness_ignores_redis(each_stack: Recording) -> None:
-    assert probe_paths(each_stack, "scan-api")["readiness"] == "/livez", "clients would be refused instead of told 503"
+    assert probe_paths(each_stack, "scan-api")["readiness"] == "/livez", (
+        "a Redis outage would remove all API pods from the Service"
+    )
 
 
 def test_api_startup_probe_requires_redis(each_stack: Recording) -> None:
-    assert probe_paths(each_stack, "scan-api")["startup"] == "/readyz", "a rollout to a wrong address would go through"
+    assert probe_paths(each_stack, "scan-api")["startup"] == "/readyz", (
+        "a rollout with a wrong Redis address would succeed"
+    )
 
 
 def test_api_startup_probe_outlasts_redis_outage(each_stack: Recording) -> None:
@@ -62,7 +68,9 @@ def test_api_startup_probe_outlasts_redis_outage(each_stack: Recording) -> None:
 def test_startup_probes_are_bounded(each_stack: Recording) -> None:
     for name in ("scan-api", "scan-worker"):
         startup = container(each_stack, name)["startupProbe"]
-        assert startup["periodSeconds"] * startup["failureThreshold"] <= 600, "liveness is not asked before it"
+        assert startup["periodSeconds"] * startup["failureThreshold"] <= 600, (
+            "a hung startup would go undetected for over ten minutes"
+        )
 
 
 def test_worker_is_ready_when_it_consumes(each_stack: Recording) -> None:

@@ -88,14 +88,14 @@ def test_cases_cover_every_app_pod(each_stack: Recording) -> None:
 
 @pytest.mark.parametrize("name", ENVIRONMENTS)
 def test_pod_gets_exactly_its_variables(name: str, each_stack: Recording) -> None:
-    assert set(env(each_stack, name)) == ENVIRONMENTS[name], "a credential that it does not use is one that it can lose"
+    assert set(env(each_stack, name)) == ENVIRONMENTS[name]
 
 
 @pytest.mark.parametrize("name", ENVIRONMENTS)
 def test_environment_has_no_duplicate_variables(name: str, each_stack: Recording) -> None:
     names = [entry["name"] for entry in container(each_stack, name)["env"]]
-    assert len(names) == len(set(names)), "which of two values holds depends on their order"
-    assert "envFrom" not in container(each_stack, name), "a key in two of its sources is decided by their order"
+    assert len(names) == len(set(names))
+    assert "envFrom" not in container(each_stack, name), "envFrom can hide duplicate variables"
 
 
 def test_database_clients_use_migrated_database(each_stack: Recording) -> None:
@@ -105,15 +105,17 @@ def test_database_clients_use_migrated_database(each_stack: Recording) -> None:
     users = [name for name, variables in ENVIRONMENTS.items() if variables >= POSTGRES]
     assert len(users) == 5
     for name in users:
-        assert database(name) == database("character-migration"), f"{name} would find no tables"
+        assert database(name) == database("character-migration"), f"{name} does not use the migrated database"
 
 
 @pytest.mark.parametrize("name", SETTINGS_CLASSES)
 def test_environment_matches_settings_class(name: str) -> None:
     fields = SETTINGS_CLASSES[name].model_fields
     variables = {variable.lower() for variable in ENVIRONMENTS[name]}
-    assert variables <= set(fields), "nobody would notice that a setting has no effect"
-    assert {field for field, info in fields.items() if info.is_required()} <= variables, "it would not start"
+    assert variables <= set(fields), "the pod has variables that the service does not read"
+    assert {field for field, info in fields.items() if info.is_required()} <= variables, (
+        "a required variable is missing"
+    )
 
 
 @pytest.mark.parametrize("name", SETTINGS_CLASSES)
@@ -154,7 +156,7 @@ def test_referenced_secrets_exist_before_pod(name: str, each_stack: Recording) -
             by_operator = ("User", source["name"].removesuffix("-user-credentials")) in dependencies
             ours = dependencies.get(("Secret", source["name"]))
             known = by_operator or (ours is not None and source["key"] in ours.inputs["data"])
-            assert known, f"{variable['name']} comes from a secret that nobody makes"
+            assert known, f"{variable['name']} refers to a Secret that is not created before the pod"
 
 
 def in_namespace(resource: RecordedResource, namespace: str) -> bool:
@@ -175,7 +177,7 @@ def test_only_readiness_probe_checks_dependencies(name: str, each_stack: Recordi
 
 def test_beat_is_singleton(each_stack: Recording) -> None:
     spec = workload(each_stack, "celery-beat").spec
-    assert (spec["replicas"], spec["strategy"]) == (1, {"type": "Recreate"}), "each task would be sent twice"
+    assert (spec["replicas"], spec["strategy"]) == (1, {"type": "Recreate"}), "two schedulers could run at once"
 
 
 @pytest.mark.parametrize("name", ["character", "authz"])
@@ -195,9 +197,9 @@ def test_service_targets_container_port(name: str, each_stack: Recording) -> Non
 
 def test_character_service_is_headless(each_stack: Recording) -> None:
     spec = each_stack.one("Service", "character").spec
-    assert spec["clusterIP"] == "None", "one connection to one address would use one pod alone"
+    assert spec["clusterIP"] == "None", "gRPC clients need a headless Service to balance across pods"
     served = {entry["name"]: entry["containerPort"] for entry in container(each_stack, "character")["ports"]}
-    assert spec["ports"][0]["port"] == served["grpc"], "the pods' addresses know the pods' own port only"
+    assert spec["ports"][0]["port"] == served["grpc"], "a headless Service cannot remap ports"
 
 
 @pytest.mark.parametrize("name", ["reward-worker", "scan-api"])

@@ -65,7 +65,7 @@ def test_tls_brokers_disable_plaintext_amqp(tls_stack: Recording) -> None:
     assert spec["tls"]["secretName"] == "rabbitmq-tls"
     assert broker_config(tls_stack)["listeners.tcp"] == "none"
     container = spec["override"]["statefulSet"]["spec"]["template"]["spec"]["containers"][0]
-    assert container["readinessProbe"]["tcpSocket"]["port"] == "amqps", "no broker would ever be ready"
+    assert container["readinessProbe"]["tcpSocket"]["port"] == "amqps", "the probe does not use the TLS port"
 
 
 def test_tls_brokers_keep_metrics_port(tls_stack: Recording) -> None:
@@ -92,7 +92,7 @@ def test_network_policies_block_plaintext_amqp(tls_stack: Recording) -> None:
 def test_tls_clients_mount_ca_file(name: str, tls_stack: Recording, pem: str) -> None:
     variables = {variable: entry.get("value") for variable, entry in env(tls_stack, name).items()}
     assert variables["RABBITMQ_PORT"] == str(AMQPS)
-    assert "rabbitmq_ca_file" in SETTINGS_CLASSES[name].model_fields, "it would go in plain"
+    assert "rabbitmq_ca_file" in SETTINGS_CLASSES[name].model_fields, "the service has no setting for the CA file"
     file = PurePosixPath(variables["RABBITMQ_CA_FILE"])
 
     (mount,) = (
@@ -137,7 +137,9 @@ def test_tls_is_off_by_default(each_stack: Recording) -> None:
 def test_topology_operator_keeps_plain_management_port(tls_stack: Recording) -> None:
     (container,) = tls_stack.one("Deployment", "messaging-topology-operator").spec["template"]["spec"]["containers"]
     variables = {entry["name"]: entry.get("value") for entry in container["env"]}
-    assert variables["CONNECT_USING_PLAIN_HTTP"] == "true", "it would ask 15671, and believe nobody there"
+    assert variables["CONNECT_USING_PLAIN_HTTP"] == "true", (
+        "the operator would use TLS without trusting the broker's CA"
+    )
 
 
 def test_tls_secret_and_ca_must_be_set_together(pem: str) -> None:

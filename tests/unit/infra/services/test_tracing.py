@@ -39,9 +39,7 @@ def test_only_traced_services_may_reach_collector(traced: Recording) -> None:
     assert upstreams(traced)["traces"] == ("collector.tracing.svc", 4318)
     assert collector_clients(traced) == NAMES
     for name in TRACED_SERVICES:
-        assert VARIABLE.lower() in SETTINGS_CLASSES[name].model_fields, (
-            "nobody would notice that a setting has no effect"
-        )
+        assert VARIABLE.lower() in SETTINGS_CLASSES[name].model_fields, "the service does not read the variable"
 
 
 def test_traced_services_cover_scan_pipeline() -> None:
