@@ -489,6 +489,9 @@ class Application:
         if self._app_image:
             for service in APP_SERVICES:
                 services.setdefault(service, {})["image"] = self._app_image
+            # Every version has these commands. The first two releases cannot run `celery -A app worker`.
+            services[WORKER]["command"] = ["python", "-m", "app.worker", "scan"]
+            services[REWARDS]["command"] = ["python", "-m", "app.worker", "reward"]
         origin = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
         for second, first in SECOND.items():
             # With "extends", the second container would also inherit the first one's ports.
