@@ -60,7 +60,8 @@ def _parse_user_id(text: str) -> str:
 
 
 async def _connect_and_erase(user: str, settings: ApiSettings) -> None:
-    redis, users = connect_async(settings, 1), UsersClient(settings.character_host, settings.character_port)
+    redis = connect_async(settings, 1)
+    users = UsersClient(settings.character_host, settings.character_port)
     try:
         await erase_user(user, ErasureStore(redis, ttl_seconds=settings.state_ttl_seconds), users)
     finally:

@@ -15,9 +15,11 @@ from . import _FOLDER, _ROOT
 
 _FOLDERS: tuple[str, ...]
 if _ROOT == _FOLDER:
-    _ALIASES, _FOLDERS = {"infra": "eco2.infra", "app.topology": "eco2.app.topology"}, ("app", "lab", "policies")
+    _ALIASES = {"infra": "eco2.infra", "app.topology": "eco2.app.topology"}
+    _FOLDERS = ("app", "lab", "policies")
 else:
-    _ALIASES, _FOLDERS = {"eco2.infra": "infra", "eco2.app": "app"}, ("eco2.policies",)
+    _ALIASES = {"eco2.infra": "infra", "eco2.app": "app"}
+    _FOLDERS = ("eco2.policies",)
 
 _moves: dict[str, list[str]] = {}
 

@@ -156,7 +156,9 @@ def build_stack(
     cluster: LabCluster, options: UpOptions, needs: StackRequirements, own_images: Mapping[str, str]
 ) -> Stack:
     """Return the stack with the lab's settings. ``own_images`` are the project's references, by their keys."""
-    checkout, programs, images = cluster.checkout, cluster.programs, cluster.images
+    checkout = cluster.checkout
+    programs = cluster.programs
+    images = cluster.images
     kafka = build_kafka_settings(cluster.pinned_image) if addons.KAFKA in images else {}
     model = {"modelImage": cluster.pinned_image(MODEL_FOR_NODES)} if MODEL_FOR_NODES in images else {}
     by_name = {key: cluster.pinned_image(name) for key, name in _BY_NAME.items() if options.settings.get(key) == name}

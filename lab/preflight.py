@@ -60,7 +60,8 @@ def find_host_problems(facts: MachineFacts, *, go_needed: tuple[int, int], bytes
         lab_ranges = ", ".join(map(str, RANGES))
         found.append(f"address range taken: {', '.join(taken)} is in use on this machine, the lab needs {lab_ranges}")
     if facts.free_bytes < bytes_needed:
-        free, needed = facts.free_bytes / GIBIBYTE, bytes_needed / GIBIBYTE
+        free = facts.free_bytes / GIBIBYTE
+        needed = bytes_needed / GIBIBYTE
         found.append(f"disk too small: {free:.1f} GiB free, {needed:.0f} GiB needed")
     return found
 

@@ -11,7 +11,8 @@ NODE_GROUP = "eco2.dev/node-group"
 """Label of pods that share a ReadWriteOnce volume, and therefore a node."""
 ACME_SOLVER = "acme.cert-manager.io/http01-solver"
 """Label of the pods that cert-manager starts in its namespace, to get a certificate for its Ingress."""
-APP, COMPONENT = "app.kubernetes.io/name", "app.kubernetes.io/component"
+APP = "app.kubernetes.io/name"
+COMPONENT = "app.kubernetes.io/component"
 
 
 def celery_process(labels: Mapping[str, str]) -> str:

@@ -132,7 +132,8 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
             is_advisory = report.is_notice or self._levels[rule.name] == protocol.ADVISORY
             message = f"{rule.description}\n{report.message}"
             if report.edition > self._edition and not is_advisory:
-                is_advisory, message = True, f"{message.rstrip('.')}. This check is new. {enforce_edition.remedy}"
+                is_advisory = True
+                message = f"{message.rstrip('.')}. This check is new. {enforce_edition.remedy}"
             if not is_advisory and report.urn and not self._has_blocked:
                 self._has_blocked = True
                 message += self._explain_defaults(report.urn)

@@ -11,7 +11,8 @@ from .rule import Rule
 from .stack_settings import LEVEL, list_stack_names, load_settings
 
 README = Path(__file__).with_name("README.md")
-BEGIN, END = "<!-- rules: python -m policies.readme -->\n", "<!-- end of rules -->\n"
+BEGIN = "<!-- rules: python -m policies.readme -->\n"
+END = "<!-- end of rules -->\n"
 
 
 def updated_readme(text: str) -> str:

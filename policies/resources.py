@@ -126,7 +126,9 @@ class Part:
     """A part of a resource's properties, with its path."""
 
     def __init__(self, resource: "Resource", path: str, value: Any) -> None:
-        self.resource, self.path, self.value = resource, path, value
+        self.resource = resource
+        self.path = path
+        self.value = value
 
     def get(self, path: str, default: Any = None) -> Any:
         """Returns the property at a path such as ``spec.template.spec``, or ``default``. "" selects the whole part."""
@@ -183,7 +185,11 @@ class Resource(Part):
     def __init__(self, type: str, name: str, urn: str, properties: Properties, protected: bool = False) -> None:
         """``type`` is Pulumi's token, like ``kubernetes:apps/v1:Deployment``."""
         super().__init__(self, "", properties)
-        self.type, self.name, self.urn, self.properties, self.protected = type, name, urn, properties, protected
+        self.type = type
+        self.name = name
+        self.urn = urn
+        self.properties = properties
+        self.protected = protected
         self._found: dict[str, Any] = {}
 
     def get(self, path: str, default: Any = None) -> Any:

@@ -7,7 +7,9 @@ from typing import Any
 from .resources import UNKNOWN, Part, Resource, Stack, as_mapping, as_sequence, get_value_at_path, has_unknown
 from .rule import Rule, Violations, rule
 
-CLUSTER, PROMETHEUS, ALERTMANAGER = "RabbitmqCluster", "Prometheus", "Alertmanager"
+CLUSTER = "RabbitmqCluster"
+PROMETHEUS = "Prometheus"
+ALERTMANAGER = "Alertmanager"
 POSTGRES = "Cluster.postgresql.cnpg.io"
 MONITORING = (PROMETHEUS, ALERTMANAGER)
 OPERATED = (CLUSTER, POSTGRES, *MONITORING)
@@ -55,7 +57,8 @@ class Pods(Part):
         path, labels = PODS[workload.kind]
         super().__init__(workload, path, workload.get(path))
         self.labels = as_mapping(workload.get(labels))
-        self.init_containers, self.running = self.list_items("initContainers"), self.list_items("containers")
+        self.init_containers = self.list_items("initContainers")
+        self.running = self.list_items("containers")
         if workload.kind == CLUSTER:
             # The labels are the operator's own.
             self.labels = {"app.kubernetes.io/name": workload.object_name, "app.kubernetes.io/component": "rabbitmq"}
@@ -197,7 +200,8 @@ def selector_matches(selector: Any, labels: Mapping[str, str]) -> bool:
 
 
 def _expression_matches(expression: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
-    key, values = str(expression.get("key")), as_sequence(expression.get("values"))
+    key = str(expression.get("key"))
+    values = as_sequence(expression.get("values"))
     answers = {
         "In": labels.get(key) in values,
         "NotIn": labels.get(key) not in values,

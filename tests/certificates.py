@@ -55,7 +55,8 @@ class Authority:
         """Issues a server certificate for these DNS names or IPv4 addresses."""
         file = self.directory / names[0]
         issued = Certificate(file.with_name(f"{file.name}.crt"), file.with_name(f"{file.name}.key"))
-        request, extensions = file.with_name(f"{file.name}.csr"), file.with_name(f"{file.name}.ext")
+        request = file.with_name(f"{file.name}.csr")
+        extensions = file.with_name(f"{file.name}.ext")
         alternatives = ",".join(f"{'IP' if name.replace('.', '').isdigit() else 'DNS'}:{name}" for name in names)
         extensions.write_text(f"{_SERVER_EXTENSIONS}\nsubjectAltName={alternatives}\n")
         _openssl("req", "-new", *_KEY, "-subj", "/CN=server", "-keyout", str(issued.key), "-out", str(request))

@@ -27,8 +27,10 @@ from tests.cluster.profiles import PROFILES, profiles_of
 from tests.common.cleanup import OWNER, cleaned_up_folder
 
 RESULTS = Path(".lab/long")
-PIECE_SECONDS, TEARDOWN_SECONDS = 45 * 60, 60
-PASSED, NOT_RUN = "passed", "not run"
+PIECE_SECONDS = 45 * 60
+TEARDOWN_SECONDS = 60
+PASSED = "passed"
+NOT_RUN = "not run"
 
 
 @dataclass(frozen=True, order=True)
@@ -83,7 +85,8 @@ def run_piece(piece: Piece) -> None:
         return
     shutil.rmtree(piece.folder, ignore_errors=True)
     piece.folder.mkdir(parents=True)
-    commit, started = run(["git", "describe", "--always", "--dirty", "--exclude=*"]).strip(), time.monotonic()
+    commit = run(["git", "describe", "--always", "--dirty", "--exclude=*"]).strip()
+    started = time.monotonic()
     say(f"{piece}: running, with its output in {piece.folder / 'log'}")
     with cleaned_up_folder(with_lab=bool(piece.profile)) as scratch:
         outcome = run_pytest(piece, scratch)
@@ -121,7 +124,8 @@ def run_pytest(piece: Piece, scratch: Path) -> str:
 
 def describe_success(report: Path) -> str:
     [suite] = ElementTree.parse(report).getroot()
-    skipped, total = int(suite.attrib["skipped"]), int(suite.attrib["tests"])
+    skipped = int(suite.attrib["skipped"])
+    total = int(suite.attrib["tests"])
     if skipped == total:
         return f"{NOT_RUN} (all tests skipped)"
     return f"{PASSED} ({skipped} of {total} skipped)" if skipped else PASSED

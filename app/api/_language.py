@@ -54,7 +54,8 @@ def _parse_language_weights(header: str) -> dict[str, float]:
     weights: dict[str, float] = {}
     for entry in header.lower().split(","):
         tag, _, parameter = (part.strip() for part in entry.partition(";"))
-        language, weight = _TAG.fullmatch(tag), _WEIGHT.fullmatch(parameter or "q=1")
+        language = _TAG.fullmatch(tag)
+        weight = _WEIGHT.fullmatch(parameter or "q=1")
         if language and weight:
             weights[language[1]] = max(float(weight[1]), weights.get(language[1], 0))
     return weights

@@ -67,7 +67,8 @@ def create_app(settings: ApiSettings) -> FastAPI:
 def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
     @asynccontextmanager
     async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Services]]:
-        redis, waiting = connect_async(settings, _REDIS_CONNECTIONS), connect_async(settings, 1, listens=True)
+        redis = connect_async(settings, _REDIS_CONNECTIONS)
+        waiting = connect_async(settings, 1, listens=True)
         scans = ScanStore(
             redis,
             ttl_seconds=settings.state_ttl_seconds,

@@ -76,7 +76,9 @@ class DeadLetterConsumer:
     def retry_waiting(self) -> None:
         """Retries the waiting messages, once a second."""
         if self._waiting and time.monotonic() >= self._next_retry_at:
-            waiting, self._waiting, self._is_store_unavailable = self._waiting, [], False
+            waiting = self._waiting
+            self._waiting = []
+            self._is_store_unavailable = False
             for message in waiting:
                 self.handle_message(message)
 

@@ -141,7 +141,8 @@ class Uploads:
             if photo.tell() > _PHOTO_BYTES:
                 raise _too_large_error(PHOTO_TOO_LARGE)
             digest, jpeg = await self._decode_photo(photo, time.monotonic() - waited_seconds)
-        user_input, callback_url = _strip_or_none(texts.get(TEXT)), _strip_or_none(texts.get(CALLBACK))
+        user_input = _strip_or_none(texts.get(TEXT))
+        callback_url = _strip_or_none(texts.get(CALLBACK))
         digest.update((user_input or "").encode())
         if callback_url:
             digest.update(b"\0" + callback_url.encode())
@@ -193,7 +194,8 @@ async def read_form(content_type: str, body: AsyncIterator[bytes], photo: Binary
     boundary = _get_header_parameter(header, "boundary").rstrip().encode("latin-1", "replace")
     if not boundary:
         raise _broken_form_error("The header Content-Type names no boundary")
-    parts, file = _FormParts(), UploadFile(photo)
+    parts = _FormParts()
+    file = UploadFile(photo)
     try:
         parser = _create_multipart_parser(boundary, parts)
         async for chunk in body:
@@ -353,7 +355,8 @@ async def _read_json(request: Request, user: str, language: Language) -> NewScan
     except ValidationError as error:
         raise RequestValidationError([{**item, "loc": ("body", *item["loc"])} for item in error.errors()]) from error
     check_image_url(scan.image_url)
-    user_input, callback_url = _strip_or_none(scan.user_input), _strip_or_none(scan.callback_url)
+    user_input = _strip_or_none(scan.user_input)
+    callback_url = _strip_or_none(scan.callback_url)
     content = [scan.image_url, user_input, *([callback_url] if callback_url else [])]
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()
     return NewScan(

@@ -68,7 +68,9 @@ def parse_arguments(argv: list[str]) -> argparse.Namespace:
             token = _read_token_from_stdin()
         except BadToken as error:
             parser.error(f"cannot read a token from standard input: {error}")
-        args.jti, args.until = token.id, token.expires if args.until is None else args.until
+        args.jti = token.id
+        if args.until is None:
+            args.until = token.expires
     if args.command == "block":
         if args.until is None:
             parser.error("the token's expiry time is unknown: pass it with --until")
@@ -152,7 +154,8 @@ def serve_auth_checks(settings: AuthzSettings) -> NoReturn:
     stopping = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stopping.set())
-    blocked, health_servicer = BlockList(), health.HealthServicer()
+    blocked = BlockList()
+    health_servicer = health.HealthServicer()
     sync = BlockListSync(
         blocked, BlockStore(connect_redis(settings, connections=2)), broker_connection(settings), health_servicer
     )

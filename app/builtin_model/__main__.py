@@ -58,7 +58,8 @@ def main() -> None:
 
 async def _serve_model(app: web.Application, listener: socket.socket, settings: Settings) -> None:
     """Serves until SIGTERM, then finishes the calls in progress."""
-    ending, health = asyncio.Event(), LoopHealth()
+    ending = asyncio.Event()
+    health = LoopHealth()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ending.set)
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_SECONDS)
     await runner.setup()

@@ -44,7 +44,8 @@ def build_classification_answer(seen: Recognition) -> dict[str, Any]:
 
 def build_disposal_answer(question: Question) -> dict[str, Any]:
     """Raises ``ValueError`` for a category without a rule."""
-    seen, language = question.classification, question.language
+    seen = question.classification
+    language = question.language
     rule = rules.rule_name(seen.major_category, seen.middle_category)
     if rule not in RULES:
         raise ValueError("the category has no rule")

@@ -100,7 +100,8 @@ class _Graph:
     """Builds an ONNX graph. Its methods take and return the names of values."""
 
     def __init__(self, file: Path, encoder: str) -> None:
-        self._file, self._encoder = file.resolve(), encoder
+        self._file = file.resolve()
+        self._encoder = encoder
         with file.open("rb") as content:
             self._header = json.loads(content.read(int.from_bytes(content.read(8), "little")))
         del self._header["__metadata__"]
@@ -134,14 +135,16 @@ class _Graph:
         return str(tensor.name)
 
     def add_linear_layer(self, states: str, prefix: str, third: int | None = None) -> str:
-        matrix, bias = self.add_weight(f"{prefix}weight", third), self.add_weight(f"{prefix}bias", third)
+        matrix = self.add_weight(f"{prefix}weight", third)
+        bias = self.add_weight(f"{prefix}bias", third)
         return self.add_node("Gemm", states, matrix, bias, transB=1)
 
     def add_quantised_linear_layer(self, states: str, prefix: str) -> str:
         """Multiplies in integers, which takes half the time of ``linear``."""
         if states not in self._quantised:
             self._quantised[states] = self._quantise_states(states)
-        (integers, patch_scales), (matrix, column_scales) = self._quantised[states], self._quantise_weights(prefix)
+        integers, patch_scales = self._quantised[states]
+        matrix, column_scales = self._quantise_weights(prefix)
         inputs = (
             integers,
             matrix,
@@ -160,8 +163,10 @@ class _Graph:
         """
         blocks = self.add_node("Reshape", states, self.add_constant([-1, _BLOCK]))
         blocks = self.add_node("MatMul", blocks, self.add_constant(_ROTATION))
-        rotated, channels = self.add_node("Reshape", blocks, self.add_constant([_PATCHES, -1])), self.add_constant([1])
-        highest, lowest = self.add_node("ReduceMax", rotated, channels), self.add_node("ReduceMin", rotated, channels)
+        rotated = self.add_node("Reshape", blocks, self.add_constant([_PATCHES, -1]))
+        channels = self.add_constant([1])
+        highest = self.add_node("ReduceMax", rotated, channels)
+        lowest = self.add_node("ReduceMin", rotated, channels)
         largest = self.add_node("Max", highest, self.add_node("Neg", lowest), self.add_constant(np.float32(_EPSILON)))
         scales = self.add_node("Div", largest, self.add_constant(np.float32(_STATE_MAX)))
         zeros = self.add_constant(np.full(_PATCHES, _STATE_ZERO, np.uint8))
@@ -177,7 +182,8 @@ class _Graph:
         return self.add_constant(np.rint(matrix / scales).astype(np.int8)), self.add_constant(scales)
 
     def add_layer_norm(self, states: str, prefix: str) -> str:
-        scale, bias = self.add_weight(f"{prefix}weight"), self.add_weight(f"{prefix}bias")
+        scale = self.add_weight(f"{prefix}weight")
+        bias = self.add_weight(f"{prefix}bias")
         return self.add_node("LayerNormalization", states, scale, bias, epsilon=_EPSILON)
 
     def add_mlp(self, states: str, prefix: str, linear: Callable[[str, str], str]) -> str:

@@ -105,7 +105,8 @@ def _append_remaining(output: BinaryIO, read: Reader) -> None:
 
 def _append_with_retries(output: BinaryIO, read: Callable[[], Iterator[bytes]], count: Callable[[int], object]) -> None:
     """Appends at least one byte, with retries. A connection that breaks after it delivered data is not an error."""
-    before, pauses = output.tell(), list(_RETRY_SECONDS)
+    before = output.tell()
+    pauses = list(_RETRY_SECONDS)
     while output.tell() == before:
         try:
             for chunk in read():

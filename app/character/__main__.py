@@ -54,7 +54,8 @@ def main() -> None:
         signal.signal(number, lambda *_: stopping.set())
 
     database = create_database(settings, connections=settings.database_connections + _OWN_CONNECTIONS, is_watched=True)
-    decisions, catalogue = Decisions(database, settings.event_bus), Catalogue()
+    decisions = Decisions(database, settings.event_bus)
+    catalogue = Catalogue()
     listener = create_catalogue_listener(catalogue, database, broker_connection(settings))
     health_servicer = health.HealthServicer()
     watch = DatabaseWatch(decisions.can_write, pause_seconds=1, patience_seconds=3)

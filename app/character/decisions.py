@@ -122,7 +122,8 @@ class Decisions:
             return None if row is None else _decision_from_row(row, request, is_repeated=True)
 
     def _make_decision(self, request: RewardRequest, catalogue: Snapshot) -> Decision:
-        character, now = find_earned_character(request, catalogue), datetime.now(UTC)
+        character = find_earned_character(request, catalogue)
+        now = datetime.now(UTC)
         values = {
             "task_id": request.task_id,
             "user_id": request.user_id,

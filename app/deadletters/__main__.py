@@ -152,7 +152,8 @@ def run_command(args: argparse.Namespace, browse: Browse, scans: ReopeningStore,
         if args.command in ACTIONS and args.yes:
             done, refused = _run_action(ACTIONS[args.command], pages, scans)
         else:
-            done, refused = _print_messages(args, (letter for _, letters in pages for letter in letters), scans), 0
+            done = _print_messages(args, (letter for _, letters in pages for letter in letters), scans)
+            refused = 0
     if refused or stopping.is_set():
         return ExitCode.REFUSED
     return ExitCode.DONE if done else ExitCode.NOTHING
@@ -229,7 +230,8 @@ def _json_default(value: Any) -> str:
 
 def _format_row(letter: DeadLetter) -> str:
     """Formats one table row. The column widths are fixed, so rows can be printed as they arrive."""
-    age, size = _format_age(letter.age), len(letter.body)
+    age = _format_age(letter.age)
+    size = len(letter.body)
     cells = (letter.queue, letter.task_id, letter.task, letter.reason, age, letter.replays, size)
     columns = [_format_cell(cell, width) for cell, (_, width) in zip(cells, _COLUMNS, strict=True)]
     return "  ".join((*columns, _replace_control_characters(letter.scan_error)))

@@ -132,10 +132,12 @@ def select_messages(
     args: Namespace, browse: Browse, scans: ReopeningStore, stopping: threading.Event
 ) -> Generator[Page, None, None]:
     """Yields the messages that match the arguments. If ``stopping`` is set, it ends after the current page."""
-    left, knows_errors = args.limit, True
+    left = args.limit
+    knows_errors = True
     for queue in queues_to_search(args):
         with browse(queue) as browser:
-            seen, told_at = 0, time.monotonic()
+            seen = 0
+            told_at = time.monotonic()
             for page in browser.pages(PAGE_SIZE):
                 if stopping.is_set():
                     return

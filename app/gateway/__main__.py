@@ -34,8 +34,10 @@ def _token_settings(settings: GatewaySettings) -> Tokens | None:
 
     Exits if they are incomplete, because the gateway would then reject or trust every client.
     """
-    issuer, audience = settings.auth_issuer, settings.auth_audience
-    jwks_uri, jwks = settings.auth_jwks_uri, settings.auth_jwks
+    issuer = settings.auth_issuer
+    audience = settings.auth_audience
+    jwks_uri = settings.auth_jwks_uri
+    jwks = settings.auth_jwks
     if not (issuer or audience or jwks_uri or jwks):
         return None
     if not (issuer and audience and bool(jwks_uri) != bool(jwks)):

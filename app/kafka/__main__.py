@@ -69,7 +69,8 @@ def main() -> int:
     database = create_database(settings, connections=_DATABASE_CONNECTIONS)
     # Character has already written the event together with its decision.
     step = create_reward_step(settings, publish=lambda _: None)
-    completed, granted = topology.SCAN_COMPLETED.name, topology.REWARD_GRANTED.name
+    completed = topology.SCAN_COMPLETED.name
+    granted = topology.REWARD_GRANTED.name
     reward, ownership, my = topology.EVENT_GROUPS
     rewards = make_reward_saver(step.run, settings.worker_concurrency)
     subscriptions: tuple[tuple[str, list[str], Save, float], ...] = (

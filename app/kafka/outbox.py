@@ -141,7 +141,8 @@ class Outbox:
             self._database.dispose()
 
     def _reconcile_connector(self, database: Connection) -> str:
-        server, slot = read_server(database), read_slot(database)
+        server = read_server(database)
+        slot = read_slot(database)
         if server != self._prepared_server:
             self._prepare_database(database)
             self._prepared_server = server

@@ -141,7 +141,8 @@ class DeliveryTracker:
     def record_confirmed_position(self, database: Connection, progress: Progress, slot: ReplicationSlot) -> None:
         """Records what the slot has confirmed since the last call. The slot's replay must have finished."""
         if progress.begun_at != self._started_at:
-            self._started_at, self._open = progress.begun_at, None
+            self._started_at = progress.begun_at
+            self._open = None
             self._checkpoints.clear()
         self._add_checkpoint(database)
         delivered = progress.delivered

@@ -44,7 +44,8 @@ class Confirm:
     def record_outcome(self, failure: Exception | None) -> None:
         """Records the outcome. Only the first call counts, because the broker confirms a message after returning it."""
         if not self._is_settled:
-            self._is_settled, self._failure = True, failure
+            self._is_settled = True
+            self._failure = failure
             self._open.release()
 
     def wait(self) -> None:
@@ -81,7 +82,8 @@ class ConfirmChannel:
 
     def _send_message(self, confirm: Confirm) -> None:
         exchange, routing_key, message = confirm.publication
-        mandatory, immediate = True, False
+        mandatory = True
+        immediate = False
         try:
             # basic_publish would try to read from the socket before each message.
             arguments = (0, exchange, routing_key, mandatory, immediate)

@@ -110,7 +110,8 @@ class FanoutListener:
         queue = Queue(name, exchange, durable=False, exclusive=True, auto_delete=True)(channel)
         queue.declare()
         consumer = Consumer(channel, [queue], no_ack=True, on_message=self._on_message, auto_declare=False)
-        looked_at, self._load_at = time.monotonic(), 0.0
+        looked_at = time.monotonic()
+        self._load_at = 0.0
         while not self._stopping.is_set():
             if time.monotonic() >= self._load_at:
                 self._resynchronize()

@@ -34,7 +34,9 @@ class HttpTransport:
     """Reuses connections between calls. ``url`` is absolute, and the proxy comes from the environment."""
 
     def __init__(self, url: str, headers: Mapping[str, str], connect_seconds: float) -> None:
-        self._url, self._headers, self._connect_seconds = urlsplit(url), dict(headers), connect_seconds
+        self._url = urlsplit(url)
+        self._headers = dict(headers)
+        self._connect_seconds = connect_seconds
         self._tls = ssl.create_default_context() if self._url.scheme == "https" else None
         host = self._url.netloc.rpartition("@")[2]
         proxy = (
@@ -96,7 +98,8 @@ class HttpTransport:
 
     def _new_connection(self, seconds: float) -> HTTPConnection:
         target = self._proxy or self._url
-        host, port = target.hostname or "", target.port
+        host = target.hostname or ""
+        port = target.port
         if self._tls is None:
             return HTTPConnection(host, port, timeout=seconds)
         connection = HTTPSConnection(host, port, timeout=seconds, context=self._tls)
@@ -132,7 +135,8 @@ class _DeadlineSocket:
 
 class _DeadlineReader(io.RawIOBase):
     def __init__(self, bounded: _DeadlineSocket, plain: socket.socket) -> None:
-        self._bounded, self._plain = bounded, plain
+        self._bounded = bounded
+        self._plain = plain
         # Keeps the socket open until the answer is read, though its connection may be closed before.
         self._reader = plain.makefile("rb", buffering=0)
 

@@ -20,12 +20,17 @@ def truncate_after_last_scan(jpeg: bytes) -> bytes:
 
     If the end marker is missing, a decoder would read data that a phone has appended, such as a video, as segments.
     """
-    offset, missing, is_progressive, end_of_scan = 2, 0, False, _MARKER
+    offset = 2
+    missing = 0
+    is_progressive = False
+    end_of_scan = _MARKER
     while segment := SEGMENT.match(jpeg, offset):
-        kind, offset = segment[1][0], segment.start(2) + int.from_bytes(segment[2], "big")
+        kind = segment[1][0]
+        offset = segment.start(2) + int.from_bytes(segment[2], "big")
         content = jpeg[segment.end() : offset]
         if kind in _FRAMES:
-            missing, is_progressive = _COEFFICIENTS * sum(content[5:6]), kind in _PROGRESSIVE
+            missing = _COEFFICIENTS * sum(content[5:6])
+            is_progressive = kind in _PROGRESSIVE
         elif kind == _RESTARTS:
             end_of_scan = _NON_RESTART_MARKER if any(content) else _MARKER
         elif kind == SCAN and len(content) > 3:
@@ -38,7 +43,8 @@ def truncate_after_last_scan(jpeg: bytes) -> bytes:
 
 def _count_completed_coefficients(scan_header: bytes, is_progressive: bool) -> int:
     """Counts the coefficients of a block, over all colour components, whose last bit is in this scan."""
-    components, (first, last, bits) = scan_header[0], scan_header[-3:]
+    components = scan_header[0]
+    first, last, bits = scan_header[-3:]
     if not is_progressive:
         return components * _COEFFICIENTS
     return 0 if bits & 0x0F else components * (last - first + 1)

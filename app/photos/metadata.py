@@ -38,7 +38,8 @@ def split_metadata(photo: bytes) -> tuple[bytes, bytes]:
 
 
 def _join_segments(pieces: Iterator[tuple[bool, bytes]]) -> tuple[bytes, bytes]:
-    picture, exif = [], b""
+    picture = []
+    exif = b""
     for is_picture, piece in pieces:
         if is_picture:
             picture.append(piece)
@@ -52,7 +53,8 @@ def _iter_jpeg_segments(photo: bytes) -> Iterator[tuple[bool, bytes]]:
     offset = 2
     yield True, photo[:offset]
     while segment := SEGMENT.match(photo, offset):
-        kind, end = segment[1][0], segment.start(2) + int.from_bytes(segment[2], "big")
+        kind = segment[1][0]
+        end = segment.start(2) + int.from_bytes(segment[2], "big")
         if kind not in _JPEG_NOTES:
             yield True, photo[segment.start(1) - 1 : end]
         elif photo.startswith(_JPEG_EXIF, segment.end()):
@@ -69,7 +71,8 @@ def _iter_png_chunks(photo: bytes) -> Iterator[tuple[bool, bytes]]:
     yield True, photo[:offset]
     while offset + _PNG_CHUNK.size <= len(photo):
         length, kind = _PNG_CHUNK.unpack_from(photo, offset)
-        start, offset = offset, offset + _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
+        start = offset
+        offset = offset + _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
         if kind in _PNG_PICTURE:
             yield True, photo[start:offset]
         elif kind == b"eXIf":

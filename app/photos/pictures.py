@@ -81,7 +81,8 @@ class DecoderPool:
 def _load_pillow_plugins() -> None:
     """Loads Pillow's plugins, which would otherwise delay the first scan by 70 ms of CPU time."""
     Image.init()
-    file, turned = BytesIO(), Image.Exif()
+    file = BytesIO()
+    turned = Image.Exif()
     turned[ExifTags.Base.Orientation] = 3
     Image.new("RGB", (1, 1)).save(file, "JPEG", exif=turned)
     file.seek(0)
@@ -176,7 +177,8 @@ def _decoded_size(width: int, height: int) -> tuple[int, int]:
 
 def _apply_orientation(picture: Image.Image, exif: bytes) -> Image.Image:
     """Rotates the picture according to the extracted EXIF data, or else the EXIF data that the decoder found."""
-    notes, orientation = Image.Exif(), 1
+    notes = Image.Exif()
+    orientation = 1
     with suppress(Exception):  # Broken metadata must not reject a photo.
         notes.load(exif or picture.info.get("exif", b""))
         orientation = notes.get(ExifTags.Base.Orientation, 1)

@@ -192,9 +192,11 @@ def join_alternatives(items: Iterable[Item], language: Language) -> str:
 @cache
 def _describe_match(match: _search.Match, language: Language) -> ItemMatch:
     """The result is shared between callers: do not change it."""
-    item, case = match.item, None
+    item = match.item
+    case = None
     if match.case:
-        when, then = CASES[match.case].when.to(language), CASES[match.case].then.to(language)
+        when = CASES[match.case].when.to(language)
+        then = CASES[match.case].then.to(language)
         case = MatchedCase(when=when, then=then, index=item.all_cases.index(match.case))
     warnings = [WARNINGS[warning].text.to(language) for warning in item.all_warnings]
     return ItemMatch(**summarize_item(item.id, language).model_dump(), exact=match.exact, warnings=warnings, case=case)

@@ -126,7 +126,8 @@ class Resolver:
         new = _Lookup()
         try:
             with self._lock:
-                lookup, known = self._lookups.setdefault(query, new), self._known.get(query)
+                lookup = self._lookups.setdefault(query, new)
+                known = self._known.get(query)
             if lookup is new:
                 _start_thread(self._look_up, query, new)
         except BaseException:  # Includes a task's soft time limit. Callers must not wait for a thread that never ran.

@@ -67,11 +67,13 @@ class ConsumerHealth(LoopHealth):
     def consuming(self) -> None:
         """Records that the consumer is connected and receiving messages."""
         self.beat()
-        self._is_consuming, self._is_excused = True, False
+        self._is_consuming = True
+        self._is_excused = False
 
     def connecting(self) -> None:
         """Records that the consumer is waiting for the broker, or finishing its last messages."""
-        self._is_consuming, self._is_excused = False, True
+        self._is_consuming = False
+        self._is_excused = True
 
     going_down = connecting
 

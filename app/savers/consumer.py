@@ -140,7 +140,8 @@ class BatchConsumer:
 
         Returns False if the process shuts down before the batch is saved.
         """
-        batch, wait = self._held[: self._size], _FIRST_WAIT_SECONDS
+        batch = self._held[: self._size]
+        wait = _FIRST_WAIT_SECONDS
         while True:
             saving = self._saver.submit(save_valid_events, self._queue, self._save, [held.event for held in batch])
             while not saving.done():

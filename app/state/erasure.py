@@ -60,12 +60,14 @@ class ErasureStore:
 
         The final check is a script, so it also waits until the replicas have all deletions.
         """
-        before, after = None, await self._run_id()
+        before = None
+        after = await self._run_id()
         while before != after:
             await self._erase_keys(users)
             # Webhooks are erased last, because a scan adds one when it ends.
             await self._erase_webhooks(users)
-            before, after = after, await self._run_id()
+            before = after
+            after = await self._run_id()
 
     async def _erase_keys(self, users: Collection[str]) -> None:
         patterns = [part for user in users for part in (user, idempotency_key(user, ""))]

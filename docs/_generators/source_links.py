@@ -26,12 +26,14 @@ class _SourceLinks(Treeprocessor):
 
 
 def _show_path(link: Element, path: str) -> None:
-    link.tag, link.attrib = "span", {}
+    link.tag = "span"
+    link.attrib = {}
     if path not in "".join(link.itertext()):
         note = SubElement(link, "span")
         note.text = " ("
         code = SubElement(note, "code")
-        code.text, code.tail = path, " in the repository)"
+        code.text = path
+        code.tail = " in the repository)"
 
 
 class _Extension(Extension):

@@ -49,7 +49,8 @@ def run_with_progress(
 ) -> bool:
     """Runs a program with its progress on the terminal, and returns whether it succeeded. Raises ``ProgramError``."""
     say(f"$ {shlex.join([program, *arguments])}")
-    argv, variables = [find_program(program), *arguments], environment or {}
+    argv = [find_program(program), *arguments]
+    variables = environment or {}
     try:
         return run_in_terminal(argv, stdin=subprocess.DEVNULL, environment=variables, timeout_seconds=seconds) == 0
     except subprocess.TimeoutExpired as error:

@@ -43,7 +43,8 @@ def parse_settings(checkout: Checkout, texts: Sequence[str]) -> dict[str, str]:
     from eco2._project.project import IMAGE, image_key
     from eco2._project.stack_file import read_stack_file
 
-    schema, pairs = read_stack_file(checkout.root / "Pulumi.yaml")["config"], [split_key_value(text) for text in texts]
+    schema = read_stack_file(checkout.root / "Pulumi.yaml")["config"]
+    pairs = [split_key_value(text) for text in texts]
     if own_image_key := image_key(checkout.project):
         pairs = [(own_image_key if key == IMAGE else key, value) for key, value in pairs]
         schema |= {own_image_key: {}, IMAGE: {}}

@@ -17,9 +17,11 @@ from eco2._cli.target import format_command, open_stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from infra.library.celery._checks import LAUNCHER_FOLDER
 
-_ECO2, _ECO2_WORKER = "eco2", ("scan", "reward-worker")
+_ECO2 = "eco2"
+_ECO2_WORKER = ("scan", "reward-worker")
 _FILTERS = ("queue", "task_id", "reason", "task", "error", "newer_than")
-_ONLY_FOR_ECO2, _ONLY_FOR_CELERY = ("error", "newer_than"), ("task", "to")
+_ONLY_FOR_ECO2 = ("error", "newer_than")
+_ONLY_FOR_CELERY = ("task", "to")
 _KUBECTL_EXIT = re.compile(r"(?m)^command terminated with exit code \d+\n")
 
 
@@ -34,7 +36,8 @@ class _WorkerDeployment:
     @property
     def app(self) -> str:
         """Matches the name of the app's vhost, because two namespaces can have apps with the same name."""
-        name, namespace = labels_of(self.deployment)["app.kubernetes.io/name"], namespace_of(self.deployment)
+        name = labels_of(self.deployment)["app.kubernetes.io/name"]
+        namespace = namespace_of(self.deployment)
         return _ECO2 if self.is_eco2 else name if name == namespace else f"{namespace}.{name}"
 
     @property
@@ -118,7 +121,8 @@ def _choose_deployment(
 def _build_command(workers: _WorkerDeployment, arguments: Namespace) -> list[str]:
     command = ["requeue" if workers.is_eco2 and arguments.action == "retry" else arguments.action]
     for name in (*_FILTERS, "limit", "to", "all", "yes"):
-        value, option = getattr(arguments, name, None), f"--{name.replace('_', '-')}"
+        value = getattr(arguments, name, None)
+        option = f"--{name.replace('_', '-')}"
         if value is None or value is False:
             continue
         if name in (_ONLY_FOR_CELERY if workers.is_eco2 else _ONLY_FOR_ECO2):

@@ -76,7 +76,8 @@ def newest(volumes: Iterable[Object]) -> list[Object]:
 
 def claim_of(volume: Object) -> Object:
     """Returns a claim with the volume's former claim name that binds to the same volume."""
-    spec, claim = volume["spec"], volume["spec"]["claimRef"]
+    spec = volume["spec"]
+    claim = volume["spec"]["claimRef"]
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",

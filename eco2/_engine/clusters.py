@@ -123,7 +123,8 @@ class Clusters:
         """Returns None if there is nothing to compare, or no permission to do so."""
         own = [obj for obj in self._state.objects if obj.get("provider", "") == provider]
         own.sort(key=lambda obj: _WITNESSES.get(kubectl_type(obj), len(_WITNESSES)))
-        uids, found = {metadata_of(obj)["uid"] for obj in own}, None
+        uids = {metadata_of(obj)["uid"] for obj in own}
+        found = None
         for _, kind, namespace in list(_group(own))[:_MAX_LISTINGS]:
             with suppress(Forbidden):
                 if found := any(live["metadata"].get("uid") in uids for live in cluster.items(kind, namespace)):

@@ -166,7 +166,8 @@ def _to_plain_text(message: str) -> str:
 
 
 def _parse_step(step: Json) -> Step:
-    old, new = step.get("old") or {}, step.get("new") or {}
+    old = step.get("old") or {}
+    new = step.get("new") or {}
     kinds = {path: diff["diffKind"] for path, diff in (step.get("detailedDiff") or {}).items()}
     return Step(
         operation=step["op"],

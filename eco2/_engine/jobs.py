@@ -28,7 +28,8 @@ def is_own_job(type_: str, metadata: Mapping[str, Any]) -> bool:
 
 def stop_job(cluster: ClusterClient, metadata: Mapping[str, Any]) -> None:
     """Deletes a Job, and waits until its pods are gone. Raises ``ClusterError``."""
-    name, namespace = metadata["name"], f"--namespace={metadata['namespace']}"
+    name = metadata["name"]
+    namespace = f"--namespace={metadata['namespace']}"
     say_to_stderr(f"Stopping the Job {metadata['namespace']}/{name} ...")
     cluster.run("delete", "job", name, namespace, "--ignore-not-found")
     pods = ("pods", f"--selector=job-name={name}", namespace)
@@ -39,7 +40,8 @@ class JobOutput:
     """Prints the logs of the Jobs that an update runs."""
 
     def __init__(self, events: Events, clusters: Clusters) -> None:
-        self._events, self._clusters = events, clusters
+        self._events = events
+        self._clusters = clusters
         self._shown: dict[str, set[str]] = {}
         self._complete: set[str] = set()
 
@@ -51,7 +53,8 @@ class JobOutput:
         self._complete = set(self._events.succeeded)
 
     def _show_log(self, step: Step) -> None:
-        name, namespace = step.new["metadata"]["name"], step.new["metadata"]["namespace"]
+        name = step.new["metadata"]["name"]
+        namespace = step.new["metadata"]["namespace"]
         options = (f"--selector=job-name={name}", f"--namespace={namespace}", "--timestamps", f"--tail={_MAX_LINES}")
         lines = dict.fromkeys(filter(None, self._clusters.of_provider(step.provider).run("logs", *options).split("\n")))
         for stamp, _, text in sorted((line.partition(" ") for line in lines), key=lambda parts: parts[0]):

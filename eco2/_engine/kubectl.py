@@ -33,7 +33,10 @@ class ClusterClient:
 
     def __init__(self, context: str = "", kubeconfig: str = "", folder: Path | None = None, cluster: str = "") -> None:
         """As in Pulumi's provider, ``kubeconfig`` is a path relative to ``folder``, or the file's content."""
-        self._context, self._kubeconfig, self._folder, self._cluster = context, kubeconfig, folder, cluster
+        self._context = context
+        self._kubeconfig = kubeconfig
+        self._folder = folder
+        self._cluster = cluster
         self._answers: dict[tuple[str, ...], Object | None] = {}
 
     def get_context_name(self) -> str:

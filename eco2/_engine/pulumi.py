@@ -163,12 +163,14 @@ class Pulumi:
 
 def _stop(process: subprocess.Popen[bytes]) -> bool:
     """Returns whether Pulumi has ended in order. A second Ctrl-C makes it exit without recording unfinished steps."""
-    requests, next_request = 0, 0.0
+    requests = 0
+    next_request = 0.0
     while process.poll() is None:
         with suppress(KeyboardInterrupt):
             # Programs such as `timeout` send their signal twice.
             if time.monotonic() >= next_request:
-                requests, next_request = requests + 1, time.monotonic() + 1
+                requests = requests + 1
+                next_request = time.monotonic() + 1
                 process.send_signal(getattr(signal, "CTRL_BREAK_EVENT", signal.SIGINT))
                 say_to_stderr("Waiting for Pulumi to stop ...")
             process.wait()

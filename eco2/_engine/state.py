@@ -10,7 +10,8 @@ from eco2._engine.pulumi import Pulumi
 Resource = Mapping[str, Any]
 """A resource in the format of `pulumi stack export`."""
 
-DEPLOYMENT, JOB = "kubernetes:apps/v1:Deployment", "kubernetes:batch/v1:Job"
+DEPLOYMENT = "kubernetes:apps/v1:Deployment"
+JOB = "kubernetes:batch/v1:Job"
 _SPECIAL = "4dabf18193072939515e22adb298388d"
 """The key with which Pulumi's state marks a special value, such as a secret."""
 

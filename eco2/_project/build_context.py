@@ -66,7 +66,8 @@ def find_ignore_file(project: Path) -> Path:
 
 def warn_of_private_files(project: Path) -> None:
     """Names the private files that `COPY . .` would put into the project's image."""
-    file, private = find_ignore_file(project), IgnoreRules("\n".join(PRIVATE_FILES))
+    file = find_ignore_file(project)
+    private = IgnoreRules("\n".join(PRIVATE_FILES))
     try:
         # The lab's folder holds the disks of its nodes.
         rules = IgnoreRules((file.read_text("utf-8-sig", "replace") if file.is_file() else "") + "\n.lab")

@@ -66,12 +66,14 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool = True) -> list[Pa
             f"{folder / 'Pulumi.yaml'} has a runtime of its own, which does not use {_FILE}. Update Eco² with your "
             "package manager, or set the runtime options `toolchain: pip` and `virtualenv`"
         )
-    content, written = RequirementsFile(file), wheel.write(file.parent)
+    content = RequirementsFile(file)
+    written = wheel.write(file.parent)
     if content.text:
         notes = [*_update_requirements(content, written, aws=aws), *_find_conflicts(content, wheel)]
     else:
         sdks = map(_pin_installed_version, (*_SDKS, _AWS) if aws else _SDKS)
-        content.text, notes = _HEADER + "\n".join([f"./{written.name}", *sdks, ""]), []
+        content.text = _HEADER + "\n".join([f"./{written.name}", *sdks, ""])
+        notes = []
     content.save()
     sys.stderr.writelines(f"{file}: {note}\n" for note in notes)
     return [*declared, file, written]
@@ -79,7 +81,8 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool = True) -> list[Pa
 
 def _update_requirements(content: RequirementsFile, wheel: Path, *, aws: bool) -> list[str]:
     """Replace the previous wheel, and return a sentence about each change."""
-    notes, previous = [], _WHEEL.search(content.text)
+    notes = []
+    previous = _WHEEL.search(content.text)
     content.require_wheel(wheel)
     if not previous or previous[1] != wheel.name:
         notes.append(f"Eco² now comes from ./{wheel.name}.")

@@ -43,9 +43,11 @@ class RequirementsFile:
 
     def __init__(self, path: Path) -> None:
         data = path.read_bytes() if path.is_file() else b""
-        self._path, self._encoding = path, _UTF_16.get(data[:2], "utf-8")
+        self._path = path
+        self._encoding = _UTF_16.get(data[:2], "utf-8")
         text = data.decode(self._encoding, "surrogateescape" if self._encoding == "utf-8" else "replace")
-        self._bom, self.text = _BOM * text.startswith(_BOM), text.removeprefix(_BOM)
+        self._bom = _BOM * text.startswith(_BOM)
+        self.text = text.removeprefix(_BOM)
 
     def find(self, name: str) -> Iterator[Requirement]:
         """Yield a package's requirements, without following ``-r`` lines."""
@@ -101,7 +103,8 @@ def _parse_entry(text: str, folder: Path) -> Entry | None:
     source = text[editable.end() :].strip("'\"") if editable else text
     if source.startswith("-"):
         return None
-    entry, location = Entry(text, is_editable=bool(editable)), source.partition(";")[0].strip()
+    entry = Entry(text, is_editable=bool(editable))
+    location = source.partition(";")[0].strip()
     with suppress(InvalidRequirement):
         if " @ " in location or not (editable or location.endswith((".whl", ".tar.gz", ".zip"))):
             requirement = Requirement(source)
@@ -132,5 +135,7 @@ def ranges_overlap(first: SpecifierSet, second: SpecifierSet) -> bool:
 
 def _split_line(line: str) -> tuple[str, str]:
     """Return a line's requirement without options such as ``--hash``, and its comment."""
-    code, comment, *_ = *re.split(r"((?:^|\s+)#.*)", re.sub(r"\\\r?\n", "", line), maxsplit=1), ""
+    joined = re.sub(r"\\\r?\n", "", line)
+    code, *rest = re.split(r"((?:^|\s+)#.*)", joined, maxsplit=1)
+    comment = rest[0] if rest else ""
     return re.split(r"\s+--", code.strip())[0], comment

@@ -22,8 +22,10 @@ RECEIVERS = {"webhook": "alertWebhookUrl", "slack": "alertSlackUrl"}
 WEBHOOK_SECRET = "webhookSecret"
 """Setting this secret enables webhooks."""
 
-CLUSTER, TOPOLOGY = "clusterOperatorManifest", "topologyOperatorManifest"
-PROMETHEUS, POSTGRES = "prometheusOperatorManifest", "postgresOperatorManifest"
+CLUSTER = "clusterOperatorManifest"
+TOPOLOGY = "topologyOperatorManifest"
+PROMETHEUS = "prometheusOperatorManifest"
+POSTGRES = "postgresOperatorManifest"
 
 
 def read_stack_file(file: Path) -> dict[str, Any]:

@@ -7,7 +7,8 @@ from typing import Annotated
 from ..library.checks import SettingsError, at_least, one_of
 from .keys import Group, Key
 
-ROTATE, SET = "ROTATE", "SET"
+ROTATE = "ROTATE"
+SET = "SET"
 ZONES = 3
 """Brokers in three zones keep their majority when any one zone fails. Brokers in two zones do not."""
 

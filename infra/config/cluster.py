@@ -20,7 +20,9 @@ from .resources import Component
 
 CONFIG_NAMESPACE = "eco2"
 REQUIRED = "required"
-_OWN, _SHARED, _EXISTING = "own", "shared", "existing"
+_OWN = "own"
+_SHARED = "shared"
+_EXISTING = "existing"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -156,7 +158,9 @@ def _list_field_names(arguments: type) -> list[str]:
 
 def _configured_values(group: type[Group], *same: str, **renamed: str) -> dict[str, Any]:
     """Returns the validated values of the fields that the project sets, keyed by argument name."""
-    config, keys, values = pulumi.Config(CONFIG_NAMESPACE), group.keys(), {}
+    config = pulumi.Config(CONFIG_NAMESPACE)
+    keys = group.keys()
+    values = {}
     for argument, field in ({name: name for name in same} | renamed).items():
         type_, key = keys[field]
         if config.get(key.name) is not None:

@@ -8,8 +8,10 @@ from ..library.postgres._flows import OPERATOR_NAMESPACE
 from .backups import Backups
 from .keys import Group, Key
 
-_OWN, _EXISTING = "own", "existing"
-_FORWARD, _BACK = "forward", "back"
+_OWN = "own"
+_EXISTING = "existing"
+_FORWARD = "forward"
+_BACK = "back"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -37,7 +37,8 @@ class Component(Group):
     def __post_init__(self) -> None:
         super().__post_init__()
         for kind in ("cpu", "memory"):
-            request, limit = getattr(self, f"{kind}_request"), getattr(self, f"{kind}_limit")
+            request = getattr(self, f"{kind}_request")
+            limit = getattr(self, f"{kind}_limit")
             if amount(request) > amount(limit):
                 key = f"{self.resources_key()}.{kind}"
                 raise SettingsError(
@@ -63,7 +64,8 @@ class Component(Group):
 
     @classmethod
     def values(cls, config: pulumi.Config) -> dict[str, Any]:
-        key, flat = cls.resources_key(), super().values(config)
+        key = cls.resources_key()
+        flat = super().values(config)
         overrides = chosen(key, config.get_object(key, {}))
         if not cls.has_flat_keys:
             return flat | chosen(key, defaults().get(key, {})) | overrides

@@ -207,14 +207,16 @@ class Authz(Replicated):
     component = "authz"
 
 
-_EXTERNAL, _BUILTIN = "external", "builtin"
+_EXTERNAL = "external"
+_BUILTIN = "builtin"
 _NO_KEY = "unset"
 """The default of modelApiKey. Without one, Pulumi would require a key in every stack. An empty key is valid."""
 
 
 def _check_key_is_given(config: pulumi.Config) -> None:
     """Requires a key and warns if it is unencrypted. Pulumi checks neither for a setting that has a default."""
-    key, remedy = config.get("modelApiKey", _NO_KEY), "Use: pulumi config set --secret eco2:modelApiKey"
+    key = config.get("modelApiKey", _NO_KEY)
+    remedy = "Use: pulumi config set --secret eco2:modelApiKey"
     if key == _NO_KEY:
         raise SettingsError(f"modelApiKey is not set. An external model needs it; model builtin does not. {remedy}")
     if key and not is_config_secret("eco2:modelApiKey"):

@@ -26,9 +26,11 @@ def name_child(
 
     The choice never depends on other components, so adding or removing one renames nothing.
     """
-    name, other = fallback, usual
+    name = fallback
+    other = usual
     if isinstance(usual, str) and (is_unique or not provider_of(opts)):
-        name, other = usual, fallback
+        name = usual
+        other = fallback
     program = current_program()
     path = program.type_paths.get(opts.parent, "")
     program.names.add((path, name))
@@ -55,7 +57,8 @@ def name_shared(usual: str, opts: pulumi.ResourceOptions, suffix: str = "") -> N
 def adapt_child(child: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
     """Records a component's type path, and lets the provider replace a Secret or ConfigMap that it cannot update."""
     if isinstance(child.resource, pulumi.ComponentResource):
-        paths, parent = current_program().type_paths, child.opts.parent
+        paths = current_program().type_paths
+        parent = child.opts.parent
         paths[child.resource] = f"{paths.get(parent, parent.pulumi_resource_type) if parent else ''}${child.type_}"
     if not _may_be_replaced_on_change(child):
         return None
@@ -65,7 +68,8 @@ def adapt_child(child: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTran
 
 def _may_be_replaced_on_change(child: pulumi.ResourceTransformationArgs) -> bool:
     """Generated passwords ignore changes, so they stay protected. The program can restore all other contents."""
-    setting, metadata = _MUTABLE_SETTINGS.get(child.type_), child.props.get("metadata")
+    setting = _MUTABLE_SETTINGS.get(child.type_)
+    metadata = child.props.get("metadata")
     if not setting or not isinstance(metadata, ObjectMetaArgs) or not _is_labelled(metadata):
         return False
     is_mutable = not provider_of(child.opts) and pulumi.runtime.get_config(setting) == "true"

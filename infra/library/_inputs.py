@@ -89,7 +89,8 @@ def accepts_inputs(target: _Callable) -> _Callable:
     whether a resource exists. An Output can therefore be empty only in a collection, or as an ``Input[str | None]``.
     """
     original = vars(target)["__init__"] if inspect.isclass(target) else target
-    signature, owner = inspect.signature(original), target.__qualname__.removesuffix(".__init__")
+    signature = inspect.signature(original)
+    owner = target.__qualname__.removesuffix(".__init__")
 
     @wraps(original)
     def call(*arguments: Any, **keywords: Any) -> Any:
@@ -122,7 +123,8 @@ def _accept(label: str, annotation: Any, value: Any, within: type | None = None)
     if isinstance(value, pulumi.Output | Awaitable):
         if Awaitable not in kinds:
             raise SettingsError(_describe_plain_argument(label, kinds, within))
-        output, secrets = pulumi.Output.from_input(value), current_program().secrets
+        output = pulumi.Output.from_input(value)
+        secrets = current_program().secrets
 
         async def convert(known: object) -> object:
             converted = _convert(label, kinds[Awaitable][0], known, within)

@@ -39,7 +39,8 @@ _current: ContextVar[Program] = ContextVar("program")
 
 
 def current_program() -> Program:
-    engine, program = (get_monitor(), pulumi.runtime.get_root_resource()), _current.get(None)
+    engine = (get_monitor(), pulumi.runtime.get_root_resource())
+    program = _current.get(None)
     if program is None or program.engine != engine:
         _current.set(program := Program(engine))
     return program

@@ -15,7 +15,9 @@ def create_state_reader() -> Callable[[], Any]:
     Its result is a protobuf Struct with each resource's ``type`` and ``outputs``, by URN.
     """
     # A backend without organizations may not accept the full name.
-    organization, stack, monitor = pulumi.get_organization(), pulumi.get_stack(), get_monitor()
+    organization = pulumi.get_organization()
+    stack = pulumi.get_stack()
+    monitor = get_monitor()
     full_name = stack if organization == "organization" else f"{organization}/{pulumi.get_project()}/{stack}"
     return lambda: _read_resources(monitor, full_name)
 

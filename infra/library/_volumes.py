@@ -19,7 +19,9 @@ from ._inputs import derive
 from .kubernetes._hooks import Inputs, create_before_update_hook
 from .kubernetes.resources import amount
 
-CLAIM, STATEFUL_SET, PROMETHEUS = "PersistentVolumeClaim", "StatefulSet", "Prometheus"
+CLAIM = "PersistentVolumeClaim"
+STATEFUL_SET = "StatefulSet"
+PROMETHEUS = "Prometheus"
 _CLAIM_SPECS = {
     CLAIM: "spec",
     STATEFUL_SET: "spec.volumeClaimTemplates[0].spec",

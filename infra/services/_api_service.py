@@ -13,7 +13,8 @@ from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import Exposure
 
-HTTP_PORT, HTTPS_PORT = 80, 443
+HTTP_PORT = 80
+HTTPS_PORT = 443
 AWS_CONTROLLER = _AWS_CONTROLLER
 """The load balancer class of the AWS Load Balancer Controller."""
 DRAIN_SECONDS = BODY_SECONDS + ANSWER_SECONDS

@@ -47,7 +47,8 @@ HEALTH = Port(name="health", number=HEALTH_PORT)
 
 CONFIGURATION = "eco2.dev/configuration"
 """A pod annotation that restarts Envoy when its configuration changes. Envoy reads the file only at startup."""
-FOLDER, FILE = "/etc/gateway", "envoy.json"
+FOLDER = "/etc/gateway"
+FILE = "envoy.json"
 HEAP_SHARE = 0.75
 """The share of the memory limit above which Envoy rejects requests, to avoid being killed for lack of memory."""
 END_SECONDS = 15
@@ -144,10 +145,12 @@ def deployment_spec(name: str, args: GatewayArgs, configuration: str) -> apps.De
 
 
 def container(name: str, args: GatewayArgs) -> core.ContainerArgs:
-    images, resources = args.platform.images, args.settings.resources
+    images = args.platform.images
+    resources = args.settings.resources
     threads = math.ceil(amount(cast(str, resources.cpu_limit)))
     drain = core.HTTPGetActionArgs(path="/drain", port=HEALTH.name)
-    ports, folders = [HTTP, METRICS, HEALTH], {name: FOLDER}
+    ports = [HTTP, METRICS, HEALTH]
+    folders = {name: FOLDER}
     startup = by_http("/readyz", HEALTH.name, every=1, failures=60)
     if args.settings.tls_secret:
         # Probe over TLS, so that a pod with an unusable certificate never replaces a working one.

@@ -37,7 +37,8 @@ from .postgres.server import Postgres, PostgresArgs
 
 def verify_manifests(config: Settings) -> None:
     """Raises ``ManifestError`` if a manifest fails its checksum. Call it before declaring any resource."""
-    operators, monitoring = config.operators, config.monitoring
+    operators = config.operators
+    monitoring = config.monitoring
     if config.rabbitmq.own_operators:
         Manifest("clusterOperatorManifest", operators.cluster_manifest, operators.cluster_sha256).verified()
         Manifest("topologyOperatorManifest", operators.topology_manifest, operators.topology_sha256).verified()
@@ -162,7 +163,8 @@ def platform_of(
 
 def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, broker: RabbitMQ) -> None:
     """Declares monitors, alerts and dashboards, plus Prometheus and its operator unless the cluster has them."""
-    settings, closed = config.monitoring, network.policies
+    settings = config.monitoring
+    closed = network.policies
     has_receivers = config.alerting.receivers is not None
     defined: list[pulumi.Resource] = [closed]
     if settings.operator:

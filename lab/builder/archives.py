@@ -54,7 +54,8 @@ def write_layer(files: Mapping[str, Path], layer: Path) -> None:
     """Write a layer with these executable files (path in the image → source) and an empty ``/tmp``."""
     with tarfile.open(layer, "w") as tar:
         directory = tarfile.TarInfo("tmp")
-        directory.type, directory.mode = tarfile.DIRTYPE, 0o1777
+        directory.type = tarfile.DIRTYPE
+        directory.mode = 0o1777
         tar.addfile(directory)
         for target, source in sorted(files.items()):
             info = _clear_owner_and_time(tar.gettarinfo(source, target.lstrip("/")))

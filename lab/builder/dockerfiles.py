@@ -36,7 +36,8 @@ class Buildah:
 
     def build_image(self, context: Path, *options: str, name: str, scratch: Path) -> str:
         """Build ``context`` with these ``options`` of buildah; returns the image's ID."""
-        pip_configuration, identity = scratch / "pip.conf", scratch / "id"
+        pip_configuration = scratch / "pip.conf"
+        identity = scratch / "id"
         pip_configuration.write_text(pip_settings(host_pip_settings()))
         maven = [f"--secret=id=maven,src={file}" for file in _MAVEN_SETTINGS if file.is_file()][:1]
         mounts = (f"{CERTIFICATES}:{CERTIFICATES}:ro", f"{pip_configuration}:/etc/pip.conf:ro")

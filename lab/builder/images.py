@@ -297,10 +297,14 @@ class ImageBuilder:
     """Builds images in the background. A caller waits only for the image that it needs."""
 
     def __init__(self, cache: Cache, root: Path, tools: ToolBuilder, images: Sequence[Image] = IMAGES) -> None:
-        self._cache, self._root, self._tools, self._images = cache, root, tools, images
+        self._cache = cache
+        self._root = root
+        self._tools = tools
+        self._images = images
         self._buildah = Buildah(cache.root / "buildah")
         self._buildah_lock = threading.Lock()
-        self._minimal_key, self._minimal_lock = content_hash(MINIMAL_RECIPE), threading.Lock()
+        self._minimal_key = content_hash(MINIMAL_RECIPE)
+        self._minimal_lock = threading.Lock()
         self._slots = threading.Semaphore(_PARALLEL_BUILDS)
         self._keys: dict[str, str] = {}
         for image in images:
@@ -382,7 +386,9 @@ class ImageBuilder:
                     self.wait_for_archive(base)
 
     def _build_image(self, image: Image, directory: Path) -> None:
-        name, archive, layer = self.reference(image.name), directory / "image.tar", directory / _LAYER
+        name = self.reference(image.name)
+        archive = directory / "image.tar"
+        layer = directory / _LAYER
         match image:
             case DockerfileImage():
                 context = self._root / image.context

@@ -42,7 +42,8 @@ class Manifests:
 
         def build(directory: Path) -> None:
             module, version = _module(folder, name)
-            found, manifest = module / path.format(version=version.removeprefix("v")), directory / "manifest.yml"
+            found = module / path.format(version=version.removeprefix("v"))
+            manifest = directory / "manifest.yml"
             if found.is_dir():
                 manifest.write_text(released(run([self.kubectl, "kustomize", found]), version))
             else:

@@ -23,7 +23,8 @@ def build_project_image(cache: Cache, folder: Path, base: str, base_archive: Pat
 
     The build has separate storage, so that other builds do not prune its layers. Raises ``CliError``.
     """
-    buildah, latest = Buildah(cache.root / "buildah-project"), f"{_REPOSITORY}:latest"
+    buildah = Buildah(cache.root / "buildah-project")
+    latest = f"{_REPOSITORY}:latest"
     public = [f"docker.io/library/{name}" for name in PUBLIC_BASES]
     buildah.load_image(base, base_archive, *public)
     with cache.temporary_directory() as scratch:

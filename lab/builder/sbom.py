@@ -81,7 +81,8 @@ def list_python_packages(files: Mapping[str, bytes]) -> Iterator[Component]:
     for path, content in files.items():
         if path.endswith("/METADATA"):
             metadata = HeaderParser().parsestr(content.decode())
-            name, version = re.sub(r"[-_.]+", "-", metadata["Name"]).lower(), metadata["Version"]
+            name = re.sub(r"[-_.]+", "-", metadata["Name"]).lower()
+            version = metadata["Version"]
             yield _build_sbom_component(PackageURL("pypi", None, name, version))
 
 

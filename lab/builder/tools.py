@@ -191,7 +191,9 @@ def _read_go_version() -> str:
 @contextmanager
 def _progress_log(name: str, sources: Path) -> Iterator[Path]:
     """Yield a log file, and periodically print progress based on it. The build writes one line per package."""
-    log, finished, started = sources / "log", threading.Event(), time.monotonic()
+    log = sources / "log"
+    finished = threading.Event()
+    started = time.monotonic()
     packages = sum(not line.startswith("#") for line in (sources / "vendor" / "modules.txt").read_text().splitlines())
 
     def print_progress() -> None:
@@ -283,7 +285,8 @@ class ToolBuilder:
         """The hash of each program's build inputs."""
 
     def _ensure_tool(self, tool: Tool) -> Path:
-        started, is_new = time.monotonic(), not tool.is_built(self._cache)
+        started = time.monotonic()
+        is_new = not tool.is_built(self._cache)
         directory = self._cache.ensure("tools", self._entries[tool.name], tool.build_binaries)
         if is_new:
             say(f"  {tool.name} built in {time.monotonic() - started:.0f} s")

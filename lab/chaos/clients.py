@@ -60,7 +60,8 @@ def failure_reason(status: int, problem: Json) -> str:
 
 
 async def submit_scan(http: aiohttp.ClientSession, url: Url, user: str, photo: bytes) -> Scan:
-    scan, form = Scan(posted=time.monotonic()), aiohttp.FormData()
+    scan = Scan(posted=time.monotonic())
+    form = aiohttp.FormData()
     form.add_field("image", photo, filename="photo.jpg")
     try:
         async with http.post(f"{url()}/classify/async", data=form, headers={"X-User-ID": user}) as answer:
@@ -104,7 +105,8 @@ async def run_scan(http: aiohttp.ClientSession, url: Url, user: str, photo: byte
 
 async def ticks_at_rate(per_second: float, until: asyncio.Event) -> AsyncIterator[int]:
     """Yield 0, 1, 2 and so on at a fixed rate, however long the previous request takes."""
-    started, position = time.monotonic(), 0
+    started = time.monotonic()
+    position = 0
     while not until.is_set():
         yield position
         position += 1
@@ -112,7 +114,8 @@ async def ticks_at_rate(per_second: float, until: asyncio.Event) -> AsyncIterato
 
 
 async def run_scans(url: Url, per_second: float, users: str) -> list[Scan]:
-    photo, finished = PHOTO.read_bytes(), asyncio.Event()
+    photo = PHOTO.read_bytes()
+    finished = asyncio.Event()
     timeout = aiohttp.ClientTimeout(POST_TIMEOUT_SECONDS, ceil_threshold=POST_TIMEOUT_SECONDS + 1)
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), timeout=timeout) as http:
         (await http.get(f"{url()}/livez")).release()  # Warm up: the first request is slower than the others.
@@ -144,7 +147,8 @@ def main() -> None:
     parser.add_argument("--users", required=True, help="prefix of the user names")
     parser.add_argument("--output", type=Path, required=True, help="output file, with one JSON line per scan")
     arguments = parser.parse_args()
-    url, load = arguments.url, (arguments.rate, arguments.users)
+    url = arguments.url
+    load = (arguments.rate, arguments.users)
     scans = asyncio.run(run_scans(lambda: url.rstrip("/"), *load) if url else run_balanced(*load))
     arguments.output.write_text("".join(json.dumps(asdict(scan)) + "\n" for scan in scans))
 

@@ -74,7 +74,8 @@ class FaultRun:
 
     def result(self) -> FaultResult:
         """Return the result, based on the rows that PostgreSQL has now."""
-        rows, offset = self.rows, time.time() - time.monotonic()
+        rows = self.rows
+        offset = time.time() - time.monotonic()
         kept = {user for user, _ in set(rows.granted) & set(rows.ownerships) & set(rows.copies)}
         times = {user: decided_at.timestamp() - offset for user, decided_at in rows.decided.items() if user in kept}
         decided = {n: times[rows.user_id_at(n)] for n in range(len(self.scans)) if rows.user_id_at(n) in times}

@@ -39,7 +39,8 @@ class Lab:
 
     def kill_redis(self) -> None:
         """Kill Redis once it has flushed its writes. With a slow disk, it could otherwise lose two seconds of them."""
-        processes, store = self.redis_processes(), self.connect_redis()
+        processes = self.redis_processes()
+        store = self.connect_redis()
 
         def has_written() -> bool:
             persistence = store.info("persistence")

@@ -13,7 +13,8 @@ from lab.clients.apis import Json
 from lab.clients.shell import Shell
 
 PODS = 3
-SERVER_PORT, SENTINEL_PORT = 6379, 26379
+SERVER_PORT = 6379
+SENTINEL_PORT = 26379
 
 
 @dataclass(frozen=True)
@@ -42,12 +43,14 @@ class RedisGroup:
 
     def connect_servers(self) -> dict[str, redis.Redis]:
         """Return an administrator's client for each server, by pod name."""
-        services, pods = self._get_service_ips(), [f"{self.name}-{ordinal}" for ordinal in range(PODS)]
+        services = self._get_service_ips()
+        pods = [f"{self.name}-{ordinal}" for ordinal in range(PODS)]
         addresses = {pods[0]: services[self.name]} if self._is_single() else {pod: services[pod] for pod in pods}
         return {pod: self._connect_redis(address, SERVER_PORT) for pod, address in addresses.items()}
 
     def connect_sentinels(self) -> list[redis.Redis]:
-        services, pods = self._get_service_ips(), [f"{self.name}-sentinel-{ordinal}" for ordinal in range(PODS)]
+        services = self._get_service_ips()
+        pods = [f"{self.name}-sentinel-{ordinal}" for ordinal in range(PODS)]
         return [] if self._is_single() else [self._connect_redis(services[pod], SENTINEL_PORT) for pod in pods]
 
     def primary_name(self) -> str:
@@ -87,7 +90,8 @@ class RedisGroup:
 
     def _could_promote(self, sentinel: redis.Redis) -> bool:
         with sentinel:
-            primary, replicas = self._reported_primary(sentinel), sentinel.sentinel_slaves(self.name)
+            primary = self._reported_primary(sentinel)
+            replicas = sentinel.sentinel_slaves(self.name)
         states = [(replica["flags"], replica["master-link-status"], replica["slave-priority"]) for replica in replicas]
         return primary["flags"] == "master" and states == [("slave", "ok", 100)] * 2
 

@@ -28,8 +28,10 @@ def stack_requirements(
     checkout: Checkout, stack: str, stack_config: Mapping[str, Any], settings: Mapping[str, str]
 ) -> StackRequirements:
     """``stack_config`` is the stack's file, and ``settings`` override it. Raises ``CliError``."""
-    values, is_eco2 = config_values(stack_config, settings), not project.image_key(checkout.project)
-    is_high, bucket = str(values.get("highAvailability")).lower() == "true", backup_bucket(values)
+    values = config_values(stack_config, settings)
+    is_eco2 = not project.image_key(checkout.project)
+    is_high = str(values.get("highAvailability")).lower() == "true"
+    bucket = backup_bucket(values)
     scaling = (
         values.get("apiScaling"),
         values.get("workerScaling"),

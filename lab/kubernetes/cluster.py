@@ -134,7 +134,8 @@ class LabCluster:
 
     def add_nodes(self, record: LabRecord, store: Path) -> None:
         """Start the missing nodes beside the running ones. Does not wait."""
-        new, planned = self.find_missing_nodes(), self._build_lab_record()
+        new = self.find_missing_nodes()
+        planned = self._build_lab_record()
         replace(record, namespaces=planned.namespaces, links=planned.links, nodes=planned.nodes).save()
         network.connect_nodes(new, self.nodes)
         for node in new:
@@ -251,7 +252,8 @@ class LabCluster:
         )
 
     def _start_node(self, node: Node, store: Path) -> None:
-        spec, files = self._build_node_spec(node), self.checkout.nodes / node.name
+        spec = self._build_node_spec(node)
+        files = self.checkout.nodes / node.name
         run_directory(node.name).mkdir(parents=True)
         clone_image_store(store, self._node_directory(node, "/var/lib/containerd"))
         for directory in spec.private_directories.values():

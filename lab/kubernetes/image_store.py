@@ -76,7 +76,8 @@ class ImageStore:
     @contextmanager
     def _running_containerd(self, directory: Path) -> Iterator[Path]:
         with self.cache.temporary_directory() as state:
-            socket, configuration = state / "containerd.sock", state / "containerd.toml"
+            socket = state / "containerd.sock"
+            configuration = state / "containerd.toml"
             configuration.write_text(_build_containerd_config(directory / "root", state, socket))
             with (state / "log").open("wb") as log:
                 command = ["unshare", "--mount", str(self.containerd), "--config", str(configuration)]

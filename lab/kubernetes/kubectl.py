@@ -57,10 +57,12 @@ def find_unready_components(objects: Iterable[Mapping[str, Any]], nodes: Iterabl
     reasons = {name: ready.get(name, "not registered yet") for name in nodes}
     lines = [f"node {name} is not Ready: {reason}" for name, reason in reasons.items() if reason]
     for deployment in by_kind["Deployment"]:
-        wanted, status = deployment["spec"]["replicas"], deployment["status"]
+        wanted = deployment["spec"]["replicas"]
+        status = deployment["status"]
         current = status.get("observedGeneration") == deployment["metadata"]["generation"]
         if not current or min(status.get("updatedReplicas", 0), status.get("availableReplicas", 0)) < wanted:
-            namespace, name = deployment["metadata"]["namespace"], deployment["metadata"]["name"]
+            namespace = deployment["metadata"]["namespace"]
+            name = deployment["metadata"]["name"]
             pods = [_get_waiting_reason(pod) for pod in by_kind["Pod"] if _belongs_to_deployment(pod, namespace, name)]
             lines.append(f"{namespace}/{name} is not available: {', '.join(filter(None, pods)) or 'no pod yet'}")
     apis = {service["metadata"]["name"]: _condition_problem(service, "Available") for service in by_kind["APIService"]}

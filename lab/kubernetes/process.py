@@ -41,7 +41,8 @@ class RunningProcess:
         self.pid: int | None = None
         self.ready = False
         self.starts = 0
-        self._log, self._authority = log, authority
+        self._log = log
+        self._authority = authority
         self._last_seen = "nothing yet"
 
     def start_if_ready(self) -> None:
@@ -76,7 +77,8 @@ class RunningProcess:
 
     def record_exit(self, status: int) -> ExitedError:
         """Record waitpid's exit ``status``, and return the error. ``start_if_ready`` restarts the program."""
-        self.pid, self.ready = None, False
+        self.pid = None
+        self.ready = False
         code = os.waitstatus_to_exitcode(status)
         outcome = f"was ended by signal {-code}" if code < 0 else f"exited with code {code}"
         return ExitedError(f"{self.process.name} {outcome}:\n{self._read_log_tail()}")

@@ -21,7 +21,8 @@ GATEWAY = f"{NAME}/traefik-gateway"
 ADDRESS = str(SERVICE_RANGE[80])
 _SERVICE_HOST = f"{NAME}.{NAME}.svc"
 """The certificate always has this name, because the Gateway needs a certificate even without routes."""
-_RELOAD_SECONDS, _HANDSHAKE_SECONDS = 120, 5
+_RELOAD_SECONDS = 120
+_HANDSHAKE_SECONDS = 5
 
 
 def install_gateway_api(kubectl: Kubectl, manifest: Path) -> None:
@@ -47,7 +48,8 @@ def update_certificate(kubectl: Kubectl, pki: Pki) -> dict[str, Path | None]:
     pki.issue_web_certificate(
         [_SERVICE_HOST, *(host for host, has_certificate in hosts.items() if not has_certificate)]
     )
-    certificate, authority = pki.certificate_path(WEB).read_text(), pki.certificate_path(WEB_AUTHORITY)
+    certificate = pki.certificate_path(WEB).read_text()
+    authority = pki.certificate_path(WEB_AUTHORITY)
     secret = {
         "apiVersion": "v1",
         "kind": "Secret",
@@ -63,7 +65,8 @@ def update_certificate(kubectl: Kubectl, pki: Pki) -> dict[str, Path | None]:
 def find_hosts(routes: Iterable[Mapping[str, Any]], secrets: Iterable[Mapping[str, Any]]) -> dict[str, bool]:
     """Return the HTTPS hostnames of Ingresses and HTTPRoutes, each with whether an Ingress has its certificate."""
     existing = {(secret["metadata"]["namespace"], secret["metadata"]["name"]) for secret in secrets}
-    hosts, certified = set(), set()
+    hosts = set()
+    certified = set()
     for route in routes:
         hosts.update(route["spec"].get("hostnames", ()))
         for tls in route["spec"].get("tls", ()):

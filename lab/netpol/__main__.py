@@ -35,10 +35,12 @@ class Enforcer:
     """Updates a node's rules whenever a pod, namespace, NetworkPolicy or Service changes."""
 
     def __init__(self, node: Node, connect: Connect) -> None:
-        self._node, self._connect = node, connect
+        self._node = node
+        self._connect = connect
         self._changed = threading.Event()
         self._watchers = [Watcher(path, connect, self._changed.set) for path in PATHS]
-        self._loaded, self._known = "", frozenset[str]()
+        self._loaded = ""
+        self._known = frozenset[str]()
 
     @property
     def ready(self) -> bool:

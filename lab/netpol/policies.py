@@ -47,7 +47,9 @@ class Pod:
     @classmethod
     def from_api_object(cls, pod: Object) -> "Pod | None":
         """Convert an API object. Return None if the pod has no address, uses the host network, or has finished."""
-        metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status", {})
+        metadata = pod["metadata"]
+        spec = pod["spec"]
+        status = pod.get("status", {})
         address = status.get("podIP") or (metadata.get("annotations") or {}).get(ADDRESS)
         if not address or spec.get("hostNetwork") or status.get("phase") in _FINISHED:
             return None
@@ -154,7 +156,8 @@ def selector_matches(selector: Object, labels: Labels) -> bool:
 
 
 def _expression_matches(expression: Object, labels: Labels) -> bool:
-    value, values = labels.get(expression["key"]), expression.get("values") or ()
+    value = labels.get(expression["key"])
+    values = expression.get("values") or ()
     return {
         "In": value in values,
         "NotIn": value not in values,
@@ -213,7 +216,8 @@ def _list_port_allowances(
         return []
     if port is None:
         return [Allowance(peers)]
-    protocol, number = port.get("protocol") or "TCP", port.get("port")
+    protocol = port.get("protocol") or "TCP"
+    number = port.get("port")
     if number is None:
         return [Allowance(peers, protocol)]
     if isinstance(number, int):
@@ -238,7 +242,8 @@ def _list_service_allowances(
     The rule's peers are matched against the Service's selector, as if it were a pod's labels.
     """
     for service in cluster.services:
-        home, spec = service["metadata"]["namespace"], service["spec"]
+        home = service["metadata"]["namespace"]
+        spec = service["spec"]
         selector = spec.get("selector") or {}
         if not any("ipBlock" not in peer and _is_peer(home, selector, peer, namespace, cluster) for peer in peers):
             continue

@@ -42,7 +42,8 @@ def build_nft_ruleset(node: Node, cluster: ClusterState) -> str:
     egress_fields = _ORIGINAL_DESTINATION if cluster.filters_before_dnat else _SERVER
     egress, to_egress = _build_pod_chains(local, Direction.EGRESS, cluster, egress_fields)
     ingress, to_ingress = _build_pod_chains(local, Direction.INGRESS, cluster, _CLIENT)
-    gateway, known = IPv4Network(node.pods)[1], [pod.address for pod in cluster.pods]
+    gateway = IPv4Network(node.pods)[1]
+    known = [pod.address for pod in cluster.pods]
     lines = [
         "set pods {",
         "  type ipv4_addr",
@@ -107,7 +108,8 @@ def _build_pod_chains(
 ) -> tuple[list[str], list[str]]:
     """Return a chain for each pod that policies restrict, and the rule that jumps to those chains."""
     side, last = ("saddr", "refuse") if direction is Direction.EGRESS else ("daddr", "refuse-client")
-    chains, jumps = [], []
+    chains = []
+    jumps = []
     for pod in pods:
         allowed = compute_allowed_traffic(pod, direction, cluster)
         if allowed is None:

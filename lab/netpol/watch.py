@@ -43,7 +43,9 @@ class Watcher:
         """The objects, keyed by namespace and name."""
         self.version = ""
         """The resource version from which the watch resumes, or "" if the objects must be listed first."""
-        self._path, self._connect, self._changed = path, connect, changed
+        self._path = path
+        self._connect = connect
+        self._changed = changed
         self._last_logged = ""
 
     def start(self) -> None:
@@ -77,7 +79,8 @@ class Watcher:
 
     def _apply_event(self, event: Object) -> None:
         """Apply one watch event. Raises ``WatchExpired`` for every error event, whatever its cause."""
-        kind, obj = event["type"], event["object"]
+        kind = event["type"]
+        obj = event["object"]
         if kind == "ERROR":
             raise WatchExpired(obj.get("message", str(obj)))
         self.version = obj["metadata"]["resourceVersion"]

@@ -42,7 +42,8 @@ def require_probes(pods: Pods) -> Violations:
 def spread_replicas(stack: Stack) -> Violations:
     """Replicated and autoscaled pods run on different nodes, unless a `SharedVolume` ties them to one."""
     for pods in list_all_pods(stack):
-        kind, replicas = pods.resource.kind, max_replicas(stack, pods) or 1
+        kind = pods.resource.kind
+        replicas = max_replicas(stack, pods) or 1
         if replicas < 2 or share_a_node(pods):
             continue
         edition = first_replicated_edition(pods)

@@ -23,7 +23,8 @@ def require_broker_majority(cluster: Resource, least: int) -> Violations:
 @rule(CLUSTER, remedy="Add a required pod anti-affinity, or use the RabbitMQ component")
 def spread_brokers(cluster: Resource) -> Violations:
     """Each broker runs on its own node, so that a node failure takes only one replica of each queue."""
-    replicas, terms = cluster.get("spec.replicas", 1), f"spec.affinity.podAntiAffinity.{REQUIRED}"
+    replicas = cluster.get("spec.replicas", 1)
+    terms = f"spec.affinity.podAntiAffinity.{REQUIRED}"
     is_spread = any(spreads_across_nodes(term, Pods(cluster)) for term in cluster.list_items(terms))
     if isinstance(replicas, int) and replicas > 1 and not is_spread:
         yield cluster.make_violation(terms, f"a term that spreads the brokers by {HOSTNAME}")
@@ -43,7 +44,8 @@ def require_data_nodes(cluster: Resource, domain: str) -> Violations:
     if tolerated not in as_sequence(cluster.get("spec.tolerations")):
         yield cluster.make_violation("spec.tolerations", f"one of domain={domain}:NoSchedule")
     path = f"spec.affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"
-    terms, label = as_sequence(cluster.get(path)), {"key": "domain", "operator": "In", "values": [domain]}
+    terms = as_sequence(cluster.get(path))
+    label = {"key": "domain", "operator": "In", "values": [domain]}
     if not terms or not all(label in as_sequence(as_mapping(term).get("matchExpressions")) for term in terms):
         yield cluster.make_violation(path, f"domain In {domain} in every term")
 

@@ -85,7 +85,8 @@ def protect_data(stack: Stack, kinds: list[str]) -> Violations:
 @rule(POSTGRES, remedy="Declare it with the PostgreSQL component")
 def require_synchronous_standby(database: Resource) -> Violations:
     """PostgreSQL with standbys commits synchronously, and keeps accepting writes if one standby fails."""
-    instances, awaited = database.get("spec.instances", 1), database.get("spec.postgresql.synchronous.number", 0)
+    instances = database.get("spec.instances", 1)
+    awaited = database.get("spec.postgresql.synchronous.number", 0)
     if instances > 1 and awaited < 1:
         yield database.make_violation("spec.postgresql.synchronous.number", "1 or more, or a failover loses commits")
     elif isinstance(awaited, int) and awaited and instances < awaited + 2:

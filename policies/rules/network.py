@@ -215,7 +215,8 @@ def is_peer(peer: Mapping[str, Any], own: Pods, other: Pods) -> bool:
     """Whether a peer in a policy for ``own`` means the pods ``other``. An empty one means everybody."""
     if "ipBlock" in peer:
         return get_value_at_path(peer, "ipBlock.cidr") in WORLD
-    namespaces, selector = peer.get("namespaceSelector"), peer.get("podSelector")
+    namespaces = peer.get("namespaceSelector")
+    selector = peer.get("podSelector")
     if selector is not None and not other.is_selected_by(selector):
         return False
     if namespaces is None:
@@ -241,7 +242,8 @@ def is_public(service: Resource) -> bool:
 
 def is_public_load_balancer(service: Resource) -> bool:
     """Returns whether a load balancer's source ranges admit the internet. Unknown ranges count as restricted."""
-    annotations, ranges = service.get("metadata.annotations"), service.get("spec.loadBalancerSourceRanges")
+    annotations = service.get("metadata.annotations")
+    ranges = service.get("spec.loadBalancerSourceRanges")
     if has_unknown([annotations, ranges]):
         return False
     # With security groups of the user's own, the AWS Load Balancer Controller ignores the source ranges.
@@ -341,7 +343,8 @@ def require_ways_to_services(stack: Stack) -> Violations:
             }
             for entry in container.list_items("env"):
                 name = str(entry.get("name"))
-                address, port = ADDRESS.match(values[name]), values.get(name.replace("_HOST", "_PORT"), "")
+                address = ADDRESS.match(values[name])
+                port = values.get(name.replace("_HOST", "_PORT"), "")
                 # What runs in the namespaces of others cannot be seen here.
                 if address and address["namespace"] in own and name.endswith("_HOST") and port.isdecimal():
                     for wanted in _find_connectivity_gaps(

@@ -60,7 +60,8 @@ def security_setting_source(pods: Pods, container: Part, path: str) -> Part:
 @pod_rule(remedy=SECURITY)
 def require_non_root(pods: Pods) -> Violations:
     """No container runs as root."""
-    root, user = "securityContext.runAsNonRoot", "securityContext.runAsUser"
+    root = "securityContext.runAsNonRoot"
+    user = "securityContext.runAsUser"
     for container in pods.containers:
         name = container.get("name")
         yield from security_setting_source(pods, container, root).must_be(
@@ -90,7 +91,8 @@ def forbid_privileges(pods: Pods) -> Violations:
 @pod_rule(remedy=SECURITY)
 def require_dropped_capabilities(pods: Pods) -> Violations:
     """Every container drops all capabilities."""
-    dropped, added = "securityContext.capabilities.drop", "securityContext.capabilities.add"
+    dropped = "securityContext.capabilities.drop"
+    added = "securityContext.capabilities.add"
     for container in containers_to_check(pods):
         if "ALL" not in as_sequence(container.get(dropped)):
             yield container.make_violation(dropped, "ALL")

@@ -63,7 +63,8 @@ def require_secrets_of_pods(stack: Stack, given: list[str]) -> Violations:
         for kind, name, reference in pods.list_config_references():
             if name.value is UNKNOWN:
                 continue
-            key, full_name = reference.get("key"), f"{namespace}/{name.value}".lstrip("/")
+            key = reference.get("key")
+            full_name = f"{namespace}/{name.value}".lstrip("/")
             if is_named(full_name, given) or reference.get("optional"):
                 continue
             if (kind, full_name) not in available:
@@ -165,7 +166,8 @@ def keep_settings_alike(stack: Stack, shared: list[str]) -> Violations:
         # An exporter's variables refer to the server in its own pod.
         programs = [container for container in pods.containers if container.get("name") != "metrics"]
         for entry in (entry for container in programs for entry in container.list_items("env")):
-            name, value = str(entry.get("name")), entry.get("value")
+            name = str(entry.get("name"))
+            value = entry.get("value")
             if value is None or has_unknown(value) or not is_named(name, shared):
                 continue
             common, owner = first.setdefault((app, name), (value, pods.resource.title))

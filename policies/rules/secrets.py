@@ -71,7 +71,8 @@ def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
             yield pods.make_violation(field, wanted, "secret").since_edition(2)
     for container in pods.containers:
         for entry in container.list_items("env"):
-            name, value = str(entry.get("name", "")), entry.get("value")
+            name = str(entry.get("name", ""))
+            value = entry.get("value")
             by_name = name not in harmless and is_named_secret(name, str(value))
             if value and (by_name or looks_secret(value)):
                 yield entry.make_violation("value", "a secretKeyRef", f"{name} in plain text")

@@ -15,7 +15,8 @@ def serve() -> None:
     from ministack import app
     from ministack.services import eks
 
-    create_addon, handle = eks._create_addon, app.app
+    create_addon = eks._create_addon
+    handle = app.app
 
     def with_associations(cluster: str, body: dict[str, Any]) -> Any:
         """Returns ARNs for an add-on's pod identity associations, as EKS does. MiniStack only echoes the request."""
@@ -32,7 +33,8 @@ def serve() -> None:
             scope["raw_path"] = re.sub(b"^http://[^/]+", b"", scope["raw_path"])
         await handle(scope, receive, send)
 
-    eks._create_addon, app.app = with_associations, as_proxy
+    eks._create_addon = with_associations
+    app.app = as_proxy
     del sys.argv[1:]
     app.main()
 

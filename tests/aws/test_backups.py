@@ -27,7 +27,8 @@ ACTIONS = {
 
 def test_backup_bucket_and_role_need_only_documented_permissions(sandbox: Sandbox) -> None:
     # S3 Control, which stores bucket tags, prefixes the hostname with the account ID. The sandbox has no DNS.
-    account, tofu = Account(sandbox), OpenTofu(sandbox, TF_LOG="debug", HTTP_PROXY=f"http://127.0.0.1:{PORT}")
+    account = Account(sandbox)
+    tofu = OpenTofu(sandbox, TF_LOG="debug", HTTP_PROXY=f"http://127.0.0.1:{PORT}")
 
     def declared(**settings: str) -> dict[str, RecordedResource]:
         resources = prod(**account.settings | AWS_BACKUPS | settings)

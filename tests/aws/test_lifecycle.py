@@ -93,14 +93,17 @@ def retagged(resource: RecordedResource) -> RecordedResource:
 @pytest.fixture(scope="module")
 def lifecycle(sandbox: Sandbox) -> Lifecycle:
     """Runs the lifecycle once for all tests. It takes minutes, mostly while the provider waits for the stores."""
-    account, tofu = Account(sandbox), OpenTofu(sandbox, TF_LOG="debug")
+    account = Account(sandbox)
+    tofu = OpenTofu(sandbox, TF_LOG="debug")
     settings = STORES | account.settings
 
     def step(changes: Json) -> Step:
         folder = tofu.write("prod", module(prod(**settings | changes), tofu.schemas, UNSUPPORTED_ATTRIBUTES))
         return Step(done=tofu.apply(folder), drift=list(tofu.plan(folder)), counts=resource_counts(account))
 
-    before, created, updated = resource_counts(account), step({}), step(UPDATE)
+    before = resource_counts(account)
+    created = step({})
+    updated = step(UPDATE)
     [database] = account.call("rds", "describe_db_instances")["DBInstances"]
     last = {address: retagged(resource) for address, resource in prod(**settings | LAST_UPDATE).items()}
     folder = tofu.write("prod", module(last, tofu.schemas, UNSUPPORTED_ATTRIBUTES))

@@ -17,10 +17,14 @@ from tests.unit.conftest import AWS_BACKUPS, STORES, read_config
 
 pytestmark = pytest.mark.long
 
-GROUP, TEMPLATE = "aws_eks_node_group.data", "aws_launch_template.data"
+GROUP = "aws_eks_node_group.data"
+TEMPLATE = "aws_launch_template.data"
 UNPROTECTED = {"protectData": False}
 """The node group is protected even with this setting."""
-NOTHING, UPDATE, REPLACE, DELETE = None, "update", "replace", "delete"
+NOTHING = None
+UPDATE = "update"
+REPLACE = "replace"
+DELETE = "delete"
 CHANGES: list[tuple[Json, str | None]] = [
     ({"awsSubnetIds": "subnet-0000001a,subnet-0000001b,subnet-0000001c"}, REPLACE),
     ({"awsDataAmiType": "AL2023_ARM_64_STANDARD"}, REPLACE),
@@ -49,7 +53,8 @@ def attributes(state: Json, address: str) -> Json:
 def add_missing_attributes(file: Path, security_group: str) -> None:
     """Adds the node group and launch template attributes that MiniStack drops to a state file."""
     state = json.loads(file.read_text())
-    group, template = attributes(state, GROUP), attributes(state, TEMPLATE)
+    group = attributes(state, GROUP)
+    template = attributes(state, TEMPLATE)
     version = str(template["latest_version"])
     group["launch_template"] = [{"id": template["id"], "name": template["name"], "version": version}]
     group["update_config"] = [{"max_unavailable": 1, "max_unavailable_percentage": 0, "update_strategy": ""}]
@@ -65,7 +70,8 @@ def account(sandbox: Sandbox) -> Account:
 @pytest.fixture(scope="module")
 def plan_changes(sandbox: Sandbox, account: Account) -> Planner:
     """Returns a function that plans setting changes on the created stack. Like Pulumi, it does not refresh."""
-    tofu, settings = OpenTofu(sandbox), account.settings | UNPROTECTED
+    tofu = OpenTofu(sandbox)
+    settings = account.settings | UNPROTECTED
     folder = tofu.write("prod", module(prod(**settings), tofu.schemas, UNSUPPORTED_ATTRIBUTES))
     tofu.apply(folder)
     add_missing_attributes(folder / "terraform.tfstate", account.settings["awsClusterSecurityGroupId"])

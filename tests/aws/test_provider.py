@@ -28,7 +28,8 @@ VARIANTS: dict[str, dict[str, Any]] = {
 }
 """Other settings only remove resources."""
 
-NODES, CACHE = "aws_eks_node_group.data", "aws_elasticache_replication_group.redis"
+NODES = "aws_eks_node_group.data"
+CACHE = "aws_elasticache_replication_group.redis"
 MISTAKES: dict[str, tuple[str, Json, str]] = {
     "taint": (NODES, {"taints": [{"key": "domain", "effect": "NoSchedule"}]}, "NoSchedule"),
     "ami": (NODES, {"amiType": "AL2023_x86"}, "ami_type"),

@@ -88,7 +88,8 @@ def _name(key: str, schema: Json) -> str:
     Pulumi uses the plural for lists. A name that is not in the schema is passed through, so that the provider rejects
     it.
     """
-    name, known = _snake(key), schema.get("attributes", {}) | schema.get("block_types", {})
+    name = _snake(key)
+    known = schema.get("attributes", {}) | schema.get("block_types", {})
     singular = name.removesuffix("s")
     return singular if name not in known and singular in schema.get("block_types", {}) else name
 

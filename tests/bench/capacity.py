@@ -9,8 +9,10 @@ from tests.bench.pipeline import MODEL_SECONDS
 from tests.bench.posts import POSTS_A_SECOND
 from tests.bench.usage import COST
 
-WORKER, BROKER = "scan/scan-worker", "rabbitmq/rabbitmq"
-REDIS, POSTGRES = "redis/redis", "postgres/postgres"
+WORKER = "scan/scan-worker"
+BROKER = "rabbitmq/rabbitmq"
+REDIS = "redis/redis"
+POSTGRES = "postgres/postgres"
 
 PEAK = 5.0
 """The assumed ratio of the peak rate to the daily average."""

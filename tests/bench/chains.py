@@ -34,7 +34,8 @@ RIVALS_PYTHON = ROOT / ".venv-bench" / "bin" / "python"
 """`make bench` creates this environment from requirements.lock in this folder."""
 LOG = RESULTS.with_name("bench.log")
 """The contenders' output."""
-START_SECONDS, END_SECONDS = 30, 15
+START_SECONDS = 30
+END_SECONDS = 15
 BURST = 1000
 STEADY_COUNT, STEADY_PER_SECOND = 400, 20.0
 """With half as many chains, the 99th percentile would be the third-slowest one."""

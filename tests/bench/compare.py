@@ -30,7 +30,8 @@ from tests.common.processes import group_seconds
 from tests.containers import application
 from tests.containers.application import Application
 
-PER_SECOND, SECONDS = 20, 20
+PER_SECOND = 20
+SECONDS = 20
 WARM_UP_SECONDS = 3
 REST_SECONDS = 5
 STORES = ("rabbitmq", "redis", "postgres")
@@ -101,16 +102,19 @@ def image_of(root: Path) -> tuple[str, Path]:
 
 def costs(instance: Application, seconds: int) -> Costs:
     """Returns the CPU milliseconds per scan by container, excluding the idle load."""
-    start, before = time.monotonic(), cpu_seconds(instance)
+    start = time.monotonic()
+    before = cpu_seconds(instance)
     time.sleep(REST_SECONDS)
     at_rest = {name: (now - before[name]) / (time.monotonic() - start) for name, now in cpu_seconds(instance).items()}
-    start, before = time.monotonic(), cpu_seconds(instance)
+    start = time.monotonic()
+    before = cpu_seconds(instance)
     with instance.model.set(vision_seconds=0.5, answer_seconds=1.0):
         with Load(instance.scans, PER_SECOND, seconds) as load:
             pass
         assert not load.refused + list(load.not_completed(60).items()), "not every scan was completed"
         time.sleep(REST_SECONDS)  # let the rewards finish
-    passed, count = time.monotonic() - start, PER_SECOND * seconds
+    passed = time.monotonic() - start
+    count = PER_SECOND * seconds
     return {
         name: (now - before[name] - passed * at_rest[name]) / count * 1000
         for name, now in cpu_seconds(instance).items()

@@ -26,7 +26,8 @@ from tests.common.rewards import CAN
 
 BACKLOG = 20_000
 WORKERS = (1, 2, 4)
-VISION_SECONDS, ANSWER_SECONDS = 0.2, 0.3
+VISION_SECONDS = 0.2
+ANSWER_SECONDS = 0.3
 POSTING = 32
 """The number of concurrent clients that fill the queue."""
 FILL_SECONDS = 600
@@ -101,7 +102,8 @@ def answer_count(model: ModelControl) -> int:
 def rate(model: ModelControl, before: int) -> float:
     """Returns the answers per second, measured after the workers have started."""
     wait_for("the workers' start", lambda: answer_count(model) - before >= STARTED * BACKLOG, DRAIN_SECONDS)
-    start, first = time.monotonic(), answer_count(model)
+    start = time.monotonic()
+    first = answer_count(model)
     while time.monotonic() < start + DRAIN_SECONDS and answer_count(model) - before < NEARLY_ALL * BACKLOG:
         time.sleep(0.5)
     return (answer_count(model) - first) / (time.monotonic() - start)
@@ -137,7 +139,8 @@ def connect(shell: Shell) -> amqp.Connection:
 
 
 def median_ms(publishing: amqp.Connection, consuming: amqp.Connection, size: int) -> float:
-    queue, seconds = topology.VISION.queue, list[float]()
+    queue = topology.VISION.queue
+    seconds = list[float]()
     channel = consuming.channel()
 
     def on_message(message: amqp.Message) -> None:

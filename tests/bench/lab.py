@@ -92,7 +92,8 @@ def seconds_of_phase(printed: str, phase: str) -> float:
     return float(seconds)
 
 
-warm_up, warm_up_prod = partial(up, "dev"), partial(up, "prod")
+warm_up = partial(up, "dev")
+warm_up_prod = partial(up, "prod")
 
 
 def resource_count(stack: Stack) -> str:

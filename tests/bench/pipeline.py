@@ -27,7 +27,8 @@ from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.load import at_rate, concurrent_client, percentile
 from tests.common.rewards import CAN, Arrivals, submit
 
-VISION_SECONDS, ANSWER_SECONDS = 3.5, 7.0
+VISION_SECONDS = 3.5
+ANSWER_SECONDS = 7.0
 MODEL_SECONDS = VISION_SECONDS + ANSWER_SECONDS
 BURST = 1000
 RATE_CLIENTS = 100
@@ -60,7 +61,8 @@ class Scan:
 
 def steady() -> Iterator[Figure]:
     """Sends 20 scans per second for 20 s to a fast model, and measures the product's overhead."""
-    vision, answer = 0.5, 1.0
+    vision = 0.5
+    answer = 1.0
 
     def measure_round() -> Round:
         with lab_model(lab_stack().shell).set(vision_seconds=vision, answer_seconds=answer):
@@ -84,7 +86,8 @@ def rate() -> Iterator[Figure]:
 
     def measure_round() -> Round:
         with lab_model(lab_stack().shell).set(vision_seconds=0.1, answer_seconds=0.1):
-            body, start = Body(FORM_TYPE, form(photo())), time.monotonic()
+            body = Body(FORM_TYPE, form(photo()))
+            start = time.monotonic()
             scans = asyncio.run(load(body, count=BURST, per_second=1e6, clients=RATE_CLIENTS))
             return {"rate": sum(scan.done is not None for scan in scans) / (time.monotonic() - start)}
 
@@ -144,7 +147,10 @@ def _overhead_percentiles(overheads: list[float]) -> Round:
 
 def rewards() -> Iterator[Figure]:
     """Sends 20 rewarded scans per second for 20 s, and measures the delay until the rewards are in PostgreSQL."""
-    vision, answer, count, per_second = 0.5, 1.0, 400, 20
+    vision = 0.5
+    answer = 1.0
+    count = 400
+    per_second = 20
 
     def measure_round() -> Round:
         shell = lab_stack().shell

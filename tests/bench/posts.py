@@ -37,7 +37,8 @@ STEADY_PER_SECOND, STEADY_SECONDS = 100, 20
 With only ten seconds, a small change in the machine's speed (41 or 48 POSTs per second) decides whether any are
 rejected.
 """
-HIGHEST_SECONDS, HIGHEST_CONNECTIONS = 4, 16
+HIGHEST_SECONDS = 4
+HIGHEST_CONNECTIONS = 16
 POSTS_A_SECOND = "POST, highest rate"
 
 

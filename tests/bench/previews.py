@@ -37,7 +37,8 @@ PR_SET_CHILD_SUBREAPER = 36
 def preview() -> Iterator[Figure]:
     """Previews the dev stack, and a program with the same number of resources that are all empty."""
     with scratch_checkout(Checkout(ROOT)) as place, tempfile.TemporaryDirectory() as folder:
-        workspace, baseline = create_offline_workspace(place, "dev", {}), Path(folder)
+        workspace = create_offline_workspace(place, "dev", {})
+        baseline = Path(folder)
         # The lab disables the engine's logs with this file.
         (place.backend / "home" / "logs").unlink(missing_ok=True)
         ours, count = _measure(workspace, ROOT, f"--config-file={workspace.stack_file}")

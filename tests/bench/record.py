@@ -40,7 +40,8 @@ class Goal:
 
     def excess(self, one_round: Mapping[str, float]) -> float:
         """Returns the ratio by which a round's value is worse than the goal. 1 means exactly the goal."""
-        goal, ours = self.factor * one_round[self.rival] if self.rival else self.bound, one_round[OURS]
+        goal = self.factor * one_round[self.rival] if self.rival else self.bound
+        ours = one_round[OURS]
         return goal / ours if self.is_least else ours / goal
 
     def __str__(self) -> str:

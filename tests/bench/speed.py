@@ -37,7 +37,8 @@ def core_seconds() -> float:
 
 def track_cpu_steal() -> Callable[[], float]:
     """Returns a function that reports the CPU steal since this call, as a percentage of the CPU time demanded."""
-    used, stolen = machine_seconds(), stolen_seconds()
+    used = machine_seconds()
+    stolen = stolen_seconds()
 
     def share() -> float:
         kept_back = stolen_seconds() - stolen

@@ -88,7 +88,8 @@ def _read(image: tarfile.TarFile, name: str) -> bytes:
 
 def _wait_until_quiet(parent: int) -> list[int]:
     """Waits until the child of ``parent`` only sleeps, and returns its ID in a list. The list is empty if it ended."""
-    quiet, deadline = 0, time.monotonic() + _LIMIT_SECONDS
+    quiet = 0
+    deadline = time.monotonic() + _LIMIT_SECONDS
     children: list[int] = []
     while quiet < _QUIET_LOOKS:
         time.sleep(_LOOK_SECONDS)

@@ -23,7 +23,8 @@ from tests.cluster.outages import Lab
 from tests.common.clients import ROOT, Scans
 from tests.common.load import percentile
 
-STREAMS, PROCESSES = 5000, 2
+STREAMS = 5000
+PROCESSES = 2
 SECONDS = 12
 TIMEOUT_SECONDS = 60
 """The timeout for all events. On a slow machine, the last ones are seconds late, but not lost."""

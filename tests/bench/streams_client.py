@@ -22,14 +22,17 @@ class Stream:
     """One client's stream, on its own connection."""
 
     def __init__(self, host: str, task_id: str, delays: list[float]) -> None:
-        self._host, self._task_id, self._delays = host, task_id, delays
+        self._host = host
+        self._task_id = task_id
+        self._delays = delays
 
     async def open(self) -> None:
         """Opens the stream and waits for its first event."""
         reader, writer = await asyncio.open_connection(self._host, 80)
         head = f"GET /task/{self._task_id}/events HTTP/1.1\r\nHost: {self._host}\r\nAccept: text/event-stream\r\n\r\n"
         writer.write(head.encode())
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         while not (await asyncio.wait_for(reader.readline(), FIRST_SECONDS)).startswith(b"data:"):
             assert not reader.at_eof(), f"the stream of {self._task_id} has ended"
 

@@ -22,7 +22,8 @@ from tests.common.processes import machine_seconds, pod_seconds
 
 ADD_ONS = ("kube-system", "local-path-storage", "model")
 """Namespaces that belong to the lab, not to the stack."""
-SETTLE_SECONDS, IDLE_SECONDS = 20, 30
+SETTLE_SECONDS = 20
+IDLE_SECONDS = 30
 GIBIBYTE = 1024**3
 
 
@@ -77,20 +78,24 @@ def pod_cpu_seconds(shell: Shell, run: Callable[[], object]) -> dict[str, float]
     after = pod_seconds()
     total: dict[str, float] = {}
     for pod in shell.get("pods")["items"]:
-        about, uid = pod["metadata"], pod["metadata"]["uid"]
+        about = pod["metadata"]
+        uid = pod["metadata"]["uid"]
         if about["namespace"] not in ADD_ONS and uid in after:
             name = f"{about['namespace']}/{about['labels'].get('app.kubernetes.io/component', about['name'])}"
             total[name] = total.get(name, 0.0) + after[uid] - before.get(uid, 0.0)
     return total
 
 
-LOAD_PER_SECOND, LOAD_SECONDS = 20, 20
+LOAD_PER_SECOND = 20
+LOAD_SECONDS = 20
 REST_SECONDS = 10
 ROWS_SECONDS = 7
 """The time within which the last reward is in both tables."""
 COST = "CPU of a scan: "
 """The name prefix of the figures for CPU time per scan."""
-STACK, CLIENTS, MACHINE = "all pods", "the clients", "the whole machine"
+STACK = "all pods"
+CLIENTS = "the clients"
+MACHINE = "the whole machine"
 
 
 def load() -> Iterator[Figure]:
@@ -103,7 +108,8 @@ def load() -> Iterator[Figure]:
 
 def scan_ms() -> Round:
     shell = lab_stack().shell
-    model, count = lab_model(shell), LOAD_PER_SECOND * LOAD_SECONDS
+    model = lab_model(shell)
+    count = LOAD_PER_SECOND * LOAD_SECONDS
     at_rest = cpu_seconds(shell, lambda: time.sleep(REST_SECONDS))
 
     def scans() -> None:
@@ -124,7 +130,8 @@ def scan_ms() -> Round:
 
 def cpu_seconds(shell: Shell, run: Callable[[], object]) -> dict[str, float]:
     """Returns the CPU seconds during ``run`` of each component and of the machine, including clients and the lab."""
-    clients, machine = time.process_time(), machine_seconds()
+    clients = time.process_time()
+    machine = machine_seconds()
     pods = pod_cpu_seconds(shell, run)
     return pods | {
         STACK: sum(pods.values()),

@@ -81,7 +81,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Selects and orders the tests of the current profile."""
-    stack, is_high = config.getoption("--stack"), config.getoption("--high-availability")
+    stack = config.getoption("--stack")
+    is_high = config.getoption("--high-availability")
     if is_high and stack != "prod":
         raise pytest.UsageError("--high-availability needs --stack=prod")
     for item in items:
@@ -133,7 +134,8 @@ def lab_existed() -> bool:
 def shell(lab_existed: bool, pytestconfig: pytest.Config, request: pytest.FixtureRequest) -> Iterator[Shell]:
     """Provides the lab's tools. Progress is shown in the terminal, because a cold start builds Kubernetes."""
     capture = pytestconfig.pluginmanager.getplugin("capturemanager")
-    stack, files = pytestconfig.getoption("--stack"), {item.path.name for item in request.session.items}
+    stack = pytestconfig.getoption("--stack")
+    files = {item.path.name for item in request.session.items}
     settings = settings_for(stack, files, pytestconfig.getoption("--high-availability"))
     up_command = [*LAB, "up", f"--stack={stack}", "--take-over", *(f"--set={k}={v}" for k, v in settings.items())]
     with capture.global_and_fixture_disabled():

@@ -48,7 +48,9 @@ def gke_request(service: Json, pod: Json) -> HealthRequest:
     headers = {header["name"]: header["value"] for header in get.get("httpHeaders", ())}
     is_simple = get.get("scheme") == "HTTP" and not get.get("host") and headers.keys() <= {"Host"}
     if not is_simple or get["port"] not in (port["name"], port["containerPort"]):
-        probe, get, headers = {"timeoutSeconds": 15, "periodSeconds": 15}, {"path": "/"}, {}
+        probe = {"timeoutSeconds": 15, "periodSeconds": 15}
+        get = {"path": "/"}
+        headers = {}
     assert probe["timeoutSeconds"] <= probe["periodSeconds"], "Compute Engine rejects a timeout above the interval"
     address = pod["status"]["podIP"]
     return HealthRequest(
@@ -64,7 +66,8 @@ def gke_request(service: Json, pod: Json) -> HealthRequest:
 def alb_request(ingress: Json, service: Json, pod: Json) -> HealthRequest:
     settings = _annotations(ingress) | _annotations(service)
     assert f"{_ALB}healthcheck-port" not in settings
-    address, port = pod["status"]["podIP"], _find_serving_port(service, pod)[1]["containerPort"]
+    address = pod["status"]["podIP"]
+    port = _find_serving_port(service, pod)[1]["containerPort"]
     first, _, last = settings.get(f"{_ALB}success-codes", "200").partition("-")
     assert 200 <= int(first) <= int(last or first) <= 499, "AWS accepts only success codes from 200 to 499"
     return HealthRequest(

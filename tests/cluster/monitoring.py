@@ -12,7 +12,8 @@ from tests.common.collector import LAB
 from tests.common.servers import LocalServer
 
 RECEIVER = (LAB[0], 9095)
-WEBHOOK, SLACK = "/webhook/token-of-the-test", "/slack/token-of-the-test"
+WEBHOOK = "/webhook/token-of-the-test"
+SLACK = "/slack/token-of-the-test"
 RUNBOOKS = "https://docs.example/runbooks.md"
 ALERTING = {
     "alertWebhookUrl": "http://{}:{}{}".format(*RECEIVER, WEBHOOK),

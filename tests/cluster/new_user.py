@@ -138,7 +138,8 @@ class NewUser:
 
 def create_new_user(base_dir: Path, releases: ManifestServer) -> NewUser:
     """Creates the new user. The lab and the registry must be running."""
-    package, profile = Package(base_dir, build_wheel(base_dir), _PYTHON), base_dir / "profile"
+    package = Package(base_dir, build_wheel(base_dir), _PYTHON)
+    profile = base_dir / "profile"
     variables = podman_environment(base_dir / "podman", REGISTRY)
     exports = [f"export {name}={shlex.quote(value)}" for name, value in variables.items()]
     profile.write_text(

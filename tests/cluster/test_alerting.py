@@ -46,7 +46,8 @@ def with_receivers(stack: Stack, tmp_path: Path) -> Iterator[None]:
 def test_stopped_workers_alert_fires_with_runbook_and_resolves(
     receiver: Receiver, with_receivers: None, lab: Lab, prometheus: Prometheus, docs_reader: DocsReader
 ) -> None:
-    runbook, summary = f"{RUNBOOKS}#{ALERT.lower()}", f"{topology.VISION.queue} has no consumers"
+    runbook = f"{RUNBOOKS}#{ALERT.lower()}"
+    summary = f"{topology.VISION.queue} has no consumers"
 
     def in_slack() -> list[str]:
         return [

@@ -20,7 +20,10 @@ from tests.common.rewards import CAN, submit
 
 pytestmark = [pytest.mark.long, pytest.mark.high_availability, pytest.mark.usefixtures("autoscalers")]
 
-LEAST, MOST, SLOTS, CPU_PERCENT = 2, 3, 4, 30
+LEAST = 2
+MOST = 3
+SLOTS = 4
+CPU_PERCENT = 30
 SETTINGS = {
     "apiScaling": "hpa",
     "apiReplicas": LEAST,

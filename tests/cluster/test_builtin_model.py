@@ -13,7 +13,8 @@ from tests.common.collector import SETTINGS as TRACING
 pytestmark = pytest.mark.long
 
 DOCUMENTED_COMMAND = "python -m eco2 up --set model=builtin"
-MODEL, WORKER = "builtin-model", "scan-worker"
+MODEL = "builtin-model"
+WORKER = "scan-worker"
 STAND_IN = "[모의 모델]"
 RECOGNISED = f'builtin_model_photos_total{{job="{MODEL}", outcome="recognised"}} > 0'
 

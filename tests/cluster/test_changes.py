@@ -19,7 +19,11 @@ from tests.common.clients import ROOT, wait_for
 
 pytestmark = [pytest.mark.high_availability, pytest.mark.long]
 
-APP, BROKER, DATABASE, RESTORED, CACHE = "notes", "notes-mq", "notes-db", "notes-restored", "notes-cache"
+APP = "notes"
+BROKER = "notes-mq"
+DATABASE = "notes-db"
+RESTORED = "notes-restored"
+CACHE = "notes-cache"
 STORES = (BROKER, DATABASE, CACHE)
 UNREAD = dead_letter_queue("unrouted")
 REDIS = "__import__('redis').from_url(os.environ['REDIS_URL'], decode_responses=True)"
@@ -51,7 +55,8 @@ class Notes:
 
     def delete_protected(self, **settings: str) -> list[str]:
         """Deploys a change that deletes protected resources, and returns their kinds."""
-        stack, urns = self.configured(**settings), set()
+        stack = self.configured(**settings)
+        urns = set()
         while refused := set(re.findall(r"unprotect '([^']+)'", stack.pulumi("preview", check=False).stdout)) - urns:
             for urn in refused:
                 self.reader("pulumi state unprotect 'URN'", URN=urn)

@@ -40,7 +40,8 @@ ANSWERS = {
 """The output of app/demo.py, except for the countdown."""
 REPORTS, REPORT_SECONDS = 4, 15
 """Twice the single worker's concurrency, and long enough that the tasks are running when a fault occurs."""
-DELAYED, COUNTDOWN_SECONDS = 5, 25
+DELAYED = 5
+COUNTDOWN_SECONDS = 25
 RESULT_SECONDS = 240
 
 NEIGHBOURS = '''

@@ -31,7 +31,8 @@ from tests.common.word_count import submit, wait_for_count, web_client
 pytestmark = pytest.mark.long
 
 DEPLOYMENTS = ("shop-web", "shop-worker-default", "shop-beat", "shop-flower")
-HOST, PASSWORD = "shop.example", "correct-horse-7"
+HOST = "shop.example"
+PASSWORD = "correct-horse-7"
 PAUSE_SECONDS, MOST_FORMS = 0.5, 3000
 """The pause between two forms of the steady load, and the maximum number of forms."""
 MOST_WAITING = 60
@@ -143,7 +144,8 @@ def create_admin(shop: Shop) -> None:
     """Django asks these questions only on a terminal."""
     answers = {"Username": "boss", "Email address": "", "Password:": PASSWORD, "(again):": PASSWORD}
     keyboard, terminal = pty.openpty()
-    streams, screen = dict.fromkeys(("stdin", "stdout", "stderr"), terminal), b""
+    streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal)
+    screen = b""
     with running(shop, "eco2 exec -- python manage.py createsuperuser", **streams) as process:
         for question, answer in answers.items():
             while question.encode() not in screen:
@@ -207,7 +209,8 @@ def doctor(shop: Shop) -> subprocess.CompletedProcess[str]:
 @contextmanager
 def assert_nothing_lost(shop: Shop) -> Iterator[None]:
     """Forms are sent throughout the block. No request may fail, and each form must get its own result."""
-    stop, reports = threading.Event(), dict[int, str]()
+    stop = threading.Event()
+    reports = dict[int, str]()
 
     def send() -> None:
         with web(shop) as http:
@@ -312,7 +315,8 @@ def test_second_up_changes_nothing(shop: Shop) -> None:
 
 def release_good_version(shop: Shop) -> None:
     """The new pods read and write the new column, so they would fail if they started before the migration."""
-    before, log = pods(shop), shop.folder.parent / "worker.log"
+    before = pods(shop)
+    log = shop.folder.parent / "worker.log"
     (shop.folder / "reports/migrations/0002_letters.py").write_text(NEW_COLUMN)
     shop.edit("reports/models.py", lambda text: text + NEW_FIELD)
     shop.edit(PAGE, lambda text: text.replace("<h1>Word count", "<h1>Second version"))
@@ -366,7 +370,8 @@ def test_plain_pulumi_up_keeps_the_rollback(shop: Shop) -> None:
 
 
 def test_missing_image_stops_the_release(shop: Shop) -> None:
-    before, image = pods(shop), "localhost/eco2/project:missing"
+    before = pods(shop)
+    image = "localhost/eco2/project:missing"
     output = run_failing(shop, manual.fill_placeholders("eco2 deploy --image IMAGE", {"IMAGE": image}))
     assert f"cannot pull its image: {image}" in output, output
     assert pods(shop) == before

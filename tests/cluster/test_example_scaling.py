@@ -88,7 +88,8 @@ def edit(folder: Path, edits: dict[str, str], added: str = "") -> None:
 
 @pytest.fixture(scope="module")
 def shop(shell: Shell, stack: Stack, keda: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stack]:
-    folder, state = tmp_path_factory.mktemp("shop"), tmp_path_factory.mktemp("state")
+    folder = tmp_path_factory.mktemp("shop")
+    state = tmp_path_factory.mktemp("state")
     create_project(Checkout.locate_current(), folder, "celery", name="shop")
     edit(folder, EDITS, BROKER_NETWORK_POLICY)
     own_shell = Shell(shell.environment | {"PULUMI_BACKEND_URL": f"file://{state}", "PULUMI_STACK": "dev"})

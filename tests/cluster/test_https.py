@@ -90,7 +90,8 @@ def test_gateway_serves_only_https_and_reloads_certificate(
     assert outsider.reaches([(address, 443), (gateway, 8443)]) == [True, True]
     assert outsider.reaches([(address, 80), (gateway, 8080), (api, 8000)]) == [False, False, False]
 
-    before, first = container_ids(shell), served_certificate(address, trust)
+    before = container_ids(shell)
+    first = served_certificate(address, trust)
     renewed = authority.issue(NAME)
     expected = ssl.PEM_cert_to_DER_cert(renewed.certificate.read_text())
     assert expected != first

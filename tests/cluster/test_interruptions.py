@@ -52,7 +52,9 @@ class App:
     """The image of the last successful release."""
 
     def __init__(self, user: NewUser) -> None:
-        self.user, self.folder, self.log = user, user.package.folder / "shop", user.package.folder / "deploy.log"
+        self.user = user
+        self.folder = user.package.folder / "shop"
+        self.log = user.package.folder / "deploy.log"
 
     def run(self, command: str, folder: str = "shop", *, fails: bool = False) -> str:
         done = self.user.run_shell(command, folder, check=not fails)

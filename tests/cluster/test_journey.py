@@ -57,7 +57,8 @@ class User:
 @pytest.fixture(scope="module")
 def lab_user() -> Iterator[User]:
     with shared_folder() as folder, empty_lab(folder), ManifestServer() as releases:
-        user, registry = create_new_user(folder, releases), f"--registry {REGISTRY}/own"
+        user = create_new_user(folder, releases)
+        registry = f"--registry {REGISTRY}/own"
         app_flags = f"{registry} {user.image_flags('postgres', 'prometheus', 'gateway')}"
         yield User(user.package.folder, user.run_shell, app_flags, f"{registry} {user.image_flags()} {LAB_FLAGS}")
 
@@ -96,7 +97,8 @@ def test_deployed_app_runs_the_tasks_that_exec_sends(user: User, image: str) -> 
 
 
 def test_crashing_release_is_rolled_back_without_losing_data(user: User, image: str) -> None:
-    stores, tasks = user.stores(), user.folder / "shop/app/tasks.py"
+    stores = user.stores()
+    tasks = user.folder / "shop/app/tasks.py"
     finished, dead = user.evaluate("[add.delay(20, 22).id, app.send_task('unknown').id]")
     tasks.write_text(tasks.read_text() + CRASH)
 
@@ -138,7 +140,8 @@ def test_every_command_refuses_a_cluster_with_the_same_names(
 
 
 def test_destroying_a_second_stack_keeps_operators_and_waiting_tasks(user: User, image: str) -> None:
-    stores, operators = user.stores(), user.read("pods -n rabbitmq-system", "metadata.uid")
+    stores = user.stores()
+    operators = user.read("pods -n rabbitmq-system", "metadata.uid")
     scale = "kubectl scale -n shop deployment/shop-worker-reports --replicas"
     user.run(f"{scale}=0")
     user.run(f"eco2 setup --stack staging --yes --app-image {image} {user.app_flags}")

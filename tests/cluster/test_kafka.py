@@ -34,7 +34,8 @@ PARTS = {
     "events-worker": ("events", "app.kubernetes.io/component=events-worker"),
 }
 """The namespace and labels of each component's pod."""
-SCANS, PER_SECOND = 500, 5
+SCANS = 500
+PER_SECOND = 5
 FAILOVERS = 2
 AROUND_FAILOVER = 15
 """The number of scans before each node failure, and again after it."""

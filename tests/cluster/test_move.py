@@ -37,7 +37,8 @@ def test_enabling_high_availability_keeps_data(
     tasks = submit(scans, rows, 5, per_second=2)
     assert_all_granted_once(scans, rows, tasks, 120)
     records = [scans.http.get(f"/task/{task}/status").json() for task in tasks]
-    in_redis, single = write_before_move(shell), database.find_primary_pod(shell)
+    in_redis = write_before_move(shell)
+    single = database.find_primary_pod(shell)
     locale = database.run_query(shell, LOCALE)
 
     # The lab also loads the images and writes the stack settings that highAvailability needs.
@@ -87,7 +88,8 @@ def update(stack: Stack) -> None:
 def scans_during_update(stack: Stack, scans: Scans, rows: RewardRows, first: int) -> Iterator[str]:
     """Sends scans during the update. Each is retried until it is accepted, because Redis restarts once."""
     with ThreadPoolExecutor(1) as pool:
-        running, position = pool.submit(update, stack), first
+        running = pool.submit(update, stack)
+        position = first
         while not running.done():
             yield submit_until_accepted(scans, rows.user_id_at(position))
             position += 1

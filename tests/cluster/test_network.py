@@ -178,7 +178,8 @@ def test_broker_lists_queues_led_by_other_nodes(shell: Shell) -> None:
 
 
 def test_all_pods_reach_dns_but_only_operators_and_brokers_reach_api_server(pods: list[Pod], shell: Shell) -> None:
-    dns, redis = shell.get_cluster_ip("kube-system", "kube-dns"), shell.get_cluster_ip("redis", "redis")
+    dns = shell.get_cluster_ip("kube-system", "kube-dns")
+    redis = shell.get_cluster_ip("redis", "redis")
     ours = [pod for pod in pods if pod.kind not in OUTSIDE]
     assert {pod.resolves("redis.redis.svc.cluster.local", dns) for pod in ours} == {redis}
     assert {pod.kind for pod in ours if pod.reaches([(API_SERVER, 443)]) == [True]} == USE_KUBERNETES

@@ -103,7 +103,8 @@ def test_second_setup_changes_nothing(user: NewUser, registry: Registry) -> None
 @pytest.mark.usefixtures("setup_output")
 def test_setup_and_doctor_need_neither_root_nor_go(user: NewUser, shared_dir: Path) -> None:
     """This user has only Python, pulumi and kubectl, and is given the prebuilt image."""
-    home, programs = shared_dir / "nobody", Path(user.shell.environment["KUBECONFIG"]).with_name("bin")
+    home = shared_dir / "nobody"
+    programs = Path(user.shell.environment["KUBECONFIG"]).with_name("bin")
     home.mkdir(mode=0o700)
     for program in ("pulumi", "pulumi-language-python", "kubectl"):
         shutil.copy(programs / program, home)
@@ -307,7 +308,8 @@ def test_doctor_reports_missing_secret(user: NewUser, deployed: Shell) -> None:
 
 
 def test_doctor_reports_queue_without_consumers(user: NewUser, deployed: Shell) -> None:
-    queue, listing = topology.VISION.queue, ("list_queues", f"--vhost={topology.VHOST}", "name", "consumers")
+    queue = topology.VISION.queue
+    listing = ("list_queues", f"--vhost={topology.VHOST}", "name", "consumers")
     with scaled(deployed, ("scan", "scan-worker"), 0):
         wait_for("the broker's count", lambda: f"\n{queue}\t0\n" in rabbitmqctl(deployed, *listing))
         assert_doctor_reports(user, "no consumer", queue)

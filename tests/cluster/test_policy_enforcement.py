@@ -16,7 +16,8 @@ pytestmark = pytest.mark.long
 
 SERVER = "server"
 NODES = ("control", "data-0")
-PORT, OTHER_PORT = 8080, 8081
+PORT = 8080
+OTHER_PORT = 8081
 API = "10.96.0.1:443"
 API_SERVER = {"ipBlock": {"cidr": "10.89.0.10/32"}}
 EFFECT_SECONDS = 2.0
@@ -175,7 +176,8 @@ def test_kubelet_probes_bypass_default_deny(namespace: PolicyNamespace, node: st
 
 
 def test_only_allowed_pods_connect_by_ip_service_and_hostname(namespace: PolicyNamespace, node: str) -> None:
-    address, service_address = namespace.address(SERVER), namespace.shell.get_cluster_ip(namespace.name, SERVER)
+    address = namespace.address(SERVER)
+    service_address = namespace.shell.get_cluster_ip(namespace.name, SERVER)
     targets = [f"{address}:{PORT}", f"{service_address}:80", f"{SERVER}:80", f"{address}:{OTHER_PORT}"]
     with namespace.policies(FRIENDS_EGRESS, SERVER_INGRESS):
         assert namespace.connect(f"friend-{node}", *targets) == ["connected", "connected", "connected", "refused"]

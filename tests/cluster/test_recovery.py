@@ -21,7 +21,8 @@ def test_up_recovers_from_interruption_and_killed_processes(
     lab_existed: bool, request: pytest.FixtureRequest, photo: Path, tmp_path: Path
 ) -> None:
     subprocess.run([*LAB, "down"], cwd=ROOT, check=True)
-    up, output = [*LAB, "up", "--stack=dev"], tmp_path / "output"
+    up = [*LAB, "up", "--stack=dev"]
+    output = tmp_path / "output"
     with output.open("w") as file, subprocess.Popen([*INTERRUPTIBLE, *up], cwd=ROOT, stdout=file) as interrupted:
         # Missing tools and images are built first.
         wait_for("the middle of the deployment", lambda: "; waiting for " in output.read_text(), 1800, every_seconds=1)

@@ -73,7 +73,8 @@ class RedisStack:
     @contextmanager
     def continuous_writes(self) -> Iterator[list[float]]:
         """Writes 20 times per second during the block. Yields a list of the times of the replica-confirmed writes."""
-        times, over = [time.monotonic()], threading.Event()
+        times = [time.monotonic()]
+        over = threading.Event()
         writer = threading.Thread(target=self._write, args=(times, over))
         writer.start()
         try:
@@ -155,7 +156,8 @@ def test_primary_with_empty_volume_rejoins_as_replica(store: RedisStack) -> None
 
 
 def test_password_rotation_keeps_old_password_valid(store: RedisStack) -> None:
-    old, store.password = store.password, secrets.token_hex(16)
+    old = store.password
+    store.password = secrets.token_hex(16)
     with store.continuous_writes():
         store.up()
     store.assert_data_intact()

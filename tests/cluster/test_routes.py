@@ -15,7 +15,9 @@ from tests.common.package import UvTool, build_wheel
 
 pytestmark = pytest.mark.long
 
-NAMESPACE, WEB, FLOWER = "site", "site.example", "flower.site.example"
+NAMESPACE = "site"
+WEB = "site.example"
+FLOWER = "flower.site.example"
 ECHO = "wsgiref.simple_server:demo_app"
 """This app answers with the request's headers."""
 PROGRAM = """
@@ -33,7 +35,8 @@ eco2.CeleryApp(
     flower=eco2.Flower({flower}),
 )
 """
-INGRESS, HTTP_ROUTE = 'eco2.Ingress(issuer="acme")', 'eco2.HTTPRoute("traefik/traefik-gateway")'
+INGRESS = 'eco2.Ingress(issuer="acme")'
+HTTP_ROUTE = 'eco2.HTTPRoute("traefik/traefik-gateway")'
 CHALLENGE = "/.well-known/acme-challenge/token"
 
 

@@ -78,7 +78,8 @@ class App:
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the release's project in a new lab, which replaces the lab of the other tests."""
-    place, released = tmp_path_factory.mktemp("package"), tmp_path_factory.mktemp("release")
+    place = tmp_path_factory.mktemp("package")
+    released = tmp_path_factory.mktemp("release")
     shop = Shop(UvTool(place, build_wheel(place)))
     UvTool(released, build_wheel(released, RELEASES[3].root)).run_shell(f"eco2 init {shop.folder} --example django")
     shop.package.run_shell("eco2 down")

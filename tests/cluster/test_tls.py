@@ -23,7 +23,8 @@ pytestmark = pytest.mark.long
 
 BROKER_NAME = "eco2-rabbitmq.rabbitmq.svc"
 SECRET = "rabbitmq-tls"
-AMQP, AMQPS = 5672, 5671
+AMQP = 5672
+AMQPS = 5671
 STATISTICS_SECONDS = 15
 """The management API's lists are several seconds old."""
 SCRAPES_SECONDS = 45

@@ -27,12 +27,14 @@ NEW_QUEUE = "declared-by-the-newest-operator"
 def test_topology_operator_upgrade_and_rollback_keep_queues(
     lab: Lab, stack: Stack, prometheus: Prometheus, photo: Path, request: pytest.FixtureRequest
 ) -> None:
-    shell, broker = lab.shell, lab.broker
+    shell = lab.shell
+    broker = lab.broker
     defaults = settings_for(stack.name, {item.path.name for item in request.session.items}, is_high=False)
     bodies = {f"kept-{number}".encode() for number in range(20)}
     for body in bodies:
         broker.publish(topology.DLX.name, ARCHIVE, body)
-    queues, users = uids(shell, "queues"), uids(shell, "users")
+    queues = uids(shell, "queues")
+    users = uids(shell, "users")
 
     def check_stack(scheme: str) -> None:
         lab.wait_until_healthy()

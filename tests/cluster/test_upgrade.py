@@ -143,13 +143,16 @@ def failed_scans(lab: Lab, count: int) -> list[str]:
 
 
 def test_upgrade_under_load_keeps_stores_scans_and_rewards(released_lab: Lab, pytestconfig: pytest.Config) -> None:
-    shell, scans = released_lab.shell, released_lab.scans
+    shell = released_lab.shell
+    scans = released_lab.scans
     rows = RewardRows(partial(run_query, shell), "user")
     rewarded = [scans.submit(PHOTO, rows.user_id_at(position)) for position in range(USERS)]
     assert_all_granted_once(scans, rows, rewarded, SCAN_TIMEOUT_SECONDS)
     failed = failed_scans(released_lab, 3)
     states = {task: scans.status(task) for task in (*rewarded, *failed)}
-    decided, objects, old_versions = rows.decided, object_uids(shell), versions(released_lab)
+    decided = rows.decided
+    objects = object_uids(shell)
+    old_versions = versions(released_lab)
 
     with LoadGenerator(shell.environment["API_URL"], 1, rows.prefix).generate_load() as load:
         update(pytestconfig.getoption("--stack"))

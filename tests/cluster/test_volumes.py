@@ -79,10 +79,12 @@ def replace_pods(lab: Lab) -> None:
 def test_data_survives_replacing_all_stateful_pods(
     stores: str, lab: Lab, prometheus: Prometheus, rows: RewardRows
 ) -> None:
-    scans, letter = lab.scans, uuid.uuid4().hex
+    scans = lab.scans
+    letter = uuid.uuid4().hex
     before = scans.submit(PHOTO, rows.user_id_at(0))
     assert_all_granted_once(scans, rows, [before], 60)
-    status, decided = scans.status(before), rows.decided
+    status = scans.status(before)
+    decided = rows.decided
     lab.broker.publish("amq.default", UNREAD, letter)
     wait_for("the message to be stored", lambda: lab.messages_in(UNREAD))
     measured = f"count(up @ {time.time()})"

@@ -15,7 +15,8 @@ class _TraefikTransport(httpx.HTTPTransport):
     """Connects to Traefik for every hostname, like curl's ``--resolve``. Cookies and redirects see the original URL."""
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
-        url, extensions = request.url.copy_with(host=ADDRESS), {**request.extensions, "sni_hostname": request.url.host}
+        url = request.url.copy_with(host=ADDRESS)
+        extensions = {**request.extensions, "sni_hostname": request.url.host}
         return super().handle_request(
             httpx.Request(request.method, url, headers=request.headers, stream=request.stream, extensions=extensions)
         )
@@ -26,6 +27,7 @@ def traefik_client(host: str, authority: Path) -> httpx.Client:
 
     It opens a new connection for each request and never retries.
     """
-    context, origin = ssl.create_default_context(cafile=authority), f"https://{host}"
+    context = ssl.create_default_context(cafile=authority)
+    origin = f"https://{host}"
     transport = _TraefikTransport(verify=context, limits=httpx.Limits(max_keepalive_connections=0))
     return httpx.Client(base_url=origin, headers={"Origin": origin}, transport=transport, timeout=30, trust_env=False)

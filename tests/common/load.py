@@ -155,7 +155,8 @@ class Load:
             await at_rate(count, self.per_second, lambda position: self._post(http, position))
 
     async def _post(self, http: aiohttp.ClientSession, position: int) -> None:
-        marker, offset = f"marker-{self._name}-{position}", position / self.per_second
+        marker = f"marker-{self._name}-{position}"
+        offset = position / self.per_second
         start = time.monotonic()
         try:
             async with http.post("/classify/async", **self._body(marker)) as response:

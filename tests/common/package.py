@@ -13,7 +13,8 @@ class Package:
     """An activated environment with the command ``eco2``, and an empty folder to use it in."""
 
     def __init__(self, base_dir: Path, requirement: str | Path, python: str = "") -> None:
-        self.folder, self.programs = base_dir / "empty", base_dir / "programs"
+        self.folder = base_dir / "empty"
+        self.programs = base_dir / "programs"
         self.folder.mkdir()
         self.programs.mkdir()
         (self.programs / "uv").symlink_to(UV)

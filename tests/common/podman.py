@@ -54,7 +54,8 @@ def podman_environment(folder: Path, registry: str) -> dict[str, str]:
     for variable, text in _FILES.items():
         (folder / variable).write_text(text.format(folder=folder, registry=registry, certificates=CERTIFICATES))
     environment = {variable: str(folder / variable) for variable in _FILES} | {"BUILDAH_ISOLATION": "chroot"}
-    cache, bases = Cache(get_cache_root()), [image for image in IMAGES if image.name in _STAND_INS]
+    cache = Cache(get_cache_root())
+    bases = [image for image in IMAGES if image.name in _STAND_INS]
     with (
         cache.hold_build_lock(),
         closing(ToolBuilder(cache, [])) as tools,

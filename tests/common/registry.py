@@ -21,7 +21,8 @@ from eco2._base.processes import run
 from lab.packages import APT
 from tests.certificates import Authority
 
-USER, PASSWORD = "tester", "a password: for tests"
+USER = "tester"
+PASSWORD = "a password: for tests"
 _BCRYPT = "$2b$04$lnSXQqsUp.IifO/FVYwkIODeuaqOlYLPYFxfCNBpAbdQlAqS7QbTy"
 """The password's bcrypt hash. The registry supports no other kind."""
 _PACKAGE = "docker-registry"
@@ -69,7 +70,8 @@ class Registry:
         return {"schemaVersion": 2, "mediaType": f"{_OCI}manifest.v1+json", "config": config, "layers": []}
 
     def _manifest(self, name: str, manifest: dict[str, Any], tag: str = "") -> dict[str, Any]:
-        body, kind = json.dumps(manifest).encode(), manifest["mediaType"]
+        body = json.dumps(manifest).encode()
+        kind = manifest["mediaType"]
         stored = _descriptor(kind, body)
         path = f"/v2/{name}/manifests/{tag or stored['digest']}"
         self.client.put(path, content=body, headers={"Content-Type": kind}).raise_for_status()
@@ -105,7 +107,8 @@ def running_registry(
         timeout=_START_SECONDS,
         trust_env=False,
     )
-    command, log = [_program(), "serve", folder / "config.yml"], folder / "log"
+    command = [_program(), "serve", folder / "config.yml"]
+    log = folder / "log"
     # Clear the environment: the registry would read Podman's REGISTRY_AUTH_FILE as one of its own settings.
     with client, log.open("ab") as out, subprocess.Popen(command, stdout=out, stderr=out, env={}) as process:
         try:

@@ -96,7 +96,8 @@ def task_body(argument: Any) -> str:
 
 def submit(scans: Scans, rows: RewardRows, count: int, per_second: float = 20, first: int = 0) -> list[str]:
     """Submits one scan per user, each of which earns a character. Users are numbered from ``first``."""
-    start, tasks = time.monotonic(), []
+    start = time.monotonic()
+    tasks = []
     for position in range(count):
         tasks.append(scans.submit_url(CAN, user=rows.user_id_at(first + position)))
         time.sleep(max(0.0, start + (position + 1) / per_second - time.monotonic()))

@@ -317,7 +317,8 @@ class Application:
     def memory_within(self, growth_bytes: int, service: str) -> Iterator[None]:
         """Asserts that the main process neither exits nor grows by more than ``growth_bytes`` during the block."""
         self.exec(service, "sh", "-c", "echo 5 >/proc/1/clear_refs")  # reset the peak
-        started, before = self._inspect(service)["State"]["StartedAt"], self._peak_bytes(service)
+        started = self._inspect(service)["State"]["StartedAt"]
+        before = self._peak_bytes(service)
         yield
         assert self._inspect(service)["State"]["StartedAt"] == started, f"{service} restarted"
         assert self._peak_bytes(service) - before < growth_bytes

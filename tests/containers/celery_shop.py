@@ -72,7 +72,8 @@ def mounted_launcher(folder: Path) -> Path:
 
 def install_celery(series: str, folder: Path) -> Path:
     """Installs an older Celery and its dependencies below ``folder``, and returns the entry for PYTHONPATH."""
-    lock, target = Shop.FOLDER / f"celery-{series}.lock", folder / f"celery-{series}"
+    lock = Shop.FOLDER / f"celery-{series}.lock"
+    target = folder / f"celery-{series}"
     options = ("--quiet", "--require-hashes", "--no-deps", f"--python={sys.executable}", f"--target={target}")
     subprocess.run([UV, "--system-certs", "pip", "install", *options, "--requirement", lock], check=True)
     return target
@@ -80,7 +81,8 @@ def install_celery(series: str, folder: Path) -> Path:
 
 def hook_environment(folder: Path) -> dict[str, str]:
     """Returns the variable that gives this Python a prefix with the launcher's files where a pod has them."""
-    library, version = folder / "prefix" / "lib", sys.version_info
+    library = folder / "prefix" / "lib"
+    version = sys.version_info
     if not library.exists():
         library.mkdir(parents=True)
         (library / f"python3.{version.minor}").symlink_to(sysconfig.get_path("stdlib"))
@@ -98,7 +100,9 @@ class Shop:
         self._path = prepend_pythonpath(install_celery(celery, folder)) if celery else os.environ.get("PYTHONPATH", "")
         self.broker = Broker(application.broker.http, VHOST)
         self.port = application.port("rabbitmq", 5672)
-        self._folder, self._password, self._users = folder, secrets.token_hex(24), set[str]()
+        self._folder = folder
+        self._password = secrets.token_hex(24)
+        self._users = set[str]()
         connection_options = application.redis().get_connection_kwargs()
         self._backend = (
             f"redis://:{connection_options['password']}@127.0.0.1:{connection_options['port']}/{RESULTS_DATABASE}"

@@ -154,7 +154,8 @@ def running_docker() -> Iterator[Docker]:
 def empty_docker() -> Iterator[Docker]:
     """Runs an engine without images. It leaves no process, mount, cgroup or data behind."""
     packages.install_missing(_NEEDED)
-    cache, cgroup = Cache(get_cache_root()), f"{DOCKER_CGROUP}{os.getpid()}"
+    cache = Cache(get_cache_root())
+    cgroup = f"{DOCKER_CGROUP}{os.getpid()}"
     programs = _unpacked(cache)
     with ExitStack() as stack:
         folder = stack.enter_context(cache.temporary_directory())
@@ -196,7 +197,8 @@ def _settings(programs: Path, cgroup: str) -> dict[str, object]:
 def _daemon(programs: Path, folder: Path) -> Iterator[int]:
     """Yields the first process of the namespaces. The kernel ends all containers with it."""
     unshare = ["setpriv", "--pdeathsig=KILL", "unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"]
-    command, log = [*unshare, "sh", "-ec", _START, "sh", programs, folder], folder / "log"
+    command = [*unshare, "sh", "-ec", _START, "sh", programs, folder]
+    log = folder / "log"
     with log.open("w") as output, subprocess.Popen(command, env=_VARIABLES, stdout=output, stderr=output) as daemon:
         try:
             wait_for("Docker's engine", lambda: daemon.poll() is not None or "API listen on" in log.read_text(), 120)
@@ -214,7 +216,8 @@ def _official_images() -> dict[str, str]:
 def _load_images(docker: Docker) -> None:
     tags = _official_images()
     tags |= {"python": "python:3.13-slim", "python-builder": "builder", "postgres": "postgres"}
-    cache, wanted = Cache(get_cache_root()), [image for image in IMAGES if image.name in {*APPLICATION} - {"app"}]
+    cache = Cache(get_cache_root())
+    wanted = [image for image in IMAGES if image.name in {*APPLICATION} - {"app"}]
     with (
         closing(ToolBuilder(cache, [])) as tools,
         closing(ImageBuilder(cache, ROOT, tools, wanted)) as images,
@@ -243,7 +246,8 @@ def _wheels(cache: Cache, lock_file: Path) -> Iterator[Path]:
 def _build_postgres(docker: Docker, tag: str) -> None:
     """Builds an image with debian.yaml's startup command built in, so it creates its database like the official one."""
     services = yaml.safe_load((ROOT / "compose" / "debian.yaml").read_text().replace("$$", "$"))["services"]
-    postgres, mounts = services["postgres"], (mount.split(":") for mount in services["definitions"]["volumes"])
+    postgres = services["postgres"]
+    mounts = (mount.split(":") for mount in services["definitions"]["volumes"])
     lines = [
         "FROM postgres",
         "COPY . /etc/eco2",

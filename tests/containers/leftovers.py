@@ -38,7 +38,8 @@ def remove_leftovers(application: Application) -> None:
         for queue in unwanted:
             application.broker.purge(queue)
         busy = store.xlen(OUTBOX) or filled(*topology.WORK_QUEUES) or of_workers("scan_tasks_in_flight")
-        before, started = started, None if busy else of_workers("scan_tasks_started_total")
+        before = started
+        started = None if busy else of_workers("scan_tasks_started_total")
         return not busy and not unwanted and started == before
 
     with application.amqp() as connection, application.redis() as store:

@@ -38,7 +38,9 @@ class Pods:
     """Removes its containers, its network and the project's image when ``cleanup`` closes."""
 
     def __init__(self, stack: Recording, folder: Path, cleanup: ExitStack) -> None:
-        self._stack, self._folder, self._cleanup = stack, folder, cleanup
+        self._stack = stack
+        self._folder = folder
+        self._cleanup = cleanup
         self._environment = os.environ | ensure_podman(Checkout.locate_current()).environment
         self._network = f"eco2-pods-{secrets.token_hex(4)}"
         self._images: dict[str, str] = {}
@@ -51,10 +53,8 @@ class Pods:
         return result
 
     def load_images(self, project: Path) -> None:
-        cache, wanted = (
-            Cache(get_cache_root()),
-            [image for image in IMAGES if image.name in ("rabbitmq", "postgres", "nginx", PROJECT_BASE)],
-        )
+        cache = Cache(get_cache_root())
+        wanted = [image for image in IMAGES if image.name in ("rabbitmq", "postgres", "nginx", PROJECT_BASE)]
         with closing(ToolBuilder(cache, [])) as tools, closing(ImageBuilder(cache, ROOT, tools, wanted)) as images:
             with ExitStack() as building:
                 if not images.is_complete:
@@ -113,7 +113,8 @@ class Pods:
 
     def _start_container(self, name: str, container: dict[str, Any], *options: str, network: str = "") -> str:
         pod = self._pod(name)
-        context, started = pod["securityContext"], "-".join(dict.fromkeys((name, container["name"])))
+        context = pod["securityContext"]
+        started = "-".join(dict.fromkeys((name, container["name"])))
         assert container["securityContext"]["readOnlyRootFilesystem"]
         variables = self._variables(container)
         # An environment file cannot hold a value with several lines.

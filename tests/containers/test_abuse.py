@@ -64,7 +64,8 @@ def test_heavy_polling_does_not_block_other_clients(photo: Path, scans: Scans, m
     others = 0
     with ThreadPoolExecutor(1) as pool:
         polls = poll_concurrently(scans.http.base_url, f"/task/{task_id}/status")
-        polling, all_began = pool.submit(asyncio.run, polls), time.monotonic()
+        polling = pool.submit(asyncio.run, polls)
+        all_began = time.monotonic()
         while not polling.done():
             start = time.monotonic()
             assert scans.post(photo, "other").status_code == 202

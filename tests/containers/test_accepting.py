@@ -84,7 +84,9 @@ class ApiPods:
 def pods(application: Application) -> Iterator[ApiPods]:
     with application.redis() as usual:
         login = usual.get_connection_kwargs()
-    host, port, password = login["host"], login["port"], login["password"]
+    host = login["host"]
+    port = login["port"]
+    password = login["password"]
     with Redis(host, port, DATABASE, password) as redis:
         yield ApiPods(redis, RedisSettings(redis_host=host, redis_port=port, redis_password=password), UserLimits())
         redis.flushdb()
@@ -115,7 +117,8 @@ def test_idempotent_retry_does_not_count_toward_limit(pods: ApiPods) -> None:
 
 
 def test_rejected_request_does_not_count_toward_limit(pods: ApiPods) -> None:
-    pods.limits, pods.outbox_max_entries = UserLimits(2, 3), 1
+    pods.limits = UserLimits(2, 3)
+    pods.outbox_max_entries = 1
     first = pods.accept(key="first")
     with pytest.raises(OutboxFull):
         pods.accept()
@@ -156,7 +159,8 @@ def expire(pods: ApiPods, task_id: str) -> None:
 @pytest.mark.parametrize("end", [complete, fail, die, expire])
 def test_any_scan_outcome_frees_one_slot(pods: ApiPods, end: Callable[[ApiPods, str], None]) -> None:
     pods.limits = UserLimits(open_scans=2)
-    _, second = pods.accept(), pods.accept()
+    _ = pods.accept()
+    second = pods.accept()
     pods.refuses(TooManyOpenScans)
     end(pods, second)
     pods.call("check_limits", USER, None)
@@ -188,7 +192,8 @@ def test_daily_limit_reopens_at_retry_after(pods: ApiPods) -> None:
 
 def test_changed_limit_applies_immediately(pods: ApiPods) -> None:
     pods.limits = UserLimits(3, 3)
-    first, _ = pods.accept(), pods.accept()
+    first = pods.accept()
+    _ = pods.accept()
     pods.limits = UserLimits(3, 1)
     pods.refuses(TooManyScansPerDay)
     pods.limits = UserLimits(1, 3)

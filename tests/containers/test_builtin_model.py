@@ -35,7 +35,8 @@ def test_embeddings_match_transformers(weights_file, quantised, least):
 
 
 def test_multicore_encoding_gives_same_embedding(weights_file, monkeypatch):
-    encode, vectors = ImageEncoder(weights_file, cores=2), []
+    encode = ImageEncoder(weights_file, cores=2)
+    vectors = []
     for idle in (1, 2):
         monkeypatch.setattr(siglip, "count_idle_cores", lambda idle=idle: idle)
         vectors.append(encode(Image.open(DATA / "real" / "cup.jpg")))
@@ -53,7 +54,8 @@ def test_model_recognises_drawn_items(weights_file):
 
 
 def test_image_of_text_is_classified_as_unknown(weights_file):
-    picture, content = Image.new("RGB", (800, 600), "white"), BytesIO()
+    picture = Image.new("RGB", (800, 600), "white")
+    content = BytesIO()
     ImageDraw.Draw(picture).text((400, 300), "battery", fill="black", anchor="mm", font_size=100)
     picture.save(content, "PNG")
     assert Recogniser(weights_file)(content.getvalue()).rule == rules.UNKNOWN

@@ -78,7 +78,8 @@ def test_worker_drains_tasks_on_sigterm(shop: Shop) -> None:
 @pytest.mark.parametrize(("pool", "tasks"), [("prefork", 4), ("threads", 80)])
 def test_tasks_finished_during_shutdown_are_not_redelivered(shop: Shop, pool: Any, tasks: int) -> None:
     """The tasks outlast the broker's heartbeat timeout, and all finish just before the connection closes."""
-    worker, name = Worker(pool=pool, concurrency=tasks), f"ending-{pool}"
+    worker = Worker(pool=pool, concurrency=tasks)
+    name = f"ending-{pool}"
     # With heartbeat=2, the broker sends a frame every second, but Celery's mingle needs a silent second to finish.
     with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=3") as old:
         shop.publish(f"[slow.delay('{name}', 15) for _ in range({tasks})]")
@@ -101,7 +102,8 @@ def test_worker_handles_sigterm_during_app_import(shop: Shop, tmp_path: Path) ->
 
 def test_dns_fallback_is_installed_before_the_app_is_imported(shop: Shop, tmp_path: Path) -> None:
     (tmp_path / "asking.py").write_text("import socket; raise SystemExit(type(socket.getaddrinfo).__module__)")
-    command, env = [sys.executable, mounted_launcher(tmp_path), "worker"], shop.env(DEFAULT) | {"CELERY_APP": "asking"}
+    command = [sys.executable, mounted_launcher(tmp_path), "worker"]
+    env = shop.env(DEFAULT) | {"CELERY_APP": "asking"}
     result = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert result.stderr == "eco2_dns\n"
 
@@ -217,7 +219,8 @@ def test_liveness_fails_when_beat_hangs(shop: Shop, tmp_path: Path) -> None:
 
 
 def test_broker_users_have_least_privilege(shop: Shop) -> None:
-    publisher, worker = shop.login(_vhost.publisher_permissions("shop-web", "shop")), shop.env(DEFAULT)
+    publisher = shop.login(_vhost.publisher_permissions("shop-web", "shop"))
+    worker = shop.env(DEFAULT)
     forbidden = [
         (publisher, "basic_get", "celery"),
         (publisher, "queue_purge", "celery"),
@@ -288,7 +291,8 @@ def tls_proxy(port: int, certificate: Certificate) -> Iterator[int]:
 
 def test_clients_verify_broker_ca_and_hostname(shop: Shop, tmp_path: Path) -> None:
     trusted, other = (Authority.create(tmp_path / name) for name in ("own", "other"))
-    issued, elsewhere = trusted.issue("here,IP:127.0.0.1"), trusted.issue("elsewhere")
+    issued = trusted.issue("here,IP:127.0.0.1")
+    elsewhere = trusted.issue("elsewhere")
     with tls_proxy(shop.port, issued) as port, tls_proxy(shop.port, elsewhere) as misnamed:
 
         def by_tls(port: int, trusted: Authority) -> dict[str, str]:

@@ -166,7 +166,8 @@ for name in (*app.conf.task_routes[0], "function", "no route"):
 
 
 def test_publisher_sends_events_but_cannot_read_them(shop: Shop) -> None:
-    http, queue = shop.broker.http, f"/api/queues/{VHOST}/heard"
+    http = shop.broker.http
+    queue = f"/api/queues/{VHOST}/heard"
     sending = "app = Celery(task_send_sent_event=True, event_exchange='own'); app.send_task('shop.now')"
     shop.web(sending)
     http.put(queue, json={"durable": True}).raise_for_status()
@@ -337,7 +338,8 @@ def test_liveness_fails_when_broker_refuses_worker(shop: Shop) -> None:
 @pytest.mark.long
 def test_solo_pool_passes_probes_and_runs_long_task_once(shop: Shop) -> None:
     """The task outlasts both the probe's timeout and the broker's timeout for the app's heartbeat."""
-    seconds, env = 2 * PROBE_TIMEOUT_SECONDS, shop.module("beating", "app.conf.broker_heartbeat = 3")
+    seconds = 2 * PROBE_TIMEOUT_SECONDS
+    env = shop.module("beating", "app.conf.broker_heartbeat = 3")
     worker = Worker(concurrency=1, longest_task=f"{seconds + 4}s")
     with shop.running(worker, "--pool=solo", **env, **IMPATIENT) as solo:
         task = shop.publish(f"answer = slow.delay('solo', {seconds}).id")

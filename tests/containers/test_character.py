@@ -73,7 +73,8 @@ def wait_for_decision(client: CharacterClient, task_id: str | None = None, user_
 
     Like reward-worker, it retries until it gets one, because the database may be slow on a busy machine.
     """
-    task_id, user_id = task_id or new_id(), user_id or f"user-{new_id()}"
+    task_id = task_id or new_id()
+    user_id = user_id or f"user-{new_id()}"
 
     def answer() -> Reward | None:
         with suppress(CharacterUnavailable):
@@ -129,7 +130,8 @@ def test_legacy_owner_is_not_granted_again(client: CharacterClient, application:
 
 def test_grant_lost_in_failover_is_granted_again(client: CharacterClient, application: Application) -> None:
     """Debezium can read a commit before a standby has received it."""
-    task, user = new_id(), f"user-{new_id()}"
+    task = new_id()
+    user = f"user-{new_id()}"
     application.query(
         "INSERT INTO character_ownerships (id, user_id, character_code, source, task_id, granted_at) "
         f"VALUES (gen_random_uuid(), '{user}', 'char-paper', 'scan', '{task}', now())",
@@ -141,7 +143,8 @@ def test_grant_lost_in_failover_is_granted_again(client: CharacterClient, applic
 def test_repeated_task_keeps_decision_after_catalogue_change(
     client: CharacterClient, application: Application, paper: str
 ) -> None:
-    task, user = new_id(), f"user-{new_id()}"
+    task = new_id()
+    user = f"user-{new_id()}"
     first = wait_for_decision(client, task, user)
     [changed] = run_catalogue_cli(application, "change", paper, "--dialog", "바뀐 대사")
     wait_for_version(application, changed["version"], CHARACTER)
@@ -202,7 +205,8 @@ def test_rejected_catalogue_change_reports_reason(application: Application) -> N
 
 
 def test_database_outage_fails_without_recording_decision(client: CharacterClient, application: Application) -> None:
-    task, user = new_id(), f"user-{new_id()}"
+    task = new_id()
+    user = f"user-{new_id()}"
     assert wait_for_decision(client, user_id=user).status is RewardStatus.GRANTED
     with application.unreachable(POSTGRES_PORT, CHARACTER):
         with pytest.raises(CharacterUnavailable, match="the database does not accept writes"):
@@ -226,7 +230,8 @@ def read_only(application: Application) -> Iterator[None]:
 
 
 def test_read_only_database_returns_existing_decisions(client: CharacterClient, application: Application) -> None:
-    task, user = new_id(), f"user-{new_id()}"
+    task = new_id()
+    user = f"user-{new_id()}"
     kept = wait_for_decision(client, task, user)
     with read_only(application):
         wait_for("the health service to say so", lambda: not client.is_serving())
@@ -257,7 +262,8 @@ def test_read_only_database_triggers_reconnect(client: CharacterClient, applicat
 
 
 def test_frozen_database_call_ends_at_deadline(client: CharacterClient, application: Application) -> None:
-    task, user = new_id(), f"user-{new_id()}"
+    task = new_id()
+    user = f"user-{new_id()}"
 
     def asked_in_vain(_: int) -> float:
         start = time.monotonic()

@@ -28,7 +28,8 @@ def new_queue(channel: Channel, **arguments: object) -> str:
 
 
 def test_failed_publish_does_not_affect_its_batch(pool: PublisherPool, channel: Channel) -> None:
-    roomy, full = new_queue(channel), new_queue(channel, **{"x-max-length": 0, "x-overflow": "reject-publish"})
+    roomy = new_queue(channel)
+    full = new_queue(channel, **{"x-max-length": 0, "x-overflow": "reject-publish"})
     ends = {
         type(None): Publication("", roomy, Message(b"taken")),
         MessageNacked: Publication("", full, Message(b"refused")),

@@ -100,7 +100,8 @@ def raise_disk_alarm(application: Application, seconds: float) -> None:
 
     The broker clears the alarm itself, because a second rabbitmqctl call would take seconds.
     """
-    monitor, milliseconds = "rabbit_disk_monitor", int(seconds * 1000)
+    monitor = "rabbit_disk_monitor"
+    milliseconds = int(seconds * 1000)
     application.rabbitmqctl(
         "eval",
         f"Limit = {monitor}:get_disk_free_limit(), "
@@ -156,7 +157,8 @@ def test_poison_scan_fails_without_affecting_others(
     scans: Scans, model: ModelControl, application: Application, state: redis.Redis, faults: Faults, broker: Broker
 ) -> None:
     """Each scan's count of lost workers starts near the limit, because a worker takes seconds to restart."""
-    deaths, begun = 2, f"{Step.VISION}.{Point.BEGUN}"
+    deaths = 2
+    begun = f"{Step.VISION}.{Point.BEGUN}"
     with application.healthy_afterwards(), application.quick_retries(0.25), model.set(vision_seconds=0.2):
         with frozen(application.processes(WORKER)):
             innocents = [scans.submit_url(CAN) for _ in range(4)]

@@ -134,7 +134,8 @@ def test_expiry_and_delivery_limit_fail_scan(
         body = {"count": 1, "ackmode": "reject_requeue_true", "encoding": "auto"}
         return bool(broker.http.post(f"/api/queues/{broker.vhost}/{VISION}/get", json=body).json())
 
-    late, unlucky = idle_scan(store), idle_scan(store)
+    late = idle_scan(store)
+    unlucky = idle_scan(store)
     with application.healthy_afterwards(), application.unreachable(BROKERS_PORT, WORKER):
         application.cut_off(WORKER)
         with assert_fails_soon(scans, late.task_id):
@@ -245,7 +246,8 @@ def test_stale_dead_letter_changes_no_scan(
 
     done = scans.submit_url(CAN)
     end = scans.settle(done)
-    seen_before, failed_before = seen(), seen('scan="failed"')
+    seen_before = seen()
+    failed_before = seen('scan="failed"')
     with model.set(vision_seconds=1.5):
         going_on = scans.submit_url(CAN)
         wait_for("the model call", lambda: scans.status(going_on)["status"] == "processing")

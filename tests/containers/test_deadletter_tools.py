@@ -32,7 +32,9 @@ DEAD_REWARD = topology.dead_letter_queue(REWARD)
 ARCHIVED_REWARD = topology.archive_queue(REWARD)
 CHARACTERS_PORT = 50051
 JSON = {"content_type": "application/json", "content_encoding": "utf-8"}
-DONE, NOTHING, REFUSED = 0, 1, 2
+DONE = 0
+NOTHING = 1
+REFUSED = 2
 
 
 class DeadLetterCli:
@@ -118,7 +120,8 @@ def test_requeued_scans_complete_unless_photo_expired(
     application: Application,
 ) -> None:
     with application.quick_retries(), model.set(vision_seconds=0.1, fault="error500"):
-        complete, without_photo = scans.submit_url(CAN), scans.submit(photo)
+        complete = scans.submit_url(CAN)
+        without_photo = scans.submit(photo)
         assert {scans.finish(task_id)["status"] for task_id in (complete, without_photo)} == {"failed"}
     wait_for("their dead letters", lambda: scans_of(broker.messages(DEAD_VISION)) >= {complete, without_photo})
     store.delete(photo_key(without_photo))

@@ -116,9 +116,11 @@ def dead_letters(broker: Broker, *queues: str) -> int:
 def test_erased_user_is_removed_from_all_stores_and_can_return(
     application: Application, scans: Scans, rows: RewardRows
 ) -> None:
-    user, other = f"{rows.prefix}-a|민:지%_", rows.user_id_at(1)
+    user = f"{rows.prefix}-a|민:지%_"
+    other = rows.user_id_at(1)
     mark = f"{rows.prefix}-a"
-    task, others_task = earn_character(application, user), earn_character(application, other)
+    task = earn_character(application, user)
+    others_task = earn_character(application, other)
     sent = {"json": {"image_url": UNKNOWN}, "headers": {"X-User-ID": user.encode(), "Idempotency-Key": "one"}}
     keyed = scans.http.post("/classify/async", **sent).json()["task_id"]
     scans.settle(keyed)
@@ -147,7 +149,8 @@ def test_erasure_drops_running_scan(
     def dropped() -> float:
         return application.metric(WORKER, "scan_tasks_ended_total", 'end="dropped"')
 
-    user, queues = rows.user_id_at(0), [task.queue for task in topology.CHAIN]
+    user = rows.user_id_at(0)
+    queues = [task.queue for task in topology.CHAIN]
     before = dropped(), dead_letters(broker, *queues)
     with model_client.set(vision_seconds=4.0):
         task = scans.submit(photo, user)
@@ -164,7 +167,8 @@ def test_erasure_drops_running_scan(
 
 def test_erasure_removes_pending_webhooks(application: Application, scans: Scans, rows: RewardRows) -> None:
     """The entries are pending for another relay, so this API does not publish them."""
-    user, other = rows.user_id_at(0), rows.user_id_at(1)
+    user = rows.user_id_at(0)
+    other = rows.user_id_at(1)
     with application.redis() as redis:
         waiting = redis.pipeline()
         for whose in [user] * 250 + [other]:
@@ -184,7 +188,8 @@ def test_erasure_removes_pending_webhooks(application: Application, scans: Scans
 def test_late_messages_and_replays_do_not_restore_erased_user(
     application: Application, scans: Scans, broker: Broker, database: Engine, rows: RewardRows, is_back: bool
 ) -> None:
-    user, reward = rows.user_id_at(0), topology.REWARD_TASK
+    user = rows.user_id_at(0)
+    reward = topology.REWARD_TASK
     earn_character(application, user)
     completed, granted = old = events_of(application, user)
     decided = RewardRequest.model_validate({name: getattr(completed, name) for name in RewardRequest.model_fields})
@@ -201,7 +206,9 @@ def test_late_messages_and_replays_do_not_restore_erased_user(
         return application.metric(CHARACTER, "character_decisions_total")
 
     queues = (reward.queue, topology.SAVE_OWNERSHIP, topology.SAVE_CHARACTER)
-    saved_before, decided_before, dead = saved(), decisions(), dead_letters(broker, *queues)
+    saved_before = saved()
+    decided_before = decisions()
+    dead = dead_letters(broker, *queues)
     for request in late:
         body = task_body(request.model_dump(mode="json", exclude_none=True))
         broker.publish(reward.exchange, reward.queue, body, headers=celery_headers(), **CELERY)

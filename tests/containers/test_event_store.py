@@ -18,7 +18,8 @@ from tests.common.rewards import CAN, CELERY, UNKNOWN, assert_all_granted_once, 
 from tests.containers.application import CHARACTER, REWARDS, Application
 
 GRPC_PORT = 50051
-COMPLETED, GRANTED = "scan.completed.v1", "reward.granted.v1"
+COMPLETED = "scan.completed.v1"
+GRANTED = "reward.granted.v1"
 BURST = 40
 
 

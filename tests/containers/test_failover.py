@@ -78,7 +78,8 @@ def database(application: Application) -> Iterator[Engine]:
 
 
 def test_position_counts_as_delivered_only_when_all_lower_ones_are_confirmed(database: Engine) -> None:
-    marks, write = DeliveryTracker(), text("INSERT INTO marks.events DEFAULT VALUES")
+    marks = DeliveryTracker()
+    write = text("INSERT INTO marks.events DEFAULT VALUES")
 
     def end_of_log(connection: Connection) -> int:
         return int(connection.execute(text("SELECT pg_current_wal_lsn() - '0/0'")).scalar_one())

@@ -29,7 +29,10 @@ from tests.containers.application import API, AUTHZ, GATEWAY, WORKER, Applicatio
 
 CHECKING = "gateway-2"
 """The gateway that checks tokens. It runs next to the default one, which trusts X-User-ID."""
-HTTP_PORT, API_PORT, AUTHZ_PORT, HEALTH_PORT = 8080, 8000, 50052, 9001
+HTTP_PORT = 8080
+API_PORT = 8000
+AUTHZ_PORT = 50052
+HEALTH_PORT = 9001
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 CALLERS_SPAN = "00f067aa0ba902b7"
 TRIES = 15
@@ -131,7 +134,8 @@ def test_scan_belongs_to_token_subject(gateway: httpx.Client, issuer: Issuer, ap
 @pytest.mark.parametrize("scheme", ["Bearer", "bearer", "BEARER"])
 def test_valid_token_does_not_validate_second_token(gateway: httpx.Client, issuer: Issuer, scheme: str) -> None:
     """The token that identifies the user must be the one whose signature was verified."""
-    good, forged = issuer.token("minji"), BAD_TOKENS["not signed"](issuer)
+    good = issuer.token("minji")
+    forged = BAD_TOKENS["not signed"](issuer)
     forms = [
         (f"/classify/async?access_token={good}", [forged]),
         ("/classify/async", [good, forged]),
@@ -177,7 +181,8 @@ def test_blocked_token_is_rejected_within_a_second(
 def test_token_without_jti_is_blocked_via_stdin(
     gateway: httpx.Client, issuer: Issuer, application: Application
 ) -> None:
-    token, next_one = issuer.token(jti=None), issuer.token(jti=None)
+    token = issuer.token(jti=None)
+    next_one = issuer.token(jti=None)
     assert post(gateway, token).status_code == 202
     application.exec(AUTHZ, "sh", "-c", 'echo "$0" | python -m app.authz block --stdin', token)
     wait_for("its refusal", lambda: post(gateway, token).status_code == 401)
@@ -304,7 +309,8 @@ def test_abusive_requests_do_not_block_other_clients(gateway: httpx.Client, issu
     # The gateway has cached the first key. It would fetch a newer one every second from this busy process.
     token = issuer.token(key=issuer.published[0])
     # Send in chunks, because httpx copies a single large body repeatedly, which blocks this process's other threads.
-    chunk, huge_bytes = bytes(64 * 1024), 50 * 2**20
+    chunk = bytes(64 * 1024)
+    huge_bytes = 50 * 2**20
     is_over = time.monotonic() + 5
 
     def until_over(piece: bytes, pause_seconds: float) -> Iterator[bytes]:
@@ -384,7 +390,8 @@ def test_gateway_propagates_trace_context(gateway: httpx.Client, issuer: Issuer,
 def test_gateway_limits_metrics_and_logs_only_failures(
     gateway: httpx.Client, issuer: Issuer, application: Application
 ) -> None:
-    token, query = issuer.token("minji-of-the-log"), f"query-{uuid.uuid4().hex}"
+    token = issuer.token("minji-of-the-log")
+    query = f"query-{uuid.uuid4().hex}"
     with application.unreachable(AUTHZ_PORT, CHECKING):
         gateway.post(f"/classify/async?{query}", json={}, headers={"Authorization": f"Bearer {token}"})
     post(gateway, None)

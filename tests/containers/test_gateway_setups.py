@@ -158,7 +158,8 @@ def test_gateway_returns_503_until_jwks_fetch_over_tls_1_3_succeeds(
 
 def write_secret_volume(folder: Path, authority: Authority, name: str) -> None:
     """Writes a Secret as kubelet does: the files are symlinks through ``..data``, which is replaced atomically."""
-    issued, version = authority.issue(name, "localhost"), folder / f"..{name}"
+    issued = authority.issue(name, "localhost")
+    version = folder / f"..{name}"
     version.mkdir(parents=True)
     for file, source in {"tls.crt": issued.certificate, "tls.key": issued.key}.items():
         shutil.copyfile(source, version / file)
@@ -169,7 +170,8 @@ def write_secret_volume(folder: Path, authority: Authority, name: str) -> None:
 
 
 def test_gateway_serves_https_and_reloads_certificate(serve: Serve, application: Application) -> None:
-    port, authority = application.port(SECOND, HTTPS_PORT), application.authority
+    port = application.port(SECOND, HTTPS_PORT)
+    authority = application.authority
 
     def handshake(version: ssl.TLSVersion, protocol: str) -> tuple[str | None, str | None, str]:
         context = ssl.create_default_context(cafile=authority.certificate)

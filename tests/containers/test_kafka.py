@@ -79,7 +79,8 @@ def visible_scans(application: Application, user: str) -> int:
 
 
 def test_scan_is_rewarded_through_kafka(application: Application, rows: RewardRows) -> None:
-    scans, user = application.scans, rows.user_id_at(0)
+    scans = application.scans
+    user = rows.user_id_at(0)
     first = reward_of(scans.settle(scans.submit_url(CAN, user=user)))
     assert first["status"] == "granted"
     second = reward_of(scans.settle(scans.submit_url(CAN, user=user)))
@@ -99,7 +100,8 @@ def test_stored_events_can_be_republished_to_topics(application: Application, ro
 
 
 def test_pending_topic_events_do_not_restore_erased_user(application: Application, rows: RewardRows) -> None:
-    scans, user = application.scans, rows.user_id_at(0)
+    scans = application.scans
+    user = rows.user_id_at(0)
     scans.settle(scans.submit_url(CAN, user=user))
     with application.without(EVENTS):
         scans.finish(scans.submit_url(CAN, user=user))

@@ -203,14 +203,16 @@ def test_rollback_runs_on_data_of_newer_release(run: Run, checkout: Path) -> Non
 
 def test_make_stop_keeps_volumes(run: Run, checkout: Path) -> None:
     run("make stop")
-    engine, name = find_engine(Checkout(checkout)), variables.read_variables(checkout / variables.NAME)[project.NAME]
+    engine = find_engine(Checkout(checkout))
+    name = variables.read_variables(checkout / variables.NAME)[project.NAME]
     assert not engine.containers(name)
     assert f"{name}_postgres" in engine.run_engine("volume", "ls", "--quiet")
 
 
 def test_legacy_volumes_stay_with_their_checkout(run: Run, checkout: Path, tmp_path: Path) -> None:
     """Two checkouts simulate that release. This test's project name replaces the name that all checkouts shared."""
-    file, compose = checkout / variables.NAME, checkout / "compose.yaml"
+    file = checkout / variables.NAME
+    compose = checkout / "compose.yaml"
     name = variables.read_variables(file)[project.NAME]
     compose.write_text(compose.read_text().replace("name: eco2\n", f"name: {name}\n"))
     env_file.append_variables(file, {}, without=(project.NAME, project.OWNER))

@@ -125,7 +125,8 @@ def test_broker_crash_loses_no_scan_reward_or_expiring_message(
     application: Application, scans: Scans, photo: Path, model: ModelControl, rows: RewardRows
 ) -> None:
     """The broker is killed while it dead-letters messages, and is unavailable until it has restarted."""
-    restarts, some = application.restarts("rabbitmq"), 10
+    restarts = application.restarts("rabbitmq")
+    some = 10
     with application.healthy_afterwards(), amqp_connection(application) as connection:
         expiring = ExpiringMessages(application, connection)
         rewarded = submit(scans, rows, some)

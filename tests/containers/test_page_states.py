@@ -70,7 +70,8 @@ def test_photo_preparation_error_is_shown(page: ScanPage, photo: Path) -> None:
 def test_page_shows_user_limit_and_wait_time(
     page: ScanPage, photo: Path, limit: str, seconds: int, title: str, when: str
 ) -> None:
-    problem, headers = {"type": f"urn:eco2:problem:too-many-{limit}"}, {"retry-after": str(seconds)}
+    problem = {"type": f"urn:eco2:problem:too-many-{limit}"}
+    headers = {"retry-after": str(seconds)}
     page.tab.route(SUBMIT, lambda route: route.fulfill(status=429, headers=headers, json=problem))
     page.ask(photo)
     assert when in page.expect_failure(title)

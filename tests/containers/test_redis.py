@@ -42,7 +42,8 @@ async def follow(base_url: httpx.URL, task_id: str) -> list[Json]:
         async with asyncio.timeout(TIMEOUT_SECONDS), httpx.AsyncClient(base_url=base_url, timeout=30) as http:
             while not states or states[-1]["status"] not in ENDS:
                 with suppress(httpx.HTTPError):
-                    address, headers = f"/task/{task_id}/events", {"Last-Event-ID": seen}
+                    address = f"/task/{task_id}/events"
+                    headers = {"Last-Event-ID": seen}
                     async with http.stream("GET", address, headers=headers) as response:
                         async for line in response.aiter_lines():
                             field, _, value = line.partition(":")

@@ -84,7 +84,8 @@ def containers(application: Application, folder: Path) -> Iterator[RedisPods]:
     for name, text in (files("64Mi") | single | {"password": password}).items():
         (folder / name).write_text(text)
         (folder / name).chmod(0o644)
-    image, asleep = application.image("redis"), {"entrypoint": ["sleep", "3600"]}
+    image = application.image("redis")
+    asleep = {"entrypoint": ["sleep", "3600"]}
     with application.extra_services({name: _service(name, image, folder) | asleep for name in ALL}):
         yield RedisPods(application)
 

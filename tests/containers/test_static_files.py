@@ -15,13 +15,15 @@ from tests.unit.infra.library.test_celery_app import app
 
 pytestmark = [pytest.mark.long, pytest.mark.privileged]
 
-WEB, NGINX = "shop-web", "shop-web-nginx"
+WEB = "shop-web"
+NGINX = "shop-web-nginx"
 STATIC = {"/static": "/app/static/", "/media/": "/app/data/public", "/": "/tmp/root"}
 
 
 @pytest.fixture(scope="module")
 def pods(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pods]:
-    web, shared = Web(static=STATIC, health_path="/"), SharedVolume(["/app/data", "/app/static/uploads"])
+    web = Web(static=STATIC, health_path="/")
+    shared = SharedVolume(["/app/data", "/app/static/uploads"])
     with ExitStack() as cleanup:
         pods = Pods(record(lambda: app(web=web, shared=shared)), tmp_path_factory.mktemp("static"), cleanup)
         pods.load_images(ROOT / "tests" / "data" / "echo")

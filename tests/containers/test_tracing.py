@@ -13,8 +13,12 @@ from tests.containers.application import Application
 
 CAN = ROOT / "tests" / "data" / "can.jpg"
 CALLER = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
-TRACE, CALLERS_SPAN = CALLER[3:35], CALLER[36:52]
-SERVER, CLIENT, PRODUCER, CONSUMER = 2, 3, 4, 5
+TRACE = CALLER[3:35]
+CALLERS_SPAN = CALLER[36:52]
+SERVER = 2
+CLIENT = 3
+PRODUCER = 4
+CONSUMER = 5
 
 EXPECTED_TREE = """
 scan-api: POST /classify/async, accepted

@@ -145,7 +145,8 @@ def test_unresponsive_receiver_does_not_delay_others(receiver: Receiver, applica
     def ended(how: str) -> float:
         return application.metric(WEBHOOKS, "scan_tasks_ended_total", f'end="{how}"')
 
-    succeeded, retried = ended("succeeded"), ended("retried")
+    succeeded = ended("succeeded")
+    retried = ended("retried")
     try:
         end_scans("slow", SILENT, 120)
         wait_for("the first call", lambda: called(SILENT))

@@ -135,8 +135,10 @@ def queue_and_exchange_cases() -> Iterator[Case]:
 
 
 def database_cases() -> Iterator[Case]:
-    row, restore = partial(case, "PostgreSQL"), eco2.Restore(bucket=BUCKET)
-    newer, own_s3 = with_images(postgres_cluster="postgresql:18.1"), replace(BUCKET, endpoint="https://s3.example")
+    row = partial(case, "PostgreSQL")
+    restore = eco2.Restore(bucket=BUCKET)
+    newer = with_images(postgres_cluster="postgresql:18.1")
+    own_s3 = replace(BUCKET, endpoint="https://s3.example")
     yield from common("PostgreSQL")
     yield row("cluster", CLUSTER, "older release series", "from 18 to 17", cluster=newer)
     yield row("database", "other", refusal="from app to other")
@@ -175,7 +177,8 @@ TWO_QUEUES = {"default": eco2.Worker(queues=["celery", "reports"])}
 
 
 def app_cases() -> Iterator[Case]:
-    row, rows = partial(case, "CeleryApp"), partial(any_change, "CeleryApp")
+    row = partial(case, "CeleryApp")
+    rows = partial(any_change, "CeleryApp")
     yield from names("CeleryApp", beat=eco2.Beat(), **PARTS)
     yield row("broker", "other", refusal="from mq to other")
     yield row("workers", None, "a queue removed", workers=TWO_QUEUES)
@@ -208,7 +211,8 @@ def app_volume_cases() -> Iterator[Case]:
 
 
 def setting_cases() -> Iterator[Case]:
-    row, rows = partial(case, "settings"), partial(any_change, "settings")
+    row = partial(case, "settings")
+    rows = partial(any_change, "settings")
     for store in ("rabbitmq", "redis", "postgres", "prometheus"):
         yield from sizes("settings", f"{store}Storage")
     yield from sizes("settings", "kafkaStorage", **KAFKA)

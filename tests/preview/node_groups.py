@@ -40,7 +40,8 @@ class NodeGroups(provider.Provider):
         return provider.DiffResponse(changes=bool(changed), replaces=replaces, delete_before_replace=bool(replaces))
 
     async def create(self, request: provider.CreateRequest) -> provider.CreateResponse:
-        inputs, generated_name = request.properties, request.name
+        inputs = request.properties
+        generated_name = request.name
         if request.type.endswith(NODE_GROUP) and not request.preview:
             generated_name = f"{inputs['clusterName'].value}:{inputs['nodeGroupName'].value}"
             if file_of(generated_name).exists():

@@ -16,7 +16,8 @@ from tests.common.clients import ROOT
 from tests.common.package import UvTool, build_wheel
 from tests.preview.repository import COMMIT, Repository, section
 
-PROGRAM, PROD = "stacks/__main__.py", "Pulumi.prod.yaml"
+PROGRAM = "stacks/__main__.py"
+PROD = "Pulumi.prod.yaml"
 REPORTS_WORKER = '        "reports": Worker(queues=["reports"], cpu="100m", longest_task="45m"),\n'
 
 

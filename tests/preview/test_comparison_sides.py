@@ -30,7 +30,8 @@ for name in QUEUES:
         name, "rabbitmq.com/v1beta1", "Queue", metadata={{"name": name}}, opts=pulumi.ResourceOptions(protect=True)
     )
 """
-BOTH, ONE = 'QUEUES = ["mail", "reports"]', 'QUEUES = ["mail"]'
+BOTH = 'QUEUES = ["mail", "reports"]'
+ONE = 'QUEUES = ["mail"]'
 BACKENDS = {
     "hatchling": 'requires = ["hatchling"]\nbuild-backend = "hatchling.build"',
     "setuptools": 'requires = ["setuptools"]\nbuild-backend = "setuptools.build_meta"',
@@ -83,7 +84,8 @@ def test_queue_removed_in_a_sibling_package_blocks(tmp_path: Path, requirement: 
 )
 def test_queue_dropped_by_a_dependency_blocks(tmp_path: Path, requirement: str, version: str) -> None:
     repository = create_queues(tmp_path, "from common import QUEUES")
-    library, wheels = repository.folder.parent / "libs" / "common", tmp_path / "wheels"
+    library = repository.folder.parent / "libs" / "common"
+    wheels = tmp_path / "wheels"
     write_library(repository, BOTH)
     repository.shell(f"mv {build_wheel(wheels, library)} .")
     install_and_commit(repository, requirement.format("1"))

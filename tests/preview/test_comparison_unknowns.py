@@ -11,7 +11,9 @@ from tests.common.clients import ROOT
 from tests.preview.offline_stack import UP, offline_stack
 from tests.preview.repository import COMMIT, Repository, create_small_project, section
 
-PROGRAM, STACK, PREVIEW = "__main__.py", "Pulumi.dev.yaml", "eco2 preview --base main"
+PROGRAM = "__main__.py"
+STACK = "Pulumi.dev.yaml"
+PREVIEW = "eco2 preview --base main"
 AWS = """
 import json
 import pulumi

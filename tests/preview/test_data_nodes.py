@@ -79,7 +79,9 @@ class Stack:
 @pytest.fixture
 def stack(tmp_path: Path) -> Iterator[Stack]:
     """Provides a stack that is not yet deployed."""
-    plugin, project, groups = tmp_path / "plugin", tmp_path / "project", tmp_path / "groups"
+    plugin = tmp_path / "plugin"
+    project = tmp_path / "project"
+    groups = tmp_path / "groups"
     plugin.write_text("#!/usr/bin/env python3\nfrom tests.preview.node_groups import main\nmain()\n")
     plugin.chmod(0o755)
     project.mkdir()

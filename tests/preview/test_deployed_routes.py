@@ -10,7 +10,8 @@ from tests.preview.offline_stack import UP, Json, OfflineStack, Result, offline_
 
 pytestmark = pytest.mark.long
 
-WITH_HTTP, HTTPS_ONLY = RELEASES[3], RELEASES[4]
+WITH_HTTP = RELEASES[3]
+HTTPS_ONLY = RELEASES[4]
 UNREADABLE_STATE = 'pulumi.get_organization = lambda: "missing"'
 PROGRAM = """
 app(

@@ -31,7 +31,8 @@ def get_effect(number: int) -> Effect:
 
 def choose_cases(count: int | None, *effects: Effect) -> list[int]:
     """Returns that many cases of each effect, or all. Eco²'s own stack is slow, so a sample omits its settings."""
-    generator, chosen = random.Random(SEED), []
+    generator = random.Random(SEED)
+    chosen = []
     for effect in effects:
         numbers = [number for number in range(len(CASES)) if get_effect(number) == effect]
         numbers = [number for number in numbers if not count or CASES[number].owner != "settings"]
@@ -47,7 +48,8 @@ def select_case(events: Events, number: int) -> Events:
 def predict(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """Compares two commits. It also returns the report's steps, because the cases' objects have the same names."""
     monkeypatch.setenv("CA", Authority.create(tmp_path / "ca").certificate.read_text())
-    previews, run_preview = [], offline.run_preview
+    previews = []
+    run_preview = offline.run_preview
     monkeypatch.setattr(offline, "run_preview", lambda *a, **k: previews.append(run_preview(*a, **k)) or previews[-1])
 
     def compare(numbers: list[int], prelude: str = "") -> tuple[Report, Events]:

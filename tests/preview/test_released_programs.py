@@ -52,7 +52,8 @@ def describe_deployment(stack: OfflineStack) -> Json:
     resources = json.loads(stack.pulumi("stack", "export", "--show-secrets"))["deployment"]["resources"]
     kept = {"outputs": json.loads(stack.pulumi("stack", "output", "--json"))}
     for resource in (resource for resource in resources if resource["type"].startswith("kubernetes:")):
-        inputs, provider = resource["inputs"], "overseas" if "::overseas::" in resource["provider"] else ""
+        inputs = resource["inputs"]
+        provider = "overseas" if "::overseas::" in resource["provider"] else ""
         key = f"{provider} {inputs['kind']} {inputs['metadata'].get('namespace')}/{inputs['metadata']['name']}"
         if holds_data(resource["type"], inputs) or inputs["kind"] in ("Ingress", "HTTPRoute"):
             kept[key] = resource["created"]

@@ -33,7 +33,8 @@ SELECT_NO_TEMPLATE = {
 @pytest.fixture(scope="module")
 def ha_tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("high")
-    file, out = folder / "Pulumi.prod.yaml", folder / "prod"
+    file = folder / "Pulumi.prod.yaml"
+    out = folder / "prod"
     file.write_text(yaml.safe_dump({"config": read_stack_file(ROOT / file.name)["config"] | SETTINGS}))
     command = [sys.executable, "-m", "eco2", "render", "--stack=prod", f"--stack-file={file}", f"--out={out}"]
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)

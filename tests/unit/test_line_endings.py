@@ -13,6 +13,7 @@ def test_checkout_with_autocrlf_changes_no_file(tmp_path: Path) -> None:
         subprocess.run(command, cwd=ROOT, check=True)
         return {file.relative_to(folder): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
 
-    windows, linux = checkout("true"), checkout("false")
+    windows = checkout("true")
+    linux = checkout("false")
     assert b"\r" not in windows[Path("compose/redis.sh")]
     assert not [name for name, content in linux.items() if windows[name] != content]

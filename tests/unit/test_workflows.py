@@ -171,7 +171,9 @@ def test_only_the_stack_workflow_deploys() -> None:
     assert not [step for file in FILES for step in steps(read(file)) if "command" in step.get("with", {})]
 
 
-BOT, TOKEN, AWS_KEY = "github-actions[bot]", "token-of-the-job", "key/of+the/role"
+BOT = "github-actions[bot]"
+TOKEN = "token-of-the-job"
+AWS_KEY = "key/of+the/role"
 VIOLATION = "[mandatory] require-tokens: scan/scan-api is open to anybody"
 PULUMI = """#!/bin/sh
 echo "$@" >> "$RUNNER_TEMP/calls"
@@ -186,7 +188,8 @@ class GitHub(BaseHTTPRequestHandler):
     def do_GET(self):
         url = urlsplit(self.path)
         query = {key: int(value) for key, [value] in parse_qs(url.query).items()}
-        size, page = min(query.get("per_page", 30), 100), query.get("page", 1)
+        size = min(query.get("per_page", 30), 100)
+        page = query.get("page", 1)
         if self.accepts(url.path == "/repos/o/r/issues/7/comments"):
             self.answer(self.server.comments[size * (page - 1) : size * page])
 
@@ -294,7 +297,8 @@ def run_job(github, tmp_path_factory):
             "GITHUB_SHA": "main456",
         }
         conditions = {"always()": True, "inputs.command == 'up'": command == "up"}
-        passed, log = failing != "setup", ""
+        passed = failing != "setup"
+        log = ""
         for step in job["steps"][first:]:
             assert step.keys() <= {"id", "name", "if", "env", "run"}, (
                 "the step has keys that the test runner does not support"
@@ -308,7 +312,8 @@ def run_job(github, tmp_path_factory):
                 words = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", step["run"]]
                 result = subprocess.run(words, cwd=ROOT, env=runner | variables, capture_output=True, check=False)
                 outcome = "failure" if result.returncode else "success"
-                passed, log = passed and not result.returncode, log + result.stderr.decode()
+                passed = passed and not result.returncode
+                log = log + result.stderr.decode()
             context[f"steps.{step.get('id')}.outcome"] = outcome
         calls = [line.split() for line in (folder / "calls").read_text().splitlines()]
         return Run(passed, calls, (folder / "summary").read_text(), log)

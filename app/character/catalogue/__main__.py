@@ -121,7 +121,8 @@ def _build_parser() -> argparse.ArgumentParser:
 
 def _add_character_arguments(parser: argparse.ArgumentParser, *, is_new: bool) -> None:
     parser.add_argument("code", type=_parse_code, help="lower-case letters, digits and hyphens, for example char-paper")
-    label, dialog = partial(_parse_text, 50), partial(_parse_text, 300)
+    label = partial(_parse_text, 50)
+    dialog = partial(_parse_text, 300)
     parser.add_argument("--name", type=label, required=is_new, help="the name that users see")
     kind = "the type that users see"
     parser.add_argument("--type", dest="type_label", metavar="TYPE", type=label, required=is_new, help=kind)

@@ -24,7 +24,8 @@ _ANY_MATERIAL = _APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", 
 
 def guess_items_from_compound(text: str) -> list[Item]:
     """Returns the items that the head of normalized text suggests, and the dangerous items that the text mentions."""
-    units, words = split_units(text), {split_units(word) for word in text.split()}
+    units = split_units(text)
+    words = {split_units(word) for word in text.split()}
     start, items = _find_head(units, words)
     modifiers = _split_known(units[:start], words)
     dangers = [item for item in _look_up_items(modifiers) if _is_dangerous(item)]
@@ -62,7 +63,8 @@ def _splits_a_name(units: Units, start: int) -> bool:
 
 def _split_known(units: Units, words: set[Units]) -> list[Units]:
     """Returns the known names and materials. The longest wins, so that 돈가스 (cutlet) does not mention 가스 (gas)."""
-    found, rest = [], units
+    found = []
+    rest = units
     while rest:
         runs = (rest[:length] for length in range(_LONGEST_NAME, 0, -1))
         run = next((run for run in runs if run in _MATERIALS or names.look_up_names(run)), ())

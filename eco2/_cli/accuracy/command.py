@@ -49,7 +49,8 @@ def _report_wait(reason: str) -> None:
 
 def _evaluate_photos(client: Client, labels: Mapping[Path, Sequence[str]]) -> Iterator[tuple[Path, str, str]]:
     """Yields each photo with its verdict and answer. At the daily limit, it finishes the accepted scans first."""
-    pool, limit = ThreadPoolExecutor(_PARALLEL_SCANS), None
+    pool = ThreadPoolExecutor(_PARALLEL_SCANS)
+    limit = None
     try:
         scans = {photo: pool.submit(_evaluate_photo, client, photo, accepted) for photo, accepted in labels.items()}
         for photo in _iter_with_progress(list(scans)):

@@ -31,7 +31,8 @@ def run(checkout: Checkout, arguments: Namespace) -> int:
     from eco2._cli.doctor.command import run_doctor
     from eco2._cli.target import locate_stack
 
-    folder, file = checkout.folder, arguments.config_file
+    folder = checkout.folder
+    file = arguments.config_file
     if file is None:
         folder, file = locate_stack(checkout, arguments.stack)
     options = {"photo": arguments.photo, "url": arguments.url, "config_file": file}

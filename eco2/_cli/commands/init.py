@@ -41,7 +41,8 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
     from eco2._project import own_app, workflow
     from eco2._project.project import init_project, update_project
 
-    folder, app = arguments.folder, arguments.app or ""
+    folder = arguments.folder
+    app = arguments.app or ""
     example = "celery" if app else arguments.example
     files = update_project(checkout, folder) if arguments.update else init_project(checkout, folder, example, app)
     say("\n".join(str(folder / file) for file in files))

@@ -29,5 +29,6 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(checkout: Checkout, arguments: Namespace) -> None:
     from lab.lifecycle import UpOptions, start_lab
 
-    values, deploy = parse_settings(checkout, arguments.set), not arguments.no_deploy
+    values = parse_settings(checkout, arguments.set)
+    deploy = not arguments.no_deploy
     start_lab(checkout, UpOptions(stack=arguments.stack, settings=values, deploy=deploy, take_over=arguments.take_over))

@@ -28,7 +28,8 @@ from lab.preflight import parse_distribution_id
 def find_engine(checkout: Checkout) -> Compose:
     """Returns Docker if it is available, and otherwise Podman, which root on Debian installs. Raises ``CliError``."""
     file = checkout.folder / NAME
-    wanted, chosen = get_enabled_profiles(file), get_selected_model(file)
+    wanted = get_enabled_profiles(file)
+    chosen = get_selected_model(file)
     engine = _select_engine(checkout)
     return replace(engine, profiles=wanted, environment={**engine.environment, "MODEL": chosen})
 

@@ -109,7 +109,8 @@ def _unescape(escape: re.Match[str]) -> str:
 
 
 def _interpolate_variables(text: str, known: Mapping[str, str]) -> str:
-    parts, position = [], 0
+    parts = []
+    position = 0
     while reference := _REFERENCE.search(text, position):
         parts.append(text[position : reference.start()])
         position = reference.end()

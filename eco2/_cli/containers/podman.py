@@ -110,7 +110,8 @@ class PodmanCompose(BasePodmanCompose):
 
     def _ensure_loaded(self, images: ImageBuilder, name: str) -> str:
         """Loads the image into Podman if needed, and returns its name."""
-        archive, reference = images.wait_for_archive(name), images.reference(name)
+        archive = images.wait_for_archive(name)
+        reference = images.reference(name)
         if not command_succeeds(["podman", "image", "exists", reference], self.environment):
             run(["podman", "load", "--quiet", "--input", archive], environment=self.environment)
         return reference

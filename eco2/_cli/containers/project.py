@@ -60,7 +60,8 @@ def resolve_project_name(compose: Compose) -> None:
 
 def _should_keep_name(folder: Path, folder_variables: Mapping[str, str], key: str) -> bool:
     """Returns true for a moved folder and false for a copy. Raises ``CliError`` if it could be either."""
-    project, record = folder_variables[key], _RECORD.fullmatch(folder_variables.get(OWNER, ""))
+    project = folder_variables[key]
+    record = _RECORD.fullmatch(folder_variables.get(OWNER, ""))
     if not record or record["project"] != project:
         # The user chose this name.
         return True
@@ -99,7 +100,8 @@ def _legacy_project_name(checkout: Checkout) -> str:
 def _claim_default_name(compose: Compose) -> str | None:
     """Returns the default name if its data belongs to this folder, and marks it as claimed with an empty volume."""
     project = _legacy_project_name(compose.checkout)
-    volumes, claim = compose.run_engine("volume", "ls", "--quiet").split(), f"{project}_claimed"
+    volumes = compose.run_engine("volume", "ls", "--quiet").split()
+    claim = f"{project}_claimed"
     if f"{project}_postgres" not in volumes:
         return None
     if compose.checkout.called_in:

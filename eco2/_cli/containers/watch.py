@@ -75,7 +75,8 @@ class FailureWatcher:
             raise CliError(f"the application did not start, because these keep failing: {', '.join(sorted(failing))}")
 
     def _poll_containers(self) -> None:
-        before, self._latest = self._latest, self._inspect_containers()
+        before = self._latest
+        self._latest = self._inspect_containers()
         self._failed_polls.update(
             container for container, state in self._latest.items() if state.restarts > before[container].restarts
         )

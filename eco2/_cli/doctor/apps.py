@@ -18,7 +18,8 @@ _ADDRESS_SECONDS = 180
 """A load balancer may take this long to get an address."""
 _REDIRECTING_GATEWAYS = ("traefik.io/", "gateway.envoyproxy.io/", "istio.io/")
 """These controllers set X-Forwarded-Proto before they choose a rule, which the redirect to HTTPS relies on."""
-_GKE_HTTP_FRONTEND, _GKE_REDIRECT = "ingress.kubernetes.io/forwarding-rule", "ingress.kubernetes.io/redirect-url-map"
+_GKE_HTTP_FRONTEND = "ingress.kubernetes.io/forwarding-rule"
+_GKE_REDIRECT = "ingress.kubernetes.io/redirect-url-map"
 _GKE_BACKENDS = "ingress.kubernetes.io/backends"
 """GKE reports the parts of its load balancer in these annotations."""
 

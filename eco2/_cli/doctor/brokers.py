@@ -97,10 +97,12 @@ class BrokerChecker:
         for resource in sorted({alarm["resource"] for alarm in alarms}):
             pods = [alarm["pod"] for alarm in alarms if alarm["resource"] == resource]
             if resource == "Memory":
-                kind, diagnostic = "memory", "rabbitmq-diagnostics memory_breakdown"
+                kind = "memory"
+                diagnostic = "rabbitmq-diagnostics memory_breakdown"
                 size = "memoryLimit in eco2:rabbitmqResources" if self.stack.is_eco2 else "its memory limit"
             else:
-                kind, diagnostic = "disk", "df -h /var/lib/rabbitmq/mnesia"
+                kind = "disk"
+                diagnostic = "df -h /var/lib/rabbitmq/mnesia"
                 size = "eco2:rabbitmqStorage" if self.stack.is_eco2 else "its storage"
             yield failed_finding(
                 "broker",

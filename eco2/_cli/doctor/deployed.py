@@ -139,7 +139,8 @@ def _find_stopped_workloads(stack: Stack, snapshot: ClusterSnapshot, with_waitin
         gone, failed_finding("workloads", f"The cluster lacks {join_names(gone)}.", command=refresh_command)
     )
     for workload in workloads:
-        path, ended = namespaced_name(workload), find_condition(workload, "Failed")
+        path = namespaced_name(workload)
+        ended = find_condition(workload, "Failed")
         if refusal := _pod_rejection_reason(snapshot, workload):
             found[path] = failed_finding(
                 "workloads", f"{path} cannot create pods: {quote_message(refusal)}", command=describe_command(workload)

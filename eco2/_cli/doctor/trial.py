@@ -160,7 +160,8 @@ class TrialScan:
         started = next_look = time.monotonic()
         while True:
             status = _read_response_json(client.get(f"task/{task_id}/status"))
-            elapsed, result = time.monotonic() - started, status.get("result") or {}
+            elapsed = time.monotonic() - started
+            result = status.get("result") or {}
             if result and result["reward"]["status"] != "pending":
                 return ok_finding(SUBJECT, f"The test scan and its reward decision completed in {elapsed:.1f} s.")
             if status["status"] == "failed":
@@ -176,7 +177,8 @@ class TrialScan:
             time.sleep(_POLL_SECONDS)
 
     def _build_failure_finding(self, task_id: str, status: Object) -> Finding:
-        code, logged = status["error"]["code"], self._find_logged_error(task_id)
+        code = status["error"]["code"]
+        logged = self._find_logged_error(task_id)
         verb = f"failed with {code}"
         if code == "model_rejected":
             return self._build_step_finding(status, verb, "The model refuses the photo. Try another one with --photo.")

@@ -123,7 +123,9 @@ class ImageBuild:
 
     def list_build_steps(self, engine: str) -> Iterator[tuple[list[str], str]]:
         """Yields the engine's arguments for each step, with advice in case the step fails."""
-        image, reference, is_mixed = self.reference, Reference.parse(self.reference), len(self.processors) > 1
+        image = self.reference
+        reference = Reference.parse(self.reference)
+        is_mixed = len(self.processors) > 1
         platforms = ",".join(f"linux/{architecture}" for architecture in self.processors)
         build_arguments = [f"--platform={platforms}", f"--file={self.source.dockerfile}", str(self.source.context)]
         machine = platform.machine().lower()
@@ -184,7 +186,8 @@ class LocalBuild(ImageBuild):
 
 def list_image_sources(stack: Stack) -> list[ImageSource]:
     """Returns the sources of the images that must be built: Eco²'s app and model, and the project's Dockerfile."""
-    app, found = Checkout.locate_current().root / "app", []
+    app = Checkout.locate_current().root / "app"
+    found = []
     if stack.is_eco2 or stack.uses_name("AppService"):
         found.append(ImageSource("eco2:appImage", app, app / "Dockerfile"))
     if stack.is_eco2 and stack.get("model") == "builtin":
@@ -263,7 +266,8 @@ def plan_builds(
 
     An image is loaded into the ``local`` cluster unless the user or the stack names a registry for it.
     """
-    builds, built_for = list[ImageBuild](), tuple(sorted(set(architectures))) or (DEFAULT_ARCHITECTURE,)
+    builds = list[ImageBuild]()
+    built_for = tuple(sorted(set(architectures))) or (DEFAULT_ARCHITECTURE,)
     for source in _sources_to_build(stack, rebuild, local):
         if repository := _target_repository(stack, source, registry):
             reference = f"{repository}:{source.compute_tag(built_for)}"

@@ -73,7 +73,8 @@ def list_running_images(stack: Stack, cluster: ClusterClient) -> set[str]:
     images = set()
     with suppress(ClusterError):
         for pod in cluster.items("pods") if stack.is_deployed else ():
-            spec, status = pod["spec"], pod["status"]
+            spec = pod["spec"]
+            status = pod["status"]
             states = (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
             started = {state["name"] for state in states if state.get("imageID") and "waiting" not in state["state"]}
             containers = (*spec.get("initContainers", ()), *spec["containers"])

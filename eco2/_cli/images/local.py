@@ -93,7 +93,8 @@ class _ContainerNodesCluster(LocalCluster):
         self._nodes = nodes
 
     def _query_images(self) -> set[str]:
-        engine, listing = self.get_build_engine(), ("ctr", "--namespace=k8s.io", "images", "list", "--quiet")
+        engine = self.get_build_engine()
+        listing = ("ctr", "--namespace=k8s.io", "images", "list", "--quiet")
         return set.intersection(*(set(call_program(engine, "exec", node, *listing).split()) for node in self._nodes))
 
 

@@ -149,7 +149,8 @@ class _LoopbackTransport(httpx.HTTPTransport):
     """Connects to localhost for NAME.localhost, which some systems do not resolve and others pass on to DNS."""
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
-        url, extensions = request.url.copy_with(host="localhost"), {"sni_hostname": request.url.host}
+        url = request.url.copy_with(host="localhost")
+        extensions = {"sni_hostname": request.url.host}
         return super().handle_request(
             httpx.Request(
                 request.method,
@@ -187,7 +188,8 @@ class _Response:
 
 class _Repository:
     def __init__(self, client: httpx.Client, reference: Reference) -> None:
-        self._client, self.reference = client, reference
+        self._client = client
+        self.reference = reference
         host = "registry-1.docker.io" if reference.host == DOCKER_HUB else reference.host
         self._url = httpx.URL(f"https://{host}/v2/{reference.repository}/")
         self._login: Login | None = None
@@ -195,9 +197,11 @@ class _Repository:
         self._was_challenged = False
 
     def fetch_image_info(self, login: Login | None) -> RegistryImage:
-        self._login, self._authorization = login, ""
+        self._login = login
+        self._authorization = ""
         body = self._fetch_body(f"manifests/{self.reference.digest or self.reference.tag or 'latest'}")
-        digest, manifest = f"sha256:{hashlib.sha256(body).hexdigest()}", json.loads(body)
+        digest = f"sha256:{hashlib.sha256(body).hexdigest()}"
+        manifest = json.loads(body)
         if self.reference.digest not in ("", digest):
             raise RegistryError(f"{self.reference.host} returned an image that does not match the requested digest.")
         if "manifests" in manifest:
@@ -259,7 +263,8 @@ class _Repository:
         return f"Bearer {token}"
 
     def _send_request(self, method: str, url: httpx.URL, **options: Any) -> _Response:
-        body, deadline = bytearray(), time.monotonic() + _ANSWER_SECONDS
+        body = bytearray()
+        deadline = time.monotonic() + _ANSWER_SECONDS
         with self._client.stream(method, url, **options) as response:
             for piece in response.iter_bytes():
                 body += piece

@@ -26,7 +26,8 @@ from eco2._engine.settings import find_encrypted_values
 from eco2._engine.workspace import Workspace, secrets_file
 from eco2._project.stack_file import read_stack_file
 
-_CACHE_KIND, _CACHED_STATES = "preview-states", 10
+_CACHE_KIND = "preview-states"
+_CACHED_STATES = 10
 _READS = "reads"
 """The file with a digest of what the base has read from outside its commit."""
 
@@ -35,7 +36,8 @@ def restore_state(
     scratch: Checkout, stack: str, commit: Commit, environments: Environments, manifests: Mapping[str, str]
 ) -> Journal:
     """Fills the scratch folder with the base's state and its passphrase. Raises ``BrokenBase``."""
-    base, here = environments.base, Path(__file__).parent
+    base = environments.base
+    here = Path(__file__).parent
     code = (here, here.parents[1] / "_engine", scratch.lab / "pulumi", scratch.tools / "go.mod")
     versions = (*map(metadata.version, ("pulumi", "pulumi-kubernetes")), str(has_official_pulumi()))
     checksums = (value for key, value in manifests.items() if key.endswith("Sha256"))
@@ -66,7 +68,9 @@ def restore_state(
 
 
 def _save_state(workspace: Workspace, environments: Environments, python: str, target: Checkout) -> None:
-    checkout, base, head = workspace.checkout, environments.base, environments.head
+    checkout = workspace.checkout
+    base = environments.base
+    head = environments.head
     plan = checkout.scratch / "plan.json"
     events, journal = run_preview(workspace, f"--save-plan={plan}", head=head, base=base, python=python)
     if events.errors:

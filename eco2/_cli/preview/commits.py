@@ -57,7 +57,8 @@ class Commit:
     def export_files(self, destination: Path) -> list[Path]:
         """Writes the whole commit, because a program may read any file. Returns the submodules that are missing."""
         index = destination.with_name(f"{destination.name}.index")
-        git, variables = ["git", "-c", "core.sparseCheckout=false"], {"GIT_INDEX_FILE": str(index)}
+        git = ["git", "-c", "core.sparseCheckout=false"]
+        variables = {"GIT_INDEX_FILE": str(index)}
         destination.mkdir(parents=True, exist_ok=True)
         try:
             for words in (("read-tree", self.sha), ("checkout-index", "--all", f"--prefix={destination}/")):

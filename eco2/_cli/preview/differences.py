@@ -53,7 +53,8 @@ class Difference:
 
     def format_lines(self, secrets: Collection[str] = ()) -> list[str]:
         """Hides the ``secrets`` first, because a truncated value could keep a part of one."""
-        old, new = _redact_value(self.old, secrets), _redact_value(self.new, secrets)
+        old = _redact_value(self.old, secrets)
+        new = _redact_value(self.new, secrets)
         if old == new:
             old = new = _HIDDEN
         return Difference(_shorten_path(self.path), old, new)._format()
@@ -70,7 +71,8 @@ class Difference:
         if all(isinstance(text, str) and "\n" in text for text in (self.old, self.new)):
             _, _, *lines = difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0, lineterm="")
             return [f"{self.path}:", *(f"  {line[0]} {_truncate_text(line[1:])}" for line in lines if line[0] != "@")]
-        old, new = format_value(self.old), format_value(self.new)
+        old = format_value(self.old)
+        new = format_value(self.new)
         if max(len(old), len(new)) > _VALUE_CHARACTERS:
             old, new = _omit_common_start(old, new)
             old, new = (text[::-1] for text in _omit_common_start(old[::-1], new[::-1]))
@@ -134,7 +136,8 @@ def _diff_lists(old: list[Any], new: list[Any], path: str) -> Iterator[Differenc
     )
     alignment = difflib.SequenceMatcher(None, old_keys, new_keys).get_opcodes()
     for tag, old_start, old_end, new_start, new_end in alignment:
-        before, after = old[old_start:old_end], new[new_start:new_end]
+        before = old[old_start:old_end]
+        after = new[new_start:new_end]
         if tag != "equal" and (len(before) != len(after) or any(map(get_item_name, before))):
             yield from (Difference(path, item, None) for item in before)
             yield from (Difference(path, None, item) for item in after)

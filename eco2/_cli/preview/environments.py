@@ -28,7 +28,8 @@ from eco2._cli.preview.sides import Side, has_changed
 from eco2._project import requirements
 from eco2._project.requirements_file import Entry, list_entries
 
-_CACHE_KIND, _CACHED_ENVIRONMENTS = "preview-environments", 3
+_CACHE_KIND = "preview-environments"
+_CACHED_ENVIRONMENTS = 3
 _PACKAGING_FILES = ("pyproject.toml", "setup.cfg", "setup.py", "requirements.txt")
 _LOCK_FILES = ("poetry.lock", "Pipfile.lock", "pdm.lock", "uv.lock")
 
@@ -125,7 +126,8 @@ class Environments:
         old, new = (self._translate(path, side, other) for other in (self.base, self.head))
         if not old.exists():
             # Git ignores the package, or it is outside the repository.
-            old, path = new, new if side is self.base else path
+            old = new
+            path = new if side is self.base else path
         if path.suffix == ".whl":
             name = canonicalize_name(path.name.partition("-")[0])
             return name in self._distributions and _has_same_files(path, self._distributions[name])

@@ -92,10 +92,8 @@ def _format_peer(peer: Any) -> str:
     if cidr := get_value_at_path(peer, "ipBlock.cidr"):
         excluded = ", ".join(map(_to_text, _list_at(peer, "ipBlock.except")))
         return _to_text(cidr) + (f" (except {excluded})" if excluded else "")
-    pods, namespaces = (
-        format_pods(get_value_at_path(peer, "podSelector")),
-        get_value_at_path(peer, "namespaceSelector"),
-    )
+    pods = format_pods(get_value_at_path(peer, "podSelector"))
+    namespaces = get_value_at_path(peer, "namespaceSelector")
     if namespaces is None:
         return pods
     return f"{pods} in {_format_selector(namespaces).removeprefix(f'{_NAMESPACE_LABEL}=') or 'all namespaces'}"

@@ -34,7 +34,8 @@ def add_changes(report: Report, events: Events, old: Settings, new: Settings) ->
         if step.old_provider and step.provider and step.operation in ("same", "update", "replace"):
             users.setdefault(_get_provider_urns(step), []).append(step)
     for (old_urn, new_urn), steps in users.items():
-        before, after = _get_inputs(events, old_urn, old, is_old=True), _get_inputs(events, new_urn, new, is_old=False)
+        before = _get_inputs(events, old_urn, old, is_old=True)
+        after = _get_inputs(events, new_urn, new, is_old=False)
         report.hide_secrets([before, after])
         is_same_provider = old_urn == new_urn and new_urn in events.steps and not is_default_provider(new_urn)
         changes = diff_step(events.steps[new_urn]) if is_same_provider else list(diff_values(before, after))

@@ -43,7 +43,8 @@ class Settings:
     @classmethod
     def read(cls, folder: Path, stack: str, overrides: Mapping[str, str]) -> "Settings":
         """Reads the stack's settings from the project's files. Raises ``CliError``."""
-        project, content = read_stack_file(folder / "Pulumi.yaml"), read_stack_file(find_stack_file(folder, stack))
+        project = read_stack_file(folder / "Pulumi.yaml")
+        content = read_stack_file(find_stack_file(folder, stack))
         config = read_declared_settings(project) | qualify_keys(content.pop("config", None) or {}, project["name"])
         config |= {qualify_setting_key(key): value for key, value in overrides.items()}
         environments = content.pop("environment", None) or None

@@ -51,7 +51,8 @@ def find_running_images(stack: Stack, updates: Sequence[Update]) -> dict[str, st
 
 def pin_image(stack: Stack, image: str) -> dict[str, str]:
     """Returns the settings for this image, with its digest if its registry can be read. Raises ``CliError``."""
-    key, architectures = require_app_image_key(stack), _read_architectures(stack)
+    key = require_app_image_key(stack)
+    architectures = _read_architectures(stack)
     local = building.find_loadable_cluster(stack, stack.cluster(), architectures)
     finding = check_one_image(stack.with_settings({key: image}), key, architectures, local)
     if finding.state is Severity.FAILED and not finding.settings:
@@ -61,7 +62,8 @@ def pin_image(stack: Stack, image: str) -> dict[str, str]:
 
 def build_images(stack: Stack, updates: Sequence[Update]) -> dict[str, str]:
     """Builds the images that setup has built before, for the same destinations. Raises ``CliError``."""
-    keys, earlier = [source.key for source in building.list_image_sources(stack)], {}
+    keys = [source.key for source in building.list_image_sources(stack)]
+    earlier = {}
     for key in keys:
         images = [stack.get(key), *(update.settings.get(key, "") for update in updates)]
         if image := next(filter(building.was_built_here, images), ""):

@@ -66,7 +66,8 @@ def names_image(resource: Resource, images: Mapping[str, str]) -> bool:
 
 def find_live_objects(stack: Stack, updates: Sequence[Update], keys: Sequence[str]) -> list[LiveObject]:
     """Returns the stack's Jobs, and the objects whose ``spec`` holds one of its images. Raises ``ClusterError``."""
-    known, state = list_recent_images(updates, keys), stack.state
+    known = list_recent_images(updates, keys)
+    state = stack.state
     resources = (*state.objects, *state.unrecorded_objects)
     found = stack.clusters.fetch(obj for obj in resources if obj["type"] in _WORKLOADS or names_image(obj, known))
     existing = [(resource, live, stack.clusters.of_provider(resource["provider"])) for resource, live in found if live]

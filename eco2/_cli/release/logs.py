@@ -93,7 +93,8 @@ def _find_logs(cluster: ClusterClient, paths: set[str]) -> dict[str, _Log]:
     for namespace in {path.partition("/")[0] for path in paths}:
         for pod in cluster.fetch("pods", f"--namespace={namespace}"):
             for status in container_statuses(pod) if find_owning_workload(pod) in paths else ():
-                name, is_first = status["name"], status["name"] == pod["spec"]["containers"][0]["name"]
+                name = status["name"]
+                is_first = status["name"] == pod["spec"]["containers"][0]["name"]
                 arguments = ("logs", name_of(pod), f"--namespace={namespace_of(pod)}", f"--container={name}")
                 title = name_of(pod) if is_first else f"{name_of(pod)}/{name}"
                 if identity := status.get("containerID"):
@@ -143,7 +144,8 @@ class _Stream(threading.Thread):
         since = [f"--since-time={log.last_time.isoformat(timespec='seconds')}"] if log.last_time else []
         command = [*kubectl, *log.arguments, "--follow", *since]
         self.kubectl = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-        self._log, self._lines = log, lines
+        self._log = log
+        self._lines = lines
         self.start()
 
     def run(self) -> None:

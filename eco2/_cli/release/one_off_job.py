@@ -58,7 +58,8 @@ def build_job(name: str, source: Object, worker: Object, memory: str = "") -> Ob
     # With another component label, the pod is part of no Deployment, Service, disruption budget or autoscaler.
     labels = template["metadata"]["labels"] | NO_SIDECAR | {"app.kubernetes.io/component": one_off_name(app_of(worker))}
     labels.pop("pod-template-hash", None)
-    template["metadata"]["labels"], spec = labels, template["spec"]
+    template["metadata"]["labels"] = labels
+    spec = template["spec"]
     spec.pop("topologySpreadConstraints", None)
     container = _build_container(spec["containers"][0], _get_main_container(worker))
     for bound in ("requests", "limits") if memory else ():
@@ -80,7 +81,8 @@ def build_job(name: str, source: Object, worker: Object, memory: str = "") -> Ob
 
 def _build_container(original: Object, worker: Object) -> Object:
     dropped = ("command", "args", "ports", "lifecycle", "livenessProbe", "readinessProbe")
-    words, variables = _get_words(worker), original.get("env", [])
+    words = _get_words(worker)
+    variables = original.get("env", [])
     entrypoint = words[: words.index(LAUNCHER_FOLDER) - 1]
     names = {variable["name"] for variable in variables}
     celery_app = [variable for variable in worker["env"] if variable["name"] in {"CELERY_APP"} - names]

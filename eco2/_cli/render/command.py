@@ -83,14 +83,17 @@ def build_output_files(resources: Sequence[PlannedResource], descriptions: Mappi
     secrets.check_no_secret_leaks(resources)
     check_known(resources)
     hidden = [resource for resource in resources if resource.is_secret]
-    files, namespaces, planned_inputs = {}, {}, {}
+    files = {}
+    namespaces = {}
+    planned_inputs = {}
     for urn, wave in assign_waves(resources).items():
         resource = next(candidate for candidate in resources if candidate.urn == urn)
         content = render_object(resource, wave)
         name = directory.file_name(content, wave)
         if name in files:
             raise CliError(f"two objects would be written to {name}, one of them {resource.title}")
-        files[name], planned_inputs[name] = directory.as_yaml(content), resource.inputs
+        files[name] = directory.as_yaml(content)
+        planned_inputs[name] = resource.inputs
         if resource.kind == "Namespace":
             namespaces[resource.name] = name
     descriptions = secrets.required_secrets(hidden, descriptions)

@@ -132,7 +132,8 @@ class Client:
         """Returns the API's explanation of a temporary error, and raises any other error."""
         with error:
             problem = _read_response_json(error)
-        code, detail = str(problem.get("type")).rpartition(":")[2], str(problem.get("detail", error.reason))
+        code = str(problem.get("type")).rpartition(":")[2]
+        detail = str(problem.get("detail", error.reason))
         if code == "too-many-scans-per-day":
             raise DailyLimitReached(
                 f"{detail} The limit is USER_SCANS_PER_DAY, or eco2:userScansPerDay in a stack."

@@ -67,7 +67,8 @@ def replace_control_characters(text: str) -> str:
 
 
 def _format_paragraphs(photo: str, result: Mapping[str, Any], words: Mapping[str, str]) -> Iterator[list[str]]:
-    name, category = result.get("name"), result.get("category") or result["rule"]
+    name = result.get("name")
+    category = result.get("category") or result["rule"]
     title = f"{name} ({category})" if name and category else name or category
     yield [_wrap_text(f"{photo}: {title}" if title else photo), _wrap_text(result["answer"])]
     yield [_wrap_text(warning, words["warning"]) for warning in result.get("warnings", ())]

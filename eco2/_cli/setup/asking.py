@@ -16,7 +16,8 @@ _LARGEST_FILE = 64 * 1024
 
 class Prompter:
     def __init__(self, *, has_terminal: bool, wants_secrets: bool = True) -> None:
-        self.has_terminal, self._wants_secrets = has_terminal, wants_secrets
+        self.has_terminal = has_terminal
+        self._wants_secrets = wants_secrets
         self._open: list[str] = []
 
     def ask_text(self, question: str, flag: str, *, default: str = "", choices: Sequence[str] = ()) -> str:

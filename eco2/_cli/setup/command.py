@@ -54,7 +54,8 @@ def set_up_stack(folder: Path, options: SetupOptions) -> int:
 
 
 def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
-    plan, policies = SetupPlan(stack), PolicyFile(stack)
+    plan = SetupPlan(stack)
+    policies = PolicyFile(stack)
     plan_option_settings(plan, options)
     plan.expect_architectures(options.architecture)
     cluster = _connect_to_cluster(plan.stack)
@@ -119,9 +120,11 @@ def _plan_builds(
     has_work = building.has_work(plan.stack, options.registry, options.rebuild, local)
     if has_work and not checks.stack_architectures(plan.stack, cluster):
         question = "No node reports its architecture. Which architecture should the images be built for?"
-        flag, usual = f"--architecture {'|'.join(ARCHITECTURES)}", building.DEFAULT_ARCHITECTURE
+        flag = f"--architecture {'|'.join(ARCHITECTURES)}"
+        usual = building.DEFAULT_ARCHITECTURE
         plan.expect_architectures(prompter.ask_text(question, flag, default=usual, choices=ARCHITECTURES))
-    stack, registry = plan.stack, options.registry
+    stack = plan.stack
+    registry = options.registry
     unplaced = [] if registry else building.keys_needing_registry(stack, options.rebuild, local)
     if unplaced and not (registry := _ask_for_registry(unplaced, cluster, prompter)):
         return []

@@ -4,7 +4,8 @@ import argparse
 from dataclasses import dataclass, field, fields
 
 NONE = "none"
-MODELS, ALERTS = ("builtin", "external"), ("slack", "webhook", NONE)
+MODELS = ("builtin", "external")
+ALERTS = ("slack", "webhook", NONE)
 ARCHITECTURES = ("amd64", "arm64", "amd64,arm64")
 
 MODEL_KEY_VARIABLE = "ECO2_MODEL_API_KEY"

@@ -62,7 +62,8 @@ class SetupPlan:
 
         Raises ``CliError`` if the stack already has another value, except for its own images, which each release sets.
         """
-        key, stack = qualify_setting_key(key), self.stack
+        key = qualify_setting_key(key)
+        stack = self.stack
         current = stack.get(key)
         is_same = current == value or current.startswith(f"{value}@sha256:")
         if not is_same and key in self.asked_for:

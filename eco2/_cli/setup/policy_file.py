@@ -24,7 +24,8 @@ class PolicyFile:
     def __init__(self, stack: Stack) -> None:
         self.path = Path("policies", f"{stack.name.rpartition('/')[2]}.json")
         self._file = stack.folder / self.path
-        self._before, self._rules = self._read_rules(), self._read_rules()
+        self._before = self._read_rules()
+        self._rules = self._read_rules()
 
     def _read_rules(self) -> dict[str, Any]:
         try:
@@ -38,7 +39,8 @@ class PolicyFile:
     def update_from_plan(self, plan: SetupPlan, cluster: ClusterClient, built: Iterable[str]) -> None:
         if not self._file.is_file():
             return
-        stack, changed = plan.stack, {key.removeprefix("eco2:") for key in plan.values}
+        stack = plan.stack
+        changed = {key.removeprefix("eco2:") for key in plan.values}
         for image in (*_user_supplied_images(plan), *built):
             self._add_setting_value("limit-image-registries", "own", Reference.parse(image).name)
         has_other_class = changed & {"storageClass", "awsClusterName", "awsEbsCsi"} and stack.has_setting(

@@ -76,7 +76,8 @@ def _resolve_key(stack: Stack, name: str, flag: str) -> str:
     """Returns a setting's full key. Raises ``CliError`` for secrets, and for unknown keys, which Pulumi ignores."""
     if stack.image_key and name == stack.image_key.partition(":")[2]:
         return stack.image_key
-    key, known = qualify_setting_key(name), config_keys()
+    key = qualify_setting_key(name)
+    known = config_keys()
     namespace, _, short = key.partition(":")
     by_hand = f"pulumi config set --stack {stack.name}"
     if short in _SECRETS:
@@ -98,7 +99,10 @@ class Questions:
     """Asks for the settings that the stack lacks. The methods raise ``CliError`` and ``SettingsError``."""
 
     def __init__(self, plan: SetupPlan, options: SetupOptions, prompter: Prompter, *, is_local: bool) -> None:
-        self._plan, self._options, self._prompter, self._is_local = plan, options, prompter, is_local
+        self._plan = plan
+        self._options = options
+        self._prompter = prompter
+        self._is_local = is_local
 
     def ask_questions(self) -> None:
         if not self._plan.before.is_eco2:
@@ -122,7 +126,8 @@ class Questions:
             self._plan.choose_setting(key, "" if answer == NONE else answer, flag)
 
     def _ask_model(self) -> None:
-        plan, options = self._plan, self._options
+        plan = self._plan
+        options = self._options
         is_external = options.model_key_file or any(map(plan.stack.is_chosen, (MODEL_KEY, "modelBaseUrl")))
         if (options.model_image or self._is_local) and not plan.stack.is_chosen("model") and not is_external:
             plan.choose_setting("model", "builtin", "--model")
@@ -158,7 +163,8 @@ class Questions:
             self._plan.set_secret_if_missing(key, value)
 
     def _ask_issuer(self) -> None:
-        plan, options = self._plan, self._options
+        plan = self._plan
+        options = self._options
         question = "What is the issuer URL (`iss` claim) of your identity provider?"
         is_due = self._is_due("authIssuer", "gatewayNamespace")
         self._ask_setting("authIssuer", options.issuer, "--issuer", question, is_due=is_due)
@@ -182,7 +188,8 @@ class Questions:
                 plan.choose_setting("authJwksUri", address, "--jwks-uri")
 
     def _ask_certificate(self) -> None:
-        plan, given = self._plan, self._options.certificate
+        plan = self._plan
+        given = self._options.certificate
         if not given and self._is_due("apiCertificateArn", "gatewayTlsSecret", "gatewayNamespace"):
             if plan.stack.has_setting("awsClusterName"):
                 question = "What is the ARN of the API's certificate in AWS Certificate Manager?"
@@ -196,7 +203,8 @@ class Questions:
         self._ask_setting("apiUrl", self._options.api_url, "--api-url", question, is_due=is_due)
 
     def _ask_backups(self) -> None:
-        plan, options = self._plan, self._options
+        plan = self._plan
+        options = self._options
         if options.backup_url == NONE and plan.stack.is_on("awsBackups"):
             plan.choose_setting("awsBackups", "false", "--backup-url")
         if self._wants_aws_backups():
@@ -219,7 +227,8 @@ class Questions:
 
     def _wants_aws_backups(self) -> bool:
         """A new stack on EKS creates its own role, unless the user has chosen another way or no backups."""
-        stack, options = self._plan.stack, self._options
+        stack = self._plan.stack
+        options = self._options
         has_keys = any(os.environ.get(variable) for variable in flags.BACKUP_VARIABLES)
         if has_keys or options.backup_endpoint or options.backup_role or options.backup_url == NONE:
             return False
@@ -227,7 +236,8 @@ class Questions:
         return is_wanted and can_use_aws_backups(stack) and not stack.is_deployed and not stack.is_chosen("awsBackups")
 
     def _ask_alerts(self) -> None:
-        plan, kind = self._plan, self._options.alerts
+        plan = self._plan
+        kind = self._options.alerts
         if not kind and plan.stack.is_on("monitoringOperator") and self._is_due(*RECEIVERS.values()):
             flag = f"--alerts {'|'.join(flags.ALERTS)}"
             kind = self._prompter.ask_text("Where should alerts be sent?", flag, default=NONE, choices=flags.ALERTS)
@@ -268,7 +278,8 @@ def discover_jwks_url(issuer: str) -> str:
     try:
         with urllib.request.urlopen(f"{issuer.rstrip('/')}/.well-known/openid-configuration", timeout=10) as answer:
             document = json.loads(answer.read(_MAX_DOCUMENT_BYTES))
-        reported_issuer, address = str(document["issuer"]), str(document["jwks_uri"])
+        reported_issuer = str(document["issuer"])
+        address = str(document["jwks_uri"])
     except (OSError, HTTPException, ValueError, LookupError, TypeError):
         return ""
     if reported_issuer != issuer:

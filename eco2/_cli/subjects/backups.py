@@ -9,7 +9,8 @@ from eco2._cli.subjects import eks
 from eco2._cli.subjects.platforms import is_eks
 from eco2._engine.kubectl import ClusterClient
 
-_SUBJECT, _ROLE = "backups", "backupRoleArn"
+_SUBJECT = "backups"
+_ROLE = "backupRoleArn"
 
 
 def check_backup_role(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:

@@ -138,9 +138,11 @@ def _is_on_host(cache: Object) -> bool:
 
 
 def _dns_requirements(cluster: ClusterClient, nameservers: list[str], services: list[Object]) -> _DnsRequirements:
-    needs, behind_services = _DnsRequirements(), {address for service in services for address in _cluster_ips(service)}
+    needs = _DnsRequirements()
+    behind_services = {address for service in services for address in _cluster_ips(service)}
     for service in services:
-        selector, pods = service["spec"]["selector"], network.find_service_pods(service, cluster)
+        selector = service["spec"]["selector"]
+        pods = network.find_service_pods(service, cluster)
         needs.pods.append((namespace_of(service), selector, labels_of(pods[0]) if pods else selector))
         needs.ports |= network.target_ports(service, DNS_PORT, pods)
         # A pod selector does not match pods on the host's network.
@@ -171,7 +173,9 @@ def _local_addresses(pod: Object) -> list[str]:
 
 
 def _suggested_settings(stack: Stack, needs: _DnsRequirements) -> dict[str, str]:
-    allowed, needed, is_closed = labelled_pods("dnsPods", stack.get("dnsPods")), [], False
+    allowed = labelled_pods("dnsPods", stack.get("dnsPods"))
+    needed = []
+    is_closed = False
     for namespace, selector, labels in needs.pods:
         is_closed |= not any(space == namespace and labels.get(key) == value for space, key, value in allowed)
         label = next((key for key in _IDENTIFYING_LABELS if key in selector), min(selector))
@@ -184,10 +188,12 @@ def _suggested_settings(stack: Stack, needs: _DnsRequirements) -> dict[str, str]
 
 def _check_dns_outage(stack: Stack, cluster: ClusterClient, service: Object) -> Finding | None:
     """Reports a Service without a ready pod, unless its pods are not needed or only wait for a node."""
-    pods, namespace = network.find_service_pods(service, cluster), namespace_of(service)
+    pods = network.find_service_pods(service, cluster)
+    namespace = namespace_of(service)
     if any(is_true(pod, "Ready") for pod in pods) or is_auto_mode(cluster) or not cluster.items("nodes"):
         return None
-    service_name, command = f"{namespace}/{name_of(service)}", f"kubectl -n {namespace} get pods"
+    service_name = f"{namespace}/{name_of(service)}"
+    command = f"kubectl -n {namespace} get pods"
     if not pods and stack.has_setting("dnsCidrs") and (is_gke(cluster) or not _node_local_caches(cluster)):
         text = f"{service_name} has no pods. DNS works only if a server in eco2:dnsCidrs answers in their place."
         return warning_finding(_SUBJECT, text)

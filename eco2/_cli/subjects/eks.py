@@ -17,8 +17,11 @@ from eco2._engine.kubectl import ClusterClient, Object
 from infra.config.aws import ZONES
 from infra.services._api_service import AWS_CONTROLLER
 
-_NAME, _REGION = "awsClusterName", "aws:region"
-_SUBNETS, _GROUP, _VPC = "awsSubnetIds", "awsClusterSecurityGroupId", "awsVpcId"
+_NAME = "awsClusterName"
+_REGION = "aws:region"
+_SUBNETS = "awsSubnetIds"
+_GROUP = "awsClusterSecurityGroupId"
+_VPC = "awsVpcId"
 _AGENT = "eks-pod-identity-agent"
 
 
@@ -100,7 +103,8 @@ def call_aws(stack: Stack, cluster: ClusterClient, *arguments: str) -> Any:
 def _check_network_settings(stack: Stack, cluster: ClusterClient) -> Finding:
     has_stores = stack.has_setting("elasticacheNodeType") or stack.has_setting("rdsInstanceClass")
     missing = [key for key in (_SUBNETS, _GROUP, *([_VPC] if has_stores else [])) if not stack.has_setting(key)]
-    name, region = stack.get(_NAME), stack.get(_REGION)
+    name = stack.get(_NAME)
+    region = stack.get(_REGION)
     if not missing:
         return ok_finding("aws", f"The stack is for {name} in {region}.")
     by_hand = f"eco2 setup --stack {stack.name} {' '.join(f'--set {key}=…' for key in missing)}"

@@ -151,7 +151,8 @@ def check_called_services(stack: Stack, cluster: ClusterClient) -> Iterator[Find
         host = SERVICE_HOST.fullmatch(url.hostname or "")
         if host is None or (key == "modelBaseUrl" and (not stack.is_eco2 or stack.get("model") == "builtin")):
             continue
-        name, namespace = host[0].partition(".")[0], host["namespace"]
+        name = host[0].partition(".")[0]
+        namespace = host["namespace"]
         if (service := cluster.get("services", name, namespace)) is None:
             yield warning_finding(key, f"The cluster has no Service {namespace}/{name}.")
             continue

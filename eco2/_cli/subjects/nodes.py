@@ -37,7 +37,8 @@ def has_ebs_driver(cluster: ClusterClient) -> bool:
 
 def check_storage(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     classes = {name_of(storage_class): storage_class for storage_class in cluster.items("storageclasses")}
-    wanted, default = stack.get("storageClass"), _default_storage_class(classes)
+    wanted = stack.get("storageClass")
+    default = _default_storage_class(classes)
     if creates_storage_class(stack):
         if wanted in classes and wanted not in stack.list_object_names("StorageClass"):
             text = (
@@ -61,7 +62,8 @@ def check_storage(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
 
 def _storage_class_problem(storage_class: Object, cluster: ClusterClient) -> str:
     """Returns why a class cannot provide volumes in this cluster, or ""."""
-    name, provisioner = name_of(storage_class), storage_class["provisioner"]
+    name = name_of(storage_class)
+    provisioner = storage_class["provisioner"]
     if provisioner == AUTO_MODE_DRIVER and not is_auto_mode(cluster):
         return f"The class {name} needs nodes of EKS Auto Mode, and the cluster has none. Choose another class."
     if provisioner not in (_EBS, "kubernetes.io/aws-ebs"):
@@ -137,8 +139,10 @@ def may_add_nodes(cluster: ClusterClient) -> bool:
 def check_data_nodes(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if stack.has_setting("rabbitmqExisting"):
         return
-    subject, domain = "data nodes", stack.get("rabbitmqNodeDomain")
-    brokers, taint = stack.get_int("rabbitmqReplicas"), f"{DOMAIN}={domain}:NoSchedule"
+    subject = "data nodes"
+    domain = stack.get("rabbitmqNodeDomain")
+    brokers = stack.get_int("rabbitmqReplicas")
+    taint = f"{DOMAIN}={domain}:NoSchedule"
     labelled = [node for node in cluster.items("nodes") if _is_in_domain(node, domain)]
     usable = (
         [node for node in labelled if _find_blocking_taints(node) <= {taint}]

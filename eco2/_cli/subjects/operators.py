@@ -26,8 +26,10 @@ from infra.library.rabbitmq.cluster import MANAGEMENT_PORT
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
 from infra.services import namespaces
 
-_BROKERS, _QUEUES = "rabbitmqclusters.rabbitmq.com", "queues.rabbitmq.com"
-_DATABASES, _PROMETHEUSES = "clusters.postgresql.cnpg.io", "prometheuses.monitoring.coreos.com"
+_BROKERS = "rabbitmqclusters.rabbitmq.com"
+_QUEUES = "queues.rabbitmq.com"
+_DATABASES = "clusters.postgresql.cnpg.io"
+_PROMETHEUSES = "prometheuses.monitoring.coreos.com"
 DEFINITIONS = {CLUSTER: _BROKERS, TOPOLOGY: _QUEUES, POSTGRES: _DATABASES, PROMETHEUS: _PROMETHEUSES}
 """One CRD of each operator, by the setting of its manifest."""
 _SELECTORS = {"serviceMonitorSelector": "serviceMonitorNamespaceSelector", "ruleSelector": "ruleNamespaceSelector"}
@@ -114,7 +116,8 @@ def _check_operator_namespace(
 
 
 def check_rabbitmq(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
-    subject, key = "rabbitmq operators", "rabbitmqOperatorsNamespace"
+    subject = "rabbitmq operators"
+    key = "rabbitmqOperatorsNamespace"
     operator = find_deployment(cluster, "messaging-topology-operator")
     foreign = [resource for resource in (_BROKERS, _QUEUES) if _is_foreign_crd(stack, cluster, resource)]
     if CLUSTER not in required_manifest_keys(stack):
@@ -151,8 +154,10 @@ def _check_existing_rabbitmq_operators(
 
 def _check_topology_version(stack: Stack, operator: Object) -> Iterator[Finding]:
     """Checks the version. The stack must create its users' passwords from version 1.20 on, but not before."""
-    subject, key = "topology operator", "topologyOperatorVersion"
-    version, image = _version_from_image_tag(operator), _get_deployment_image(operator)
+    subject = "topology operator"
+    key = "topologyOperatorVersion"
+    version = _version_from_image_tag(operator)
+    image = _get_deployment_image(operator)
     if version and needs_passwords(parse_major_minor(version)) != needs_passwords(parse_major_minor(stack.get(key))):
         text = f"The cluster runs version {version}. The stack needs to know that to create RabbitMQ users."
         yield failed_finding(subject, text, {key: version})
@@ -192,7 +197,8 @@ def _check_operator_is_shared(cluster: ClusterClient, subject: str, operator: Ob
 def check_existing_broker(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if not (stack.is_eco2 and stack.has_setting("rabbitmqExisting")):
         return
-    name, namespace = stack.get("rabbitmqExisting"), stack.get("rabbitmqExistingNamespace")
+    name = stack.get("rabbitmqExisting")
+    namespace = stack.get("rabbitmqExistingNamespace")
     if (broker := cluster.get(_BROKERS, name, namespace)) is None:
         yield failed_finding("broker", f"The cluster has no RabbitmqCluster {namespace}/{name}.")
         return
@@ -213,7 +219,8 @@ def check_existing_broker(stack: Stack, cluster: ClusterClient) -> Iterator[Find
 
 
 def check_postgres(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
-    subject, key = "cloudnative-pg", "postgresOperatorNamespace"
+    subject = "cloudnative-pg"
+    key = "postgresOperatorNamespace"
     if not (program.load_settings(stack)._has_replicated_postgres if stack.is_eco2 else stack.uses_name("PostgreSQL")):
         return
     operator = find_deployment(cluster, "cloudnative-pg")

@@ -57,7 +57,8 @@ def check_secrets(stack: Stack) -> Iterator[Finding]:
 def check_production(stack: Stack) -> Iterator[Finding]:
     if not is_production(stack):
         return
-    settings, setup = program.load_settings(stack), f"eco2 setup --stack {stack.name}"
+    settings = program.load_settings(stack)
+    setup = f"eco2 setup --stack {stack.name}"
     if settings.own_gateway is not None:
         if stack.has_setting("authIssuer"):
             yield ok_finding("issuer", f"Callers need a token from {stack.get('authIssuer')}.")
@@ -111,7 +112,8 @@ def _check_backups(stack: Stack, *, has_own_postgres: bool) -> Iterator[Finding]
 def check_availability(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if not is_production(stack):
         return
-    subject, text = "high availability", "The failure of one node can cause an outage."
+    subject = "high availability"
+    text = "The failure of one node can cause an outage."
     if stack.is_on("highAvailability"):
         yield ok_finding(subject, "High availability is enabled.")
     elif is_autopilot(cluster):

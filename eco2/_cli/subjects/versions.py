@@ -17,7 +17,8 @@ _OLDEST_KUBERNETES = "1.30"
 
 def check_kubernetes(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     """Only warns, so that a stack on an unsupported version can still be updated."""
-    subject, version = "kubernetes", read_server_version(cluster)
+    subject = "kubernetes"
+    version = read_server_version(cluster)
     text = f"Kubernetes is {version}."
     postgres = next((find_operator_version(found) for found in required_manifests(stack) if found.key == POSTGRES), "")
     for series, (oldest, newest) in KUBERNETES_OF_POSTGRES.items():

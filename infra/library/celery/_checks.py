@@ -15,7 +15,8 @@ from ..kubernetes.resources import amount
 LAUNCHER_FOLDER = "/etc/eco2-celery"
 SCHEDULE_FOLDER = "/var/lib/celery-beat"
 SCHEDULE_VOLUME = "beat-schedule"
-SHARED_VOLUME, WRITABLE_VOLUME = "eco2-shared", "eco2-writable"
+SHARED_VOLUME = "eco2-shared"
+WRITABLE_VOLUME = "eco2-writable"
 RESULT_BACKEND = "CELERY_RESULT_BACKEND"
 NGINX_PORT = 18080
 

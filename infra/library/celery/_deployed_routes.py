@@ -84,7 +84,8 @@ def _check_http_is_kept(old: Inputs, new: Inputs) -> None:
     annotations = _get_annotations(new)
     if not _accepts_http(old) or not isinstance(annotations, dict) or ACCEPTS_HTTP in annotations:
         return
-    kind, name = old["kind"], get_value_at_path(old, "metadata.name")
+    kind = old["kind"]
+    name = get_value_at_path(old, "metadata.name")
     message = (
         f"The {kind} {name} was deployed with plain HTTP, and could not be confirmed in the cluster. To keep plain "
         f"HTTP, as you must if TLS ends in front of your proxy, pass https_only=False to {kind}(). To refuse it, pass "

@@ -18,7 +18,9 @@ class Folders:
     """The folders that one process mounts, in addition to /tmp and the launcher."""
 
     def __init__(self, plan: AppPlan, process: Process) -> None:
-        self._plan, self._process, self._pod = plan, process, process.pod or plan.pod
+        self._plan = plan
+        self._process = process
+        self._pod = process.pod or plan.pod
         self._served = sorted(set(map(PurePosixPath, process.static.values()))) if isinstance(process, Web) else []
         shared = plan.shared.folders if plan.shared else ()
         writable = list(self._pod.writable)
@@ -55,7 +57,8 @@ class Folders:
         """The container that fills the volumes. It gets no secrets, and bypasses the image's entrypoint."""
         if not self._filled:
             return []
-        plan, variables = self._plan, merge_maps(self._plan.env, self._process.env)
+        plan = self._plan
+        variables = merge_maps(self._plan.env, self._process.env)
         mounts = {plan.launcher_name: LAUNCHER_FOLDER, **{name: f"/{name}" for name in self._filled}}
         container = core.ContainerArgs(
             name="copy-files",

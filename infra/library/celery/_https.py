@@ -2,7 +2,8 @@
 
 from collections.abc import Collection
 
-_TRAEFIK, _ALB = "traefik.ingress.kubernetes.io/router.", "alb.ingress.kubernetes.io/"
+_TRAEFIK = "traefik.ingress.kubernetes.io/router."
+_ALB = "alb.ingress.kubernetes.io/"
 _CHALLENGE_IN_PLACE = "acme.cert-manager.io/http01-edit-in-place"
 """With this annotation, cert-manager answers HTTP-01 challenges through the app's Ingress instead of a separate one."""
 _NEED_HTTP_ON_GKE = (

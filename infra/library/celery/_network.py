@@ -37,8 +37,10 @@ class AppNetwork:
     """The app's pods wait for these policies, so that they never start unprotected or blocked."""
 
     def __init__(self, plan: AppPlan, opts: pulumi.ResourceOptions) -> None:
-        self._plan, self._opts = plan, opts
-        self._redis, self._sentinels = redis_pods(plan), _sentinel_pods(plan)
+        self._plan = plan
+        self._opts = opts
+        self._redis = redis_pods(plan)
+        self._sentinels = _sentinel_pods(plan)
         self._processes = [self._select_pods(name) for name in (*plan.processes, one_off_name(plan.name))]
         flows = list(self._list_network_flows())
         closed = [plan.namespace] if plan.create_namespace else []
@@ -56,7 +58,8 @@ class AppNetwork:
         Adds an egress policy only in the app's own default-deny namespace. Elsewhere, a pod's first policy would block
         all of its other traffic.
         """
-        plan, flows = self._plan, self._list_client_flows(client)
+        plan = self._plan
+        flows = self._list_client_flows(client)
         broker_policies = self._allow_at_broker(name, flows)
         for part, pods in (("results", self._redis), ("sentinels", self._sentinels)):
             if pods:
@@ -69,7 +72,8 @@ class AppNetwork:
         return self._plan.broker._allow_clients(name, self._plan.namespace, flows, self._opts, f"{name}.broker")
 
     def _list_network_flows(self) -> Iterator[Flow]:
-        plan, cluster = self._plan, self._plan.cluster
+        plan = self._plan
+        cluster = self._plan.cluster
         for pods in self._processes:
             yield from self._list_client_flows(pods)
             yield from (Flow(pods, egress.server, egress.ports) for egress in plan.egress)

@@ -74,7 +74,8 @@ def _choose_rollout(plan: AppPlan, process: Worker | Flower) -> Rollout:
 
 
 def build_beat_args(plan: AppPlan, beat: Beat, secrets: Variables) -> WorkloadArgs:
-    args, name = _celery_process_args(plan, plan.beat_name, beat, secrets), _checks.SCHEDULE_VOLUME
+    args = _celery_process_args(plan, plan.beat_name, beat, secrets)
+    name = _checks.SCHEDULE_VOLUME
     if beat.storage is None:
         volume = core.VolumeArgs(name=name, empty_dir=core.EmptyDirVolumeSourceArgs(size_limit="64Mi"))
     else:
@@ -84,7 +85,8 @@ def build_beat_args(plan: AppPlan, beat: Beat, secrets: Variables) -> WorkloadAr
 
 
 def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
-    port, host = Port(name="http", number=web.port), web.host or "localhost"
+    port = Port(name="http", number=web.port)
+    host = web.host or "localhost"
     # Django rejects a pod's IP address as the host, and may redirect requests that did not arrive over HTTPS.
     headers = {"Host": host, "X-Forwarded-Proto": "https"}
     annotations = {WEB_ADDRESS: derive("{}{}".format, host, web.health_path or "/")}
@@ -135,7 +137,8 @@ def _with_nginx(plan: AppPlan, web: Web, args: WorkloadArgs) -> WorkloadArgs:
 def build_flower_args(plan: AppPlan, flower: Flower, secrets: Variables) -> WorkloadArgs:
     port = Port(name="http", number=FLOWER_PORT)
     variables = _processes.flower_variables(plan.app, plan.broker.management_url)
-    probes, path = _PortProbes(startup_seconds=_START_SECONDS), derive(_processes.flower_health_path, flower.options)
+    probes = _PortProbes(startup_seconds=_START_SECONDS)
+    path = derive(_processes.flower_health_path, flower.options)
     return WorkloadArgs(
         **_common_pod_args(plan, plan.flower_name, flower, secrets, _processes.build_flower_command(flower), variables),
         port=port,
@@ -187,7 +190,8 @@ def _common_pod_args(
     variables: Variables,
 ) -> dict[str, Any]:
     """Returns the arguments that a Workload and a Job have in common."""
-    pod, hooked = process.pod or plan.pod, launcher_mount(plan.launcher_name)
+    pod = process.pod or plan.pod
+    hooked = launcher_mount(plan.launcher_name)
     read_at_start = _fingerprint_secrets(secrets)
     folders = Folders(plan, process)
     before = () if isinstance(plan.entrypoint, bool) or not command else plan.entrypoint

@@ -163,7 +163,8 @@ class CeleryApp(pulumi.ComponentResource):
                 arguments. A list of words is prepended to every command instead.
             shared: A volume that all pods of the app mount.
         """
-        resource_name, name = name, choose_object_name(_TYPE, name, opts)
+        resource_name = name
+        name = choose_object_name(_TYPE, name, opts)
         self._plan = plan = AppPlan(
             name=name,
             namespace=namespace or name,
@@ -197,9 +198,13 @@ class CeleryApp(pulumi.ComponentResource):
             resource_name,
             *with_fixed_location(opts, namespace=plan.namespace, vhost=plan.vhost),
         )
-        self.name, self.namespace, self.vhost, self.queues = name, plan.namespace, plan.vhost, plan.queues
+        self.name = name
+        self.namespace = plan.namespace
+        self.vhost = plan.vhost
+        self.queues = plan.queues
         self._publishers: set[str] = set()
-        self.service_accounts, self.secret_names = {}, {}
+        self.service_accounts = {}
+        self.secret_names = {}
 
         namespace_args = NamespacesArgs(
             names=[self.namespace],
@@ -318,7 +323,8 @@ class CeleryApp(pulumi.ComponentResource):
 
     def _declare_user(self, rights: Rights, tags: Sequence[str] = ()) -> tuple[User, dict[str, pulumi.Input[str]]]:
         """Creates a RabbitMQ user. Returns it with the environment variables that make Celery log in as that user."""
-        broker, password = self._plan.broker, self._declare_password(rights.name)
+        broker = self._plan.broker
+        password = self._declare_password(rights.name)
         args = UserArgs(service=rights, cluster=broker.reference, vhost=self.vhost, password=password, tags=tags)
         user = User(rights.name, args, self._child_options(self._topology))
         scheme = derive(lambda pem: "amqps" if pem else "amqp", broker.ca_certificate)
@@ -342,7 +348,8 @@ class CeleryApp(pulumi.ComponentResource):
 
     def _common_secrets(self) -> _pods.Variables:
         """Returns the secret variables that every process gets."""
-        plan, values = self._plan, {}
+        plan = self._plan
+        values = {}
         for variable, name in plan.generated_names.items():
             metadata = metadata_of(name, self.namespace, self.name, GENERATED_SECRET)
             values[variable] = persistent_password(
@@ -362,7 +369,8 @@ class CeleryApp(pulumi.ComponentResource):
         return core.ConfigMap(name, metadata=metadata, data=_processes.launcher_files(), opts=opts)
 
     def _declare_shared(self) -> list[pulumi.Resource]:
-        plan, shared = self._plan, self._plan.shared
+        plan = self._plan
+        shared = self._plan.shared
         if shared is None:
             return []
         access = "ReadWriteMany" if shared.read_write_many else "ReadWriteOnce"
@@ -374,7 +382,8 @@ class CeleryApp(pulumi.ComponentResource):
         cluster = self._plan.cluster
         storage_class = storage_class or cluster.storage_class
         spec = volume_claim(cluster, size)
-        spec.storage_class_name, spec.access_modes = storage_class or None, [access]
+        spec.storage_class_name = storage_class or None
+        spec.access_modes = [access]
         # Many StorageClasses provision a volume only after its pod has been scheduled.
         annotations = _volumes.request_annotation(size, storage_class, access) | {"pulumi.com/skipAwait": "true"}
         metadata = self._plan.build_metadata(name, annotations)
@@ -480,7 +489,8 @@ class CeleryApp(pulumi.ComponentResource):
         return values, [user, credentials, *self._needed, *self._migrated]
 
     def _export_process(self, name: str, credentials: pulumi.Resource) -> None:
-        key, pod = name.removeprefix(f"{self.name}-"), self._plan.processes[name].pod or self._plan.pod
+        key = name.removeprefix(f"{self.name}-")
+        pod = self._plan.processes[name].pod or self._plan.pod
         self.service_accounts[key] = pulumi.Output.from_input(pod.service_account or name)
         self.secret_names[key] = when_ready(credentials, name)
 

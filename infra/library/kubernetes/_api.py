@@ -85,7 +85,8 @@ class ApiServer:
 
     def _read(self, path: str) -> Object | None:
         """Returns None if the path does not exist. Logs in again when the credentials have expired."""
-        expired, problem = None, ""
+        expired = None
+        problem = ""
         for pause in _PAUSES:
             time.sleep(pause)
             session = self._log_in(expired)

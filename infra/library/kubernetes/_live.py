@@ -57,7 +57,8 @@ class LiveCluster:
 
     @classmethod
     def _from_settings(cls, setting: Callable[[str], Any]) -> "LiveCluster":
-        kubeconfig, upserts = setting("kubeconfig") or "", setting("upsertExistingObjects")
+        kubeconfig = setting("kubeconfig") or ""
+        upserts = setting("upsertExistingObjects")
         return cls(
             kubeconfig=json.dumps(kubeconfig) if isinstance(kubeconfig, Mapping) else kubeconfig,
             context=setting("context") or "",

@@ -30,7 +30,8 @@ from ._rollout_status import STATEFUL_KINDS
 from ._shared import SHARED
 from .labels import PART_OF
 
-_NAMESPACE, _DEPLOYMENT = "kubernetes:core/v1:Namespace", "kubernetes:apps/v1:Deployment"
+_NAMESPACE = "kubernetes:core/v1:Namespace"
+_DEPLOYMENT = "kubernetes:apps/v1:Deployment"
 
 
 def with_live_checks(opts: pulumi.ResourceOptions | None) -> pulumi.ResourceOptions:
@@ -55,7 +56,8 @@ class _ProviderHooks:
             self.is_ready = pulumi.Output.from_input(self._wait_for_cluster())
         self._creations = Creations()
         self.declared_namespaces: set[pulumi.Input[str]] = set()
-        suffix, in_preview = f"-{number}" if number else "", pulumi.ResourceHookOptions(on_dry_run=True)
+        suffix = f"-{number}" if number else ""
+        in_preview = pulumi.ResourceHookOptions(on_dry_run=True)
         self.owner = pulumi.ResourceHook(f"eco2-owner{suffix}", self._check_object_before_create, in_preview)
         self.existing = pulumi.ResourceHook(f"eco2-existing-object{suffix}", self._check_object_before_create)
         self.release = pulumi.ResourceHook(
@@ -75,7 +77,8 @@ class _ProviderHooks:
             await check_creation(cluster, new, self._creations, step.urn)
 
     async def _check_object_before_update(self, step: pulumi.ResourceHookArgs) -> None:
-        old, new = await _parse_declared_object(step.old_inputs), await _parse_declared_object(step.new_inputs)
+        old = await _parse_declared_object(step.old_inputs)
+        new = await _parse_declared_object(step.new_inputs)
         if (cluster := await self._cluster) and old and new:
             await check_shared_update(cluster, old, new)
 
@@ -104,11 +107,13 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
     # Nested components each pass on this transformation.
     if resource.opts.hooks and {hooks.owner, hooks.existing} & set(resource.opts.hooks.before_create or ()):
         return None
-    props, given = resource.props, resource.props.get("metadata")
+    props = resource.props
+    given = resource.props.get("metadata")
     metadata = vars(given) if isinstance(given, ObjectMetaArgs) else given if isinstance(given, dict) else {}
     if resource.type_ == _NAMESPACE:
         hooks.declared_namespaces.add(metadata.get("name", ""))
-    is_shared, is_deployment = bool(get_annotation(metadata, SHARED)), resource.type_ == _DEPLOYMENT
+    is_shared = bool(get_annotation(metadata, SHARED))
+    is_deployment = resource.type_ == _DEPLOYMENT
     is_ours = isinstance(given, ObjectMetaArgs) and _is_labelled(given)
     names_owner = is_ours and not is_shared and metadata.get("namespace") not in hooks.declared_namespaces
     if names_owner:
@@ -154,7 +159,8 @@ def _is_labelled(metadata: ObjectMetaArgs) -> bool:
 
 
 def _add_owner_annotation(metadata: Any) -> Any:
-    owned, owner = copy.copy(metadata), {OWNER: current_stack_name()}
+    owned = copy.copy(metadata)
+    owner = {OWNER: current_stack_name()}
     if isinstance(metadata.annotations, pulumi.Output):
         owned.annotations = metadata.annotations.apply(lambda annotations: {**(annotations or {}), **owner})
     else:

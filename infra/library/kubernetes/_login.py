@@ -71,7 +71,8 @@ def log_in(kubeconfig: str, context: str, cluster: str) -> Session:
         else:
             load_incluster_config(credentials)
             selected = _Context({}, {})
-        headers, pool = _build_headers(selected.user, credentials), _create_pool(selected.cluster, credentials)
+        headers = _build_headers(selected.user, credentials)
+        pool = _create_pool(selected.cluster, credentials)
         return Session(credentials.host, selected.namespace, headers, pool)
     except (ConfigException, OSError) as error:
         raise LoginError(str(error)) from None
@@ -166,7 +167,8 @@ def _create_tls_context(credentials: Configuration) -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=credentials.ssl_ca_cert)
     context.verify_flags = (context.verify_flags & ~ssl.VERIFY_X509_STRICT) | ssl.VERIFY_X509_PARTIAL_CHAIN
     if not credentials.verify_ssl:
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
         # The kubeconfig asks for this, and the provider does not warn either.
         host = re.escape(repr(urlsplit(credentials.host).hostname))
         warnings.filterwarnings("ignore", f".*{host}", urllib3.exceptions.InsecureRequestWarning)

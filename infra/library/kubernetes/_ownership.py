@@ -170,7 +170,8 @@ def _release_conflict_error(declared: Declared, installed: str) -> SettingsError
 
 
 async def _check_exclusive(cluster: LiveCluster, declared: Declared, live: Object, urn: str) -> None:
-    is_namespace, owner = declared.kind == "Namespace", get_annotation(live, OWNER)
+    is_namespace = declared.kind == "Namespace"
+    owner = get_annotation(live, OWNER)
     if owner not in ("", current_stack_name()):
         raise _conflict_error(declared, f"the stack {owner}")
     # In a preview, an object that the update would first delete and then create again still exists.

@@ -25,7 +25,8 @@ def on_cluster_of(
     servers: Sequence[pulumi.Resource], client: str, opts: pulumi.ResourceOptions | None
 ) -> pulumi.ResourceOptions:
     """Returns a client's options. Without a provider, it gets that of the first server. Another cluster is refused."""
-    provider, added = provider_of(opts), pulumi.ResourceOptions()
+    provider = provider_of(opts)
+    added = pulumi.ResourceOptions()
     if not provider and servers and (provider := provider_of(servers[0])):
         added.providers = [provider]
 
@@ -60,11 +61,9 @@ def install_once(
     component: pulumi.Resource, namespace: str, settings: object, install: Callable[[], list[pulumi.Resource]]
 ) -> list[pulumi.Resource]:
     """Returns the operators on the component's cluster. Only the first component calls ``install``."""
-    operators, key, name = (
-        current_program().operators,
-        (namespace, provider_of(component)),
-        component.pulumi_resource_name,
-    )
+    operators = current_program().operators
+    key = (namespace, provider_of(component))
+    name = component.pulumi_resource_name
     if key not in operators:
         operators[key] = InstalledOperators(name, settings, install())
     if operators[key].settings != settings:

@@ -67,7 +67,8 @@ class Namespaces(pulumi.ComponentResource):
         ignored = ["metadata.name"] if other else None
         opts = pulumi.ResourceOptions(parent=self, protect=args.protect or None, ignore_changes=ignored)
         if namespace in _shared.NAMESPACES:
-            metadata.annotations, opts = _shared.build_shared_annotations(), _shared.retain_on_delete(opts)
+            metadata.annotations = _shared.build_shared_annotations()
+            opts = _shared.retain_on_delete(opts)
         if isinstance(namespace, pulumi.Output):
             opts.depends_on = namespace.apply(lambda _: log_refusal(self._check_not_declared(name, namespace)))
         if namespace == args.home or not isinstance(namespace, str):

@@ -79,7 +79,8 @@ class Network(pulumi.ComponentResource):
         annotations = exceptions.annotations("NetworkPolicy", name, namespace)
         opts = pulumi.ResourceOptions(parent=self)
         if namespace in _shared.NAMESPACES:
-            annotations, opts = annotations | _shared.build_shared_annotations(), _shared.retain_on_delete(opts)
+            annotations = annotations | _shared.build_shared_annotations()
+            opts = _shared.retain_on_delete(opts)
         return NetworkPolicy(
             *self._name_policy(namespace, name, opts),
             metadata=ObjectMetaArgs(
@@ -94,7 +95,8 @@ class Network(pulumi.ComponentResource):
     def _isolate_pods(self, selected: Iterable[Pods]) -> None:
         """Allows these pods only their flows and DNS, in a namespace that has no default-deny policy of ours."""
         for pods in selected:
-            spec, dns = policy_spec(pods, self._args.flows), may_ask_dns(self._args.dns)
+            spec = policy_spec(pods, self._args.flows)
+            dns = may_ask_dns(self._args.dns)
             spec.policy_types = ["Ingress", "Egress"]
             dns.pod_selector = spec.pod_selector
             self.add(pods.namespace, pods.name, spec)

@@ -74,7 +74,8 @@ class OperatorArgs:
 
 
 def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
-    manifest, webhooks = _cluster_manifest(operators), operators.topology_webhooks
+    manifest = _cluster_manifest(operators)
+    webhooks = operators.topology_webhooks
     release = _load_release(manifest, webhooks)
     return OperatorArgs(
         objects=_with_own_certificates(_copy_manifest(_load_objects(manifest)), "cluster-operator"),
@@ -89,7 +90,8 @@ def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
 
 
 def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs:
-    manifest, webhooks = _topology_manifest(operators), operators.topology_webhooks
+    manifest = _topology_manifest(operators)
+    webhooks = operators.topology_webhooks
     release = _load_release(manifest, webhooks)
     return OperatorArgs(
         objects=_copy_manifest(_load_objects(manifest)),
@@ -167,10 +169,12 @@ class Operator(pulumi.ComponentResource):
 
     def _register_object(self, name: str, manifest: KubernetesObject, before: list[pulumi.Resource]) -> pulumi.Resource:
         """Registers an object under its own name, so that reordering the manifest replaces nothing."""
-        kind, object_name = manifest["kind"], manifest["metadata"]["name"]
+        kind = manifest["kind"]
+        object_name = manifest["metadata"]["name"]
         opts = pulumi.ResourceOptions(parent=self, depends_on=before, version=PROVIDER_VERSION)
         if self._is_shared or kind == "CustomResourceDefinition":
-            manifest, opts = _shared.annotate_as_shared(manifest, self._release), _shared.retain_on_delete(opts)
+            manifest = _shared.annotate_as_shared(manifest, self._release)
+            opts = _shared.retain_on_delete(opts)
         return pulumi.CustomResource(type_token(manifest), f"{name}-{kind.lower()}-{object_name}", manifest, opts)
 
 

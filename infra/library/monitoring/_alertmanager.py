@@ -79,7 +79,8 @@ class Alertmanager(pulumi.ComponentResource):
                 f"Alerts link to {args.runbooks}, which their readers cannot open. Set eco2:alertRunbooks (or the "
                 "Cluster's runbooks) to the URL of the runbooks."
             )
-        metadata, pods = metadata_of(NAME, args.namespace, NAME, NAME), selector(NAME, NAME)
+        metadata = metadata_of(NAME, args.namespace, NAME, NAME)
+        pods = selector(NAME, NAME)
         files: dict[str, pulumi.Input[str]] = {
             "alertmanager.yaml": yaml.safe_dump(build_alertmanager_config(args.receivers))
         }

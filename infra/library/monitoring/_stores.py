@@ -60,10 +60,8 @@ def _declare_service_monitor(
     watch: ComponentMonitoring, part: str, pods: Mapping[str, pulumi.Input[str]], port: int | str
 ) -> pulumi.Input[str]:
     """Declares a ServiceMonitor for the pods, and returns its ``job`` label."""
-    target, job = (
-        Target(name=f"{watch.name}-{part}", namespace=watch.namespace, pods=pods, port=port),
-        watch.job_label(part),
-    )
+    target = Target(name=f"{watch.name}-{part}", namespace=watch.namespace, pods=pods, port=port)
+    job = watch.job_label(part)
     watch.declare_monitor(
         part,
         _declare_service(target, watch.opts),

@@ -42,7 +42,8 @@ def watch_brokers(
 
 def _missing_broker_alerts(job: str, brokers: int, impact: str) -> Iterator[Alert]:
     """Yields the alerts for missing brokers. A broker that Prometheus cannot reach counts as down."""
-    up, majority = f"(sum({_build_job_selector('up', job)}) or vector(0))", brokers // 2 + 1
+    up = f"(sum({_build_job_selector('up', job)}) or vector(0))"
+    majority = brokers // 2 + 1
     yield critical(
         name="NoMajority",
         expr=f"{up} < {majority}",

@@ -75,7 +75,8 @@ class Monitoring(pulumi.ComponentResource):
             receivers: Where to send alerts. Setting this also installs Alertmanager.
             replicas: The number of Prometheus pods and of Alertmanager pods. Replicas run on different nodes.
         """
-        resource_name, name = name, choose_object_name(_TYPE, name, opts)
+        resource_name = name
+        name = choose_object_name(_TYPE, name, opts)
         _, storage, retention_days, resources, metrics_ports = validated(
             _check_arguments, name, storage, retention_days, resources, metrics_ports
         )

@@ -80,7 +80,8 @@ class Prometheus(pulumi.ComponentResource):
 
     def __init__(self, name: str, args: PrometheusArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Prometheus", name, None, opts)
-        resource_name, name = name, args.object_name or name
+        resource_name = name
+        name = args.object_name or name
         child = pulumi.ResourceOptions(parent=self)
         metadata = metadata_of(name, args.namespace, name, PROMETHEUS)
         # The operator's pod needs the token and mounts it by itself.
@@ -106,7 +107,8 @@ class Prometheus(pulumi.ComponentResource):
 
     def _declare_server(self, name: str, args: PrometheusArgs, needed: Sequence[pulumi.Resource]) -> MonitoringObject:
         """Declares the Prometheus object. Its operator does not resize volumes."""
-        size, opts = args.settings.storage, pulumi.ResourceOptions(parent=self, depends_on=list(needed))
+        size = args.settings.storage
+        opts = pulumi.ResourceOptions(parent=self, depends_on=list(needed))
         server = MonitoringObject(
             self.pulumi_resource_name,
             "Prometheus",

@@ -49,7 +49,8 @@ class Target:
 
 def _declare_target(row: Target, *, release: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
     """Declares the Service and the ServiceMonitor, and a token for Prometheus if the target needs one."""
-    services, scraped = _declare_service(row, opts), endpoint(METRICS.name)
+    services = _declare_service(row, opts)
+    scraped = endpoint(METRICS.name)
     if row.is_secure:
         token = _secure_metrics.declare_reader(row.name, row.namespace, opts)
         scraped |= _secure_metrics.endpoint_settings(row.name, row.certificate)

@@ -19,7 +19,8 @@ API_GROUP = "postgresql.cnpg.io"
 SUPERUSER = "postgres"
 SOURCE = "source"
 """The name of the external cluster from which a new database gets its data."""
-KEY_ID, SECRET_KEY = "access-key-id", "secret-access-key"
+KEY_ID = "access-key-id"
+SECRET_KEY = "secret-access-key"
 
 Spec = dict[str, Any]
 
@@ -84,7 +85,8 @@ class Database:
         if len({bucket.role_arn for bucket in self.buckets.values() if is_plain(bucket.role_arn)} - {""}) > 1:
             raise SettingsError("backups and restore need the same role_arn: the pods have one ServiceAccount.")
         if self.backups and isinstance(self.source, Restore):
-            written, read = self.backups.bucket, self.source.bucket
+            written = self.backups.bucket
+            read = self.source.bucket
             location = _backup_location(written, self.name)
             if is_plain(location) and location == _backup_location(read, self.source.name or self.name):
                 raise SettingsError(

@@ -129,7 +129,8 @@ class PostgreSQL(Store):
                 extension that you remove from the list stays in the database. If the update times out, ``eco2 doctor``
                 shows PostgreSQL's error. This needs CloudNativePG 1.26 or later. The default image lacks PostGIS.
         """
-        resource_name, name = name, choose_object_name(_TYPE, name, opts)
+        resource_name = name
+        name = choose_object_name(_TYPE, name, opts)
         self.name, self.namespace, clients, operator_namespace = validated(
             _check_names, name, namespace or name, clients, operator_namespace
         )
@@ -137,7 +138,8 @@ class PostgreSQL(Store):
         self.host = derive("{}-rw.{}.svc".format, name, self.namespace)
         self.pods = _flows.instance_pods(name, self.namespace)
         self._fields = {"host": self.host, "port": str(self.port), "user": owner, "database": database}
-        self._servers, self._has_policies = {self.pods: self.port}, create_namespaces
+        self._servers = {self.pods: self.port}
+        self._has_policies = create_namespaces
         self._own_class = _priority.priority_class_to_create(cluster, self.namespace) if create_namespaces else ""
         self._database = _spec.Database(
             name=name,

@@ -43,7 +43,8 @@ def find_upgrade_problem(old: Version | None, new: Version | None) -> str:
         )
     if old is None:
         return ""
-    before, after = old[:2], new[:2]
+    before = old[:2]
+    after = new[:2]
     if after < before:
         return (
             f"RabbitMQ cannot go back from {_format_version(before)} to {_format_version(after)}: "

@@ -213,7 +213,8 @@ def amqp_port(settings: BrokerSettings) -> int:
 
 
 def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
-    settings, chosen = args.settings, args.storage.storage_class
+    settings = args.settings
+    chosen = args.storage.storage_class
     return {
         **({"tls": {"secretName": settings.tls_secret}} if settings.tls_secret else {}),
         "image": args.images.rabbitmq,

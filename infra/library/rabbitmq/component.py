@@ -126,7 +126,8 @@ class RabbitMQ(pulumi.ComponentResource):
             create_namespaces: Creates the namespaces of the brokers and the operators, with their NetworkPolicies. If
                 ``False``, they must exist, and their owner must allow the traffic.
         """
-        resource_name, name = name, choose_object_name(_TYPE, name, opts)
+        resource_name = name
+        name = choose_object_name(_TYPE, name, opts)
         self._set_connection_details(name, namespace or name, cluster, tls_ca)
         self._allowed, operators_namespace = validated(_check_namespaces, allowed_namespaces, operators_namespace)
         self._has_policies = create_namespaces
@@ -241,7 +242,9 @@ class RabbitMQ(pulumi.ComponentResource):
         self, name: pulumi.Input[str], namespace: pulumi.Input[str], cluster: Cluster, tls_ca: pulumi.Input[str | None]
     ) -> None:
         name, namespace, tls_ca = validated(_check_connection, name, namespace, tls_ca)
-        self.name, self.namespace, self.cluster = name, namespace, cluster
+        self.name = name
+        self.namespace = namespace
+        self.cluster = cluster
         self.host = derive("{}.{}.svc".format, name, namespace)
         self.port = derive(lambda pem: AMQPS_PORT if pem else AMQP_PORT, tls_ca)
         self.ca_certificate = derive(without_mark, tls_ca or "")
@@ -255,7 +258,8 @@ class RabbitMQ(pulumi.ComponentResource):
 
     def _install_operators(self, needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
         """Returns both operators, the cluster operator first. Their names never include the broker's."""
-        pinned, images = self.cluster.operators, self.cluster.images
+        pinned = self.cluster.operators
+        images = self.cluster.images
 
         def declare(name: str, args: OperatorArgs) -> pulumi.Resource:
             name, opts = name_shared(name, self._child_options(needed))
@@ -273,7 +277,8 @@ class RabbitMQ(pulumi.ComponentResource):
     def _isolate_namespaces(
         self, name: str, names: Sequence[pulumi.Input[str]], rows: Iterable[Flow]
     ) -> pulumi.Resource:
-        names, home = tuple(dict.fromkeys(names)), self.namespace
+        names = tuple(dict.fromkeys(names))
+        home = self.namespace
         args = NamespacesArgs(protect=self.cluster.protect_data, names=names, home=home, priority_class=self._own_class)
         self.namespaces = [Namespaces(name, args, self._child_options([]))]
         network = NetworkArgs(flows=tuple(rows), dns=self.cluster.dns, names=names, home=home)
@@ -309,7 +314,8 @@ class _ExistingRabbitMQ(RabbitMQ):
         opts: pulumi.ResourceOptions | None,
     ) -> None:
         self._set_connection_details(name, namespace, cluster, tls_ca)
-        self._allowed, self._has_policies = None, has_policies
+        self._allowed = None
+        self._has_policies = has_policies
         resource_name = _name_reference(name, namespace)
         pulumi.ComponentResource.__init__(self, _TYPE, resource_name, None, opts)
         self._is_on_any_cluster = provider_of(self) is None

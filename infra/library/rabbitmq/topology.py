@@ -96,7 +96,8 @@ class Topology(pulumi.ComponentResource):
         after: Sequence[pulumi.Resource],
     ) -> RabbitmqObject:
         """Declares one object. ``parts`` identify it in its kind and vhost. ``short`` is its unqualified name."""
-        args, vhost = self._args, self._args.definitions.vhost
+        args = self._args
+        vhost = self._args.definitions.vhost
         if not args.qualified_names and not is_plain(vhost):
             raise SettingsError("A Topology's vhost can be an Output only with qualified_names=True.")
         is_short = not args.qualified_names and is_object_name(str(short))
@@ -125,7 +126,8 @@ class Topology(pulumi.ComponentResource):
 
     def _reserve_name(self, kind: str, name: str, parts: tuple[str, ...]) -> None:
         """Rejects two objects with the same name. Neither is renamed, because a deployed stack may already have it."""
-        other, description = self._declared.get((kind, name)), ", ".join(map(repr, parts))
+        other = self._declared.get((kind, name))
+        description = ", ".join(map(repr, parts))
         if other == parts:
             raise SettingsError(f"The {kind.lower()} {description} is in the definitions twice: leave one out.")
         if other is not None:

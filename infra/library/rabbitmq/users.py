@@ -102,7 +102,8 @@ class User(pulumi.ComponentResource):
         That includes the way back from 1.20, which removes ``_LOGIN``. The way to 1.20 keeps the user and its
         connections. The Permission is recreated with the user, because the broker deletes a user's rights with it.
         """
-        service, password = self._args.service, self._args.password
+        service = self._args.service
+        password = self._args.password
         annotations: dict[str, pulumi.Input[str]] = {} if password is None else {FINGERPRINT: fingerprint(password)}
         replacing = [*annotations, *([_LOGIN] if self._has_copy else [])]
         return RabbitmqObject(

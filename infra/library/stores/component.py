@@ -84,10 +84,12 @@ class Redis(Store):
             storage: The volume size of each server, at least twice ``memory``.
             create_namespace: If ``False``, the namespace must exist, and only Redis' own pods get NetworkPolicies.
         """
-        resource_name, name = name, choose_object_name(_TYPE, name, opts)
+        resource_name = name
+        name = choose_object_name(_TYPE, name, opts)
         _, self.namespace, clients = validated(_check_names, name, namespace or name, clients)
         memory, storage = validated(_check_sizes, memory, storage)
-        self.host, self.port = derive("{}.{}.svc".format, name, self.namespace), redis.PORT
+        self.host = derive("{}.{}.svc".format, name, self.namespace)
+        self.port = redis.PORT
         if isinstance(password, str):
             _validate_password(password)
         own_class = _priority.priority_class_to_create(cluster, self.namespace) if create_namespace else ""
@@ -105,7 +107,8 @@ class Redis(Store):
             avoid_domain=cluster.node_domain,
             settings=_build_redis_settings(self.password, memory, storage),
         )
-        servers, sentinels = replicated.servers_of(name, self.namespace), replicated.sentinels_of(name, self.namespace)
+        servers = replicated.servers_of(name, self.namespace)
+        sentinels = replicated.sentinels_of(name, self.namespace)
         flows = [
             flow
             for flow in self._list_network_flows(name, clients, cluster)
@@ -120,8 +123,10 @@ class Redis(Store):
             name, args, self._child_options(network)
         )
         self.service_name = self.secret_name = when_ready(store, name)
-        self.sentinels, self.primary_name = store.sentinels, store.primary_name
-        self._servers, self._fields = {servers: self.port}, {"host": self.host, "port": str(self.port)}
+        self.sentinels = store.sentinels
+        self.primary_name = store.primary_name
+        self._servers = {servers: self.port}
+        self._fields = {"host": self.host, "port": str(self.port)}
         if high_availability:
             self._servers = {servers: self.port, sentinels: replicated.SENTINEL_PORT}
             self._fields = {"sentinels": derive(",".join, self.sentinels), "primary_name": self.primary_name}

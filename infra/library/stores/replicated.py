@@ -98,7 +98,8 @@ class RedisWithSentinels(Redis):
 
     def _declare_servers(self, name: str, args: RedisArgs) -> None:
         group = _SentinelGroup(name, args, self)
-        self.sentinels, self.primary_name = group.list_pod_addresses(group.sentinels, SENTINEL_PORT), name
+        self.sentinels = group.list_pod_addresses(group.sentinels, SENTINEL_PORT)
+        self.primary_name = name
         group.declare_resources()
 
 
@@ -125,8 +126,10 @@ class _SentinelGroup:
         return tuple(derive("{}-{}.{}.svc:{}".format, pods.name, index, pods.namespace, port) for index in range(PODS))
 
     def declare_resources(self) -> None:
-        name, namespace = self.name, self.args.namespace
-        server, sentinel = self._build_server_spec(), self._build_sentinel_spec()
+        name = self.name
+        namespace = self.args.namespace
+        server = self._build_server_spec()
+        sentinel = self._build_sentinel_spec()
         metadata = metadata_of(name, namespace, name, redis.COMPONENT)
         scripts_metadata = metadata_of(self.scripts, namespace, name, redis.COMPONENT)
         needed = [
@@ -187,7 +190,8 @@ class _SentinelGroup:
         pod.affinity = affinity
         pod.topology_spread_constraints = spread(pod_labels)
         spec = stateful_set_spec(self.name, self.args, kind, f"{pods.name}-headless", pod)
-        spec.replicas, spec.pod_management_policy = PODS, pod_management_policy
+        spec.replicas = PODS
+        spec.pod_management_policy = pod_management_policy
         metadata = metadata_of(pods.name, pods.namespace, self.name, kind.component)
         opts = pulumi.ResourceOptions(parent=self.parent, depends_on=needed)
         stateful_set = _declare_stateful_set(pods.name, self.name, self.args, kind, spec, opts)
@@ -210,7 +214,8 @@ class _SentinelGroup:
         container.ports = [core.ContainerPortArgs(name=SENTINEL, container_port=SENTINEL_PORT)]
         container.resources = requirements(_SENTINEL_RESOURCES)
         container.readiness_probe = by_connection(SENTINEL, every=5, failures=3)
-        images, address = self.args.images, {"REDIS_ADDR": f"redis://localhost:{SENTINEL_PORT}"}
+        images = self.args.images
+        address = {"REDIS_ADDR": f"redis://localhost:{SENTINEL_PORT}"}
         env = [*plain_env(address), secret_env("REDIS_PASSWORD", self.name, PASSWORD_KEY)]
         return replace(
             self._build_server_spec(),

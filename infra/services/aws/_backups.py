@@ -39,7 +39,8 @@ class AwsBackups(pulumi.ComponentResource):
 
     def __init__(self, name: str, args: AwsBackupsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:backups:AwsBackups", name, None, opts)
-        child, settings = pulumi.ResourceOptions(parent=self), args.settings
+        child = pulumi.ResourceOptions(parent=self)
+        settings = args.settings
         self.url = pulumi.Output.from_input(settings.url or self._declare_bucket(name, protect=args.protect))
         trust = trust_of_pods(args.cluster_name, NAMESPACE, SERVICE_ACCOUNT)
         role = iam.Role(name, assume_role_policy=trust, permissions_boundary=BOUNDARY, tags=TAGS, opts=child)

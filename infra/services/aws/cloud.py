@@ -46,12 +46,14 @@ def cloud(config: Settings) -> Cloud:
     from .rds import Rds, RdsArgs
     from .registry import Registry, RegistryArgs
 
-    aws, protect = config.aws, config.storage.protect_data
+    aws = config.aws
+    protect = config.storage.protect_data
     nodes_args = DataNodesArgs(settings=aws, domain=config.rabbitmq.node_domain, brokers=config.rabbitmq.replicas)
     nodes = [] if config.rabbitmq.existing else [DataNodes("data", nodes_args)]
     needs_add_ons = aws.ebs_csi or config.backups.by_aws
     volumes = [Ebs("ebs", EbsArgs(settings=aws, storage_class=config.storage.storage_class))] if needs_add_ons else []
-    outputs, backups = {}, []
+    outputs = {}
+    backups = []
     if config.backups.by_aws:
         from ._backups import AwsBackups, AwsBackupsArgs
 
@@ -66,7 +68,8 @@ def cloud(config: Settings) -> Cloud:
         redis = ElastiCache("redis", ElastiCacheArgs(settings=aws, redis=config.redis, protect=protect)).host
     if aws.rds_instance_class:
         rds = Rds("postgres", RdsArgs(settings=aws, postgres=config.postgres, protect=protect))
-        postgres, database = rds.host, rds.database
+        postgres = rds.host
+        database = rds.database
     return Cloud(
         nodes=tuple(nodes),
         volumes=tuple(volumes),

@@ -103,7 +103,8 @@ class Rds(pulumi.ComponentResource):
                 hooks=create_before_update_hook("eco2-rds", _check_update),
             ),
         )
-        self.host, self.database = server.address, server.db_name
+        self.host = server.address
+        self.database = server.db_name
         self.register_outputs({"host": self.host})
 
 

@@ -26,7 +26,8 @@ from .clients import CONNECT, CONNECT_GROUP, has_tls, identity_env, servers
 APPLICATION = "events"
 REST = Port(name="http", number=8083)
 
-SECRET, SECRET_KEY = "debezium", "password"
+SECRET = "debezium"
+SECRET_KEY = "password"
 PASSWORD = "DEBEZIUM_PASSWORD"
 """The connector's configuration refers to this variable instead of containing the password."""
 

@@ -64,7 +64,8 @@ def _redirect_to_instances(row: Flow, config: Settings) -> Iterator[Flow]:
 
 
 def _list_database_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:
-    cluster, settings = _cluster_without_prometheus(config), config.postgres_operator
+    cluster = _cluster_without_prometheus(config)
+    settings = config.postgres_operator
     buckets = [use.bucket for use in (config.backups._scheduled_backups(aws_url), config.backups._restore()) if use]
     operator = _flows.OPERATOR if settings.is_own else Namespace(settings.namespace)
     yield from _flows.list_instance_flows(cluster, INSTANCES, operator, buckets)
@@ -98,7 +99,8 @@ class PostgresStore(Postgres):
         opts: pulumi.ResourceOptions,
         aws_url: pulumi.Input[str] = "",
     ) -> None:
-        self._config, self._backups = config, config.backups._scheduled_backups(aws_url)
+        self._config = config
+        self._backups = config.backups._scheduled_backups(aws_url)
         super().__init__(name, args, opts)
 
     def _serve(self, name: str, args: PostgresArgs) -> None:
@@ -128,7 +130,8 @@ class _ImportedPostgreSQL(PostgreSQL):
     """Imports the single server's data. That server accepts writes until the operator is installed."""
 
     def __init__(self, name: str, config: Settings, single: pulumi.Resource, **arguments: Any) -> None:
-        self._config, self._single = config, single
+        self._config = config
+        self._single = single
         super().__init__(name, **arguments)
 
     def _import_source(self) -> ImportSource:

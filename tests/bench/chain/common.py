@@ -45,7 +45,8 @@ class Config:
     def from_environment(cls) -> "Config":
         names = ("HOST", "USERNAME", "PASSWORD", "VHOST")
         host, user, password, vhost = (os.environ[f"RABBITMQ_{name}"] for name in names)
-        seconds, last = float(os.environ["BENCH_MODEL_SECONDS"]), int(os.environ["BENCH_LAST_STEP"])
+        seconds = float(os.environ["BENCH_MODEL_SECONDS"])
+        last = int(os.environ["BENCH_LAST_STEP"])
         return cls(host, user, password, vhost, seconds, last, os.environ["BENCH_OUTPUT"])
 
     @property

@@ -27,10 +27,12 @@ def work() -> None:
     signal.signal(signal.SIGTERM, lambda *_: exit(0))
     # Publish on a separate connection, so that no delivery starts a nested wait while a confirm is pending.
     with connection(config) as opened, connection(config) as publishing:
-        producer, channel = Producer(publishing.channel()), opened.channel()
+        producer = Producer(publishing.channel())
+        channel = opened.channel()
 
         def on_message(moments: Moments, message: Message) -> None:
-            step, start = STEPS.index(message.delivery_info["routing_key"]), time.time()
+            step = STEPS.index(message.delivery_info["routing_key"])
+            start = time.time()
             if step == config.last:
                 config.write([*moments, start, time.time()])
             else:
@@ -43,7 +45,8 @@ def work() -> None:
 
 
 def drive(count: int, per_second: float) -> None:
-    config, thread_state = Config.from_environment(), local()
+    config = Config.from_environment()
+    thread_state = local()
 
     def first(sent: float) -> None:
         if not hasattr(thread_state, "producer"):

@@ -55,9 +55,11 @@ def main():
 
 def start(name, threads):
     if name == "builtin":
-        python, source = sys.executable, weights.ensure_weights(get_cache_root() / "weights")
+        python = sys.executable
+        source = weights.ensure_weights(get_cache_root() / "weights")
     else:
-        python, source = PEERS_PYTHON, checkpoint_folder()
+        python = PEERS_PYTHON
+        source = checkpoint_folder()
     command = [python, "-m", "tests.bench.model.contenders", name, str(threads), source]
     environment = {**os.environ, "OPENBLAS_NUM_THREADS": "1"}
     return Popen(command, cwd=ROOT, env=environment, stdin=PIPE, stdout=PIPE, text=True)

@@ -88,7 +88,8 @@ def main():
             int(threads), source
         )
     for line in sys.stdin:
-        cpu, wall = time.process_time(), time.perf_counter()
+        cpu = time.process_time()
+        wall = time.perf_counter()
         vector = encode(Image.open(line.rstrip("\n")))
         measured = time.process_time() - cpu, time.perf_counter() - wall
         sys.stdout.write(json.dumps([*measured, (vector / np.linalg.norm(vector)).tolist()]) + "\n")

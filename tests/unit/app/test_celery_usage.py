@@ -81,7 +81,8 @@ def test_task_is_sent_to_its_queue(app: Application, broker: FakeBroker, task: t
 
 
 def test_chain_keeps_caller_ids_and_headers(app: Application, broker: FakeBroker) -> None:
-    first, second = app.tasks[VISION].s(SCAN).set(task_id=SCAN), app.tasks[RULE].s()
+    first = app.tasks[VISION].s(SCAN).set(task_id=SCAN)
+    second = app.tasks[RULE].s()
     last = (first | second).apply_async(headers={"tenant": "a"})
     [sent] = broker.sent
     assert [sent.headers[name] for name in ("id", "root_id", "tenant")] == [SCAN, SCAN, "a"]

@@ -102,7 +102,8 @@ def run(monkeypatch: pytest.MonkeyPatch) -> Run:
 
 
 def test_offsets_are_stored_after_batch_save(run: Run) -> None:
-    kafka, batches = FakeKafka(*(write_event(scan(str(n))) for n in range(5))), []
+    kafka = FakeKafka(*(write_event(scan(str(n))) for n in range(5)))
+    batches = []
 
     def save(events: Sequence[Event]) -> None:
         assert kafka.stored == sum(map(len, batches)), "offsets were stored before their batch was saved"
@@ -115,7 +116,8 @@ def test_offsets_are_stored_after_batch_save(run: Run) -> None:
 
 
 def test_batch_is_retried_during_store_outage(run: Run) -> None:
-    kafka, tries = FakeKafka(*(write_event(scan(str(n))) for n in range(4))), []
+    kafka = FakeKafka(*(write_event(scan(str(n))) for n in range(4)))
+    tries = []
 
     def save(events: Sequence[Event]) -> None:
         tries.append([event.user_id for event in events])
@@ -129,7 +131,8 @@ def test_batch_is_retried_during_store_outage(run: Run) -> None:
 
 def test_unreadable_and_rejected_events_are_skipped(run: Run) -> None:
     bad = scan("bad")
-    kafka, saved = FakeKafka(b"garbage", write_event(bad), write_event(scan("good"))), []
+    kafka = FakeKafka(b"garbage", write_event(bad), write_event(scan("good")))
+    saved = []
 
     def save(events: Sequence[Event]) -> None:
         if any(event.user_id == "bad" for event in events):

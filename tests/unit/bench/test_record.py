@@ -7,7 +7,8 @@ import pytest
 
 from tests.bench.record import ALL, OURS, Figure, Goal, line, measure_contenders, save_entry
 
-AT_MOST, AT_LEAST = Goal(10), Goal(10, is_least=True)
+AT_MOST = Goal(10)
+AT_LEAST = Goal(10, is_least=True)
 AS_RIVAL = Goal(rival="other", factor=1.2)
 
 

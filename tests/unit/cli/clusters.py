@@ -65,9 +65,12 @@ class FakeCluster(ClusterClient):
 
     def __init__(self, version: str, api_address: str, api_port: int, **objects: list[Object]) -> None:
         super().__init__()
-        self.version, self.forbidden, self.kubeconfig = version, set[str](), {}
+        self.version = version
+        self.forbidden = set[str]()
+        self.kubeconfig = {}
         self.current_context = "mine"
-        self.nameserver, self.nameserver_of = "10.96.0.10", dict[str, str]()
+        self.nameserver = "10.96.0.10"
+        self.nameserver_of = dict[str, str]()
         api = {"clusterIP": "10.96.0.1", "ports": [{"name": "https", "port": 443, "targetPort": api_port}]}
         servers = {"endpoints": [{"addresses": [api_address]}], "ports": [{"name": "https", "port": api_port}]}
         self.objects: dict[str, list[Object]] = {
@@ -95,7 +98,8 @@ class FakeCluster(ClusterClient):
 
     def asking(self, nameserver: str, **of_nodes: str) -> "FakeCluster":
         """Sets the nameserver that the kubelets give to pods."""
-        self.nameserver, self.nameserver_of = nameserver, of_nodes
+        self.nameserver = nameserver
+        self.nameserver_of = of_nodes
         return self
 
     def without(self, *resources: str) -> "FakeCluster":

@@ -184,7 +184,8 @@ def test_deployed_stack_gets_no_destructive_fix(stack: Stacks) -> None:
 
 
 def test_library_project_gets_arguments_for_existing_operators(stack: Stacks) -> None:
-    shop, cluster = stack(example="celery"), clusters.kind().with_rabbitmq("queues")
+    shop = stack(example="celery")
+    cluster = clusters.kind().with_rabbitmq("queues")
     assert planned_settings(shop, cluster) == SHARED_NODES
     text = remaining_problems(shop, cluster)["rabbitmq operators"].text
     assert 'install_operators=False, operators_namespace="queues"' in text

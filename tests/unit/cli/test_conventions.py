@@ -38,7 +38,8 @@ def waiting_for_docker(code: str, folder: Path) -> Iterator[tuple[subprocess.Pop
     (folder / "docker").write_text(DOCKER)
     (folder / "docker").chmod(0o755)
     (folder / ".env").write_text("REDIS_PASSWORD=a\n")
-    environment, file = {"PATH": f"{folder}:{os.defpath}", "ECO2_FOLDER": str(folder)}, folder / "docker.pid"
+    environment = {"PATH": f"{folder}:{os.defpath}", "ECO2_FOLDER": str(folder)}
+    file = folder / "docker.pid"
     command = [sys.executable, "-c", PRELUDE + code]
     with subprocess.Popen(
         command, cwd=ROOT, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
@@ -81,7 +82,8 @@ def test_ctrl_c_waits_for_a_program_that_must_finish(tmp_path: Path) -> None:
 def test_closed_pipe_is_silent(command: str, tmp_path: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
-    words, environment = [sys.executable, "-m", *command.split()], {"ECO2_FOLDER": str(tmp_path)}
+    words = [sys.executable, "-m", *command.split()]
+    environment = {"ECO2_FOLDER": str(tmp_path)}
     with open(writer, "wb") as pipe:
         done = subprocess.run(words, cwd=ROOT, env=environment, stdout=pipe, stderr=subprocess.PIPE, check=False)
     assert b"BrokenPipe" not in done.stderr

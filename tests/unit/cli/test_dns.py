@@ -14,7 +14,8 @@ from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node
 from tests.unit.conftest import run_stack
 from tests.unit.lab.netpol.test_netpol_stack import enforcer_view
 
-CLOUD_DNS, CACHE = "169.254.169.254", "169.254.20.10"
+CLOUD_DNS = "169.254.169.254"
+CACHE = "169.254.20.10"
 CACHE_PODS = "kube-system/k8s-app=node-local-dns"
 
 
@@ -105,7 +106,8 @@ def test_dns_cidrs_must_include_nameserver(stack: Stacks) -> None:
 def test_dns_pods_on_the_host_network_are_allowed_by_address(stack: Stacks) -> None:
     cluster = clusters.kind()
     [pod] = cluster.objects["pods"]
-    pod["spec"]["hostNetwork"], pod["status"] = True, {**clusters.READY, "podIP": "172.18.0.2"}
+    pod["spec"]["hostNetwork"] = True
+    pod["status"] = {**clusters.READY, "podIP": "172.18.0.2"}
     assert planned_settings(stack(), cluster)["dnsCidrs"] == "172.18.0.2/32"
 
 

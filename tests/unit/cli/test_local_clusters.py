@@ -40,7 +40,9 @@ class FakeLocalTools:
     """A fake for the container engines and cluster tools. It rejects unknown commands."""
 
     def __init__(self, cluster: clusters.FakeCluster, tool: str, name: str, engine: str) -> None:
-        self.tool, self.name, self.engine = tool, name, engine
+        self.tool = tool
+        self.name = name
+        self.engine = engine
         self.nodes = {name_of(node): set[str]() for node in cluster.objects["nodes"]}
         self.installed = {tool, engine}
         self.images: dict[str, set[str]] = {"docker": set(), "podman": set()}
@@ -217,7 +219,8 @@ def test_kind_on_podman_is_found_although_docker_runs_too(start: Start) -> None:
 def test_only_rebuild_loads_changed_code(start: Start) -> None:
     user, laptop = start()
     user.setup("--yes")
-    before, first = user.files(), user.config()["shop:image"]
+    before = user.files()
+    first = user.config()["shop:image"]
     assert user.setup("") == user.setup("--rebuild") == 0
     assert (user.files(), laptop.built) == (before, [first])
 

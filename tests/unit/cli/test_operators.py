@@ -12,7 +12,8 @@ from tests.unit.cli.test_checks import planned_settings, remaining_problems, wit
 
 pytestmark = pytest.mark.usefixtures("pulumi")
 
-TOPOLOGY, POSTGRES = "messaging-topology-operator", "cnpg-controller-manager"
+TOPOLOGY = "messaging-topology-operator"
+POSTGRES = "cnpg-controller-manager"
 VERSION = "topologyOperatorVersion"
 
 

@@ -21,7 +21,8 @@ DIALOGUE = {b"Model? [builtin] ": b"\n", b"Key? ": b"hidden\n", b"[y/N] ": b"y\n
 
 def test_prompts_accept_defaults_and_do_not_echo_secrets() -> None:
     keyboard, terminal = pty.openpty()
-    process, screen = subprocess.Popen([sys.executable, "-c", PROGRAM], cwd=ROOT, stdin=terminal), b""
+    process = subprocess.Popen([sys.executable, "-c", PROGRAM], cwd=ROOT, stdin=terminal)
+    screen = b""
     try:
         for prompt, answer in DIALOGUE.items():
             while prompt not in screen:

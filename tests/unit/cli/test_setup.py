@@ -89,7 +89,8 @@ def user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pulumi: Any) -> User:
 
 def test_dev_setup_is_complete_and_idempotent(user: User, pulumi: Any, capsys: pytest.CaptureFixture[str]) -> None:
     assert user.setup(DEV) == 0
-    config, output = user.config(), capsys.readouterr().out
+    config = user.config()
+    output = capsys.readouterr().out
     assert user.built == ["eco2:appImage", "eco2:modelImage"]
     assert config["appImage"].startswith("registry.example/me/eco2-app:")
     assert config["clusterOperatorImage"] == f"example.org/op:1@{DIGEST}"
@@ -112,7 +113,8 @@ def test_dev_setup_is_complete_and_idempotent(user: User, pulumi: Any, capsys: p
 def test_prod_setup_remembers_none_and_accepts_later_value(user: User) -> None:
     user.cluster = clusters.gke()
     assert user.setup(f"{PROD} {OPT_OUT_FLAGS}") == 0
-    config, before = user.config("prod"), user.files()
+    config = user.config("prod")
+    before = user.files()
     assert (config["highAvailability"], config["userOpenScans"], config["awsClusterName"]) == ("true", "5", "")
     assert config["postgresOperatorImage"].endswith(DIGEST)
     assert user.setup("--stack prod") == 0
@@ -164,7 +166,8 @@ def test_setup_needs_confirmation_and_passing_checks(user: User, pulumi: Any, wa
 
 
 def test_failed_write_restores_stack_file(user: User, pulumi: Any) -> None:
-    before, pulumi.refuses = user.files(), "set-all"
+    before = user.files()
+    pulumi.refuses = "set-all"
     with pytest.raises(CliError, match="no set-all"):
         user.setup(DEV)
     assert user.files() == before
@@ -287,7 +290,8 @@ def test_new_stack_on_eks_needs_no_keys_for_its_backups(
     for variable in BACKUP_VARIABLES * has_keys:
         user.monkeypatch.setenv(variable, "key")
     assert user.setup(f"--stack prod --yes --model builtin --issuer none --certificate none --alerts none {words}") == 0
-    config, before = user.config("prod"), user.files()
+    config = user.config("prod")
+    before = user.files()
     assert {key: config[key] for key in ("awsBackups", "backupUrl", "backupAccessKeyId") if key in config} == expected
     assert user.setup("--stack prod") == 0
     assert user.files() == before

@@ -16,7 +16,8 @@ def kubectl(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Kubectl:
     monkeypatch.setenv("PATH", str(tmp_path))
 
     def says(output: str = "", errors: str = "", code: int = 1) -> Path:
-        script, calls = tmp_path / "kubectl", tmp_path / "calls"
+        script = tmp_path / "kubectl"
+        calls = tmp_path / "calls"
         lines = [f'echo "$@" >> {calls}', f"echo {shlex.quote(output)}", f"echo {shlex.quote(errors)} >&2"]
         script.write_text("\n".join(["#!/bin/sh", *lines, f"exit {code}"]))
         script.chmod(0o755)

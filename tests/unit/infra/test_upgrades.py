@@ -59,7 +59,8 @@ class Project:
 
 KAFKA = {"eventBus": "kafka", "kafkaConnectImage": f"registry.example/connect:1@sha256:{'1' * 64}"}
 OWN_IMAGE = {"image": "registry.example/shop:1"}
-DEV, PROD = Project("dev", "dev"), Project("prod", "prod")
+DEV = Project("dev", "dev")
+PROD = Project("prod", "prod")
 FORMER_QUEUES_EXAMPLE = Project("the example", "dev", "examples/queues", declares_settings=False)
 """Today's example is another program. Projects that copied the former one keep their copy."""
 PROJECTS = (
@@ -138,7 +139,8 @@ def projects_of(release: Release) -> list[Project]:
 @functools.cache
 def record_release(release: Release) -> dict[Project, Json]:
     """Returns what each of the release's projects created: ``inputs`` by URN, and the names of its ``outputs``."""
-    root, projects = release.root, projects_of(release)
+    root = release.root
+    projects = projects_of(release)
     result = subprocess.run(
         [sys.executable, "-P", "-c", RECORD],
         input=json.dumps([(str(project.program(root)), project.config(root), project.stack) for project in projects]),
@@ -247,8 +249,10 @@ class TestEachRelease:
 
 def test_upgrade_check_detects_data_loss() -> None:
     release = RELEASES[0]
-    before, after = record_release(release)[DEV], record_current(DEV, release.root)
-    redis, queue = after.one("StatefulSet", "redis"), after.of_kind("Queue")[0]
+    before = record_release(release)[DEV]
+    after = record_current(DEV, release.root)
+    redis = after.one("StatefulSet", "redis")
+    queue = after.of_kind("Queue")[0]
     kept = {
         resource.urn: resource
         for resource in after.resources
@@ -264,7 +268,8 @@ def test_upgrade_check_detects_data_loss() -> None:
 
 
 def test_upgrade_check_detects_node_group_replacement() -> None:
-    before, after = record_release(RELEASES[0])[PROD], record_current(PROD, ROOT)
+    before = record_release(RELEASES[0])[PROD]
+    after = record_current(PROD, ROOT)
     group = after.one_of_aws("NodeGroup")
     moved = replace(group, inputs=group.inputs | {"subnetIds": group.inputs["subnetIds"][1:]})
     assert losses(before, Recording(after.by_urn | {group.urn: moved}, after.outputs)) == [
@@ -273,7 +278,8 @@ def test_upgrade_check_detects_node_group_replacement() -> None:
 
 
 def test_upgrade_check_detects_move_without_alias() -> None:
-    before, after = record_release(RELEASES[0])[DEV], record_current(DEV, ROOT)
+    before = record_release(RELEASES[0])[DEV]
+    after = record_current(DEV, ROOT)
     forgotten = Recording(
         {resource.urn: replace(resource, was_at_top_level=False) for resource in after.resources}, after.outputs
     )

@@ -55,7 +55,8 @@ def test_addons_are_complete_manifests() -> None:
 
 
 def test_kafka_addon_is_optional() -> None:
-    folder, reference = Checkout.locate_current().lab / "addons", lambda name: f"localhost/eco2/{name}:1"
+    folder = Checkout.locate_current().lab / "addons"
+    reference = lambda name: f"localhost/eco2/{name}:1"
     assert "eco2/kafka" not in addons.render_addon_manifests(folder, reference)
     assert "localhost/eco2/kafka:1" in addons.render_addon_manifests(folder, reference, with_kafka=True)
 

@@ -24,7 +24,8 @@ def apply_change(change: Change) -> Stack:
 
 
 def with_change(resource: Resource, change: Change) -> Resource | None:
-    secrets, protected = resource.properties.secrets, resource.protected
+    secrets = resource.properties.secrets
+    protected = resource.protected
     match change.path:
         case "dropped":
             return None

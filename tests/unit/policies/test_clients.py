@@ -9,7 +9,9 @@ from policies.rules.clients import CONSUMES, LISTENS, PUBLISHES, SENDS
 from tests.unit.policies.conftest import Case, changed, kubernetes, messages
 from tests.unit.policies.test_queues import binding, exchange, queue
 
-QUEUE, EXCHANGE, BINDING = queue("work"), exchange("direct"), binding("direct", "work", "work")
+QUEUE = queue("work")
+EXCHANGE = exchange("direct")
+BINDING = binding("direct", "work", "work")
 
 
 def worker(annotations: dict[str, str], replicas: int = 1) -> Resource:

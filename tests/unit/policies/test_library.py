@@ -85,7 +85,8 @@ def for_production() -> None:
 
 
 def with_stores() -> None:
-    receivers, password = AlertReceivers(slack_url="https://hooks.slack.example/services/1"), "not-a-real-password"
+    receivers = AlertReceivers(slack_url="https://hooks.slack.example/services/1")
+    password = "not-a-real-password"
     cluster = Monitoring("metrics", cluster=cluster_from_config(), receivers=receivers, replicas=2).cluster
     Redis("cache", password=password, clients=["shop"], high_availability=True, cluster=cluster)
     backups = Backups(bucket=Bucket(url="s3://backups/db"))
@@ -110,7 +111,8 @@ def full_apps() -> None:
         egress=[Egress.internet(443)],
         **common,
     )
-    web, shared = Web(replicas=2, health_path="/health", cpu="50m"), SharedVolume(["/media"])
+    web = Web(replicas=2, health_path="/health", cpu="50m")
+    shared = SharedVolume(["/media"])
     CeleryApp("blog", app="blog", web=web, shared=shared, entrypoint=True, env={"POSTGRES_DB": "blog"}, **common)
 
 
@@ -168,7 +170,8 @@ def shop_resource(kind: str, name: str) -> Resource:
     return resource
 
 
-WORKERS, GONE = "shop-worker-reports", ""
+WORKERS = "shop-worker-reports"
+GONE = ""
 INTERNET = "spec.egress.3"
 
 

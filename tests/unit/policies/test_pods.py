@@ -49,7 +49,8 @@ def deployment(kind: str = "Deployment") -> Resource:
 
 
 GOOD = deployment()
-TEMPLATE, FIRST = "spec.template.spec", "spec.template.spec.containers.0"
+TEMPLATE = "spec.template.spec"
+FIRST = "spec.template.spec.containers.0"
 
 
 def case(rule: str, path: str, value: Any, says: str = "", **settings: Any) -> Case:

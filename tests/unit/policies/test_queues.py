@@ -8,7 +8,10 @@ from policies.resources import UNKNOWN, Resource
 from policies.rules.queues import ARCHIVE, DEAD, DELAY, MILLISECONDS_A_DAY
 from tests.unit.policies.conftest import Case, changed, kubernetes, messages
 
-WORK, DEAD_WORK, ARCHIVED, LATER = "work", f"{DEAD}work", f"{ARCHIVE}work", f"{DELAY}10s"
+WORK = "work"
+DEAD_WORK = f"{DEAD}work"
+ARCHIVED = f"{ARCHIVE}work"
+LATER = f"{DELAY}10s"
 SAFE = {"dead-letter-strategy": "at-least-once", "overflow": "reject-publish", "max-length-bytes": 1024}
 
 
@@ -50,7 +53,8 @@ REST = (
 )
 VALID_STACK = (QUEUE, POLICY, DEAD_POLICY, *REST)
 DELAY_POLICY = policy(LATER, **dead_letter_settings(None, to=""), message_ttl=10_000)
-EXCHANGE, ALTERNATE = exchange("direct"), policy("direct", "exchanges", alternate_exchange="unrouted")
+EXCHANGE = exchange("direct")
+ALTERNATE = policy("direct", "exchanges", alternate_exchange="unrouted")
 FANOUT = exchange("unrouted", "fanout")
 UNROUTED = (FANOUT, binding("unrouted", WORK), QUEUE)
 DEFINITION = "spec.definition"

@@ -17,7 +17,8 @@ OTHER_ECR = OWN_ECR.replace("1111", "9999")
 
 def declared(token: str, *secrets: str, name: str = "web", **properties: Any) -> Resource:
     if not token.startswith("aws:"):
-        token, properties = f"kubernetes:{token}", {"metadata": {"name": name, "namespace": "shop"}, **properties}
+        token = f"kubernetes:{token}"
+        properties = {"metadata": {"name": name, "namespace": "shop"}, **properties}
     return make_resource(token, name, properties, secrets, urn=f"urn:pulumi:prod::eco2::{token}::{name}")
 
 

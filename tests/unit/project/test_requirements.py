@@ -126,7 +126,8 @@ def test_update_reports_additions_and_conflicts(tmp_path: Path, capsys: pytest.C
 @settings(derandomize=True, deadline=None)
 @given(lines=st.lists(st.sampled_from(USERS_LINES) | st.text("ab=<1 #;[]-\\\r\t", max_size=12)))
 def test_wheel_is_added_once_after_any_other_lines(lines: list[str]) -> None:
-    content, wheel = RequirementsFile(Path()), Path("eco2_async-1-py3-none-any.whl")
+    content = RequirementsFile(Path())
+    wheel = Path("eco2_async-1-py3-none-any.whl")
     content.text = before = "\n".join([*lines, "last"])
     content.require_wheel(wheel)
     content.require_wheel(wheel)

@@ -62,7 +62,8 @@ class _DeadLetter:
 
     def move_message(self, queue: str) -> None:
         """Removes the letter only after the broker has confirmed its copy."""
-        message, target = self.message, eco2_settings.QUEUES[queue]
+        message = self.message
+        target = eco2_settings.QUEUES[queue]
         headers = {
             key: value for key, value in (message.headers or {}).items() if not key.startswith(_BROKER_HEADER_PREFIXES)
         }

@@ -76,7 +76,8 @@ class _Worker:
         self._consumer = consumer
 
     def on_disconnected(self) -> None:
-        consumer, self._consumer = self._consumer, None
+        consumer = self._consumer
+        self._consumer = None
         if consumer is not None:
             consumer.timer.cancel(self._timer)
 
@@ -111,7 +112,8 @@ class _Worker:
 
     def _is_busy(self) -> bool:
         """Returns whether the worker has taken a new task, runs one within its limit, or waits for a rate limit."""
-        before, self._taken = self._taken, state.all_total_count[0]
+        before = self._taken
+        self._taken = state.all_total_count[0]
         limited = list(self._consumer.task_buckets.values()) if self.is_ready() else []
         return self._taken != before or self._is_running_task() or any(bucket and bucket.contents for bucket in limited)
 
@@ -150,7 +152,8 @@ class _Watchdog(threading.Thread):
 
     def __init__(self, app: Any, process: _Process) -> None:
         super().__init__(name="eco2-watch", daemon=True)
-        self._app, self._process = app, process
+        self._app = app
+        self._process = process
         self._connection: Any = None
         self.finds_stuck = False
 
@@ -174,7 +177,8 @@ class _Watchdog(threading.Thread):
             return self._process.stuck_reason(self._connection.default_channel)
         except Exception as error:
             log.debug("The probe's request to the broker has failed: %r", error)
-            connection, self._connection = self._connection, None
+            connection = self._connection
+            self._connection = None
             with suppress(Exception):
                 connection.collect()
             # A refusal shows that the broker is reachable. Any other error counts as an outage, which a restart would

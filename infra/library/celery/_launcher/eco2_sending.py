@@ -66,7 +66,8 @@ def _route_by_queue(names: Collection[str]) -> None:
 
 def route_queue_name(options: dict[str, Any], settings: Any) -> str:
     """Returns the name of the queue that a route means. A routing key counts only if the route names no queue."""
-    queue, key = options.get("queue"), options.get("routing_key")
+    queue = options.get("queue")
+    key = options.get("routing_key")
     if queue:
         return str(queue.name if isinstance(queue, Queue) else queue)
     return str(key if key and key != settings.task_default_routing_key else settings.task_default_queue)

@@ -117,7 +117,8 @@ def test_nearly_full_store_returns_retry_after(api: Api) -> None:
 
 def test_idempotent_retry_returns_same_scan(api: Api) -> None:
     key = {"Idempotency-Key": "k1"}
-    first, second = api.post(**photo(), headers=key), api.post(**photo(), headers=key)
+    first = api.post(**photo(), headers=key)
+    second = api.post(**photo(), headers=key)
     assert (second.status_code, second.json()) == (202, first.json())
     assert len(api.scans.scans) == 1, "the retry created a second scan"
 

@@ -139,7 +139,8 @@ def test_dead_letter_is_retried_until_scan_is_settled(
 
     now = 0.0
     monkeypatch.setattr("time.monotonic", lambda: now)
-    copy, dead_letters = FakeDeadLetter(), consumer(fail_scan)
+    copy = FakeDeadLetter()
+    dead_letters = consumer(fail_scan)
     dead_letters.handle_message(copy)
     dead_letters.retry_waiting()
     assert len(answers) == 2, "the store was queried again without a delay"
@@ -151,7 +152,8 @@ def test_dead_letter_is_retried_until_scan_is_settled(
 
 
 def test_store_outage_is_not_retried_per_dead_letter(monkeypatch: pytest.MonkeyPatch) -> None:
-    now, calls = 100.0, 0
+    now = 100.0
+    calls = 0
 
     def fail_scan(*_: object) -> FinishResult:
         nonlocal calls

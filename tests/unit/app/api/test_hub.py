@@ -28,7 +28,8 @@ async def collect_versions(watch: Watch) -> list[int | None]:
 
 def test_stream_gets_own_changes_in_order() -> None:
     event_hub = make_hub()
-    watch, _ = event_hub.watch_scan("a"), event_hub.watch_scan("b")
+    watch = event_hub.watch_scan("a")
+    _ = event_hub.watch_scan("b")
     for version in (2, 3):
         publish_change(event_hub, "a", version)
     publish_change(event_hub, "b", 9)

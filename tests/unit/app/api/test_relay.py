@@ -41,11 +41,13 @@ class FakeOutbox:
         [start] = streams.values()
         if start == ">":
             time.sleep(0.001)
-            self._own, self._new = self._own + self._new, []
+            self._own = self._own + self._new
+            self._new = []
         return [[b"outbox", [(number, {b"task_id": name.encode()}) for number, name in self._own]]]
 
     def xautoclaim(self, *_: Any, **__: Any) -> Any:
-        claimed, self._dead = self._dead, []
+        claimed = self._dead
+        self._dead = []
         self._own = claimed + self._own
         return [b"0-0", claimed, []]
 
@@ -122,7 +124,8 @@ def test_broker_refusal_stops_whole_batch() -> None:
 
 
 def test_relay_publishes_while_redis_is_full() -> None:
-    outbox, broker = FakeOutbox(["a"]), FakeBroker()
+    outbox = FakeOutbox(["a"])
+    broker = FakeBroker()
     outbox.is_full = True
     run_until_empty(outbox, broker)
     assert broker.published == ["a"]
@@ -136,7 +139,9 @@ def test_entries_of_dead_relay_are_claimed() -> None:
 
 def test_relay_finishes_batch_on_shutdown() -> None:
     outbox: Any = FakeOutbox(["a"])
-    begun, may_end, published = threading.Event(), threading.Event(), []
+    begun = threading.Event()
+    may_end = threading.Event()
+    published = []
 
     def publish(task_id: str) -> None:
         begun.set()
@@ -153,7 +158,9 @@ def test_relay_finishes_batch_on_shutdown() -> None:
 
 @pytest.mark.parametrize("fault", [ConnectionError, LookupError])
 def test_relay_survives_redis_and_internal_errors(fault: type[Exception]) -> None:
-    outbox, broker = FakeOutbox(["a"]), FakeBroker()
-    outbox.faults, outbox.fault = 3, fault
+    outbox = FakeOutbox(["a"])
+    broker = FakeBroker()
+    outbox.faults = 3
+    outbox.fault = fault
     run_until_empty(outbox, broker)
     assert broker.published == ["a"]

@@ -26,7 +26,8 @@ def test_overloaded_decoders_return_429(api: Api, monkeypatch: pytest.MonkeyPatc
     app: Any = api.client.app
 
     async def act() -> None:
-        is_read, may_end = asyncio.Event(), asyncio.Event()
+        is_read = asyncio.Event()
+        may_end = asyncio.Event()
 
         async def body() -> AsyncIterator[bytes]:
             is_read.set()
@@ -59,7 +60,8 @@ class SlowDecoders:
         return b"jpeg"
 
     def post(self) -> "asyncio.Task[httpx.Response]":
-        files, user = {"image": ("photo.jpg", b"photo")}, {"X-User-ID": "u1"}
+        files = {"image": ("photo.jpg", b"photo")}
+        user = {"X-User-ID": "u1"}
         return asyncio.create_task(self._http.post("/classify/async", files=files, headers=user))
 
     async def until_begun(self, count: int) -> None:

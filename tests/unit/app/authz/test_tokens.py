@@ -56,7 +56,8 @@ def test_token_id_ignores_encoding_variants() -> None:
 
 
 def test_corrupted_token_is_parsed_or_cleanly_rejected() -> None:
-    rng, refused = random.Random(1), 0
+    rng = random.Random(1)
+    refused = 0
     for _ in range(2000):
         token = list(jwt(jti="one", exp=LATER))
         for _ in range(rng.randint(1, 3)):

@@ -54,12 +54,14 @@ class Handler(BaseHTTPRequestHandler):
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     authority = Authority.create(tmp_path_factory.mktemp("tls") / "authority")
-    issued, tls = authority.issue("photos.example"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    issued = authority.issue("photos.example")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(issued.certificate, issued.key)
     local = LocalServer()
     local.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     local.server.socket = tls.wrap_socket(local.server.socket, server_side=True)
-    resolve, trust = socket.getaddrinfo, ssl.create_default_context(cafile=authority.certificate)
+    resolve = socket.getaddrinfo
+    trust = ssl.create_default_context(cafile=authority.certificate)
     with local, pytest.MonkeyPatch.context() as patch:
         patch.setattr(socket, "getaddrinfo", lambda host, *rest: resolve(HOSTS[host], *rest))
         patch.setattr(addresses, "is_public", lambda address: str(address) == "127.0.0.1")

@@ -20,7 +20,10 @@ class FakeModelHub(LocalServer):
     """A model hub that drops each connection after ``at_once`` bytes, and fails after ``in_all`` bytes in total."""
 
     def __init__(self):
-        self.content, self.sent, self.at_once, self.in_all = CHECKPOINT_BYTES, 0, 1000, 10_000
+        self.content = CHECKPOINT_BYTES
+        self.sent = 0
+        self.at_once = 1000
+        self.in_all = 10_000
         self.ignores_ranges = False
         self.errors = []
         """The status and the Retry-After header of each of the next responses."""
@@ -75,7 +78,8 @@ def test_concurrent_callers_download_weights_once(hub, tmp_path):
 
 @pytest.mark.parametrize("cut", [0, 70, 100, 240])
 def test_failed_download_suggests_fixes_and_resumes(hub, tmp_path, cut):
-    hub.at_once, hub.in_all = 70, cut
+    hub.at_once = 70
+    hub.in_all = cut
     with pytest.raises(weights.WeightsMissing, match=r"^.*503.*MODEL_WEIGHTS.*MODEL_BASE_URL.*MODEL=stand-in$"):
         weights.ensure_weights(tmp_path)
     hub.in_all = 10_000
@@ -98,7 +102,8 @@ def test_persistent_error_ends_download(hub, tmp_path, pauses, status, retries):
 
 
 def test_download_resumes_from_mirror_without_range_support(hub, tmp_path):
-    hub.ignores_ranges, hub.at_once = True, 700
+    hub.ignores_ranges = True
+    hub.at_once = 700
     with pytest.raises(weights.WeightsMissing, match="the download failed"):
         weights.ensure_weights(tmp_path)
     hub.at_once = 1000

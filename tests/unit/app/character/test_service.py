@@ -96,7 +96,8 @@ def serve() -> Iterator[Serve]:
     clients: list[CharacterClient] = []
 
     def start(catalogue: Catalogue) -> Service:
-        decisions, health_servicer = FakeDecisions(), health.HealthServicer()
+        decisions = FakeDecisions()
+        health_servicer = health.HealthServicer()
         server = grpc.server(ThreadPoolExecutor(2))
         character_pb2_grpc.add_CharacterServiceServicer_to_server(
             CharacterService(catalogue, decisions, decisions.user), server
@@ -270,7 +271,8 @@ def test_timeout_keeps_working_connection(service: Service, monkeypatch: pytest.
 def test_old_failing_connection_is_replaced(monkeypatch: pytest.MonkeyPatch) -> None:
     """gRPC re-resolves addresses less and less often. After a long outage, it would keep calling deleted pods."""
     begun: list[str] = []
-    connect, now = grpc.insecure_channel, [1000.0]
+    connect = grpc.insecure_channel
+    now = [1000.0]
     monkeypatch.setattr(grpc, "insecure_channel", lambda target, **options: begun.append(target) or connect(target))
     monkeypatch.setattr(time, "monotonic", lambda: now[0])
     client = CharacterClient("127.0.0.1", 1, timeout_seconds=2)

@@ -56,7 +56,9 @@ class CommandLine:
     """Runs commands. ``output`` holds the last command's output lines, and ``stderr`` holds its status messages."""
 
     def __init__(self, broker: FakeBroker, capsys: pytest.CaptureFixture[str]) -> None:
-        self.broker, self.scans, self.stopping = broker, FakeScans(), threading.Event()
+        self.broker = broker
+        self.scans = FakeScans()
+        self.stopping = threading.Event()
         self._capsys = capsys
         self.output: list[str] = []
         self.stderr = ""
@@ -68,7 +70,8 @@ class CommandLine:
             return run_command(parse_arguments(words.split()), browse, scans, self.stopping)
         finally:
             output = self._capsys.readouterr()
-            self.output, self.stderr = output.out.splitlines(), output.err
+            self.output = output.out.splitlines()
+            self.stderr = output.err
 
 
 @pytest.fixture
@@ -93,7 +96,8 @@ def test_requeue_of_a_scan_needs_no_readable_message(command: CommandLine, broke
 
 def test_requeue_rejects_scan_with_expired_input(command: CommandLine, broker: FakeBroker) -> None:
     letter = scan_letter()
-    broker.queues[DEAD_ANSWER], command.scans.reopening = [letter], ReopenResult.EXPIRED
+    broker.queues[DEAD_ANSWER] = [letter]
+    command.scans.reopening = ReopenResult.EXPIRED
     assert command("requeue --all --yes") is ExitCode.REFUSED
     assert "refused: input expired" in command.output[0]
     assert command.output[1] == "0 letters requeued, 1 refused"
@@ -103,7 +107,8 @@ def test_requeue_rejects_scan_with_expired_input(command: CommandLine, broker: F
 def test_requeue_of_unfailed_scan_needs_readable_message(command: CommandLine, broker: FakeBroker) -> None:
     poison = scan_letter(b"garbage")
     readable = scan_letter(headers={"task": ANSWER, "x-death": [death(ANSWER)], "id": str(uuid4())})
-    broker.queues[DEAD_ANSWER], command.scans.reopening = [readable, poison], ReopenResult.NOT_FAILED
+    broker.queues[DEAD_ANSWER] = [readable, poison]
+    command.scans.reopening = ReopenResult.NOT_FAILED
     assert command("requeue --all --yes") is ExitCode.REFUSED
     assert command.output[-1] == "1 letters requeued, 1 refused"
     assert [item.routing_key for item in broker.published] == [ANSWER]
@@ -127,7 +132,8 @@ def test_commands_move_dead_letter_to_target_queue(
 
 
 def test_purge_deletes_only_selected_messages(command: CommandLine, broker: FakeBroker) -> None:
-    old, young = reward_letter(), reward_letter(headers={"x-death": None})
+    old = reward_letter()
+    young = reward_letter(headers={"x-death": None})
     broker.queues[DEAD_REWARD] = [old, young]
     assert command("purge --older-than 1d --yes") is ExitCode.DONE
     assert command.output == ["1 letters deleted, 0 refused"]
@@ -143,7 +149,8 @@ def test_requeue_rejects_unknown_queue(command: CommandLine, broker: FakeBroker)
 @pytest.mark.parametrize("words", ["requeue", "archive", "purge"])
 def test_dry_run_changes_nothing(words: str, command: CommandLine, broker: FakeBroker) -> None:
     letters = [reward_letter() for _ in range(151)]
-    broker.queues[DEAD_REWARD], broker.queues[DEAD_ANSWER] = list(letters), [scan_letter()]
+    broker.queues[DEAD_REWARD] = list(letters)
+    broker.queues[DEAD_ANSWER] = [scan_letter()]
     assert command(f"{words} --all") is ExitCode.DONE
     assert (broker.queues[DEAD_REWARD], broker.published, command.scans.reopened) == (letters, [], [])
     assert command.output[-2:] == ["and 132 more", f"would {words} 152 letters: nothing is done without --yes"]
@@ -158,13 +165,15 @@ def test_limit_applies_across_queues(command: CommandLine, broker: FakeBroker) -
 
 
 def test_requeue_reports_full_queue(command: CommandLine, broker: FakeBroker) -> None:
-    broker.queues[DEAD_REWARD], broker.full = [reward_letter()], {REWARD}
+    broker.queues[DEAD_REWARD] = [reward_letter()]
+    broker.full = {REWARD}
     assert command("requeue --all --yes") is ExitCode.REFUSED
     assert "queue is full" in command.output[0]
 
 
 def test_summary_is_printed_after_redis_failure(command: CommandLine, broker: FakeBroker) -> None:
-    broker.queues[DEAD_ANSWER], command.scans.is_down = [scan_letter()], True
+    broker.queues[DEAD_ANSWER] = [scan_letter()]
+    command.scans.is_down = True
     with pytest.raises(ConnectionError):
         command("requeue --all --yes")
     assert command.output == ["0 letters requeued, 0 refused"]
@@ -196,13 +205,15 @@ def test_ctrl_c_stops_before_next_page(command: CommandLine, broker: FakeBroker)
     ],
 )
 def test_filters_select_matching_dead_letters(words: str, found: int, command: CommandLine, broker: FakeBroker) -> None:
-    broker.queues[DEAD_REWARD], broker.queues[DEAD_ANSWER] = [reward_letter()], [scan_letter()]
+    broker.queues[DEAD_REWARD] = [reward_letter()]
+    broker.queues[DEAD_ANSWER] = [scan_letter()]
     command(f"list --json {words}")
     assert len(command.output) == found
 
 
 def test_list_needs_redis_only_for_error_filter(command: CommandLine, broker: FakeBroker) -> None:
-    broker.queues[DEAD_ANSWER], command.scans.is_down = [scan_letter() for _ in range(250)], True
+    broker.queues[DEAD_ANSWER] = [scan_letter() for _ in range(250)]
+    command.scans.is_down = True
     assert command("list --limit 250") is ExitCode.DONE
     assert command.stderr.count("cannot read the scans") == 1, "the Redis error was not reported exactly once"
     with pytest.raises(ConnectionError):

@@ -83,7 +83,8 @@ def test_unreadable_dead_letter_does_not_block_replay(broker: FakeBroker) -> Non
 @pytest.mark.parametrize("amiss", [(0, 0), (BACKLOG + 1, 1)], ids=["nobody consumes", "messages pile up"])
 def test_outage_uses_no_replay_attempt(amiss: tuple[int, int], broker: FakeBroker) -> None:
     letter = reward_letter()
-    broker.queues[DEAD], broker.counts[REWARD] = [letter], amiss
+    broker.queues[DEAD] = [letter]
+    broker.counts[REWARD] = amiss
     before = metric_value(STOPPED, REWARD, "health")
     replay(broker).replay_queue(REWARD)
     assert broker.queues[DEAD] == [letter]
@@ -119,7 +120,8 @@ def test_replay_stops_after_a_minute(broker: FakeBroker) -> None:
 
 def test_unconfirmed_publish_keeps_dead_letters(broker: FakeBroker) -> None:
     letters = [reward_letter() for _ in range(3)]
-    broker.queues[DEAD], broker.is_down = list(letters), True
+    broker.queues[DEAD] = list(letters)
+    broker.is_down = True
     with pytest.raises(BrokerUnavailable):
         replay(broker).replay_queue(REWARD)
     assert broker.queues[DEAD] == letters
@@ -151,7 +153,8 @@ def test_permission_error_is_distinguished_from_outage(broker: FakeBroker, caplo
         def __missing__(self, queue: str) -> tuple[int, int]:
             raise NotAllowed(f"no right on {queue}")
 
-    broker.queues[DEAD], broker.counts = [reward_letter()], Refusing()
+    broker.queues[DEAD] = [reward_letter()]
+    broker.counts = Refusing()
     before = metric_value(STOPPED, REWARD, "permission")
     replay(broker).replay_queue(REWARD)
     assert metric_value(STOPPED, REWARD, "permission") == before + 1

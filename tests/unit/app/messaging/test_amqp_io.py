@@ -17,7 +17,8 @@ from app.messaging.amqp_io import receive_frames
 @contextmanager
 def connected():
     """Yields the broker's socket, the client connection, and the list of frames that the client has handled."""
-    transport, handled = TCPTransport("localhost"), []
+    transport = TCPTransport("localhost")
+    handled = []
     broker, transport.sock = socket.socketpair()
     transport._setup_transport()
     with broker, transport.sock:

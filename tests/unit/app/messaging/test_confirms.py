@@ -42,7 +42,8 @@ def test_batch_shares_one_confirm_timeout(monkeypatch):
 
 
 def test_confirm_timeout_discards_connection(monkeypatch):
-    silent, new = FakeConnection(monkeypatch), FakeConnection(monkeypatch, ("basic_ack", 1, False))
+    silent = FakeConnection(monkeypatch)
+    new = FakeConnection(monkeypatch, ("basic_ack", 1, False))
     pool = PublisherPool([new, silent].pop, connections=1)
     with pytest.raises(TimeoutError):
         pool.publish(ITEM)

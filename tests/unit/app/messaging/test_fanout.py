@@ -136,7 +136,9 @@ def test_listener_is_unsynced_until_source_loads(source: FakeSource, listen: Lis
 
 
 def test_reconnect_rebinds_and_reloads(source: FakeSource, listen: Listen, monkeypatch: pytest.MonkeyPatch) -> None:
-    lost, cut, farewells = threading.Event(), threading.Event(), list[str]()
+    lost = threading.Event()
+    cut = threading.Event()
+    farewells = list[str]()
     monkeypatch.setattr(Connection, "release", lambda self: farewells.append("release"))
     listener = listen(on_lost=lost.set)
     wait_until(lambda: listener.is_synced, "in step")

@@ -22,7 +22,8 @@ pillow_heif.register_heif_opener()
 ORIENTATION = 0x0112
 GPS = 0x8825
 ALTITUDE_REFERENCE = 5
-EXIF_BYTE, EXIF_TEXT = 1, 2
+EXIF_BYTE = 1
+EXIF_TEXT = 2
 MEGABYTE = 1_000_000
 
 

@@ -42,7 +42,8 @@ class DnsServer:
 
     def __init__(self):
         self.is_lost = lambda name, number: False
-        self._flows, self._counts = {}, Counter()
+        self._flows = {}
+        self._counts = Counter()
         self._socket = socket.socket(type=socket.SOCK_DGRAM)
         self._socket.bind(("127.0.0.1", 53))
         threading.Thread(target=self._serve, daemon=True).start()

@@ -27,7 +27,9 @@ class ScriptedResolver:
     """A resolver that gives its outcomes in turn, then repeats the last. It blocks while ``answers`` is not set."""
 
     def __init__(self, *outcomes):
-        self.outcomes, self.requests, self.answers = list(outcomes), [], threading.Event()
+        self.outcomes = list(outcomes)
+        self.requests = []
+        self.answers = threading.Event()
         self.answers.set()
 
     def __call__(self, host, *_):
@@ -156,7 +158,8 @@ def test_forked_child_does_not_wait_for_a_lookup_of_its_parent(monkeypatch):
 def test_async_connect_tries_each_address_and_verifies_hostname(tmp_path: Path, monkeypatch):
     authority = Authority.create(tmp_path / "authority")
     trust = ssl.create_default_context(cafile=authority.certificate)
-    tls, issued = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), authority.issue(HOST)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    issued = authority.issue(HOST)
     tls.load_cert_chain(issued.certificate, issued.key)
 
     async def connect(host):

@@ -18,7 +18,8 @@ from app.runtime.health import ConsumerHealth
 from app.savers import consumer
 from app.savers.consumer import BatchConsumer
 
-SIZE, SECONDS = 3, 5.0
+SIZE = 3
+SECONDS = 5.0
 CAN = Character(code="char-can", name="캐니", type="금속류", dialog="안녕")
 
 

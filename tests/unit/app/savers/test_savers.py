@@ -39,7 +39,8 @@ def test_same_ownership_has_the_same_id_in_both_tables() -> None:
 
 
 def test_ownership_keeps_first_grant_and_copy_keeps_last() -> None:
-    first, second = event(name="alt"), event(name="neu", minutes=1)
+    first = event(name="alt")
+    second = event(name="neu", minutes=1)
     for events in ([first, second], [second, first]):
         owned, [copy] = build_ownership_rows(events), build_user_character_rows(events)
         assert [row["task_id"] for row in owned] == [first.task_id, second.task_id], (
@@ -50,7 +51,8 @@ def test_ownership_keeps_first_grant_and_copy_keeps_last() -> None:
 
 def test_row_order_is_deterministic() -> None:
     events = [event(user=f"u{number}") for number in range(20)]
-    forth, back = build_ownership_rows(events), build_ownership_rows(events[::-1])
+    forth = build_ownership_rows(events)
+    back = build_ownership_rows(events[::-1])
     assert forth == back, "different row orders can deadlock two savers"
 
 

@@ -18,8 +18,10 @@ from app.state import replicas
 from app.state.replicas import NotReplicated, retry_during_failover
 from app.state.sentinels import AsyncSentinels, SentinelPoll, SentinelReport, find_current_primary
 
-OLD, NEW = ("10.0.0.1", 6379), ("10.0.0.2", 6379)
-BEFORE, AFTER = SentinelReport(OLD, epoch=1), SentinelReport(NEW, epoch=2)
+OLD = ("10.0.0.1", 6379)
+NEW = ("10.0.0.2", 6379)
+BEFORE = SentinelReport(OLD, epoch=1)
+AFTER = SentinelReport(NEW, epoch=2)
 DOWN = SentinelReport(OLD, epoch=1, is_down=True)
 LEADER = SentinelReport(OLD, epoch=2, is_being_replaced=True)
 

@@ -104,7 +104,8 @@ def test_outcome_for_failed_scan_is_rejected() -> None:
 
 
 def test_step_that_kills_its_workers_is_not_run_again() -> None:
-    step, store = fake_step(), FakeSteps(losses=WORK_DELIVERY_LIMIT)
+    step = fake_step()
+    store = FakeSteps(losses=WORK_DELIVERY_LIMIT)
     with pytest.raises(ScanFailed):
         run_step(step, store, "id", may_retry=True)
     assert (step.work.call_count, store.errors) == (0, [encode_error_field(Reason.WORKERS_LOST)])

@@ -16,7 +16,8 @@ from app.tracing.traceparent import read_traceparent
 from tests.unit.app.conftest import SpanRecorder
 
 VISION = topology.VISION.queue
-TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+TRACE = "0af7651916cd43dd8448eb211c80319c"
+SPAN = "b7ad6b7169203331"
 TRACEPARENT = f"00-{TRACE}-{SPAN}-01"
 
 
@@ -152,7 +153,8 @@ def test_message_continues_publisher_trace(span_recorder: SpanRecorder) -> None:
     with process_span("scan.direct", VISION, headers, {names.ATTEMPT: 1}):
         pass
     spans = span_recorder.finished()
-    sent, worked = spans["publish scan.direct:scan.vision"], spans["process scan.vision"]
+    sent = spans["publish scan.direct:scan.vision"]
+    worked = spans["process scan.vision"]
     assert (sent.kind, worked.kind) == (SpanKind.PRODUCER, SpanKind.CONSUMER)
     assert worked.parent is not None
     assert worked.parent.span_id == sent.context.span_id

@@ -17,7 +17,8 @@ from tests.common.collector import Collector
 from tests.common.platforms import closed_port
 from tests.unit.app.conftest import SpanRecorder
 
-TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "07ad6b7169203331"
+TRACE = "0af7651916cd43dd8448eb211c80319c"
+SPAN = "07ad6b7169203331"
 TRACEPARENT = f"00-{TRACE}-{SPAN}-01"
 
 
@@ -63,7 +64,8 @@ def test_export_failure_is_logged_once_per_outage(
     monkeypatch.setattr(sdk, "_EXPORT_SECONDS", 0.1)
     with start_span("root"):
         pass
-    batch, exporter = span_recorder.all(), sdk.create_otlp_exporter(collector.endpoint)
+    batch = span_recorder.all()
+    exporter = sdk.create_otlp_exporter(collector.endpoint)
 
     def lines_of_a_failure() -> int:
         caplog.clear()

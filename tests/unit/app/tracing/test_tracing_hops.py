@@ -40,7 +40,8 @@ from tests.unit.app.brokers import FakeBroker, work
 from tests.unit.app.conftest import Api, SpanRecorder
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
-TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+TRACE = "0af7651916cd43dd8448eb211c80319c"
+SPAN = "b7ad6b7169203331"
 TRACEPARENT = f"00-{TRACE}-{SPAN}-01"
 CAN = Character(code="can", name="캔", type="금속", dialog="안녕")
 
@@ -178,7 +179,8 @@ def test_retry_stays_in_trace_with_attempt_number(messages: Messages, span_recor
     spans_before = span_recorder.finished()
     again = SpanRecorder()
     messages.work()
-    first, second = spans_before["process scan.vision"], again.finished()["process scan.vision"]
+    first = spans_before["process scan.vision"]
+    second = again.finished()["process scan.vision"]
     assert first.attributes is not None
     assert second.attributes is not None
     waiting = spans_before["publish retry.1s:scan.vision"]
@@ -310,7 +312,8 @@ def test_batch_span_links_events_and_records_failure(span_recorder: SpanRecorder
         with_tracing("character.save_ownership", fail)([event(traceparent=TRACEPARENT)])
     assert len(saved) == 3
     spans = span_recorder.finished()
-    good, bad = spans["process users.save_character"], spans["process character.save_ownership"]
+    good = spans["process users.save_character"]
+    bad = spans["process character.save_ownership"]
     for finished, outcome in ((good, "saved"), (bad, "ValueError")):
         assert finished.parent is None
         assert [f"{link.context.span_id:016x}" for link in finished.links] == [SPAN]

@@ -39,7 +39,8 @@ class Receiver(LocalServer):
         self.may_close.set()
         self.connections = 0
         self.calls: list[tuple[str, dict[str, str], bytes]] = []
-        issued, context = authority.issue(HOST), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        issued = authority.issue(HOST)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(issued.certificate, issued.key)
         receiver = self
 

@@ -59,8 +59,10 @@ def test_documented_verification_code_works() -> None:
     [code] = re.findall(r"(?ms)^```python\n(.*?)^```$", (ROOT / "docs" / "how-to" / "webhooks.md").read_text())
     manual: dict[str, Any] = {}
     exec(code, manual)
-    webhook, secret = Webhook.model_validate(WEBHOOK), signing_secret("minji", "stack")
-    headers, body = build_signed_headers(webhook, secret, datetime.now(UTC)), webhook.document.encode()
+    webhook = Webhook.model_validate(WEBHOOK)
+    secret = signing_secret("minji", "stack")
+    headers = build_signed_headers(webhook, secret, datetime.now(UTC))
+    body = webhook.document.encode()
     assert manual["is_genuine"](secret, headers, body)
     assert not manual["is_genuine"](secret, headers, body + b" ")
     assert not manual["is_genuine"](signing_secret("jisu", "stack"), headers, body)

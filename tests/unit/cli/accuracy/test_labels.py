@@ -56,7 +56,8 @@ def test_label_error_names_location(tmp_path, table, cause):
 
 
 def test_links_are_followed_and_thumbnails_are_skipped(tmp_path):
-    elsewhere, folder = tmp_path / "elsewhere", tmp_path / "photos"
+    elsewhere = tmp_path / "elsewhere"
+    folder = tmp_path / "photos"
     (elsewhere / "@eaDir" / "a.jpg").mkdir(parents=True)
     (elsewhere / "@eaDir" / "a.jpg" / "SYNOPHOTO_THUMB_M.jpg").touch()
     (elsewhere / "a.jpg").touch()

@@ -172,7 +172,8 @@ def test_ports_bind_to_loopback_only() -> None:
 
 
 def test_compose_defaults_match_stacks() -> None:
-    services, defaults = project("compose.yaml")["services"], read_config("Pulumi.yaml")
+    services = project("compose.yaml")["services"]
+    defaults = read_config("Pulumi.yaml")
     for name in ("rabbitmq", "redis", "postgres"):
         assert services[name]["image"] == defaults[f"{name}Image"]["default"]
     environment = services["scan-worker"]["environment"]

@@ -108,8 +108,10 @@ def test_custom_project_name_is_kept(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 @pytest.mark.parametrize("running", [False, True])
 def test_shared_project_stays_with_last_started_checkout(running: bool, tmp_path: Path) -> None:
-    first, other = checkout(tmp_path / "first", "first"), checkout(tmp_path / "other", "other")
-    volumes, running_in = ["eco2_postgres"], first if running else None
+    first = checkout(tmp_path / "first", "first")
+    other = checkout(tmp_path / "other", "other")
+    volumes = ["eco2_postgres"]
+    running_in = first if running else None
     assert project_name(other, volumes, running_in) != "eco2"
     assert project_name(first, volumes, running_in) == "eco2"
 

@@ -52,7 +52,8 @@ def image_names(stack: Stack) -> set[str]:
     ],
 )
 def test_eco2_images_follow_settings(settings: dict[str, str], more: set[str], fewer: set[str]) -> None:
-    default_images, changed = image_names(ECO2), image_names(ECO2.with_settings(settings))
+    default_images = image_names(ECO2)
+    changed = image_names(ECO2.with_settings(settings))
     assert (changed - default_images, default_images - changed) == (more, fewer)
 
 
@@ -158,7 +159,8 @@ def with_manifest(folder: Path, key: str, container: dict[str, object]) -> Stack
 class TestWithRegistry:
     @pytest.mark.parametrize(("digests", "state"), [("optional", Severity.WARNING), ("required", Severity.FAILED)])
     def test_tag_is_pinned_to_digest_once(self, registry: Registry, digests: str, state: Severity) -> None:
-        name, digest = f"{registry.host}/redis:8", registry.put("redis", "8", "amd64", "arm64")
+        name = f"{registry.host}/redis:8"
+        digest = registry.put("redis", "8", "amd64", "arm64")
         stack = ECO2.with_settings({"redisImage": name, "imageDigests": digests})
         loose = finding(stack, "redisImage")
         assert (loose.subject, loose.state) == ("redisImage", state)
@@ -188,7 +190,8 @@ class TestWithRegistry:
         assert "is built for arm64, but some nodes are amd64" in result.text
 
     def test_private_image_needs_login_and_pull_secret(self, private_registry: Registry, tmp_path: Path) -> None:
-        name, digest = f"{private_registry.host}/redis:8", private_registry.put("redis", "8", "amd64")
+        name = f"{private_registry.host}/redis:8"
+        digest = private_registry.put("redis", "8", "amd64")
         stack = ECO2.with_settings({"redisImage": name})
         unseen = finding(stack, "redisImage")
         assert (unseen.state, unseen.command.split()[1:]) == (Severity.WARNING, ["login", private_registry.host])
@@ -197,7 +200,8 @@ class TestWithRegistry:
         assert "needs a login" in finding(stack.with_settings({"redisImage": f"{name}@{digest}"}), "redisImage").text
 
     def test_operator_images_come_from_manifest(self, registry: Registry, tmp_path: Path) -> None:
-        key, host = "prometheusOperatorManifest", registry.host
+        key = "prometheusOperatorManifest"
+        host = registry.host
         container = {"image": f"{host}/operator:1", "args": [f"--prometheus-config-reloader={host}/reloader:1"]}
         stack = with_manifest(tmp_path, key, container)
         for setting, name in (("prometheusConfigReloaderImage", "reloader"), ("prometheusOperatorImage", "operator")):

@@ -110,7 +110,8 @@ class TestRealRegistry:
                 fetch_image(f"{registry.host}/{name}")
 
     def test_private_registry_uses_stored_login(self, private_registry: Registry, tmp_path: Path) -> None:
-        digest, name = private_registry.put("app", "1", "amd64"), f"{private_registry.host}/app:1"
+        digest = private_registry.put("app", "1", "amd64")
+        name = f"{private_registry.host}/app:1"
         with pytest.raises(NotLoggedIn, match="none is stored"):
             fetch_image(name)
         private_registry.log_in(tmp_path / "docker", "wrong")
@@ -122,7 +123,8 @@ class TestRealRegistry:
     def test_private_ca_needs_ssl_cert_file(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         authority = Authority.create(tmp_path / "authority")
         with running_registry(tmp_path / "tls", authority=authority, login=True) as secure:
-            digest, name = secure.put("app", "1", "amd64"), f"{secure.host}/app:1"
+            digest = secure.put("app", "1", "amd64")
+            name = f"{secure.host}/app:1"
             secure.log_in(tmp_path / "docker")
             with pytest.raises(RegistryError, match=r"is not trusted .* set SSL_CERT_FILE"):
                 fetch_image(name)
@@ -257,7 +259,8 @@ def test_airplay_is_not_mistaken_for_registry(serve: Serve) -> None:
 
 def test_redirect_drops_credentials(serve: Serve, tmp_path: Path) -> None:
     bucket = serve(lambda *_: (200, {}, INDEX))
-    onward, challenge = {"Location": f"http://{bucket.host}/file"}, {"WWW-Authenticate": 'Basic realm="r"'}
+    onward = {"Location": f"http://{bucket.host}/file"}
+    challenge = {"WWW-Authenticate": 'Basic realm="r"'}
     registry = serve(lambda _, login: (307, onward, b"") if login == BASIC else (401, challenge, b""))
     store_login(tmp_path, registry.host)
     assert fetch_image(f"{registry.host}/app:1").processors == {"amd64"}

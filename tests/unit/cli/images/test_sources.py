@@ -51,7 +51,8 @@ def test_folder_is_skipped_only_if_fully_ignored(rules: list[str], folder: str, 
     ],
 )
 def test_checksum_follows_build_context(tmp_path: Path, path: str, counts: bool) -> None:
-    first, other = tmp_path / "one", tmp_path / "an other"
+    first = tmp_path / "one"
+    other = tmp_path / "an other"
     files = {"Dockerfile": "FROM a", ".dockerignore": "\ufeffdata\n!data/kept\nDockerfile\n.venv", "app/tasks.py": ""}
     for folder, written in ((first, files), (other, {**files, path: "changed"})):
         for name, text in written.items():

@@ -10,7 +10,8 @@ from eco2._engine.events import Events, Step
 def step(operation: str, kind: str, old: Any = None, new: Any = None, name: str = "x", **more: Any) -> Step:
     """``kind`` is a Kubernetes type without its package, such as ``apps/v1:Deployment``, or any other full type."""
     if kind.count(":") == 1:
-        kind, names = f"kubernetes:{kind}", {"name": name, "namespace": "shop"}
+        kind = f"kubernetes:{kind}"
+        names = {"name": name, "namespace": "shop"}
         old, new = (None if it is None else it | {"metadata": names | it.get("metadata", {})} for it in (old, new))
     urn = f"urn:pulumi:dev::shop::{kind}::{name}"
     return Step(operation=operation, urn=urn, type=kind, old=old or {}, new=new or {}, **more)

@@ -14,7 +14,8 @@ from eco2._cli.preview.report import Section
 from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
 from tests.unit.cli.preview.steps import report_of, step
 
-POLICY, DEPLOYMENT = "networking.k8s.io/v1:NetworkPolicy", "apps/v1:Deployment"
+POLICY = "networking.k8s.io/v1:NetworkPolicy"
+DEPLOYMENT = "apps/v1:Deployment"
 TEXTS = st.text("ab{}\n\r", max_size=4)
 VALUES = st.recursive(
     TEXTS | st.integers(0, 2),
@@ -64,7 +65,8 @@ def test_value_that_is_unknown_on_both_sides_is_no_change() -> None:
 
 
 def test_drift_shows_the_live_value() -> None:
-    declared, live = {"spec": {"replicas": 2}}, {"spec": {"replicas": 5}}
+    declared = {"spec": {"replicas": 2}}
+    live = {"spec": {"replicas": 5}}
     update = step("update", DEPLOYMENT, declared, declared, live=live, paths=("spec.replicas",))
     assert "spec.replicas: 5 -> 2" in report_of(update).text()
 

@@ -14,9 +14,14 @@ from eco2._engine.events import Events, Message, Step
 from infra.library.rabbitmq.definitions import any_of
 from tests.unit.cli.preview.steps import pod, report_of, step
 
-DATABASE, DEPLOYMENT, POLICY = "aws:rds/instance:Instance", "apps/v1:Deployment", "aws:iam/policy:Policy"
-PERMISSION, SERVICE, ROLE = "rabbitmq.com/v1beta1:Permission", "core/v1:Service", "rbac.authorization.k8s.io/v1:Role"
-NETWORK, POSTGRES = "networking.k8s.io/v1:NetworkPolicy", "postgresql.cnpg.io/v1:Cluster"
+DATABASE = "aws:rds/instance:Instance"
+DEPLOYMENT = "apps/v1:Deployment"
+POLICY = "aws:iam/policy:Policy"
+PERMISSION = "rabbitmq.com/v1beta1:Permission"
+SERVICE = "core/v1:Service"
+ROLE = "rbac.authorization.k8s.io/v1:Role"
+NETWORK = "networking.k8s.io/v1:NetworkPolicy"
+POSTGRES = "postgresql.cnpg.io/v1:Cluster"
 SCHEME = "service.beta.kubernetes.io/aws-load-balancer-scheme"
 
 
@@ -160,14 +165,16 @@ def test_real_provider_decides_about_replacements() -> None:
 
 
 def test_update_without_a_difference_is_no_change_unless_it_may_be_secret() -> None:
-    plain, secret = {"values": 1}, {"values": {SPECIAL: SECRET}}
+    plain = {"values": 1}
+    secret = {"values": {SPECIAL: SECRET}}
     assert not report_of(step("update", "helm.sh/v3:Release", plain, plain)).entries
     assert report_of(step("update", "helm.sh/v3:Release", secret, secret)).entries
 
 
 def test_new_plugin_version_is_no_change() -> None:
     kind = "pulumi:providers:kubernetes"
-    old, new = step("delete", kind, {"a": 1}, name="default_4_1_0"), step("create", kind, new={"a": 1}, name="default")
+    old = step("delete", kind, {"a": 1}, name="default_4_1_0")
+    new = step("create", kind, new={"a": 1}, name="default")
     assert not report_of(old, new).entries
 
 

@@ -45,7 +45,8 @@ def test_job_that_was_killed_during_its_replacement_is_unrecorded():
 
 
 def test_operator_that_another_stack_has_upgraded_is_not_refreshed():
-    pulumi, state = Mock(), State((resource(workload("old", annotations={SHARED: "old"})),))
+    pulumi = Mock()
+    state = State((resource(workload("old", annotations={SHARED: "old"})),))
     assert (recover(pulumi, clusters(workload("new")), state), pulumi.mock_calls) == (state, [])
 
 

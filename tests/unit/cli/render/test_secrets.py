@@ -157,7 +157,8 @@ def test_invalid_line_is_reported_and_creates_no_secret(
 
 def test_script_requires_generated_passwords_but_not_unused_settings(make_resource: Make, tmp_path: Path) -> None:
     [mark] = secrets.PASSWORD_MARKER_ENV.values()
-    short, long = f"{mark}shop-a-password", f"{mark}shop-a-password-password"
+    short = f"{mark}shop-a-password"
+    long = f"{mark}shop-a-password-password"
     data = {"a": base64(short), "b": base64(long), "url": base64(f"amqp://b:{long}@mq")}
     secret = make_resource("Secret", "login", namespace="shop", data=data)
     keys = list(secrets.required_secrets([secret], {"redisPassword": "Password of Redis"}))

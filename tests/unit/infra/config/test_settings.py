@@ -209,7 +209,8 @@ def test_prod_requires_digests_and_sets_no_images() -> None:
 
 
 def test_webhook_secret_must_be_encrypted_and_long() -> None:
-    name, value = "webhookSecret", "long-enough-for-a-secret"
+    name = "webhookSecret"
+    value = "long-enough-for-a-secret"
     check_webhook_secret(name, "")
     pulumi.runtime.set_all_config({f"eco2:{name}": value})
     with pytest.raises(SettingsError, match="--secret"):

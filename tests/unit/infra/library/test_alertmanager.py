@@ -178,7 +178,8 @@ def test_relative_runbook_link_gets_warning(monkeypatch: pytest.MonkeyPatch) -> 
     warnings: list[str] = []
     monkeypatch.setattr(pulumi.log, "warn", warnings.append)
     for runbooks in ("https://docs.example/runbooks", "docs/runbooks.md"):
-        cluster, receivers = replace(CLUSTER, runbooks=runbooks), AlertReceivers(slack_url=SLACK)
+        cluster = replace(CLUSTER, runbooks=runbooks)
+        receivers = AlertReceivers(slack_url=SLACK)
         record(functools.partial(Monitoring, "monitoring", cluster=cluster, receivers=receivers))
     [warning] = warnings
     assert "docs/runbooks.md" in warning

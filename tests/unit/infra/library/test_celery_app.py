@@ -108,7 +108,8 @@ def test_grace_period_and_consumer_timeout_exceed_longest_task() -> None:
 @pytest.mark.parametrize("user", ["shop-worker-default", "shop-worker-reports", "shop-beat", "shop-publisher-web"])
 def test_each_client_has_own_broker_user(user: str) -> None:
     variables = secret_values(shop().one("Secret", user))
-    broker, results = urlsplit(variables["CELERY_BROKER_URL"]), urlsplit(variables["CELERY_RESULT_BACKEND"])
+    broker = urlsplit(variables["CELERY_BROKER_URL"])
+    results = urlsplit(variables["CELERY_RESULT_BACKEND"])
     imported = secret_values(shop().one("Secret", f"{user}-user"))
     assert {"username": broker.username, "password": broker.password} == imported
     assert (broker.scheme, broker.hostname, broker.port, broker.path) == ("amqp", "mq.mq.svc", 5672, "/shop")
@@ -147,7 +148,8 @@ def test_pods_and_publishers_wait_for_dependencies() -> None:
 
 
 def test_beat_is_singleton_with_persistent_schedule() -> None:
-    beat, pod = shop().one("Deployment", "shop-beat").spec, pod_of(shop(), "shop-beat")
+    beat = shop().one("Deployment", "shop-beat").spec
+    pod = pod_of(shop(), "shop-beat")
     assert (beat["replicas"], beat["strategy"]) == (1, {"type": "Recreate"})
     [container] = pod["containers"]
     [file] = (word.partition("=")[2] for word in container["command"] if word.startswith("--schedule="))

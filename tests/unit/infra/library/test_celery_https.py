@@ -8,8 +8,11 @@ from infra import Flower, HTTPRoute, Ingress, Web
 from tests.unit.conftest import record
 from tests.unit.infra.library.test_celery_app import app
 
-TRAEFIK, ALB = "traefik.ingress.kubernetes.io/router.", "alb.ingress.kubernetes.io/"
-TLS, PORTS, GKE = f"{TRAEFIK}tls", f"{ALB}listen-ports", "kubernetes.io/ingress.allow-http"
+TRAEFIK = "traefik.ingress.kubernetes.io/router."
+ALB = "alb.ingress.kubernetes.io/"
+TLS = f"{TRAEFIK}tls"
+PORTS = f"{ALB}listen-ports"
+GKE = "kubernetes.io/ingress.allow-http"
 DEFAULTS = {TLS: "true", PORTS: '[{"HTTPS":443}]', f"{ALB}target-type": "ip", GKE: "false"}
 
 

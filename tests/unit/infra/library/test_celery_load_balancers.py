@@ -9,9 +9,12 @@ from infra import Flower, HTTPRoute, Ingress, Web
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.library.test_celery_app import app
 
-ALB, CLASS = "alb.ingress.kubernetes.io/", "kubernetes.io/ingress.class"
-GATES, NEG = "elbv2.k8s.aws/pod-readiness-gate-inject", "cloud.google.com/neg"
-HOST, STATIC = "shop.example", {"/static/": "/srv/static"}
+ALB = "alb.ingress.kubernetes.io/"
+CLASS = "kubernetes.io/ingress.class"
+GATES = "elbv2.k8s.aws/pod-readiness-gate-inject"
+NEG = "cloud.google.com/neg"
+HOST = "shop.example"
+STATIC = {"/static/": "/srv/static"}
 
 
 def deploy(route: Ingress | None = None, **web: Any) -> Recording:

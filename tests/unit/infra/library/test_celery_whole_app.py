@@ -30,7 +30,8 @@ from infra.library.checks import SettingsError
 from tests.unit.conftest import PINNED, RecordedResource, Recording, record
 from tests.unit.infra.library.test_celery_app import NAME, app, existing_broker, secret_values
 
-GUNICORN, MIGRATE = ["gunicorn", "shop.wsgi"], ["python", "manage.py", "migrate"]
+GUNICORN = ["gunicorn", "shop.wsgi"]
+MIGRATE = ["python", "manage.py", "migrate"]
 DEPLOYMENTS = ("shop-worker-default", "shop-beat", "shop-web", "shop-flower")
 PROCESSES = (*DEPLOYMENTS, "shop-migrate")
 EVERYBODY = {"every namespace", "0.0.0.0/0", "::/0"}
@@ -96,7 +97,8 @@ def callers(stack: Recording, name: str, port: int) -> set[str]:
 
 @pytest.mark.parametrize("name", PROCESSES)
 def test_every_process_gets_hook_stores_and_own_broker_user(name: str) -> None:
-    variables, main_container = secret_values(shop().one("Secret", name)), container(shop(), name)
+    variables = secret_values(shop().one("Secret", name))
+    main_container = container(shop(), name)
     assert main_container["envFrom"] == [{"secretRef": {"name": name}}]
     assert {mount["mountPath"] for mount in main_container["volumeMounts"]} >= set(IMPORT_FOLDERS)
     assert urlsplit(variables["CELERY_BROKER_URL"]).username == f"shop.{name}"
@@ -134,7 +136,8 @@ def test_database_in_shared_namespace_gets_no_network_policy() -> None:
 
 def test_store_address_is_available_in_parts_and_other_formats() -> None:
     def program() -> None:
-        db, cache = database(password="a/b@c", database="shop"), Redis("cache", high_availability=True)
+        db = database(password="a/b@c", database="shop")
+        cache = Redis("cache", high_availability=True)
         parts = {name: db.format(f"{{{name.lower()}}}") for name in ("HOST", "PORT", "USER", "PASSWORD", "DATABASE")}
         backend = db.format("db+postgresql://{user}:{password}@{host}/{database}")
         app(uses={**parts, "CELERY_RESULT_BACKEND": backend, "SENTINELS": cache.format("{primary_name} {sentinels}")})
@@ -161,7 +164,8 @@ def test_migration_runs_after_stores_and_before_pods() -> None:
 
 
 def test_failed_migration_exposes_log_and_reruns() -> None:
-    job, main_container = workload(shop(), "shop-migrate"), container(shop(), "shop-migrate")
+    job = workload(shop(), "shop-migrate")
+    main_container = container(shop(), "shop-migrate")
     assert (main_container["command"], main_container["terminationMessagePolicy"]) == (MIGRATE, "FallbackToLogsOnError")
     assert job.metadata["annotations"] == {"pulumi.com/replaceUnready": "true"}
     slow = record_full_app(migrate=Migration(MIGRATE, timeout="2h", memory="3Gi"))
@@ -170,7 +174,8 @@ def test_failed_migration_exposes_log_and_reruns() -> None:
 
 
 def test_web_rollout_has_no_downtime() -> None:
-    spec, main_container = workload(shop(), "shop-web").spec, container(shop(), "shop-web")
+    spec = workload(shop(), "shop-web").spec
+    main_container = container(shop(), "shop-web")
     assert spec["strategy"]["rollingUpdate"] == {"maxSurge": 1, "maxUnavailable": 0}
     assert spec["minReadySeconds"] > 0
     assert (
@@ -255,7 +260,8 @@ def test_only_flower_has_its_login_and_may_use_the_management_api() -> None:
 @pytest.mark.parametrize("name", PROCESSES)
 def test_every_command_runs_behind_the_entrypoint(name: str) -> None:
     words = container(shop(), name)["command"]
-    of_image, named = container(shop(entrypoint=True), name), container(shop(entrypoint=("uv", "run")), name)
+    of_image = container(shop(entrypoint=True), name)
+    named = container(shop(entrypoint=("uv", "run")), name)
     assert (of_image.get("command"), of_image["args"]) == (None, words)
     assert (named["command"], named.get("args")) == (["uv", "run", *words], None)
 
@@ -352,7 +358,8 @@ def test_migration_waits_for_extensions() -> None:
 
 
 def test_prometheus_scrapes_flower_below_its_url_prefix() -> None:
-    cluster, flower = replace(PINNED, prometheus_namespace="metrics"), Flower(options=["--url_prefix=flower"])
+    cluster = replace(PINNED, prometheus_namespace="metrics")
+    flower = Flower(options=["--url_prefix=flower"])
     stack = record(lambda: app(broker=existing_broker(cluster=cluster), flower=flower))
     monitor = stack.one("ServiceMonitor", "shop-tasks").spec
     assert monitor["selector"]["matchLabels"].items() <= stack.one("Service", "shop-flower").metadata["labels"].items()

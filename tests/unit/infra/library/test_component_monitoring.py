@@ -25,13 +25,15 @@ from tests.unit.infra.services.test_alert_rules import AlertCase, promtool, run_
 MONITORED = Cluster(
     prometheus_namespace="metrics", prometheus_release="theirs", runbooks="https://wiki.example/runbooks"
 )
-QUEUES, DEAD = ("celery", "reports.big"), ("dead.celery", "dead.reports.big")
+QUEUES = ("celery", "reports.big")
+DEAD = ("dead.celery", "dead.reports.big")
 
 
 @functools.cache
 def record_monitored(has_prometheus: bool = True) -> Recording:
     def program() -> None:
-        cluster, opts = MONITORED if has_prometheus else Cluster(), pulumi.ResourceOptions()
+        cluster = MONITORED if has_prometheus else Cluster()
+        opts = pulumi.ResourceOptions()
         for name in ("mq", "other"):
             watch_brokers(name, namespace=name, replicas=3, cluster=cluster, opts=opts)
         for name, redis in (("shop", pods_of("shop", "shop-results", "redis")), ("blog", None)):
@@ -97,8 +99,11 @@ def certificate(days: int, namespace: str) -> list[dict[str, str]]:
     return [series("certmanager_certificate_expiration_timestamp_seconds", f"{days * 86400}x90", namespace=namespace)]
 
 
-UNCONSUMED, TOO_LONG, MISSING = "CeleryQueueWithoutConsumers", "CeleryQueueTooLong", "CeleryQueueMissing"
-MEMORY, DISK = "rabbitmq_alarms_memory_used_watermark", "rabbitmq_alarms_free_disk_space_watermark"
+UNCONSUMED = "CeleryQueueWithoutConsumers"
+TOO_LONG = "CeleryQueueTooLong"
+MISSING = "CeleryQueueMissing"
+MEMORY = "rabbitmq_alarms_memory_used_watermark"
+DISK = "rabbitmq_alarms_free_disk_space_watermark"
 CASES = {
     "a vhost's consumer is gone": AlertCase(
         alert="VhostQueueWithoutConsumers",

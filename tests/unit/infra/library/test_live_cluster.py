@@ -48,8 +48,10 @@ class Server(ScriptedApi):
 
     def __init__(self, authority: Authority) -> None:
         super().__init__(self._respond)
-        self.token, self.objects = TOKEN, {**DISCOVERY, "/api/v1/namespaces/shop": NAMESPACE}
-        tls, issued = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), authority.issue("api.example")
+        self.token = TOKEN
+        self.objects = {**DISCOVERY, "/api/v1/namespaces/shop": NAMESPACE}
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        issued = authority.issue("api.example")
         tls.load_cert_chain(issued.certificate, issued.key)
         self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
         self.cluster = {
@@ -218,7 +220,8 @@ def test_resource_is_named_as_in_kubectl(server: Server, resource: str) -> None:
 
 
 def test_type_is_found_after_the_update_has_installed_it(server: Server) -> None:
-    cluster, installed = connect(server.kubeconfig()), server.objects.pop("/api/v1")
+    cluster = connect(server.kubeconfig())
+    installed = server.objects.pop("/api/v1")
     assert read_namespace(cluster) is None
     server.objects["/api/v1"] = installed
     assert read_namespace(cluster) == NAMESPACE
@@ -241,7 +244,8 @@ def test_rollout_needs_all_new_pods_and_no_old_one(server: Server, monkeypatch, 
     status = {"observedGeneration": 2, "updatedReplicas": 2, "replicas": 2, "availableReplicas": 2}
     server.objects[DEPLOYMENT] = {"metadata": {"generation": 2}, "spec": {"replicas": 2}, "status": status}
     metadata = {"name": "web", "namespace": "shop", "annotations": {"pulumi.com/timeoutSeconds": "0"}}
-    cluster, web = connect(server.kubeconfig()), Declared("apps/v1", "Deployment", metadata)
+    cluster = connect(server.kubeconfig())
+    web = Declared("apps/v1", "Deployment", metadata)
     asyncio.run(wait_for_rollout(cluster, web))
     status.update(unfinished)
     with pytest.raises(pulumi.RunError, match="did not finish in time"):
@@ -249,7 +253,8 @@ def test_rollout_needs_all_new_pods_and_no_old_one(server: Server, monkeypatch, 
 
 
 def test_unreadable_rollout_only_warns(server: Server, monkeypatch) -> None:
-    server.token, warnings = "another", []
+    server.token = "another"
+    warnings = []
     monkeypatch.setattr(pulumi.log, "warn", warnings.append)
     asyncio.run(wait_for_rollout(connect(server.kubeconfig()), Declared("apps/v1", "Deployment", {"name": "web"})))
     assert "Cannot confirm the rollout of Deployment web: the API server answered 401" in warnings[0]

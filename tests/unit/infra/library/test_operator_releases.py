@@ -17,7 +17,8 @@ from tests.unit.conftest import CLUSTER_OPERATOR, PINNED, Recording, record, run
 from tests.unit.infra.library.test_operators import container, env
 from tests.unit.policies.conftest import as_stack, violations_by_rule
 
-CLUSTER, TOPOLOGY = "rabbitmq-cluster-operator", "messaging-topology-operator"
+CLUSTER = "rabbitmq-cluster-operator"
+TOPOLOGY = "messaging-topology-operator"
 NEW_CLUSTER = CLUSTER_OPERATOR.with_name("cluster-operator-2.22.yaml")
 NEW_TOPOLOGY = CLUSTER_OPERATOR.with_name("topology-operator-1.20.yaml")
 NEWEST = {
@@ -177,7 +178,8 @@ def test_clients_use_imported_secret_since_operator_1_20(fixture: str, request: 
 
 def test_users_survive_upgrade_to_1_20_and_are_recreated_on_downgrade(dev: Recording, newest: Recording) -> None:
     for kind in ("User", "Permission"):
-        old, new = dev.one(kind, "scan-api"), newest.one(kind, "scan-api")
+        old = dev.one(kind, "scan-api")
+        new = newest.one(kind, "scan-api")
         (added,) = new.metadata["annotations"].keys() - old.metadata["annotations"].keys()
         assert (old.urn, old.spec, new.replaced_on) == (new.urn, new.spec, set())
         assert (old.replaced_on, old.deleted_first) == ({f'metadata.annotations["{added}"]'}, True)

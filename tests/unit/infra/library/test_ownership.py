@@ -114,7 +114,8 @@ def test_preview_allows_replacing_an_own_object(monkeypatch):
     ],
 )
 def test_unreadable_cluster_stops_only_upserts_of_data(warnings, api_version, kind, upserts, expected, warns):
-    declared, creations = Declared(api_version, kind, {"name": "shop"}), Creations()
+    declared = Declared(api_version, kind, {"name": "shop"})
+    creations = Creations()
     for _ in range(2):
         assert expected in outcome(check_creation(UnreadableCluster(upserts=upserts), declared, creations))
     assert len(warnings) == warns

@@ -63,7 +63,8 @@ def test_version_is_parsed_from_image_tag() -> None:
     for _ in range(500):
         version = (rng.randint(3, 9), rng.randrange(20), rng.randrange(200))[: rng.randint(2, 3)]
         name = rng.choice(["rabbitmq", "registry.example:5000/4.1/rabbitmq", "localhost/eco2/rabbitmq"])
-        suffix, digest = rng.choice(["", "-management", "-debian-12.4", "-0123ab"]), rng.choice(["", DIGEST])
+        suffix = rng.choice(["", "-management", "-debian-12.4", "-0123ab"])
+        digest = rng.choice(["", DIGEST])
         assert image_version(f"{name}:{'.'.join(map(str, version))}{suffix}{digest}") == version
         assert image_version(f"{name}{digest}") is None
         assert image_version(f"{name}:{rng.choice(['management', '4', '2026.12.1', '1.4.0', '4.2x'])}{digest}") is None

@@ -65,7 +65,8 @@ def test_enabling_replicas_does_not_replace_statefulset(replicated: Recording, s
 
 
 def test_service_pins_first_server_before_replicas_start(replicated: Recording) -> None:
-    service, servers = replicated.one("Service", "cache"), replicated.one("StatefulSet", "cache")
+    service = replicated.one("Service", "cache")
+    servers = replicated.one("StatefulSet", "cache")
     assert service.spec["selector"][POD_NAME] == "cache-0"
     assert service in replicated.dependencies_of(servers)
     assert replicated.one("StatefulSet", "cache-sentinel") in replicated.dependencies_of(servers)

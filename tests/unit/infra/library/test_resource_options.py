@@ -65,7 +65,8 @@ def test_namespace_of_the_program_is_not_created_twice() -> None:
 
 def test_exported_names_are_those_of_the_objects() -> None:
     def program() -> None:
-        app, cache = plain_app(web=eco2.Web()), eco2.Redis("cache")
+        app = plain_app(web=eco2.Web())
+        cache = eco2.Redis("cache")
         database = eco2.PostgreSQL("db", install_operator=False)
         pulumi.export("Service", [app.service_name, cache.service_name])
         pulumi.export("ServiceAccount", [app.service_accounts["web"], app.service_accounts["worker-default"]])

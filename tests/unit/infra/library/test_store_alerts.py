@@ -21,7 +21,8 @@ MONITORED = Cluster(prometheus_namespace="metrics")
 @functools.cache
 def record_monitored(has_prometheus: bool = True, instances: int = 3, backup_hours: int = 1) -> Recording:
     def program() -> None:
-        cluster, opts = MONITORED if has_prometheus else Cluster(), pulumi.ResourceOptions()
+        cluster = MONITORED if has_prometheus else Cluster()
+        opts = pulumi.ResourceOptions()
         servers, sentinels = (pods_of("cache", "cache", component) for component in ("redis", "sentinel"))
         monitor_redis("cache", servers=servers, sentinels=sentinels, pods=3, cluster=cluster, opts=opts)
         monitor_postgres(

@@ -26,8 +26,10 @@ def database(**arguments: Any) -> Recording:
 
 
 def test_single_instance_has_no_standby_and_scales_in_place() -> None:
-    single, three = database(instances=1), database()
-    small, large = single.one("Cluster", "db"), three.one("Cluster", "db")
+    single = database(instances=1)
+    three = database()
+    small = single.one("Cluster", "db")
+    large = three.one("Cluster", "db")
     assert "synchronous" not in small.spec["postgresql"]
     assert not [
         resource for resource in single.of_kind("PodDisruptionBudget") if resource.metadata["namespace"] == "db"
@@ -47,7 +49,8 @@ def test_three_instances_are_synchronous_and_spread() -> None:
 
 def test_instance_eviction_fits_eks_drain_timeout() -> None:
     stack = database()
-    spec, budget = stack.one("Cluster", "db").spec, stack.one("PodDisruptionBudget", "db-instances").spec
+    spec = stack.one("Cluster", "db").spec
+    budget = stack.one("PodDisruptionBudget", "db-instances").spec
     assert spec["enablePDB"] is False, "the operator's disruption budget would block the primary's eviction"
     assert budget["selector"]["matchLabels"] == {"cnpg.io/cluster": "db", "cnpg.io/podRole": "instance"}
     assert (budget["maxUnavailable"], budget["unhealthyPodEvictionPolicy"]) == (1, "IfHealthyBudget")
@@ -56,10 +59,8 @@ def test_instance_eviction_fits_eks_drain_timeout() -> None:
 
 def test_operator_is_replicated_and_ready_before_database() -> None:
     stack = database(cluster=replace(PINNED, images=Images(postgres_operator="registry.example/operator:1")))
-    operator, webhooks = (
-        stack.one("Deployment", "cnpg-controller-manager"),
-        stack.one("Service", "cnpg-webhook-service"),
-    )
+    operator = stack.one("Deployment", "cnpg-controller-manager")
+    webhooks = stack.one("Service", "cnpg-webhook-service")
     pod = operator.spec["template"]["spec"]
     assert (operator.spec["replicas"], stack.one("PodDisruptionBudget", "cloudnative-pg").spec["maxUnavailable"]) == (
         2,
@@ -97,7 +98,8 @@ def test_shared_buffers_fit_memory_request() -> None:
 
 def test_backups_start_immediately_and_update_awaits_archiving() -> None:
     stack = database(backups=Backups(bucket=WITH_KEYS, schedule="30 2 * * 0", retention_days=7))
-    cluster, schedule = stack.one("Cluster", "db"), stack.one("ScheduledBackup", "db").spec
+    cluster = stack.one("Cluster", "db")
+    schedule = stack.one("ScheduledBackup", "db").spec
     assert (schedule["schedule"], schedule["immediate"]) == ("0 30 2 * * 0", True)
     assert cluster.spec["backup"]["retentionPolicy"] == "7d"
     assert "condition=ContinuousArchiving" in json.loads(cluster.metadata["annotations"]["pulumi.com/waitFor"])
@@ -172,9 +174,12 @@ def test_invalid_postgres_argument_is_rejected(make: Callable[[], object], words
 
 
 def test_backup_schedule_validates_field_ranges() -> None:
-    rng, limits = random.Random(1), ((0, 59), (0, 23), (1, 31), (1, 12), (0, 6))
+    rng = random.Random(1)
+    limits = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 6))
     for _ in range(500):
-        index, first, last = rng.randrange(5), rng.randrange(40), rng.randrange(70)
+        index = rng.randrange(5)
+        first = rng.randrange(40)
+        last = rng.randrange(70)
         fields = ["*"] * 5
         fields[index] = rng.choice(["{}-{}", "{}-{}/2", "*/5,{0},{0}-{1}"]).format(first, last)
         try:

@@ -35,7 +35,8 @@ def prod(form: str) -> Recording:
 
 
 def test_replicated_postgres_keeps_host_and_clients() -> None:
-    single, replicated = prod("single"), prod("replicated")
+    single = prod("single")
+    replicated = prod("replicated")
     service = replicated.one("Service", "postgres")
     assert service.urn == single.one("Service", "postgres").urn
     assert service.spec["selector"] == {"cnpg.io/cluster": "postgres-ha", "cnpg.io/instanceRole": "primary"}

@@ -18,8 +18,10 @@ from infra.services.monitoring.queries import ALL_QUEUES, ARCHIVES
 from tests.unit.conftest import Recording
 
 PROMTOOL = Path(sys.executable).with_name("promtool")
-VISION, REWARD = topology.VISION.queue, topology.REWARD_TASK.queue
-DEAD_VISION, DEAD_REWARD = topology.dead_letter_queue(VISION), topology.dead_letter_queue(REWARD)
+VISION = topology.VISION.queue
+REWARD = topology.REWARD_TASK.queue
+DEAD_VISION = topology.dead_letter_queue(VISION)
+DEAD_REWARD = topology.dead_letter_queue(REWARD)
 DEAD_WEBHOOK = topology.dead_letter_queue(topology.WEBHOOK_TASK.queue)
 RUNG = topology.REWARD_LADDER[1].name
 ARCHIVE = ARCHIVES[0]

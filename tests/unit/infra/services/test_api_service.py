@@ -41,7 +41,8 @@ def service(stack: Recording) -> RecordedResource:
 
 def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
     """Returns the exposure of prod with these settings. This saves the second that recording the whole stack takes."""
-    config, read = stack_config("prod", **overlay), []
+    config = stack_config("prod", **overlay)
+    read = []
     record(lambda: read.append(settings.read(Api)), config)
     on_aws = bool(config["eco2:awsClusterName"])
     return _api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls)

@@ -110,7 +110,8 @@ def test_data_node_is_private_and_in_cluster_security_group(prod: Recording) -> 
 
 
 def test_node_group_uses_launch_template(prod: Recording) -> None:
-    group, launch_template = prod.one_of_aws("NodeGroup"), template(prod)
+    group = prod.one_of_aws("NodeGroup")
+    launch_template = template(prod)
     assert group.inputs["launchTemplate"]["id"] == f"{launch_template.name}-id"
     assert "instanceTypes" not in group.inputs, "changing instanceTypes would replace the whole node group"
     assert launch_template.inputs["instanceType"] == "m7i.large"

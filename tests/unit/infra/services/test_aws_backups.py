@@ -73,7 +73,8 @@ def test_backup_bucket_is_protected_and_retained(new_bucket: Recording) -> None:
 
 
 def test_only_postgres_instances_get_backup_role(new_bucket: Recording) -> None:
-    association, cluster = new_bucket.one_of_aws("PodIdentityAssociation").inputs, database(new_bucket).metadata
+    association = new_bucket.one_of_aws("PodIdentityAssociation").inputs
+    cluster = database(new_bucket).metadata
     assert (association["namespace"], association["serviceAccount"]) == (cluster["namespace"], cluster["name"])
     role = new_bucket.one_of_aws("Role", "postgres-backups")
     assert association["roleArn"] == f"arn:{role.name}"

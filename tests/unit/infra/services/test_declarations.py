@@ -76,7 +76,10 @@ def allowed_ports(stack: Recording, name: str, side: str) -> set[int]:
 
 
 def test_added_service_may_reach_only_what_it_needs(extended: Recording) -> None:
-    broker, collector, istiod, redis = 5672, 4318, 15012, 6379
+    broker = 5672
+    collector = 4318
+    istiod = 15012
+    redis = 6379
     assert allowed_ports(extended, "added-consumer", "Egress") == {broker, collector, istiod}
     assert allowed_ports(extended, "added-worker", "Egress") == {broker, collector, istiod, redis}
 

@@ -75,7 +75,8 @@ def test_public_service_is_same_with_and_without_gateway(prod: Recording, extern
         assert list(types_of(stack, public_service(stack))) == released, (
             "the Service would be replaced and get a new address"
         )
-    before, after = public_service(external_gateway), public_service(prod)
+    before = public_service(external_gateway)
+    after = public_service(prod)
     assert before.metadata == after.metadata
     assert before.spec | {"selector": after.spec["selector"]} == after.spec
 

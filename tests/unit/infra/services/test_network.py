@@ -251,7 +251,8 @@ def test_dns_and_api_server_egress_follow_settings() -> None:
 
 
 def test_network_defaults_match_schema() -> None:
-    schema, keys = read_config("Pulumi.yaml"), get_type_hints(Network, include_extras=True)
+    schema = read_config("Pulumi.yaml")
+    keys = get_type_hints(Network, include_extras=True)
     defaults = {
         key.name: field.default
         for field in fields(Network)
@@ -377,7 +378,8 @@ def test_istio_sidecars_reach_istiod_and_skip_jobs() -> None:
     }
     assert injected == set(namespaces.APP)
     for resource in (resource for kind in ("Deployment", "Job") for resource in stack.of_kind(kind)):
-        namespace, template = resource.metadata["namespace"], resource.spec["template"]
+        namespace = resource.metadata["namespace"]
+        template = resource.spec["template"]
         if namespace not in injected:
             continue
         is_job = template["metadata"]["labels"].get("sidecar.istio.io/inject") == "false"

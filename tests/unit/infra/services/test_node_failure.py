@@ -22,7 +22,8 @@ def test_services_have_spread_replicas_and_disruption_budget(stack: Recording) -
     several = [deployment for deployment in deployments if deployment.metadata["name"] != BEAT]
     assert len(several) >= 9
     for deployment in several:
-        name, namespace = deployment.metadata["name"], deployment.metadata["namespace"]
+        name = deployment.metadata["name"]
+        namespace = deployment.metadata["namespace"]
         apart = deployment.spec["template"]["spec"]["topologySpreadConstraints"][0]
         assert deployment.spec["replicas"] >= 2, name
         assert (apart["topologyKey"], apart["whenUnsatisfiable"]) == ("kubernetes.io/hostname", "DoNotSchedule"), name

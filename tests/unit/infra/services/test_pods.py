@@ -94,7 +94,8 @@ def test_requests_do_not_exceed_limits(each_stack: Recording) -> None:
     sized = [(name, c["resources"]) for name, pod in pods(each_stack) for c in pod["containers"] if "resources" in c]
     made_by_operators = [*each_stack.of_kind("RabbitmqCluster"), *each_stack.of_kind("Prometheus")]
     sized += [(resource.name, resource.spec["resources"]) for resource in made_by_operators]
-    operators, exporters = 3, 2
+    operators = 3
+    exporters = 2
     assert len(sized) == len(OWN_WORKLOADS) + operators + exporters + len(made_by_operators), (
         "unexpected number of containers with requests and limits"
     )

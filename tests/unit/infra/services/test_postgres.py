@@ -89,7 +89,8 @@ def test_start_script_is_valid_shell() -> None:
 
 
 def test_start_script_resets_data_directory_permissions(tmp_path) -> None:
-    data, programs = tmp_path / "pgdata", tmp_path / "bin"
+    data = tmp_path / "pgdata"
+    programs = tmp_path / "bin"
     (data / "pg_replslot").mkdir(parents=True)
     (data / "PG_VERSION").write_text("17\n")
     data.chmod(0o2770)

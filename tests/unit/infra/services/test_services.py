@@ -146,7 +146,8 @@ def test_service_logs_in_with_own_broker_user(name: str, each_stack: Recording) 
 @pytest.mark.parametrize("name", ENVIRONMENTS)
 def test_referenced_secrets_exist_before_pod(name: str, each_stack: Recording) -> None:
     pod = workload(each_stack, name)
-    namespace, needed = pod.metadata["namespace"], each_stack.dependencies_of(pod)
+    namespace = pod.metadata["namespace"]
+    needed = each_stack.dependencies_of(pod)
     dependencies = {
         (m.type.rpartition(":")[2], m.metadata.get("name")): m for m in needed if in_namespace(m, namespace)
     }

@@ -15,7 +15,8 @@ from tests.unit.infra.services.test_services import BROKER, ENVIRONMENTS, SETTIN
 
 CLIENTS = [name for name, variables in ENVIRONMENTS.items() if variables >= BROKER]
 OTHERS = sorted(set(ENVIRONMENTS) - set(CLIENTS))
-AMQP, AMQPS = 5672, 5671
+AMQP = 5672
+AMQPS = 5671
 
 
 @pytest.fixture(scope="module")

@@ -38,7 +38,8 @@ def test_hash_separates_its_parts() -> None:
 
 
 def test_entry_is_built_once(tmp_path: Path) -> None:
-    cache, built = Cache(tmp_path), []
+    cache = Cache(tmp_path)
+    built = []
     for _ in range(2):
         entry = cache.ensure("tools", "k", lambda directory: built.append(directory))
     assert entry == tmp_path / "tools" / "k"
@@ -57,7 +58,8 @@ def test_concurrent_build_uses_first_result(tmp_path: Path) -> None:
 
 
 def test_cleanup_removes_only_dead_builder_directories(tmp_path: Path) -> None:
-    cache, left = Cache(tmp_path), tmp_path / "tmp" / "999999999-a"
+    cache = Cache(tmp_path)
+    left = tmp_path / "tmp" / "999999999-a"
     left.mkdir(parents=True)
     with cache.temporary_directory() as directory, cache.hold_build_lock():
         assert directory.is_dir(), "another process would lose what it builds"

@@ -47,7 +47,8 @@ def test_refused_scan_reward_does_not_mask_missing_one() -> None:
 
 
 def test_balancer_needs_two_consecutive_checks_to_switch() -> None:
-    balancer, called = Balancer(lambda: ["a", "b"]), []
+    balancer = Balancer(lambda: ["a", "b"])
+    called = []
     for passed in (False, True, False, False, True, True):
         balancer.record_health({"a": True, "b": passed})
         called.append(len({balancer.next_healthy_url(), balancer.next_healthy_url()}))

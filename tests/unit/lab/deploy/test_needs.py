@@ -125,7 +125,8 @@ def test_render_requires_alert_backup_and_webhook_secrets() -> None:
 
 
 def test_cloudnative_pg_manifest_is_fetched_only_when_needed() -> None:
-    high, fetched = {"highAvailability": "true"}, []
+    high = {"highAvailability": "true"}
+    fetched = []
     assert POSTGRES_MANIFEST in find_unpinned_manifests({}, high)
     assert POSTGRES_MANIFEST not in find_unpinned_manifests({f"eco2:{POSTGRES_MANIFEST}Sha256": "0" * 64}, high)
 
@@ -139,7 +140,8 @@ def test_cloudnative_pg_manifest_is_fetched_only_when_needed() -> None:
 
 
 def test_next_topology_operator_comes_with_its_manifest(checkout: Checkout, tmp_path: Path) -> None:
-    overrides, file = {"topologyOperatorImage": "topology-operator-next"}, tmp_path / "topology-operator-next"
+    overrides = {"topologyOperatorImage": "topology-operator-next"}
+    file = tmp_path / "topology-operator-next"
     file.write_text("kind: Deployment")
     assert stack_requirements(checkout, "dev", {}, overrides).tools == ["topology-operator-next"]
     settings = with_other_releases(overrides, "localhost/{}:1".format, tmp_path.joinpath)

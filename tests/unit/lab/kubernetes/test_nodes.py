@@ -61,7 +61,8 @@ def test_unknown_stack_error_lists_known_ones() -> None:
 
 @pytest.mark.parametrize("stack", NODES)
 def test_high_availability_only_adds_nodes_until_there_are_three_workers(stack: str) -> None:
-    plain, high = stack_nodes(stack), stack_nodes(stack, high_availability=True)
+    plain = stack_nodes(stack)
+    high = stack_nodes(stack, high_availability=True)
     assert high[: len(plain)] == plain
     assert [node.name for node in high if not node.control and not node.taints] == ["worker-0", "worker-1", "worker-2"]
     assert len({node.index for node in high}) == len(high)

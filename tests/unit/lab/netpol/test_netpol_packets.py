@@ -14,8 +14,11 @@ from tests.unit.lab.netpol.test_netpol_rules import NODE, namespace, pod, policy
 
 pytestmark = pytest.mark.privileged
 
-CLIENT, SERVER, SERVICE = "10.244.0.2", "10.244.0.4", "10.96.0.5"
-OWN_PORT, SERVICE_PORT = 5432, 80
+CLIENT = "10.244.0.2"
+SERVER = "10.244.0.4"
+SERVICE = "10.96.0.5"
+OWN_PORT = 5432
+SERVICE_PORT = 80
 SERVE = f"""
 import socket
 with socket.create_server(("", {OWN_PORT})) as server:

@@ -91,7 +91,8 @@ def test_every_pod_reaches_its_configured_services(before: bool, dev: Recording)
     rows = list(configured_services(dev))
     assert {namespace for _, namespace, _, _ in rows} == {"rabbitmq", "redis", "postgres", "character"}
     for name, namespace, service, port in rows:
-        client, server = by_name[name], by_name[service]
+        client = by_name[name]
+        server = by_name[service]
         translated = before and (namespace, service) in addresses
         called = IPv4Address(addresses[namespace, service]["clusterIP"]) if translated else server.address
         assert allows(compute_allowed_traffic(client, Direction.EGRESS, cluster), called, port), (

@@ -28,7 +28,8 @@ class Server:
 
     def __init__(self, *answers: tuple[int, list[Any]]) -> None:
         self.requests: list[str] = []
-        requests, left = self.requests, list(answers)
+        requests = self.requests
+        left = list(answers)
 
         class Handler(BaseHTTPRequestHandler):
             def do_GET(self) -> None:

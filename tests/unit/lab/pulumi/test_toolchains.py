@@ -12,7 +12,8 @@ from lab.pulumi.toolchains import Pip, Poetry, Uv, resolve_toolchain
 
 
 def test_parent_lock_file_selects_default_toolchain(tmp_path, monkeypatch):
-    root, program = tmp_path / "deploy", tmp_path / "deploy" / "stacks"
+    root = tmp_path / "deploy"
+    program = tmp_path / "deploy" / "stacks"
     assert resolve_toolchain(root, program, {}) == Pip(program, None)
     (tmp_path / "poetry.lock").touch()
     assert resolve_toolchain(root, program, {"virtualenv": "own"}) == Poetry(program, None)

@@ -27,7 +27,9 @@ _current_inputs: ContextVar[_Inputs | None] = ContextVar("inputs", default=None)
 
 
 def install() -> None:
-    apply, from_input, log_error = pulumi.Output.apply, pulumi.Output.from_input, pulumi.log.error
+    apply = pulumi.Output.apply
+    from_input = pulumi.Output.from_input
+    log_error = pulumi.log.error
 
     def guarded_apply(output: Any, func: Callable[[Any], Any], run_with_unknowns: bool = False) -> Any:
         return apply(output, partial(_call, func), run_with_unknowns)
@@ -37,12 +39,14 @@ def install() -> None:
 
     def log_real_error(*arguments: Any, **options: Any) -> None:
         """The components log a refusal before they raise it."""
-        inputs, error = _current_inputs.get(), sys.exception()
+        inputs = _current_inputs.get()
+        error = sys.exception()
         if not (inputs and error and find_placeholders(inputs(error))):
             log_error(*arguments, **options)
 
     output_class: Any = pulumi.Output
-    output_class.apply, output_class.from_input = guarded_apply, staticmethod(guarded_from_input)
+    output_class.apply = guarded_apply
+    output_class.from_input = staticmethod(guarded_from_input)
     pulumi.log.error = log_real_error
 
 

@@ -23,7 +23,9 @@ _NUMBERS = {int: 1, float: 1.0, bool: False}
 
 def install() -> None:
     runtime: Any = pulumi.runtime
-    invoke, invoke_output, invoke_async = runtime.invoke, runtime.invoke_output, runtime.invoke_async
+    invoke = runtime.invoke
+    invoke_output = runtime.invoke_output
+    invoke_async = runtime.invoke_async
 
     def call(original: Any, convert: Callable[[Any, Callable[[Any], Any]], Any]) -> Any:
         def replacement(tok: str, props: Any, opts: Any = None, typ: Any = None, **options: Any) -> Any:
@@ -41,7 +43,8 @@ def install() -> None:
     async def convert_awaitable(result: Any, build: Callable[[Any], Any]) -> Any:
         return build(await result)
 
-    runtime.invoke, runtime.invoke_async = call(invoke, convert_result), call(invoke_async, convert_awaitable)
+    runtime.invoke = call(invoke, convert_result)
+    runtime.invoke_async = call(invoke_async, convert_awaitable)
     runtime.invoke_output = call(invoke_output, lambda output, build: output.apply(build))
     if OPTIONS.has_esc:
         for suffix, kind in {"": str, "_int": int, "_float": float, "_bool": bool, "_object": object}.items():
@@ -74,7 +77,8 @@ def _build(answer: Mapping[str, str] | None, kind: Any, location: str) -> Any:
 
 def _build_value(kind: Any, lookup: str, path: str, depth: int) -> Any:
     """Returns a value of the type that the provider's SDK declares."""
-    origin, arguments = typing.get_origin(kind), typing.get_args(kind)
+    origin = typing.get_origin(kind)
+    arguments = typing.get_args(kind)
     if origin in (typing.Union, UnionType):
         return _build_value(arguments[0], lookup, path, depth)
     if origin in (Sequence, list):

@@ -137,7 +137,8 @@ def _disconnect_provider(inputs: Any) -> None:
 
 
 def _complete_response(request: Any, response: Any) -> None:
-    outputs, name = response.object.fields, f"{request.type.rpartition(':')[2]} {request.name}"
+    outputs = response.object.fields
+    name = f"{request.type.rpartition(':')[2]} {request.name}"
     if response.id in ("", UNKNOWN):
         metadata = MessageToDict(outputs["metadata"]) if "metadata" in outputs else None
         response.id = make_resource_id(response.urn, {"metadata": metadata})
