@@ -73,10 +73,8 @@ class Pods(Part):
     def _set_single_container(self, **known: Any) -> None:
         """Sets the only container, for a resource that describes it in its ``spec`` instead of a list."""
         ports = [{"name": name, "containerPort": port} for name, port in PORTS.get(self.resource.kind, {}).items()]
-        self.init_containers, self.running = (
-            [],
-            [self._with_operator_fields(Part(self.resource, "spec", {}), ports=ports, **known)],
-        )
+        self.init_containers = []
+        self.running = [self._with_operator_fields(Part(self.resource, "spec", {}), ports=ports, **known)]
 
     def _postgres_security_context(self) -> dict[str, Any]:
         """CloudNativePG fills in each field that the Cluster leaves out."""

@@ -212,7 +212,7 @@ def assert_no_task_lost(shop: Shop) -> Iterator[list[str]]:
     ids = list(shop.value(f"{delayed} + {reports}"))
     [worker] = shop.workers("reports")
     wait_for("a report to run", lambda: f"[{ids[DELAYED]}] received" in shop.log(worker))
-    assert f"[{ids[DELAYED]}] succeeded" not in shop.log(worker), "the fault would come too late"
+    assert f"[{ids[DELAYED]}] succeeded" not in shop.log(worker), "the delayed task ran before the fault was injected"
     yield ids[DELAYED:]
     results = shop.value(f"[app.AsyncResult(one).get({RESULT_SECONDS}) for one in {ids}]")
     assert list(results) == [*range(DELAYED), *[REPORT_SECONDS] * REPORTS]
@@ -243,7 +243,7 @@ def test_no_task_is_lost_when_the_pods_are_replaced(shop: Shop) -> None:
         last_words = shop.shell.kubectl("logs", "-n=shop", worker["metadata"]["name"], "--follow")
         shop.shell.kubectl("rollout", "restart", "deployment", "-n=shop")
         shop.shell.kubectl("rollout", "status", "deployment", "-n=shop")
-    assert f"[{reports[0]}] succeeded" in last_words, "a task that runs is finished, not begun again elsewhere"
+    assert f"[{reports[0]}] succeeded" in last_words, "the stopping worker did not finish its running task"
 
 
 @pytest.mark.parametrize("how", ["stopped", "killed"])

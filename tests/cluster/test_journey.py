@@ -107,7 +107,7 @@ def test_crashing_release_is_rolled_back_without_losing_data(user: User, image: 
     assert failure.returncode == 1, output
     assert re.search(r"(?s)keeps crashing.*missing_dependency.*eco2 rollback", output), output
     assert user.images() > {image}
-    assert user.evaluate("add.delay(1, 2).get(60)") == 3, "the old workers keep running"
+    assert user.evaluate("add.delay(1, 2).get(60)") == 3, "the old workers no longer run tasks"
 
     user.run("mv stacks/.venv ../installed")
     assert f"Rolled back to {image}." in user.run("eco2 rollback")

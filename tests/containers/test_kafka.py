@@ -181,7 +181,7 @@ def test_events_apply_exactly_once_across_repeated_failovers(application: Applic
             assert application.metric(OUTBOX, LOST) > before
     assert_every_event_once(rows, tasks, lambda: topic_events(application, rows))
     assert application.metric(OUTBOX, "outbox_replay_pending") == 0
-    assert topic_events(application, earlier) == once, "what Kafka was known to have was sent again"
+    assert topic_events(application, earlier) == once, "events that Kafka had confirmed were sent again"
 
 
 def test_debezium_skips_nothing_with_offset_from_other_server(application: Application, rows: RewardRows) -> None:

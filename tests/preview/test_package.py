@@ -118,7 +118,7 @@ def test_fresh_pulumi_previews_in_empty_folder_without_building(package: Package
         plan = package.run_shell(" ".join([machine, "eco2 preview", "--stack prod", manifests])).stdout
     assert re.search(r"\+ \d{3} to create\n", plan), plan[-500:]
     assert "aws:eks:NodeGroup" in plan
-    assert "eco2@v1.0.0" in plan, "nobody has held it against the policies"
+    assert "eco2@v1.0.0" in plan, "the policy pack did not run"
     assert sorted(server.requests) == sorted(f"/{file.name}" for file in (tmp_path / "downloads").iterdir())
     assert not (tmp_path / "cache").exists()
 
@@ -161,7 +161,7 @@ def test_package_installs_from_git_url(tmp_path: Path) -> None:
 
 def assert_passes_the_policies(plan: str) -> None:
     assert "eco2:celery:CeleryApp shop create" in plan
-    assert "eco2@v1.0.0" in plan, "nobody has held it against the policies"
+    assert "eco2@v1.0.0" in plan, "the policy pack did not run"
     assert "[mandatory]" not in plan
 
 

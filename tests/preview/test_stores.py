@@ -22,7 +22,9 @@ def test_managed_stores_replace_in_cluster_stores() -> None:
     for kind in ("aws:elasticache:ReplicationGroup redis", "aws:rds:Instance postgres", "aws:ec2:SecurityGroup redis"):
         assert kind in result.stdout, f"{kind} is not in the plan"
     for name in ("redis", "postgres"):
-        assert f"kubernetes:apps/v1:StatefulSet {name} " not in result.stdout, "two stores would divide the data"
+        assert f"kubernetes:apps/v1:StatefulSet {name} " not in result.stdout, (
+            "the plan has a StatefulSet beside the managed store"
+        )
 
 
 def test_invalid_setting_fails_preview_with_reason() -> None:

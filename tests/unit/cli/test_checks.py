@@ -107,7 +107,7 @@ def test_existing_eks_addons_are_not_reinstalled(stack: Stacks) -> None:
     values = planned_settings(stack("prod"), cluster)
     assert (values["awsEbsCsi"], values["awsPodIdentityAgent"], values["storageClass"]) == ("false", "false", "gp2")
     assert (values["apiLoadBalancerClass"], values["apiLoadBalancerTargets"]) == ("service.k8s.aws/nlb", "ip")
-    assert "apiLoadBalancerScheme" not in values, "without an issuer, the internet stays out"
+    assert "apiLoadBalancerScheme" not in values, "an API without an issuer was made public"
 
 
 @pytest.mark.parametrize(("kept", "reason"), [(0, "aws is not installed"), (5, "has them in 2")])

@@ -149,7 +149,7 @@ Start = Callable[..., tuple[User, FakeLocalTools]]
 
 
 def _public(reference: Reference) -> RegistryImage:
-    assert reference.host != "localhost", "A loaded image is in no registry."
+    assert reference.host != "localhost", "a loaded image is named after a local registry"
     return RegistryImage(DIGEST, frozenset({"amd64"}))
 
 

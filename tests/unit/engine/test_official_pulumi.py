@@ -33,7 +33,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_fresh_pulumi_gets_its_plugin_and_nothing_is_built(home: Path) -> None:
-    assert not has_official_pulumi(), "the lab, which needs no internet, keeps to its own"
+    assert not has_official_pulumi(), "the lab did not choose its own Pulumi"
     assert ensure_pulumi_programs(Checkout.locate_current()) == {}
     assert has_official_pulumi()
 
@@ -77,7 +77,7 @@ def test_lab_engine_is_not_treated_as_official(home: Path) -> None:
     install_kubernetes_plugin()
     assert not (home / PLUGIN).exists()
     (home / PLUGIN).touch(mode=0o755)
-    assert not has_official_pulumi(), "in a shell that has sourced .lab/env, `up` would delete what it runs with"
+    assert not has_official_pulumi(), "the lab's Pulumi was mistaken for the official one"
 
 
 def test_aws_gets_the_stand_in_even_beside_its_real_plugin(home: Path) -> None:

@@ -18,7 +18,7 @@ UNIFIED = "proc /proc proc rw 0 0\ncgroup2 /sys/fs/cgroup cgroup2 rw 0 0\n"
 
 def test_cgroup_v1_is_preferred_when_both_are_mounted() -> None:
     assert list_controller_hierarchies(MIXED) == [Path("/sys/fs/cgroup/cpu")], (
-        "the other hierarchy has no controllers then"
+        "a hierarchy without controllers is listed"
     )
 
 
@@ -27,7 +27,7 @@ def test_cgroup_v2_is_used_when_alone() -> None:
 
 
 def test_cgroup_cleanup_covers_every_hierarchy() -> None:
-    assert len(list_cgroup_hierarchies(MIXED)) == 2, "runc makes groups in the empty one too, they would stay"
+    assert len(list_cgroup_hierarchies(MIXED)) == 2, "the hierarchy without controllers is missing"
 
 
 def test_kubelet_cgroup_includes_node_name() -> None:
@@ -56,14 +56,14 @@ def test_addons_are_complete_manifests() -> None:
 
 def test_kafka_addon_is_optional() -> None:
     folder = Checkout.locate_current().lab / "addons"
-    reference = lambda name: f"localhost/eco2/{name}:1"
+    reference = "localhost/eco2/{}:1".format
     assert "eco2/kafka" not in addons.render_addon_manifests(folder, reference)
     assert "localhost/eco2/kafka:1" in addons.render_addon_manifests(folder, reference, with_kafka=True)
 
 
 def test_coredns_has_no_forwarder() -> None:
     corefile = (Checkout.locate_current().lab / "addons" / "coredns.yaml").read_text()
-    assert "forward " not in corefile, "queries would leave the machine"
+    assert "forward " not in corefile, "CoreDNS forwards queries"
 
 
 def test_pod_network_uses_node_subnet_without_masquerade() -> None:

@@ -59,7 +59,7 @@ def test_lab_network_is_not_a_conflict() -> None:
     addresses = [{"ifname": "eco2-br", "addr_info": [{"local": "10.89.0.1", "prefixlen": 24}]}]
     routes = [{"dst": "10.244.0.0/24", "dev": "eco2-br"}, {"dst": "10.96.0.0/16", "type": "unreachable", "dev": "lo"}]
     assert parse_networks(addresses, routes, "eco2-br") == []
-    assert parse_networks(addresses, routes, None), "a bridge that nobody recorded would be taken for the lab's own"
+    assert parse_networks(addresses, routes, None), "an unrecorded bridge counts as the lab's"
 
 
 @pytest.mark.parametrize("text", ["NAME=x\nID=debian\n", 'ID="debian"\nVERSION_ID=12'])

@@ -31,7 +31,7 @@ def test_process_identity_includes_start_time() -> None:
     identity = parse_stat(Path("/proc/self/stat").read_text())[0]
     assert identity.pid == os.getpid()
     assert identity.is_alive()
-    assert not ProcessIdentity(identity.pid, identity.started + 1).is_alive(), "a recycled number would be killed"
+    assert not ProcessIdentity(identity.pid, identity.started + 1).is_alive(), "a reused process ID counts as alive"
 
 
 def test_missing_identity_file_returns_none(tmp_path: Path) -> None:
@@ -62,5 +62,5 @@ def test_node_that_never_started_is_not_alive(run_dir: Path) -> None:
 
 def test_content_hash_is_set_only_after_start() -> None:
     record = LabRecord(checkout="/x", stack="dev")
-    assert not record.content, "a half-started lab would be taken for a running one"
+    assert not record.content, "the record is not empty"
     assert record.as_fully_started("abc").content == "abc"

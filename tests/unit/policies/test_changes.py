@@ -86,7 +86,7 @@ def test_harmless_change_is_allowed(change: Change) -> None:
 def test_every_rule_has_blocked_change_case() -> None:
     assert {"enforce-edition", "enforce-queue-style", *(change.rule for change in BLOCKED)} == {
         rule.name for rule in RULES
-    }, "a rule that never fires guards nothing"
+    }, "some rules have no change that violates them"
 
 
 def test_cases_include_forty_harmful_and_ten_harmless_changes() -> None:

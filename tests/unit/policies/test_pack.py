@@ -101,9 +101,9 @@ def test_rule_names_are_unique_and_start_with_verb() -> None:
 def test_every_rule_has_description_and_fix() -> None:
     for each_rule in RULES:
         assert each_rule.description.endswith("."), each_rule.name
-        assert not each_rule.remedy.endswith("."), f"{each_rule.name}: a message ends as it is"
+        assert not each_rule.remedy.endswith("."), f"{each_rule.name}: the remedy ends with a period"
         assert not re.search(r"\.py\b|infra/|app/", each_rule.remedy), (
-            f"{each_rule.name}: a user does not have these files"
+            f"{each_rule.name}: the remedy names a source file"
         )
 
 

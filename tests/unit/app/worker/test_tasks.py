@@ -103,10 +103,10 @@ def test_retry_uses_next_delay_queue(celery, broker, vision, classify, retries, 
     classify.side_effect = MODEL_ERROR
     assert work(celery, vision.delivered(retries=retries)) == "acknowledged"
     [published] = broker.sent
-    assert published.place == (rung.name, TASK.queue), "the rung dead-letters by this key: it would not come back"
+    assert published.place == (rung.name, TASK.queue), "the retry has the wrong exchange or routing key"
     assert published.headers["retries"] == retries + 1
-    assert retry_delay(published) == rung.delay, "a longer one at its head holds a queue up"
-    assert "eta" not in published.headers, "workers dead-letter a message with an ETA"
+    assert retry_delay(published) == rung.delay, "the retry's delay differs from its queue's"
+    assert "eta" not in published.headers, "the retry has an ETA, which workers reject"
     assert (published.headers["id"], published.body) == (vision.headers["id"], vision.body)
 
 
@@ -148,7 +148,7 @@ def test_last_failure_fails_scan_and_is_dead_lettered(celery, broker, vision, cl
     buried = metric("scan_messages_buried_total")
     assert (work(celery, vision.delivered(retries=3)), broker.sent) == ("rejected", [])
     assert metric("scans_finished_total", status="failed") == failed + 1
-    assert metric("scan_messages_buried_total") == buried, "the alert would count this failure twice"
+    assert metric("scan_messages_buried_total") == buried, "the failure was also counted as a buried message"
 
 
 def test_duplicate_is_acknowledged(celery, broker, vision, store):
@@ -163,7 +163,7 @@ def test_ack_follows_work_and_next_publish(celery, vision, classify, monkeypatch
     meanwhile = []
     monkeypatch.setattr(PublisherPool, "publish", lambda *_: meanwhile.append((classify.called, [*outcomes])))
     assert work(celery, vision.delivered(), outcomes) == "acknowledged"
-    assert meanwhile == [(True, [])], "a worker that dies in between would lose the scan"
+    assert meanwhile == [(True, [])], "the message was acknowledged too early"
 
 
 FAULTS = {

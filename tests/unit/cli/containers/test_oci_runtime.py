@@ -27,7 +27,7 @@ def test_runtime_strips_resource_limits(
     arguments = [word.format(folder=tmp_path) for word in words]
     command = [sys.executable, oci_runtime.__file__, "/bin/echo", *arguments]
     result = subprocess.run(command, capture_output=True, text=True, check=True)
-    assert result.stdout.split() == arguments, "runc is called with other words"
+    assert result.stdout.split() == arguments, "runc received different arguments"
     left = json.loads((tmp_path / file).read_text())
     assert left.get("process", left) == {"args": ["true"]}
     assert left.get("hostname") == document.get("hostname")

@@ -24,7 +24,7 @@ def test_passwords_are_generated_once(tmp_path: Path, compose_file: Path) -> Non
     assert len({*first.values()}) == 2
     assert all(len(value) == 32 for value in first.values())
     assert variables.ensure_passwords(file, compose_file) == first
-    assert file.stat().st_mode & 0o077 == 0, "others on the machine could read them"
+    assert file.stat().st_mode & 0o077 == 0, "the passwords are readable by other users"
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
@@ -35,7 +35,7 @@ def test_user_edits_are_preserved(encoding: str, end: str, tmp_path: Path, compo
     file.write_bytes(end.join(user_lines).encode(encoding))
     values = variables.ensure_passwords(file, compose_file)
     assert (values["API_PORT"], values["REDIS_PASSWORD"]) == ("9000", "my own")
-    assert values["RABBITMQ_PASSWORD_SCAN_API"], "an empty password is none"
+    assert values["RABBITMQ_PASSWORD_SCAN_API"], "the empty password was not replaced"
     assert file.read_text().splitlines()[:4] == user_lines
 
 

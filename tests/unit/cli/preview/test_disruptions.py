@@ -108,4 +108,4 @@ def test_service_without_pods_needs_a_review() -> None:
     assert is_disruptive(same_pods, new_service)
     assert is_disruptive(new_pods, same_service)
     assert not is_disruptive(new_pods, new_service)
-    assert not is_disruptive(same_service), "an operator may create the pods of an unchanged Service"
+    assert not is_disruptive(same_service), "an unchanged Service was called disruptive"

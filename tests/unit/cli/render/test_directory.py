@@ -27,7 +27,7 @@ def test_ambiguous_yaml_strings_are_quoted(text: str) -> None:
     written = as_yaml({"a": text})
     assert yaml.safe_load(written) == {"a": text}
     if text[0].isdigit():
-        assert "'" in written, "YAML 1.2 takes 1e3 for a number, YAML 1.1 does not"
+        assert "'" in written, "a string that YAML 1.2 reads as a number is not quoted"
 
 
 def test_file_is_named_by_wave_kind_namespace_and_name() -> None:

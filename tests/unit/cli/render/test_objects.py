@@ -45,7 +45,7 @@ def test_job_name_changes_with_pod_template(make_resource: Make) -> None:
         return str(content["metadata"]["name"])
 
     assert job("1Gi").startswith("migration-1a2b-")
-    assert job("1Gi") == job("1Gi", status="new"), "applied again, it would run again"
+    assert job("1Gi") == job("1Gi", status="new"), "an unchanged Job was rendered differently"
     assert job("1Gi") != job("2Gi")
 
 

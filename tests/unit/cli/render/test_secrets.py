@@ -78,8 +78,10 @@ def test_script_creates_secrets_without_values_in_arguments(make_resource: Make,
 
     assert result.returncode == 0, result.stderr
     assert result.stdout == f'[auth.conf]requirepass p$1"x\n[odd]{SHELL_METACHARACTERS}\n[password]p$1"x\n'
-    assert "p$1" not in result.stderr, "arguments can be seen by every user of the machine"
-    assert "--filename=wave-00/namespace.redis.yaml" in result.stderr.splitlines()[0], "the namespace comes first"
+    assert "p$1" not in result.stderr, "a secret is in a command line"
+    assert "--filename=wave-00/namespace.redis.yaml" in result.stderr.splitlines()[0], (
+        "the namespace is not applied first"
+    )
 
 
 def test_script_rejects_missing_value(make_resource: Make, tmp_path: Path) -> None:
@@ -151,7 +153,7 @@ def test_invalid_line_is_reported_and_creates_no_secret(
     assert result.returncode == 1
     assert result.stderr.startswith("secrets.env, line 3: ")
     assert cause in result.stderr
-    assert "hidden" not in result.stderr + result.stdout, "a secret would stand in the terminal's history"
+    assert "hidden" not in result.stderr + result.stdout, "a secret was printed"
     assert "kubectl" not in result.stderr
 
 

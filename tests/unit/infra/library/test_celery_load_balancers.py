@@ -33,7 +33,9 @@ def service_annotations(stack: Recording, name: str = "shop-web") -> dict[str, s
 def is_gated(stack: Recording) -> bool:
     [namespace] = (found for found in stack.of_kind("Namespace") if found.metadata["name"] == "shop")
     labels = namespace.metadata["labels"]
-    assert labels.get("eks.amazonaws.com/pod-readiness-gate-inject") == labels.get(GATES), "EKS Auto Mode differs"
+    assert labels.get("eks.amazonaws.com/pod-readiness-gate-inject") == labels.get(GATES), (
+        "the two readiness gate labels differ"
+    )
     return labels.get(GATES) == "enabled"
 
 

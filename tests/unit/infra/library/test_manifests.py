@@ -62,7 +62,7 @@ def test_download_is_cached_and_reverified(tmp_path: Path, monkeypatch: pytest.M
         manifest(URL, tmp_path=tmp_path).objects()
     assert fetched == [URL]
     (tmp_path / "cache" / f"{SHA256}.yaml").write_bytes(b"kind: Evil\n")
-    assert manifest(URL, tmp_path=tmp_path).objects()[0] == {"kind": "A"}, "a changed cache must not be trusted"
+    assert manifest(URL, tmp_path=tmp_path).objects()[0] == {"kind": "A"}, "a modified cache file was used"
 
 
 def test_pinning_writes_both_checksums_and_keeps_the_comments(file: Path) -> None:

@@ -142,7 +142,7 @@ def test_operators_share_no_issuer_and_no_secret(with_cert_manager: Recording) -
     assert len({certificate["secretName"] for certificate in certificates}) == len(certificates) == 3
     issuers = {issuer.metadata["name"] for issuer in with_cert_manager.of_kind("Issuer")}
     assert {certificate["issuerRef"]["name"] for certificate in certificates} == issuers
-    assert "selfsigned-issuer" not in issuers, "topology operator 1.16 has an Issuer of this name"
+    assert "selfsigned-issuer" not in issuers, "the Issuer's name collides with that of topology operator 1.16"
 
 
 def test_operator_does_not_depend_on_its_own_service(with_cert_manager: Recording) -> None:

@@ -69,7 +69,7 @@ def test_backup_bucket_is_protected_and_retained(new_bucket: Recording) -> None:
     assert {(resource.protected, resource.retained) for resource in parts} == {(True, True)}
     assert new_bucket.one_of_aws("BucketVersioning").inputs["versioningConfiguration"] == {"status": "Enabled"}
     (rule,) = new_bucket.one_of_aws("BucketLifecycleConfiguration").inputs["rules"]
-    assert rule["expiration"] == {"expiredObjectDeleteMarker": True}, "only Barman may delete a backup"
+    assert rule["expiration"] == {"expiredObjectDeleteMarker": True}, "the lifecycle rule expires backups"
 
 
 def test_only_postgres_instances_get_backup_role(new_bucket: Recording) -> None:

@@ -47,7 +47,7 @@ def test_drain_outlasts_target_deregistration(ip_targets: Recording) -> None:
     least, longest = drain_seconds(ip_targets)
     grace = ip_targets.one("Deployment", "gateway").spec["template"]["spec"]["terminationGracePeriodSeconds"]
     assert 120 < least < longest < grace
-    assert longest < 300, "Envoy would end the hook's request as idle"
+    assert longest < 300, "the hook outlasts Envoy's idle timeout"
 
 
 def test_service_does_not_depend_on_gateway_pods(ip_targets: Recording, node_targets: Recording) -> None:

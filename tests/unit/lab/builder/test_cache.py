@@ -17,7 +17,7 @@ def tree(tmp_path: Path) -> Path:
 def test_changed_file_changes_the_hash(tree: Path) -> None:
     before = content_hash(tree)
     (tree / "a").write_text("2")
-    assert content_hash(tree) != before, "the stale build would be used for ever"
+    assert content_hash(tree) != before, "the change did not change the hash"
 
 
 def test_renamed_file_changes_the_hash(tree: Path) -> None:
@@ -30,7 +30,7 @@ def test_bytecode_does_not_change_the_hash(tree: Path) -> None:
     before = content_hash(tree)
     (tree / "__pycache__").mkdir()
     (tree / "__pycache__" / "a.pyc").write_text("x")
-    assert content_hash(tree) == before, "each run of a test would rebuild the image"
+    assert content_hash(tree) == before, "an ignored file changed the hash"
 
 
 def test_hash_separates_its_parts() -> None:
@@ -62,7 +62,7 @@ def test_cleanup_removes_only_dead_builder_directories(tmp_path: Path) -> None:
     left = tmp_path / "tmp" / "999999999-a"
     left.mkdir(parents=True)
     with cache.temporary_directory() as directory, cache.hold_build_lock():
-        assert directory.is_dir(), "another process would lose what it builds"
+        assert directory.is_dir(), "a running build's folder was deleted"
         assert not left.exists()
 
 
@@ -73,7 +73,7 @@ def test_failed_build_leaves_no_entry(tmp_path: Path) -> None:
 
     with pytest.raises(RuntimeError):
         Cache(tmp_path).ensure("tools", "k", fail)
-    assert not (tmp_path / "tools" / "k").exists(), "half a build would count as a whole one"
+    assert not (tmp_path / "tools" / "k").exists(), "a failed build stayed in the cache"
     assert list((tmp_path / "tmp").iterdir()) == []
 
 

@@ -39,7 +39,9 @@ def test_brokers_run_as_the_user_that_the_operator_expects() -> None:
 def test_postgres_binaries_are_on_path() -> None:
     (image,) = (image for image in IMAGES if isinstance(image, DebianImage) and image.name == "postgres")
     assert image.files.packages == ("postgresql-17",)
-    assert "/usr/lib/postgresql/17/bin" in image.config.environment["PATH"].split(":"), "Debian puts them there only"
+    assert "/usr/lib/postgresql/17/bin" in image.config.environment["PATH"].split(":"), (
+        "PostgreSQL's programs are not on PATH"
+    )
 
 
 def test_package_list_changes_recipe() -> None:
@@ -77,4 +79,4 @@ def test_build_gets_the_machines_package_index() -> None:
     settings = pip_settings(listing)
     assert "index-url = https://index/simple" in settings
     assert "timeout = 180" in settings
-    assert "find-links" not in settings, "that folder does not exist inside the build"
+    assert "find-links" not in settings, "a host folder was passed to the build"

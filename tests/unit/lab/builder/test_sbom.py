@@ -78,7 +78,7 @@ def test_sbom_matches_cyclonedx_schema(archive: Path) -> None:
 
     assert JsonStrictValidator(SCHEMA).validate_str(build_sbom(archive)) is None
     broken = build_sbom(archive).replace('"type": "container"', '"type": "box"')
-    assert JsonStrictValidator(SCHEMA).validate_str(broken) is not None, "the validator looks at nothing"
+    assert JsonStrictValidator(SCHEMA).validate_str(broken) is not None, "the validator accepts an invalid document"
 
 
 def test_sbom_is_reproducible(archive: Path) -> None:

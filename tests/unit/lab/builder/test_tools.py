@@ -60,13 +60,13 @@ def test_tool_builds_all_programs_by_default(tmp_path: Path) -> None:
 
 def test_linker_flags_set_versions() -> None:
     flags = list_all_tools(TOOLS)[0].linker_flags()
-    assert "k8s.io/component-base/version.gitVersion=v1." in flags, "it would call itself v0.0.0-master"
+    assert "k8s.io/component-base/version.gitVersion=v1." in flags, "the build flags lack the version"
     assert "version.gitMajor=1" in flags
 
 
 def test_engine_and_plugin_support_the_locked_sdks() -> None:
     engine = required_version((TOOLS / "go.mod").read_text(), "github.com/pulumi/pulumi/pkg/v3")
-    assert Version(engine) >= Version(version("pulumi")), "the SDK may use features that an older engine lacks"
+    assert Version(engine) >= Version(version("pulumi")), "the engine is older than the SDK"
     plugin = (TOOLS / "pulumi-resource-kubernetes" / "main.go").read_text()
     assert f'const version = "{version("pulumi-kubernetes")}"' in plugin
 

@@ -49,5 +49,5 @@ def test_waiting_container_reports_reason() -> None:
 
 def test_deployment_with_unobserved_generation_is_not_ready() -> None:
     assert find_unready_components([node(), deployment(1, observed=0)], NAMES), (
-        "the old pods would pass for the new ones"
+        "an unobserved Deployment counts as ready"
     )

@@ -15,7 +15,7 @@ DEV = stack_nodes("dev")
 
 def test_node_has_no_default_route() -> None:
     commands = build_node_commands(DEV[0], DEV)
-    assert "route add unreachable default" in commands, "packets to the outside would leave the machine"
+    assert "route add unreachable default" in commands, "the default route is not blocked"
     assert not any("default via" in command for command in commands)
 
 
@@ -52,7 +52,7 @@ def test_loading_the_firewall_again_replaces_it() -> None:
 
 def test_created_links_are_recorded() -> None:
     created = [command.split()[2] for command in build_host_commands(DEV) if command.startswith("link add")]
-    assert list_host_interfaces(DEV) == created, "a link that is not recorded is never removed"
+    assert list_host_interfaces(DEV) == created, "the recorded and created links differ"
 
 
 @pytest.mark.parametrize("network", ["10.89.0.5", "10.96.0.0/12", "10.244.3.1/32", "10.0.0.0/8"])

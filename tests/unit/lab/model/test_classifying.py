@@ -16,7 +16,7 @@ def test_sample_photo_is_classified_correctly(name: str, middle: str) -> None:
 
 def test_every_sample_photo_has_label() -> None:
     drawn = {path.name for path in DATA.glob("*.jpg")}
-    assert drawn == {name for name in PHOTOS if "/" not in name}, "other tests take every *.jpg as a known good photo"
+    assert drawn == {name for name in PHOTOS if "/" not in name}, "the top-level photos differ from the drawn ones"
 
 
 @pytest.mark.parametrize(

@@ -130,13 +130,13 @@ def test_policy_types_default_like_kubernetes(spec: Object, expected: list[str])
 
 def test_pod_that_no_policy_selects_is_not_restricted() -> None:
     assert allowed(ingress(pods={"matchLabels": {"app": "db"}})) is None
-    assert allowed(ingress(), address="10.244.1.2") is None, "it is in another namespace"
+    assert allowed(ingress(), address="10.244.1.2") is None, "the policy affects another namespace"
     assert allowed(ingress(), Direction.EGRESS) is None
 
 
 def test_policy_without_rules_allows_nothing() -> None:
     assert allowed(ingress()) == []
-    assert allowed({"podSelector": ALL}) == [], "a missing list is as an empty one"
+    assert allowed({"podSelector": ALL}) == [], "a policy without rules allows traffic"
 
 
 def test_empty_rule_allows_everything() -> None:
@@ -316,8 +316,8 @@ def test_only_isolated_pods_of_the_node_have_chains() -> None:
     spec = {"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Ingress"]}
     text = build_nft_ruleset(NODE, cluster(policy(spec), policy(spec, "other")))
     assert "ip daddr vmap { 10.244.0.2 : jump ingress-10.244.0.2 }" in chain(text, "forward")
-    assert not any("saddr vmap" in line for line in chain(text, "input")), "nobody's egress is restricted"
-    assert "10.244.1.2 :" not in text, "that pod is another node's business"
+    assert not any("saddr vmap" in line for line in chain(text, "input")), "egress is filtered without a policy"
+    assert "10.244.1.2 :" not in text, "the rules cover a pod of another node"
 
 
 def test_egress_is_checked_before_ingress_and_toward_node() -> None:
@@ -345,7 +345,7 @@ def test_tcp_reset_skips_dnat_connections() -> None:
     assert refuse == [
         "meta l4proto tcp ct status & dnat != dnat reject with tcp reset",
         "reject with icmpx port-unreachable",
-    ], "the client of a Service would wait for a time-out"
+    ], "refused connections are not rejected at once"
 
 
 def test_unknown_pods_are_blocked_but_nodes_are_not() -> None:

@@ -74,7 +74,7 @@ def test_watch_starts_from_list_and_applies_events() -> None:
         watcher.list_and_watch()
     assert names(watcher) == ["b", "c"]
     assert "resourceVersion=5" in server.requests[1]
-    assert len(changes) == 4, "the list and each event"
+    assert len(changes) == 4, "expected one change for the list and one for each event"
     assert k8s_object("b", "8") in watcher.objects.values()
     assert watcher.version == "8"
 
@@ -87,7 +87,7 @@ def test_watch_resumes_without_relisting() -> None:
         watcher.list_and_watch()
         watcher.list_and_watch()
     assert "watch=true&resourceVersion=9" in server.requests[2]
-    assert (names(watcher), len(changes)) == (["a"], 2), "a bookmark changes no object"
+    assert (names(watcher), len(changes)) == (["a"], 2), "a bookmark counted as a change"
 
 
 @pytest.mark.parametrize(

@@ -26,8 +26,8 @@ def plugin():
         with grpc.insecure_channel(f"127.0.0.1:{port}") as channel:
             yield provider_pb2_grpc.ResourceProviderStub(channel)
         process.send_signal(signal.SIGINT)
-        assert process.wait(4) == -signal.SIGINT, "the engine would wait for it"
-        assert process.stdout.read() == "", "the user would see it"
+        assert process.wait(4) == -signal.SIGINT, "the provider did not exit on SIGINT"
+        assert process.stdout.read() == "", "the provider printed output while it stopped"
 
 
 def message(**inputs):
@@ -46,7 +46,7 @@ def check_inputs(plugin, **inputs):
 
 def test_policy_object_is_serialised_to_json(plugin):
     inputs = check_inputs(plugin, assumeRolePolicy=POLICY, tags={"part-of": "eco2"})
-    assert json.loads(inputs["assumeRolePolicy"]) == POLICY, "policy packs would see another shape than in an account"
+    assert json.loads(inputs["assumeRolePolicy"]) == POLICY, "the policy is not the same JSON text"
     assert inputs["tags"] == {"part-of": "eco2"}
 
 

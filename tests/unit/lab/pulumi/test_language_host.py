@@ -70,7 +70,7 @@ def test_interrupted_program_is_not_awaited(host, tmp_path):
     info = project(tmp_path)
     host.Cancel(empty_pb2.Empty())
     response = host.Run(language.RunRequest(info=info, pwd=str(tmp_path), monitor_address="127.0.0.1:1"), timeout=30)
-    assert response.bail, "the engine would take what has not been registered yet for removed from the program"
+    assert response.bail, "the failed program did not abort the update"
 
 
 def test_traceback_begins_in_the_users_project(tmp_path):
@@ -81,7 +81,7 @@ def test_traceback_begins_in_the_users_project(tmp_path):
         scope["boom"]()
     shown = format_program_traceback(caught.value, str(tmp_path))
     assert "main.py" in shown
-    assert "test_language_host" not in shown, "the way to the program is none of the user's business"
+    assert "test_language_host" not in shown, "the traceback has frames outside the program"
 
 
 @pytest.fixture
@@ -93,7 +93,7 @@ def sdk(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
 
 
 def test_sdk_still_uses_patched_asyncio_wait(sdk: ModuleType) -> None:
-    assert "asyncio.wait(" in inspect.getsource(sdk.wait_for_rpcs), "the change does nothing any more"
+    assert "asyncio.wait(" in inspect.getsource(sdk.wait_for_rpcs), "the SDK no longer has the patched call"
 
 
 def test_output_wait_ends_on_completion_or_first_error(sdk: ModuleType) -> None:
