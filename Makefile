@@ -19,7 +19,7 @@ UV := $(RUN)/uv --quiet --system-certs pip
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run scan stop logs accuracy up down preview render test smoke test-cluster journey test-long test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run scan stop logs accuracy install up down preview render test smoke test-cluster journey test-long test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -48,6 +48,10 @@ OR_CLOSED_PIPE := || { code=$$?; [ $$code = 141 ] || exit $$code; }
 
 python:
 	@$(PYTHON) -c 'import sys; sys.exit("error: Python 3.11 or newer is needed, but $(PYTHON) is " + sys.version.split()[0] if sys.version_info < (3, 11) else 0)'
+
+install: python $(VENV)/deployable ## Prepare this checkout for plain `pulumi`, and install the `eco2` command into .venv
+	@$(UV) install --python $(VENV) --no-deps --editable .
+	@echo 'Next: source $(RUN)/activate && eco2 setup --stack $(STACK) && pulumi up --stack $(STACK)'
 
 up: preflight $(VENV)/deployable ## Start the lab (Kubernetes on this machine), and deploy the stack: make up [STACK=dev]
 	@$(RUN)/python -m eco2 up --stack $(STACK)
