@@ -7,16 +7,18 @@ config:
   eco2:awsClusterName: eco2-prod
   eco2:protectData: true
   eco2:imageDigests: required
+  # On AWS, the stack creates this StorageClass, with encrypted gp3 volumes.
+  eco2:storageClass: gp3
+  # Each broker has its own node, with the label and taint domain=data. On AWS, the stack creates these nodes.
+  eco2:rabbitmqNodeDomain: data
   eco2:rabbitmqReplicas: 3
   eco2:rabbitmqStorage: 50Gi
   # The request equals the limit, so a node that runs out of memory kills other pods before a broker.
-  eco2:rabbitmqMemoryRequest: 2Gi
-  eco2:rabbitmqMemoryLimit: 2Gi
+  eco2:rabbitmqResources: {memoryRequest: 2Gi, memoryLimit: 2Gi}
   # Gives a queue's other members time to catch up before the next broker stops.
   eco2:rabbitmqTerminationGraceSeconds: 600
   eco2:redisStorage: 20Gi
-  eco2:redisMemoryRequest: 4Gi
-  eco2:redisMemoryLimit: 4Gi
+  eco2:redisResources: {memoryRequest: 4Gi, memoryLimit: 4Gi}
   eco2:redisMaxMemory: 3Gi
   eco2:gatewayReplicas: 2
   eco2:apiReplicas: 2
@@ -24,8 +26,7 @@ config:
   eco2:workerReplicas: 2
   eco2:postgresStorage: 20Gi
   # The request equals the limit for the same reason as for the brokers.
-  eco2:postgresMemoryRequest: 1Gi
-  eco2:postgresMemoryLimit: 1Gi
+  eco2:postgresResources: {memoryRequest: 1Gi, memoryLimit: 1Gi}
   eco2:characterReplicas: 2
   eco2:authzReplicas: 2
   # Used when model is builtin.

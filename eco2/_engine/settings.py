@@ -158,6 +158,7 @@ def merge_stack_file(
     """
     stack_config = stack.get("config") or {}
     secrets = encrypted.get("config") or {}
+    overrides = {qualify_setting_key(key): value for key, value in values.items()}
     readable = {
         key: _replace_secrets(key, value, lambda name, _: secrets[name])
         for key, value in stack_config.items()
@@ -166,11 +167,20 @@ def merge_stack_file(
     return {
         "encryptionsalt": encrypted["encryptionsalt"],
         "config": {
-            **readable,
-            **{qualify_setting_key(key): value for key, value in values.items()},
+            **{key: _drop_overridden_resources(key, value, overrides) for key, value in readable.items()},
+            **overrides,
             **{key: value for key, value in secrets.items() if not key.startswith(_SUBSTITUTE)},
         },
     }
+
+
+def _drop_overridden_resources(key: str, value: Any, overrides: Mapping[str, str]) -> Any:
+    """Lets an override such as ``workerCpuRequest`` take effect, although ``workerResources`` outranks it."""
+    if not (key.startswith(f"{NAMESPACE}:") and key.endswith("Resources") and isinstance(value, Mapping)):
+        return value
+    component = key.removesuffix("Resources")
+    overridden = {name.lower() for name in overrides}
+    return {field: amount for field, amount in value.items() if f"{component}{field}".lower() not in overridden}
 
 
 def program_secrets(config: Mapping[str, Any]) -> dict[str, Any]:

@@ -38,11 +38,6 @@ _PLAIN_VALUES = {
     "awsClusterName": "",
 }
 
-_DEFAULT_VALUES = {
-    # With the usual request, prod's two application nodes lack room for a rolling update on a 2-core machine.
-    "workerCpuRequest": "250m",
-}
-
 _ALERTMANAGER_VERSION = "0.34.2"
 
 
@@ -61,7 +56,11 @@ def build_lab_settings(image: Callable[[str], str], manifest: Callable[[str], Pa
 
 def find_lab_defaults(stack: Mapping[str, Any]) -> dict[str, str]:
     """Return the lab's defaults for the settings that the stack's file does not set."""
-    return {key: value for key, value in _DEFAULT_VALUES.items() if key not in config_values(stack, {})}
+    values = config_values(stack, {})
+    if "workerCpuRequest" in values or "cpuRequest" in str(values.get("workerResources")):
+        return {}
+    # With the usual request, prod's two application nodes lack room for a rolling update on a 2-core machine.
+    return {"workerCpuRequest": "250m"}
 
 
 def _pinned_file_settings(key: str, file: Path) -> dict[str, str]:

@@ -176,7 +176,7 @@ class TestProject:
         report = site.shell("eco2 preview --base main --stack prod")
         assert "no longer sees the stored files at /srv/media" in section(report, Section.DISRUPTIONS)
         assert "stops all of its pods" in section(report, Section.DISRUPTIONS)
-        assert not section(report, Section.ADVISORIES), "the images have not changed"
+        assert not section(report, Section.ADVISORIES), "the report has advisories about unchanged images"
 
     @pytest.mark.long
     def test_new_stack_is_summarized(self, shop: Repository) -> None:
@@ -267,7 +267,7 @@ class TestProd:
 
     @pytest.mark.long
     def test_larger_stores_restart_pods_and_keep_their_data(self, checkout: Repository) -> None:
-        checkout.edit(PROD, "postgresMemoryLimit: 1Gi", "postgresMemoryLimit: 2Gi")
+        checkout.edit(PROD, "memoryLimit: 1Gi", "memoryLimit: 2Gi")
         checkout.edit(PROD, "redisStorage: 20Gi", "redisStorage: 30Gi")
         report = preview_prod(checkout)
         assert 'limits.memory: "1Gi" -> "2Gi"' in section(report, Section.RESTARTS)

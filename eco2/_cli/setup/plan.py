@@ -18,6 +18,8 @@ SHIPPED_AWS = {"aws:region": "ap-northeast-2", "eco2:awsClusterName": "eco2-prod
 """The initial values in Pulumi.prod.yaml. Setup may replace them until the stack has subnets."""
 SHIPPED_NODES = {"eco2:rabbitmqNodeDomain": "data"}
 """The initial values in the Celery example's stack file. Setup may replace them until the stack has an image."""
+_SHIPPED_DEFAULTS = {"eco2:storageClass": "gp3", **SHIPPED_NODES}
+"""The defaults that Pulumi.prod.yaml repeats. Setup may replace them until the stack is deployed."""
 
 _NONE_YET = ("authIssuer", "apiCertificateArn", "apiUrl", "backupUrl", "alertWebhookUrl", "Image", "Sha256")
 """Suffixes of the keys for which an empty value means "not set yet", so that setup may fill them in."""
@@ -104,6 +106,8 @@ class SetupPlan:
         if stack.is_secret(key) or (stack.is_deployed and key.removeprefix("eco2:") in _FIXED):
             return False
         if not stack.is_chosen(key) or stack.get(key) == UNBUILT or (not stack.get(key) and key.endswith(_NONE_YET)):
+            return True
+        if stack.is_eco2 and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
             return True
         shipped = SHIPPED_AWS if stack.is_eco2 else SHIPPED_NODES
         is_new = (

@@ -17,6 +17,8 @@ from infra.library.kubernetes.resources import amount
 
 _LEVEL = "enforcementLevel"
 
+_STORAGE_KEYS = {"storageClass", "awsClusterName", "awsEbsCsi"}
+
 
 class PolicyFile:
     """Edits an existing policy file only for the settings that a plan changes, so manual edits are kept."""
@@ -43,10 +45,8 @@ class PolicyFile:
         changed = {key.removeprefix("eco2:") for key in plan.values}
         for image in (*_user_supplied_images(plan), *built):
             self._add_setting_value("limit-image-registries", "own", Reference.parse(image).name)
-        has_other_class = changed & {"storageClass", "awsClusterName", "awsEbsCsi"} and stack.has_setting(
-            "storageClass"
-        )
-        if has_other_class and not creates_storage_class(stack):
+        has_other_class = "eco2:storageClass" in plan.asked_for or changed & _STORAGE_KEYS
+        if has_other_class and stack.has_setting("storageClass") and not creates_storage_class(stack):
             self._add_setting_value("require-encrypted-volumes", "trusted", stack.get("storageClass"))
         if "rabbitmqNodeDomain" in changed:
             self._update_node_domain(stack, cluster)

@@ -58,9 +58,7 @@ def test_needs_follow_stack_file_and_command_line(checkout: Checkout, key: str, 
     stack_file = {"config": {f"eco2:{key}": value}}
     assert extra_images(stack_requirements(checkout, "dev", stack_file, {})) == images
     assert extra_images(stack_requirements(checkout, "dev", {"config": None}, {key: str(value).lower()})) == images
-    assert extra_images(stack_requirements(checkout, "dev", stack_file, {key: ""})) == [], (
-        "the command line overrides the file"
-    )
+    assert extra_images(stack_requirements(checkout, "dev", stack_file, {key: ""})) == [], "the override was ignored"
 
 
 def test_every_optional_build_can_be_requested(checkout: Checkout) -> None:

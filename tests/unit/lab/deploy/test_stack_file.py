@@ -30,19 +30,27 @@ def test_lab_values_override_stack_values() -> None:
     stack_file = {"config": {"eco2:storageClass": "standard", "eco2:rabbitmqReplicas": 3}}
     config = merge_stack_file(stack_file, {"storageClass": "gp3"}, ENCRYPTED)["config"]
     assert config["eco2:storageClass"] == "gp3"
-    assert config["eco2:rabbitmqReplicas"] == 3, "the lab must run the same stack, not another one"
+    assert config["eco2:rabbitmqReplicas"] == 3, "the stack's own setting was lost"
 
 
 def test_lab_defaults_apply_only_to_unset_settings() -> None:
     assert "workerCpuRequest" in find_lab_defaults({})
     assert find_lab_defaults({"config": {"eco2:workerCpuRequest": "1"}}) == {}
+    assert find_lab_defaults({"config": {"eco2:workerResources": {"cpuRequest": "1"}}}) == {}
+
+
+def test_flat_override_replaces_the_field_of_a_resources_object() -> None:
+    stack_file = {"config": {"eco2:workerResources": {"cpuRequest": "1", "cpuLimit": "2"}}}
+    config = merge_stack_file(stack_file, {"workerCpuRequest": "100m"}, ENCRYPTED)["config"]
+    assert config["eco2:workerResources"] == {"cpuLimit": "2"}
+    assert config["eco2:workerCpuRequest"] == "100m"
 
 
 def test_stack_file_secrets_are_dropped() -> None:
     stack_file = {"encryptionsalt": "v1:other", "config": {"eco2:token": {"secure": "v1:other"}, "aws:region": "r"}}
     content = merge_stack_file(stack_file, {}, ENCRYPTED)
     assert content["encryptionsalt"] == "v1:salt"
-    assert "eco2:token" not in content["config"], "the engine would fail to decrypt it"
+    assert "eco2:token" not in content["config"], "a secret with another passphrase was kept"
     assert content["config"]["aws:region"] == "r"
 
 
@@ -56,8 +64,8 @@ def test_new_lab_generates_all_secrets() -> None:
 
 def test_existing_lab_generates_only_missing_secrets() -> None:
     missing = find_missing_secrets(ENCRYPTED)
-    assert "eco2:postgresPassword" in missing, "the stack could not be deployed into a lab that is up"
-    assert "eco2:modelApiKey" not in missing, "a secret that changes replaces the pods that use it"
+    assert "eco2:postgresPassword" in missing, "a missing secret was not found"
+    assert "eco2:modelApiKey" not in missing, "an existing secret was reported as missing"
 
 
 @pytest.mark.parametrize("own", [{}, {"config": None}], ids=["empty file", "empty config"])
@@ -75,7 +83,7 @@ def test_all_images_come_from_lab(manifest: Path) -> None:
     values = build_lab_settings(lambda name: f"localhost/eco2/{name}:1", lambda tool: manifest)
     images = {key: value for key, value in values.items() if key.endswith("Image")}
     assert len(images) == 16
-    assert all(value.startswith("localhost/eco2/") for value in images.values()), "it would be pulled from a registry"
+    assert all(value.startswith("localhost/eco2/") for value in images.values()), "an image is not local"
 
 
 def test_builtin_model_needs_no_key() -> None:
@@ -86,7 +94,7 @@ def test_builtin_model_needs_no_key() -> None:
 
 def test_preview_placeholders_fill_only_unset_values() -> None:
     values = make_setting_placeholders({"eco2:appImage": "registry/app:7"})
-    assert "appImage" not in values, "the plan would not be the stack's own"
+    assert "appImage" not in values, "a placeholder replaced the stack's image"
     assert "appImage" in make_setting_placeholders({})
 
 
@@ -97,7 +105,9 @@ def test_required_digests_get_placeholder_for_every_image() -> None:
         if "Image" in key
     }
     assert len(images) == 18
-    assert all(value.endswith(f":preview@sha256:{'0' * 64}") for value in images.values()), "it could be taken for real"
+    assert all(value.endswith(f":preview@sha256:{'0' * 64}") for value in images.values()), (
+        "an image is not marked as a placeholder"
+    )
     stack_values = {"eco2:imageDigests": "required", "eco2:redisImage": "r@sha256:1"}
     assert "redisImage" not in make_setting_placeholders(stack_values)
 
