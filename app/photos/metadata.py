@@ -72,7 +72,7 @@ def _iter_png_chunks(photo: bytes) -> Iterator[tuple[bool, bytes]]:
     while offset + _PNG_CHUNK.size <= len(photo):
         length, kind = _PNG_CHUNK.unpack_from(photo, offset)
         start = offset
-        offset = offset + _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
+        offset += _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
         if kind in _PNG_PICTURE:
             yield True, photo[start:offset]
         elif kind == b"eXIf":

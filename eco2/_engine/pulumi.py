@@ -169,7 +169,7 @@ def _stop(process: subprocess.Popen[bytes]) -> bool:
         with suppress(KeyboardInterrupt):
             # Programs such as `timeout` send their signal twice.
             if time.monotonic() >= next_request:
-                requests = requests + 1
+                requests += 1
                 next_request = time.monotonic() + 1
                 process.send_signal(getattr(signal, "CTRL_BREAK_EVENT", signal.SIGINT))
                 say_to_stderr("Waiting for Pulumi to stop ...")
