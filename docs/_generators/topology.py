@@ -8,7 +8,8 @@ from app import topology
 from infra.library.rabbitmq._diagram import draw_topology
 from infra.library.rabbitmq._protocols import complete_definitions
 
-PAGES = (Path(__file__).parents[1] / "explanation" / "architecture.md",)
+_ROOT = Path(__file__).parents[2]
+PAGES = (_ROOT / "README.md", _ROOT / "docs" / "explanation" / "architecture.md")
 _MARK = "<!-- Generated from app/topology.py by `make reference`. -->"
 
 

@@ -56,7 +56,7 @@ def scan(shell: Shell, output_of_run: str) -> str:
 def test_readme_commands_print_the_answer_that_it_shows(shell: Shell) -> None:
     assert "join the group `docker`" in shell("make run", in_group=False, fails=True)
 
-    session = manual.readme_session("make run")
+    session = manual.readme_session("make run") | manual.readme_session("make scan PHOTO=examples/photos/pan.jpg")
     start, scan_photo, stop = (command for command in session if command != "make test")
     assert shell(start).splitlines()[-2:] == ["API http://localhost:8000", scan_photo]
     assert "frying pan" in session[scan_photo]

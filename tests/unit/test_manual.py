@@ -25,11 +25,6 @@ def test_documented_commands_are_tested_or_exempted() -> None:
     assert not unknown, UNTESTED_MESSAGE.format(commands="\n".join(unknown))
 
 
-def test_readme_shows_the_program_that_eco2_init_writes() -> None:
-    [shown] = re.findall(r"(?s)```python\n(.*?)```", (ROOT / "README.md").read_text())
-    assert (ROOT / "examples" / "celery" / "stacks" / "__main__.py").read_text().endswith(f'"""\n\n{shown}')
-
-
 def test_django_tutorial_shows_the_program_that_eco2_init_writes() -> None:
     program = (ROOT / "examples" / "django" / "stacks" / "__main__.py").read_text().partition('"""\n\n')[2]
     assert f"```python\n{program}```" in (ROOT / "docs" / "tutorials" / "celery-app.md").read_text()

@@ -10,6 +10,7 @@ import pytest
 import infra
 from docs._generators import components, topology
 from docs._generators.component_pages import PAGES
+from tests.common.clients import ROOT
 from tests.unit.conftest import read_config, record, stack_config
 
 
@@ -31,6 +32,11 @@ def test_each_public_name_is_on_exactly_one_page() -> None:
 def test_example_is_a_complete_program(page) -> None:
     config = stack_config("dev") | {"eco2:slackUrl": "https://hooks.example/services/1"}
     assert record(lambda: exec(page.example, {}), config).of_kind("RabbitmqCluster")
+
+
+def test_readme_shows_a_complete_program() -> None:
+    [program] = re.findall(r"(?s)```python\n(.*?)```", (ROOT / "README.md").read_text())
+    assert record(lambda: exec(program, {}), stack_config("dev")).of_kind("User")
 
 
 def resize(width: int, height: int = 1) -> None:
