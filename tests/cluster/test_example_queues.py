@@ -17,6 +17,7 @@ pytestmark = pytest.mark.long
 
 GUIDE = (ROOT / "docs" / "how-to" / "queues.md").read_text()
 PROGRAM = "stacks/__main__.py"
+ENVIRONMENT = 'eval "$(eco2 env)"'
 SECTIONS = ("vhosts", "exchanges", "queues", "bindings", "policies")
 ATTEMPT = """
 import sys
@@ -52,7 +53,7 @@ def management(shop: Shop) -> Iterator[httpx.Client]:
 
 
 def in_lab(shop: Shop, command: str) -> str:
-    return shop.run_shell(f'eval "$(eco2 env)" && {command}')
+    return shop.run_shell(f"{ENVIRONMENT} && {command}")
 
 
 def run_documented(shop: Shop, part: str) -> str:
