@@ -9,6 +9,7 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import when_known
+from .._value_checks import check_strings
 from ..checks import _FIXED_VERSION, SettingsError, _is_floating, check_image
 from ..kubernetes.resources import amount
 
@@ -20,8 +21,6 @@ WRITABLE_VOLUME = "eco2-writable"
 RESULT_BACKEND = "CELERY_RESULT_BACKEND"
 NGINX_PORT = 18080
 
-_DURATION = re.compile(r"(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,6})s)?")
-_LONGEST_SECONDS = 24 * 3600
 _QUEUE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_:-]*(\.[A-Za-z0-9_:-]+)*")
 _STATIC_PATH = re.compile(r"(?=/)(/(?!\.\.?(/|$))[\w.~@+ -]+)*/?")
 _QUEUE_LENGTH = 128
@@ -40,25 +39,6 @@ _OWN_OPTIONS = {
 """The Celery options that each argument replaces."""
 
 
-def check_type(name: str, value: object, *kinds: type | None) -> None:
-    if not isinstance(value, tuple(allowed or type(None) for allowed in kinds)):
-        expected = " or ".join(f"{allowed.__name__}(...)" if allowed else "None" for allowed in kinds)
-        raise SettingsError(f"{name} must be {expected}, not a value of the type {type(value).__name__}.")
-
-
-@when_known
-def check_integer(name: str, value: object, minimum: int, maximum: int = 2**31 - 1) -> None:
-    if not isinstance(value, int) or isinstance(value, bool) or not minimum <= value <= maximum:
-        raise SettingsError(f"{name} must be a whole number from {minimum} to {maximum} (got {value!r}).")
-
-
-@when_known
-def check_strings(name: str, values: object) -> None:
-    """Requires a list of strings. Rejects a single string, which Python would treat as a list of letters."""
-    if isinstance(values, str) or not isinstance(values, Sequence) or not all(isinstance(v, str) for v in values):
-        raise SettingsError(f'{name} must be a list of strings, such as ["one", "two"] (got {values!r}).')
-
-
 def check_image_version(app: str, image: pulumi.Input[str]) -> None:
     """Requires a fixed version. An Output only gets a warning, because version 0.1.0 deployed it unchecked."""
 
@@ -70,15 +50,6 @@ def check_image_version(app: str, image: pulumi.Input[str]) -> None:
         image.apply(warn_if_floating)
     else:
         check_image("image", image)
-
-
-def parse_duration(name: str, duration: object) -> int:
-    """Converts a duration such as ``90s``, ``45m`` or ``1h30m`` to seconds."""
-    match = _DURATION.fullmatch(duration) if isinstance(duration, str) else None
-    total = sum(int(part or 0) * unit for part, unit in zip(match.groups(), (3600, 60, 1), strict=True)) if match else 0
-    if not 0 < total <= _LONGEST_SECONDS:
-        raise SettingsError(f'{name} must be a time from "1s" to "24h", such as "45m" or "1h30m" (got {duration!r}).')
-    return total
 
 
 @when_known
@@ -201,9 +172,3 @@ def check_volumes(by_folder: object) -> None:
         if volume.name in ("tmp", SCHEDULE_VOLUME, SHARED_VOLUME, WRITABLE_VOLUME):
             raise SettingsError(f"The pods have a volume called {volume.name!r} already: give yours another name.")
     check_mount_paths("Pod's volumes", [str(folder) for folder in by_folder])
-
-
-@when_known
-def check_labels(name: str, value: object) -> None:
-    if not isinstance(value, Mapping) or not all(isinstance(part, str) for pair in value.items() for part in pair):
-        raise SettingsError(f'{name} must be a dict of strings, such as {{"app": "web"}} (got {value!r}).')

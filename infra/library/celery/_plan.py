@@ -10,6 +10,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, validated
 from .._stores import Store, Variable
+from .._value_checks import check_integer, check_strings, check_type
 from ..checks import SettingsError, _check_digest, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
@@ -57,28 +58,28 @@ class AppPlan:
     def __post_init__(self) -> None:
         check_name("A CeleryApp's name", self.name, _LONGEST_NAME)
         check_name("namespace", self.namespace)
-        _checks.check_type("broker", self.broker, RabbitMQ)
+        check_type("broker", self.broker, RabbitMQ)
         self._check_program()
         self._check_workers()
-        _checks.check_type("beat", self.beat, Beat, None)
-        _checks.check_type("results", self.results, RedisResults, ResultsFromSecret, None)
-        _checks.check_type("pod", self.pod, Pod)
-        _checks.check_type("web", self.web, Web, None)
-        _checks.check_type("flower", self.flower, Flower, None)
+        check_type("beat", self.beat, Beat, None)
+        check_type("results", self.results, RedisResults, ResultsFromSecret, None)
+        check_type("pod", self.pod, Pod)
+        check_type("web", self.web, Web, None)
+        check_type("flower", self.flower, Flower, None)
         self._check_variables()
         self._check_stores()
         if self.create_namespace:
             of_stores = [store.namespace for store in self.stores]
             validated(self._check_own_namespace, self.namespace, self.broker.namespace, of_stores)
         self._check_shared()
-        _checks.check_strings("env_from_secrets", self.env_from_secrets)
-        _checks.check_strings("env_from_config_maps", self.env_from_config_maps)
+        check_strings("env_from_secrets", self.env_from_secrets)
+        check_strings("env_from_config_maps", self.env_from_config_maps)
         if not isinstance(self.egress, Sequence) or not all(isinstance(egress, Egress) for egress in self.egress):
             raise SettingsError("egress must be a list such as [Egress.internet(443)].")
-        _checks.check_integer("alert_backlog", self.alert_backlog, 1)
+        check_integer("alert_backlog", self.alert_backlog, 1)
 
     def _check_variables(self) -> None:
-        _checks.check_strings("generated_secrets", self.generated_secrets)
+        check_strings("generated_secrets", self.generated_secrets)
         generated = dict.fromkeys(self.generated_secrets, "")
         sources = {"env": self.env, "secret_env": self.secret_env, "uses": self.uses, "generated_secrets": generated}
         for argument, variables in sources.items():
@@ -105,7 +106,7 @@ class AppPlan:
             raise SettingsError(f"The stores in uses need a namespace other than the app's, {namespace}.")
 
     def _check_shared(self) -> None:
-        _checks.check_type("shared", self.shared, SharedVolume, None)
+        check_type("shared", self.shared, SharedVolume, None)
         if self.shared is None:
             return
         for pod in (process.pod or self.pod for process in self.processes.values()):
@@ -131,7 +132,7 @@ class AppPlan:
             raise SettingsError('workers must name at least one set of workers, such as {"default": Worker()}.')
         for part, worker in self.workers.items():
             check_name("The name of a set of workers", part, MAX_PART_LENGTH)
-            _checks.check_type(f"workers[{part!r}]", worker, Worker)
+            check_type(f"workers[{part!r}]", worker, Worker)
             if isinstance(worker.replicas, Scale) and not self.cluster.keda_namespace:
                 raise SettingsError(f"The workers {part!r} can only scale with KEDA: set the cluster's keda_namespace.")
         _checks.check_distinct_object_names(self.workers)

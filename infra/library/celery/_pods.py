@@ -9,6 +9,7 @@ from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import InputMap, derive, merge_maps, reshape
 from .._job import JobArgs
+from .._value_checks import parse_duration
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
 from ..kubernetes.probes import Port
 from ..kubernetes.workload import (
@@ -155,7 +156,7 @@ def build_migration_args(
         **_common_pod_args(plan, plan.migration_name, migration, secrets, migration.command, _processes.UNBUFFERED),
         retries=_MIGRATION_RETRIES,
         skipped_image=skipped_image,
-        deadline_seconds=_checks.parse_duration("Migration's timeout", migration.timeout),
+        deadline_seconds=parse_duration("Migration's timeout", migration.timeout),
     )
 
 

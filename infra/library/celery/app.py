@@ -15,6 +15,7 @@ from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, mer
 from .._job import Job, find_rolled_back_image
 from .._renames import choose_object_name
 from .._stores import Store, Variable
+from .._value_checks import check_labels
 from ..checks import SettingsError, check_name
 from ..kubernetes._passwords import persistent_password
 from ..kubernetes._providers import on_cluster_of
@@ -288,7 +289,7 @@ class CeleryApp(pulumi.ComponentResource):
     def _check_publisher(self, namespace: object, own: object, name: str, labels: object, is_comparable: bool) -> None:
         """``is_comparable`` is False if only an Output's value shows whether the namespace is the app's ``own``."""
         check_name("A publisher's namespace", namespace)
-        _checks.check_labels("A publisher's labels", labels or {})
+        check_labels("A publisher's labels", labels or {})
         if namespace == own and not labels:
             raise SettingsError(f"The publisher {name!r} needs its pods' labels, or a namespace other than the app's.")
         if namespace == own and self._plan.create_namespace and not is_comparable:

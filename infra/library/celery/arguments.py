@@ -11,6 +11,7 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, when_known
+from .._value_checks import check_integer, check_labels, check_strings, check_type, parse_duration
 from ..checks import _DNS_LABEL, SettingsError, one_of
 from ..kubernetes.flows import INTERNET, Addresses, Namespace, Peer, Pods
 from ..kubernetes.resources import Resources, amount
@@ -42,10 +43,10 @@ class Scale:
     """The target number of waiting and running tasks per worker pod. ``None`` means five times ``concurrency``."""
 
     def __post_init__(self) -> None:
-        _checks.check_integer("Scale's minimum", self.minimum, 0)
-        _checks.check_integer("Scale's maximum", self.maximum, max(self.minimum, 1))
+        check_integer("Scale's minimum", self.minimum, 0)
+        check_integer("Scale's maximum", self.maximum, max(self.minimum, 1))
         if self.tasks_per_pod is not None:
-            _checks.check_integer("Scale's tasks_per_pod", self.tasks_per_pod, 1)
+            check_integer("Scale's tasks_per_pod", self.tasks_per_pod, 1)
 
 
 @accepts_inputs
@@ -77,8 +78,8 @@ class Pod:
     """Annotations for the pods."""
 
     def __post_init__(self) -> None:
-        _checks.check_integer("Pod's uid", self.uid, 1)
-        _checks.check_strings("Pod's pull_secrets", self.pull_secrets)
+        check_integer("Pod's uid", self.uid, 1)
+        check_strings("Pod's pull_secrets", self.pull_secrets)
         _checks.check_volumes(self.volumes)
         _checks.check_mount_paths("Pod's writable", self.writable, taken=self.volumes)
         if self.service_account and self.service_account_annotations:
@@ -103,7 +104,7 @@ class _Container:
         _checks.check_cpu(f"{class_name}'s cpu", self.cpu)
         _checks.check_size(f"{class_name}'s memory", self.memory)
         _checks.check_environment(f"{class_name}'s env", self.env)
-        _checks.check_type(f"{class_name}'s pod", self.pod, Pod, None)
+        check_type(f"{class_name}'s pod", self.pod, Pod, None)
 
     def _build_resource_requirements(self, cores: pulumi.Input[int]) -> Resources:
         limit = derive(lambda least, cpu: str(max(least, math.ceil(amount(cpu)))), cores, self.cpu)
@@ -156,17 +157,17 @@ class Worker(_Process):
         super().__post_init__()
         _checks.check_queue_names("Worker's queues", self.queues)
         if not isinstance(self.replicas, Scale):
-            _checks.check_integer("Worker's replicas", self.replicas, 0)
-        _checks.check_integer("Worker's concurrency", self.concurrency, 1)
-        _checks.check_integer("Worker's prefetch", self.prefetch, 1)
+            check_integer("Worker's replicas", self.replicas, 0)
+        check_integer("Worker's concurrency", self.concurrency, 1)
+        check_integer("Worker's prefetch", self.prefetch, 1)
         one_of("prefork", "threads", "gevent", "solo")("Worker's pool", self.pool)
         if self.pool == "solo":
             object.__setattr__(self, "concurrency", 1)
-        when_known(_checks.parse_duration)("Worker's longest_task", self.longest_task)
+        when_known(parse_duration)("Worker's longest_task", self.longest_task)
 
     @property
     def longest_task_seconds(self) -> pulumi.Input[int]:
-        return derive(_checks.parse_duration, "Worker's longest_task", self.longest_task)
+        return derive(parse_duration, "Worker's longest_task", self.longest_task)
 
     @property
     def resources(self) -> Resources:
@@ -217,7 +218,7 @@ class Migration(_Container):
         _checks.check_command("The migration's command", self.command)
         if not self.command:
             raise SettingsError('The migration needs a command, such as ["python", "manage.py", "migrate"].')
-        _checks.parse_duration("Migration's timeout", self.timeout)
+        parse_duration("Migration's timeout", self.timeout)
 
     @property
     def resources(self) -> Resources:
@@ -315,7 +316,7 @@ class Egress:
         if not self.ports:
             raise SettingsError("Egress needs at least one port.")
         for port in self.ports:
-            _checks.check_integer("Egress' port", port, 1, 65535)
+            check_integer("Egress' port", port, 1, 65535)
 
     @classmethod
     @accepts_inputs
@@ -334,7 +335,7 @@ class Egress:
         """
         namespace = derive(_parse_service_namespace, address)
         name = address.partition(".")[0] if isinstance(address, str) else "service"
-        _checks.check_labels("Egress.service's labels", labels or {})
+        check_labels("Egress.service's labels", labels or {})
         return cls(Pods(namespace, name, tuple(labels.items())) if labels else Namespace(namespace), ports)
 
     @classmethod

@@ -7,6 +7,7 @@ from dataclasses import KW_ONLY, dataclass, field
 import pulumi
 
 from .._inputs import InputMap, accepts_inputs, is_plain
+from .._value_checks import check_integer, check_strings, check_type
 from ..checks import SettingsError, check_name
 from ..kubernetes.resources import Resources
 from . import _checks
@@ -39,7 +40,7 @@ class Ingress:
     """
 
     def __post_init__(self) -> None:
-        _checks.check_type("Ingress' https_only", self.https_only, bool, None)
+        check_type("Ingress' https_only", self.https_only, bool, None)
         for argument in ("class_name", "tls_secret", "issuer"):
             if is_plain(value := getattr(self, argument)) and value != "" and not _is_name(value):
                 raise SettingsError(f"Ingress' {argument} must be the name of a Kubernetes object (got {value!r}).")
@@ -68,7 +69,7 @@ class HTTPRoute:
     """
 
     def __post_init__(self) -> None:
-        _checks.check_type("HTTPRoute's https_only", self.https_only, bool, None)
+        check_type("HTTPRoute's https_only", self.https_only, bool, None)
         if is_plain(self.gateway) and not all(map(_is_name, str(self.gateway).partition("/")[::2])):
             raise SettingsError(f'HTTPRoute\'s gateway must be like "NAMESPACE/NAME" (got {self.gateway!r}).')
         if is_plain(self.listener) and self.listener != "" and not _is_name(self.listener):
@@ -95,11 +96,11 @@ class _Server(_Container):
             raise SettingsError(
                 f'{class_name}\'s host must be a lowercase hostname like "shop.example" (got {self.host!r}).'
             )
-        _checks.check_type(f"{class_name}'s route", self.route, Ingress, HTTPRoute, None)
+        check_type(f"{class_name}'s route", self.route, Ingress, HTTPRoute, None)
         if self.route and not self.host:
             raise SettingsError(f"{class_name}'s route needs a host.")
         if self.clients is not None:
-            _checks.check_strings(f"{class_name}'s clients", self.clients)
+            check_strings(f"{class_name}'s clients", self.clients)
             for client in self.clients:
                 check_name(f"Each of {class_name}'s clients", client)
             if self.host and not self.clients:
@@ -139,12 +140,12 @@ class Web(_Server):
     def __post_init__(self) -> None:
         super().__post_init__()
         _checks.check_command("Web's command", self.command)
-        _checks.check_integer("Web's port", self.port, 1, 65535)
+        check_integer("Web's port", self.port, 1, 65535)
         _checks.check_static(self.static)
         if self.static and self.port == _checks.NGINX_PORT:
             raise SettingsError(f"Web's port cannot be {self.port} with static, because nginx listens on it.")
         if not isinstance(self.replicas, Scale):
-            _checks.check_integer("Web's replicas", self.replicas, 0)
+            check_integer("Web's replicas", self.replicas, 0)
         elif not self.replicas.minimum or self.replicas.tasks_per_pod:
             raise SettingsError("Web scales by CPU, so its Scale needs a minimum of 1 or more and no tasks_per_pod.")
         if is_plain(self.health_path) and not _is_path(self.health_path):
@@ -174,7 +175,7 @@ class Flower(_Server):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        _checks.check_strings("Flower's options", self.options)
+        check_strings("Flower's options", self.options)
         for word in (word for word in self.options if isinstance(word, str)):
             option = word.partition("=")[0].replace("_", "-")
             if option in ("--port", "--address", "--basic-auth", "--broker-api"):

@@ -11,7 +11,7 @@ import pulumi
 
 from .._errors import SettingsError, warn_once
 from .._inputs import derive, when_known
-from ..celery._checks import check_integer, check_strings, check_type, parse_duration
+from .._value_checks import check_integer, check_strings, check_type, parse_duration
 from ._checks import check_queue
 from ._dead_letters import QUORUM_LIMITS, RETENTION, SIZE_LIMIT, dead_letter_queue
 from ._policies import QUEUE_TARGETS, find_policy

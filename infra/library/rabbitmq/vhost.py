@@ -11,7 +11,7 @@ from .._changes import with_fixed_location
 from .._errors import warn_once
 from .._inputs import accepts_inputs, derive, validated
 from .._renames import choose_object_name
-from ..celery._checks import check_integer, check_labels, check_strings, check_type
+from .._value_checks import check_integer, check_labels, check_strings, check_type
 from ..checks import SettingsError, check_name
 from ..kubernetes._providers import on_cluster_of
 from ..kubernetes.flows import Pods
