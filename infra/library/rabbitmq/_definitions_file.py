@@ -26,6 +26,7 @@ _FIELDS = {
     "policies": {"vhost", "name", "pattern", "apply-to", "priority", "definition"},
 }
 _VERSION_KEYS = {"rabbit_version", "rabbitmq_version"}
+_UNREAD_METADATA = ("description", "limits", "protected_from_deletion")
 _Named = TypeVar("_Named", Exchange, Queue, Policy)
 
 
@@ -36,6 +37,8 @@ class DefinitionsFile:
     """The vhost's metadata, as fields of the operator's Vhost object."""
     omissions: list[str]
     """Descriptions of what the file has, and the definitions do not."""
+    vhost_hint: str
+    """A sentence that suggests another vhost, if the chosen one is probably a mistake."""
 
 
 def read_definitions(path: Path, vhost: str, *, supports_mirroring: bool = True) -> DefinitionsFile:
@@ -71,7 +74,7 @@ class _Reader:
         self._omitted["other vhosts"] = self._vhosts - {self._vhost}
         counted = [f"{kind} ({count})" for kind, count in Counter(self._list_unread_kinds()).items()]
         named = [f"{kind} ({list_some(names)})" for kind, names in self._omitted.items() if names]
-        return DefinitionsFile(definitions, self._vhost_spec, counted + named)
+        return DefinitionsFile(definitions, self._vhost_spec, counted + named, self._suggest_vhost(definitions))
 
     # The vhost.
 
@@ -87,6 +90,17 @@ class _Reader:
     def _list_vhosts_of(self, *sections: str) -> set[str]:
         return {entry.get("vhost", str, "") for section in sections for entry in self._file.list_entries(section)}
 
+    def _suggest_vhost(self, definitions: Definitions) -> str:
+        """The default, ``/``, is rarely meant if the topology is in another vhost."""
+        if self._vhost != "/":
+            return ""
+        if (original := self._file.get("original_vhost_name", str, "/")) != "/":
+            return f"The file is an export of the vhost {original!r}, but is loaded into '/': set vhost to adopt it."
+        others = self._list_vhosts_of("exchanges", "queues") - {"", "/"}
+        if others and not definitions.queues and not definitions.exchanges:
+            return f"The file has no queue or exchange in '/': set vhost to one of {list_some(others)}."
+        return ""
+
     def _is_in_vhost(self, entry: Entry) -> bool:
         return not self._vhosts or entry.get("vhost", str, "") in ("", self._vhost)
 
@@ -100,7 +114,7 @@ class _Reader:
         if tags := metadata.get("tags"):
             spec["tags"] = list(map(str, tags)) if isinstance(tags, list) else str(tags).split(",")
         if self._vhost != "/":
-            self._omitted["vhost settings"] = {key for key in ("description", "limits") if metadata.get(key)}
+            self._omitted["vhost settings"] = {key for key in _UNREAD_METADATA if metadata.get(key)}
         return spec
 
     def _list_unread_kinds(self) -> Iterator[str]:
@@ -197,7 +211,7 @@ class _Reader:
             may_lack_an_end = is_export or binding.queue.startswith(_checks.RESERVED)
             if may_lack_an_end and _checks.find_missing_end(binding, exchanges, queues):
                 # RabbitMQ exports the bindings of exclusive queues and internal exchanges, but not those themselves.
-                route = f"{binding.exchange} to {binding.queue or binding.to_exchange}"
+                route = f"{entry.place}: {binding.exchange} to {binding.queue or binding.to_exchange}"
                 self._omitted["bindings whose source or destination is not declared"].add(route)
                 continue
             with errors_at(entry.place):

@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -12,6 +13,9 @@ from .._errors import SettingsError
 
 LARGEST_MIB = 16
 _DEEPEST = 20
+_CONFLICT = object()
+"""The value of a key that an object has twice, with different values."""
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _T = TypeVar("_T")
 _TYPE_NAMES = {str: "a string", int: "a whole number", bool: "true or false", list: "a list", dict: "an object"}
 
@@ -71,7 +75,7 @@ def read_json_object(path: Path) -> Entry:
     content = _read_bytes(path)
     try:
         document = json.loads(content, object_pairs_hook=_build_object, parse_float=_parse_float)
-        _check_values(document, _DEEPEST)
+        _check_values(document, ())
     except json.JSONDecodeError as error:
         raise SettingsError(f"line {error.lineno}, column {error.colno}: {_explain(error)}.") from None
     except UnicodeDecodeError as error:
@@ -80,7 +84,7 @@ def read_json_object(path: Path) -> Entry:
     except RecursionError:
         raise SettingsError(f"the file has more than {_DEEPEST} levels of nesting.") from None
     except ValueError:
-        raise SettingsError("the file has an invalid number or Unicode escape.") from None
+        raise SettingsError("the file has a number with too many digits.") from None
     if not isinstance(document, dict):
         raise SettingsError("the file must contain one JSON object.")
     return Entry("", document)
@@ -104,9 +108,7 @@ def _read_bytes(path: Path) -> bytes:
 def _build_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields: dict[str, Any] = {}
     for key, value in pairs:
-        if key in fields and fields[key] != value:
-            raise SettingsError(f"an object has the key {key!r} twice, with different values.")
-        fields[key] = value
+        fields[key] = _CONFLICT if key in fields and fields[key] != value else value
     return fields
 
 
@@ -115,17 +117,32 @@ def _parse_float(text: str) -> float:
     return int(number) if number.is_integer() else number
 
 
-def _check_values(value: object, levels: int) -> None:
-    """Raises ``ValueError`` or ``RecursionError`` for values that Python reads, but Pulumi cannot send."""
-    if levels < 0:
+def _check_values(value: object, path: tuple[str | int, ...]) -> None:
+    """Rejects values that Python reads, but that are ambiguous or that Pulumi cannot send."""
+    if len(path) > _DEEPEST:
         raise RecursionError
-    if isinstance(value, str):
-        value.encode()
-    elif isinstance(value, float) and not math.isfinite(value):
-        raise ValueError
-    elif isinstance(value, dict | list):
-        for item in (*value, *value.values()) if isinstance(value, dict) else value:
-            _check_values(item, levels - 1)
+    if fault := _find_fault(value):
+        raise SettingsError(f"{_format_path(path)} {fault}.")
+    if isinstance(value, dict):
+        for key, item in value.items():
+            _check_values(key, path)
+            _check_values(item, (*path, key))
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            _check_values(item, (*path, index))
+
+
+def _find_fault(value: object) -> str:
+    if value is _CONFLICT:
+        return "appears twice, with different values"
+    if isinstance(value, float) and not math.isfinite(value):
+        return "must be a finite number"
+    return "has an invalid Unicode escape" if isinstance(value, str) and _SURROGATE.search(value) else ""
+
+
+def _format_path(path: tuple[str | int, ...]) -> str:
+    steps = (f".{step}" if isinstance(step, str) and re.fullmatch(r"[\w-]+", step) else f"[{step!r}]" for step in path)
+    return "".join(steps).removeprefix(".") or "the file"
 
 
 def _explain(error: json.JSONDecodeError) -> str:

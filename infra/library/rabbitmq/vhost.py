@@ -21,7 +21,7 @@ from ._checks import list_usable_exchanges
 from ._clients import ClientPlan
 from ._clients import VhostClient as VhostClient
 from ._dead_letters import dead_letter_queue
-from ._definitions_file import read_definitions
+from ._definitions_file import DefinitionsFile, read_definitions
 from ._diagram import draw_topology
 from ._queue_defaults import check_short_form, expand_queues, has_dead_letter_queue, is_work_queue, retry_queue
 from ._shared_topology import SharedTopology
@@ -130,8 +130,7 @@ class Vhost(pulumi.ComponentResource):
                 ``False`` to adopt a running vhost, because the operator would clear its description.
         """
         file = read_definitions(Path(path), vhost, supports_mirroring=isinstance(broker, _ExistingRabbitMQ))
-        if file.omissions:
-            warn_once(f"{name} leaves out these parts of {path}: {'; '.join(file.omissions)}.")
+        _warn_about_file(name, path, file)
         arguments = vars(file.definitions) | {"broker": broker, "create_vhost": create_vhost, "opts": opts}
         return _ImportedVhost(name, file.vhost_spec, arguments)
 
@@ -235,6 +234,13 @@ class _ImportedVhost(Vhost):
     def __init__(self, name: str, vhost_spec: Mapping[str, Any], arguments: Mapping[str, Any]) -> None:
         self._vhost_spec = vhost_spec
         super().__init__(name, **arguments)
+
+
+def _warn_about_file(name: str, path: str | Path, file: DefinitionsFile) -> None:
+    if file.omissions:
+        warn_once(f"{name} leaves out these parts of {path}: {'; '.join(file.omissions)}. {file.vhost_hint}".rstrip())
+    elif file.vhost_hint:
+        warn_once(f"{path}: {file.vhost_hint}")
 
 
 def _check_arguments(definitions: Definitions, alert_backlog: object) -> None:

@@ -97,6 +97,21 @@ def test_export_of_one_vhost_loads_under_another_name(file: Path) -> None:
     assert len(read(file, document, "other").definitions.policies) == 2
 
 
+@pytest.mark.parametrize(
+    "document",
+    [
+        {"original_vhost_name": "shop", "queues": [{"name": "a"}]},
+        {"vhosts": [{"name": "/"}, {"name": "shop"}], "queues": [{"name": "a", "vhost": "shop"}]},
+    ],
+)
+def test_default_vhost_gets_a_hint_if_the_topology_is_elsewhere(file: Path, document, monkeypatch) -> None:
+    assert read(file, document, "shop").vhost_hint == ""
+    warnings = []
+    monkeypatch.setattr(pulumi.log, "warn", lambda message, *_: warnings.append(message))
+    record(lambda: Vhost.from_definitions("a", file, broker=RabbitMQ.existing("mq", namespace="mq")))
+    assert ["set vhost" in warning and "'shop'" in warning for warning in warnings] == [True]
+
+
 def test_binding_of_a_server_named_queue_is_no_mistake(file: Path) -> None:
     assert read(file, {"bindings": [{"source": "amq.topic", "destination": "amq.gen-1"}]}).definitions.bindings == []
 
@@ -112,7 +127,7 @@ def test_what_the_operator_cannot_declare_is_named(file: Path) -> None:
     result = read(file, document, supports_mirroring=False)
     assert [binding.queue for binding in result.definitions.bindings] == ["a"]
     assert result.definitions.policies == []
-    for name in ("hidden", "amq.gen-1", "argument", "hidden to exclusive", "mirror"):
+    for name in ("hidden", "amq.gen-1", "argument", "bindings[1]: hidden to exclusive", "mirror"):
         assert f"('{name}')" in " ".join(result.omissions)
     assert len(read(file, document).definitions.policies) == 1
 
@@ -126,8 +141,11 @@ def test_what_the_operator_cannot_declare_is_named(file: Path) -> None:
         (b"{\n// queues\n}", "line 2, column 1: JSON does not allow comments"),
         (f'{{"users": [{{"password": {SECRET}}}]}}'.encode(), "line 1, column 25: invalid JSON"),
         (b'{\n"queues": "\xe9"}', "line 2 is not UTF-8"),
-        (b'{"queues": [], "queues": [1]}', "the key 'queues' twice"),
-        (b'{"queues": [NaN]}', "invalid number"),
+        (b'{"queues": [], "queues": [1]}', "queues appears twice"),
+        (b'{"queues": [{"name": "a", "name": "b"}]}', "queues[0].name appears twice"),
+        (rb'{"queues": [{"name": "\ud800"}]}', "queues[0].name has an invalid Unicode escape"),
+        (rb'{"queues": [{"a\nb": 1e999}]}', r"queues[0]['a\nb'] must be a finite number"),
+        (b'{"queues": [NaN]}', "queues[0] must be a finite number"),
         pytest.param(b"[" * 100_000, "levels of nesting", id="deep"),
         pytest.param(b" " * (LARGEST_MIB * 2**20 + 1), "larger than 16 MiB", id="large"),
         ([], "one JSON object"),
