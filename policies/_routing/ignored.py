@@ -4,7 +4,8 @@ import re
 
 from .keys import ANY, has_wildcard, parse_pattern
 from .objects import Binding, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
-from .refusals import DECLARED_ELSEWHERE, format_suggestion
+from .plugins import HASH_ARGUMENTS
+from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion
 from .settings import (
     APPLY_TO,
     ARGUMENTS,
@@ -20,6 +21,8 @@ from .vhost import Vhost
 
 INTENDED = "that is intended"
 _SAFETY_NETS = ("dead-letter-exchange", "alternate-exchange")
+_STORAGE_ARGUMENTS = ("x-queue-type", "x-queue-mode", "x-queue-version", "x-quorum-initial-group-size")
+"""Some clients also pass these to their exchanges, where they change no route."""
 
 
 def find_ignored(traffic: Traffic) -> Problems:
@@ -131,10 +134,12 @@ def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
 
 
 def _check_exchange_arguments(exchange: Exchange) -> Problems:
-    for name in sorted(exchange.arguments.keys() - {"alternate-exchange"}):
-        intended = find_intended(name, ["alternate-exchange"])
+    known = ["alternate-exchange", *(HASH_ARGUMENTS if exchange.routing_type == "x-consistent-hash" else ())]
+    for name in sorted(exchange.arguments.keys() - known):
+        intended = find_intended(name, known)
         if intended or name in ARGUMENTS or name in POLICY_KEYS:
-            yield Problem(exchange, f"an exchange ignores the argument {name}{format_suggestion(intended)}")
+            doubt = "its queues have that setting themselves" if name in _STORAGE_ARGUMENTS else ""
+            yield Problem(exchange, f"an exchange ignores the argument {name}{format_suggestion(intended)}", doubt)
         elif not exchange.type.startswith("x-"):
             text = f"a {exchange.type} exchange ignores the argument {name}"
             yield Problem(exchange, text, "a plugin or a client reads it")
@@ -179,6 +184,9 @@ def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:
         yield Problem(binding, f"the {kind} exchange {exchange.name} does not compare headers")
     if kind != "headers":
         return
+    for name, value in binding.conditions.items():
+        if "x-match" not in binding.arguments and value in MATCH_MODES and find_intended(name, ["x-match"]):
+            yield Problem(binding, f"{exchange.name} takes {name} for a header{format_suggestion('x-match')}")
     if skipped := sorted(binding.arguments.keys() - binding.conditions.keys() - {"x-match"}):
         yield Problem(
             binding, f"{exchange.name} ignores {', '.join(skipped)} unless x-match is all-with-x or any-with-x"

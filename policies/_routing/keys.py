@@ -12,6 +12,9 @@ class Wildcard(Enum):
     ONE = "*"
     MANY = "#"
 
+    # Keys are hashed very often, and Enum's own method is slow.
+    __hash__ = object.__hash__
+
 
 Keys = tuple[str | Wildcard, ...]
 Item = TypeVar("Item")

@@ -7,7 +7,7 @@ not delivering the message.
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from .objects import Problem, Problems
+from .objects import Problem, Problems, Queue
 from .router import Arrival
 from .traffic import Traffic
 
@@ -23,7 +23,7 @@ def find_loops(traffic: Traffic) -> Problems:
     for cycle in _find_cycles(traffic.successors):
         queue = cycle[0].queue
         if len(cycle) == 1 and not traffic.has_ttl(queue):
-            doubt = "no consumer rejects messages there" if queue in traffic.keepers else ""
+            doubt = _find_doubt_about_return(traffic, queue)
             yield _make_problem(traffic, cycle, f"a message rejected in {_describe(cycle)} at once, without end", doubt)
         elif consumed := [index for index, arrival in enumerate(cycle) if not traffic.has_ttl(arrival.queue)]:
             cycle = _rotate(cycle, consumed[0])
@@ -31,6 +31,13 @@ def find_loops(traffic: Traffic) -> Problems:
             if len(consumed) == 1 and traffic.vhost.settings[cycle[0].queue].get("delivery-limit", -1) >= 0:
                 text += ". A message that is requeued beyond the limit takes the same way, but never returns"
             yield _make_problem(traffic, cycle, text, "the consumer limits them, for example with the header x-death")
+
+
+def _find_doubt_about_return(traffic: Traffic, queue: Queue) -> str:
+    exchange = traffic.vhost.exchanges.get(traffic.vhost.settings[queue]["dead-letter-exchange"])
+    if exchange and exchange.type == "x-delayed-message":
+        return "the header x-delay delays it, and the consumer limits the rounds"
+    return "no consumer rejects messages there" if queue in traffic.keepers else ""
 
 
 def _make_problem(traffic: Traffic, cycle: list[Arrival], text: str, doubt: str) -> Problem:

@@ -11,16 +11,17 @@ from .vhost import BUILT_IN, Vhost
 
 _BOUND_ELSEWHERE = "another stack or a client adds a binding"
 _OTHER_KEYS = "publishers use only keys that do match"
+_MOST_STOPS = 3
 _SHORTEST_RETENTION = 3_600_000
 """A shorter TTL on a queue of dead letters suggests a retry delay."""
 
 
 def find_losses(traffic: Traffic) -> Problems:
     vhost = traffic.vhost
-    for arrival in traffic.successors:
-        yield from _check_dead_letters(traffic, arrival)
+    yield from _check_all_dead_letters(traffic)
+    last_keepers = _find_last_keepers(traffic)
     for queue in vhost.queues.values():
-        yield from _check_lifetime(traffic, queue)
+        yield from _check_lifetime(traffic, queue, is_last_keeper=queue in last_keepers)
         yield from _check_limits(traffic, queue)
     for exchange in vhost.exchanges.values():
         yield from _check_exchange(traffic, exchange)
@@ -47,10 +48,36 @@ def _is_unused(vhost: Vhost, exchange: Destination) -> bool:
     return exchange.name in BUILT_IN and exchange.name not in vhost.bindings
 
 
+def _describe_stops(exchanges: list[str]) -> str:
+    first, *others = exchanges or ["the default exchange"]
+    if len(others) > _MOST_STOPS:
+        return f"{first} and on to {len(others)} other exchanges"
+    return f"{first} and on to {', '.join(others)}" if others else first
+
+
 def _describe_keys(keys: Keys) -> str:
     if keys == ANY:
         return "the publisher's key"
     return f"the key {format_keys(keys)}" if keys else "an empty key"
+
+
+def _check_all_dead_letters(traffic: Traffic) -> Problems:
+    """Reports an overlap of patterns only if it adds something to what is known about its queue."""
+    reported = set()
+    for arrival in sorted(traffic.successors, key=lambda arrival: traffic.is_overlap(arrival.keys)):
+        for problem in _check_dead_letters(traffic, arrival):
+            if (arrival.queue, problem.doubt) not in reported or not traffic.is_overlap(arrival.keys):
+                reported.add((arrival.queue, problem.doubt))
+                yield problem
+
+
+def _is_delay_level(traffic: Traffic, queue: Queue, message: Message) -> bool:
+    """Recognises a cascade in which the key selects or skips the next delay. Only its last level is reported."""
+    route = traffic.route(message)
+    selects = any(traffic.has_ttl(target.queue) for target in route.arrivals)
+    skips = any(not binding.to_queue and binding.source == message.exchange for binding in route.bindings)
+    has_own_queue = any(binding.to_queue and binding.source == message.exchange for binding in route.bindings)
+    return traffic.has_ttl(queue) and selects and skips and has_own_queue
 
 
 def _check_dead_letters(traffic: Traffic, arrival: Arrival) -> Problems:
@@ -59,7 +86,7 @@ def _check_dead_letters(traffic: Traffic, arrival: Arrival) -> Problems:
     # In a shared retry queue, the key is by design the name of the queue to return to.
     if not message or (message == (DEFAULT_EXCHANGE, ANY) and traffic.has_ttl(queue)):
         return
-    if dead_end := _find_dead_end(traffic, message):
+    if not _is_delay_level(traffic, queue, message) and (dead_end := _find_dead_end(traffic, message)):
         path, doubt = dead_end
         has_own_key = "dead-letter-routing-key" in traffic.vhost.settings[queue]
         if arrival in traffic.guesses and not has_own_key:
@@ -77,14 +104,14 @@ def _find_dead_end(traffic: Traffic, message: Message) -> tuple[str, str] | None
     vhost = traffic.vhost
     route = traffic.route(message)
     stops = list(dict.fromkeys(route.exchanges))
-    path = f"goes to {' and on to '.join(stops) or 'the default exchange'} with {_describe_keys(message.keys)}"
+    path = f"goes to {_describe_stops(stops)} with {_describe_keys(message.keys)}"
     if route.arrivals:
         return f"{path}, which reaches a queue only for some keys", _OTHER_KEYS
     if route.is_conditional:
         return f"{path}, where its headers or a plugin decide", "every message matches a binding"
     if route.missing:
         doubt = DECLARED_ELSEWHERE if any(map(vhost.may_be_external, route.missing)) else ""
-        return f"goes to {' and on to '.join([*stops, route.missing[0]])}, which is not declared", doubt
+        return f"goes to {_describe_stops([*stops[:1], route.missing[0]])}, which is not declared", doubt
     if message.exchange == DEFAULT_EXCHANGE:
         doubt = DECLARED_ELSEWHERE if vhost.may_be_external(format_keys(message.keys)) else ""
         return f"{path}, which is not the name of a queue", doubt
@@ -114,9 +141,20 @@ def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
         yield Problem(binding, f"a message from {binding.source} {dead_end[0]}", _BOUND_ELSEWHERE)
 
 
-def _check_lifetime(traffic: Traffic, queue: Queue) -> Problems:
+def _find_last_keepers(traffic: Traffic) -> set[Queue]:
+    """Returns the temporary queues with dead letters of which no permanent queue gets a copy."""
+    temporary = {queue for queue in traffic.keepers if _is_temporary(traffic.vhost, queue)}
+    return {queue for group in traffic.keeper_groups if group <= temporary for queue in group}
+
+
+def _is_temporary(vhost: Vhost, queue: Queue) -> bool:
+    settings = vhost.settings[queue]
+    return queue.auto_delete or "expires" in settings or settings.get("overflow") == "drop-head"
+
+
+def _check_lifetime(traffic: Traffic, queue: Queue, *, is_last_keeper: bool) -> Problems:
     """Nobody is expected to consume a queue of dead letters continuously."""
-    doubt = "" if queue in traffic.keepers else "it always has a consumer, or its messages are disposable"
+    doubt = "" if is_last_keeper else "it always has a consumer, or its messages are disposable"
     if source := traffic.vhost.find_source(queue, "expires"):
         idle = traffic.vhost.settings[queue]["expires"]
         yield Problem(

@@ -27,3 +27,5 @@ EXCHANGE_TYPES = {
     "x-recent-history": "recent_history_exchange",
 }
 """The plugin that each type needs, without the prefix ``rabbitmq_``."""
+HASH_ARGUMENTS = ("hash-header", "hash-property")
+"""What a consistent-hash exchange can hash instead of the routing key."""

@@ -3,12 +3,12 @@
 import re
 
 from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, is_invalid_pattern
-from .plugins import BUNDLED, EXCHANGE_TYPES
+from .plugins import BUNDLED, EXCHANGE_TYPES, HASH_ARGUMENTS
 from .settings import APPLY_TO, ARGUMENTS, OF_OTHER_RELEASES, POLICY_KEYS, QUEUE_TYPES, QUORUM, STREAM, find_intended
 from .vhost import BUILT_IN, Vhost
 
 DECLARED_ELSEWHERE = "another stack or a client declares it"
-_MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
+MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
 _NAME_BYTES = 255
 
 
@@ -86,6 +86,8 @@ def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
         yield Problem(exchange, f"there is no exchange type {exchange.type}{format_suggestion(intended)}", doubt)
     if exchange.type == "x-delayed-message" and exchange.routing_type not in EXCHANGE_TYPES:
         yield Problem(exchange, "the argument x-delayed-type must name an exchange type")
+    if exchange.type == "x-consistent-hash" and all(name in exchange.arguments for name in HASH_ARGUMENTS):
+        yield Problem(exchange, f"it can have the argument {' or '.join(HASH_ARGUMENTS)}, but not both")
     if not isinstance(exchange.arguments.get("alternate-exchange", ""), str):
         yield Problem(exchange, "the argument alternate-exchange must be a string")
 
@@ -94,8 +96,8 @@ def _check_binding(vhost: Vhost, binding: Binding) -> Problems:
     if not binding.source or not binding.destination:
         yield Problem(binding, "it needs a source and a destination, and the default exchange cannot be bound")
     source = vhost.exchanges.get(binding.source)
-    if source and source.type == "headers" and binding.match_mode not in _MATCH_MODES:
-        yield Problem(binding, f"x-match is {binding.match_mode!r}, but must be one of {', '.join(_MATCH_MODES)}")
+    if source and source.type == "headers" and binding.match_mode not in MATCH_MODES:
+        yield Problem(binding, f"x-match is {binding.match_mode!r}, but must be one of {', '.join(MATCH_MODES)}")
     if source and source.type == "x-consistent-hash" and not re.fullmatch(r"0*[1-9]\d*", binding.key):
         yield Problem(binding, f"the key is {binding.key!r}, but {source.name} needs a weight such as '1'")
 

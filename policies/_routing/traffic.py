@@ -4,10 +4,13 @@ from collections import defaultdict
 from collections.abc import Iterable
 from functools import cache
 
-from .keys import ANY, has_wildcard, parse_key
+from .keys import ANY, Keys, has_wildcard, parse_key
 from .objects import Binding, Queue
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Router
 from .vhost import Vhost
+
+_MOST_OVERLAPS = 2
+"""How many overlaps of patterns are followed from each queue. Binary delay queues double them at each of 28 levels."""
 
 
 class Traffic:
@@ -24,13 +27,21 @@ class Traffic:
         """The arrivals whose keys depend on bindings or exchanges that someone else may declare."""
         self._used: set[Binding] = set()
         self._deliveries: dict[Message, list[Arrival]] = {}
+        self._bound_keys = {self.router.get_keys(binding) for binding in vhost.list_objects(Binding)}
+        self._overlaps: dict[Queue, set[Keys]] = defaultdict(set)
         self._publish_to_bindings()
         self._publish_by_name()
-        self.keepers = self._find_keepers()
+        self.keeper_groups = self._group_keepers()
+        """For each kind of dead letter or unroutable message, the queues that receive it."""
+        self.keepers = {queue for group in self.keeper_groups for queue in group}
         """The queues that receive unroutable messages, or the dead letters of other queues."""
 
     def has_ttl(self, queue: Queue | None) -> bool:
         return queue is not None and "message-ttl" in self.vhost.settings[queue]
+
+    def is_overlap(self, keys: Keys) -> bool:
+        """Returns whether the set is no binding's own pattern, but what several patterns on a path have in common."""
+        return has_wildcard(keys) and keys not in self._bound_keys
 
     def _list_exchanges_in(self, setting: str) -> set[str]:
         return {settings[setting] for settings in self.vhost.settings.values() if settings.get(setting)}
@@ -68,17 +79,27 @@ class Traffic:
 
     def _follow(self, arrivals: Iterable[Arrival], *, is_guess: bool) -> set[Queue]:
         """Records these arrivals and those of their dead letters, and returns the queues of all of them."""
-        pending = list(arrivals)
+        pending = list(filter(self._admit, arrivals))
         for arrival in pending:
             if arrival in self.successors:
                 continue
             message = self.router.dead_letter(arrival)
-            self.successors[arrival] = self._deliver(message) if message else []
-            self.dead_letter_targets[arrival.queue].update(target.queue for target in self.successors[arrival])
+            targets = self._deliver(message) if message else []
+            self.successors[arrival] = list(filter(self._admit, targets))
+            self.dead_letter_targets[arrival.queue].update(target.queue for target in targets)
             pending += self.successors[arrival]
             if is_guess:
                 self.guesses.add(arrival)
         return {arrival.queue for arrival in pending}
+
+    def _admit(self, arrival: Arrival) -> bool:
+        """Returns whether to follow an arrival, and counts it if it is an overlap."""
+        if not self.is_overlap(arrival.keys):
+            return True
+        admitted = self._overlaps[arrival.queue]
+        if len(admitted) < _MOST_OVERLAPS:
+            admitted.add(arrival.keys)
+        return arrival.keys in admitted
 
     def _deliver(self, message: Message) -> list[Arrival]:
         if message.exchange == DEFAULT_EXCHANGE and has_wildcard(message.keys):
@@ -89,8 +110,28 @@ class Traffic:
             self._deliveries[message] = self.route(message).arrivals
         return self._deliveries[message]
 
-    def _find_keepers(self) -> set[Queue]:
-        keepers = {target for queue, targets in self.dead_letter_targets.items() for target in targets - {queue}}
+    def _group_keepers(self) -> list[set[Queue]]:
+        """Leaves out the work queues to which a delay queue returns messages."""
+        work = self._find_work_queues()
+        groups = []
+        for arrival in self.successors:
+            if message := self.router.dead_letter(arrival):
+                targets = {target.queue for target in self._deliver(message)} - {arrival.queue}
+                is_delay = self.has_ttl(arrival.queue)
+                groups.append(targets - work if is_delay else targets)
         for name in self._list_exchanges_in("alternate-exchange"):
-            keepers.update(arrival.queue for arrival in self.route(Message(name, ANY)).arrivals)
-        return keepers
+            groups.append({arrival.queue for arrival in self.route(Message(name, ANY)).arrivals})
+        return groups
+
+    def _find_work_queues(self) -> set[Queue]:
+        """Returns the queues that are bound to an exchange without dead letters, or that get their own retries."""
+        fed = self._list_exchanges_in("dead-letter-exchange") | self._list_exchanges_in("alternate-exchange")
+        bindings = [binding for binding in self.vhost.list_objects(Binding) if binding.to_queue]
+        fed |= {binding.destination for binding in self._used if not binding.to_queue}
+        bound = {binding.destination for binding in bindings if binding.source not in fed}
+        targets = self.dead_letter_targets
+        return {
+            queue
+            for queue in self.vhost.queues.values()
+            if queue.name in bound or any(queue in targets[other] for other in targets[queue] - {queue})
+        }

@@ -29,7 +29,9 @@ def find_duplicates(stack: Stack) -> Problems:
 
 
 def find_ignored(stack: Stack) -> Problems:
-    return _check_vhosts(stack, ignored.find_ignored)
+    for topology in read_topologies(stack).values():
+        yield from operators.find_overridden_types(topology)
+    yield from _check_vhosts(stack, ignored.find_ignored)
 
 
 def find_losses(stack: Stack) -> Problems:

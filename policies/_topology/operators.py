@@ -6,7 +6,7 @@ from collections import defaultdict
 from .._routing.objects import Declared, Problem, Problems, is_invalid_pattern
 from .._routing.plugins import BUNDLED, COMMUNITY
 from .._routing.refusals import DECLARED_ELSEWHERE, check_plugin, format_suggestion
-from .._routing.settings import APPLY_TO, EXCHANGE, QUEUE_TYPES, find_intended
+from .._routing.settings import APPLY_TO, EXCHANGE, QUEUE_TYPES, SETTINGS, find_intended
 from ..resources import Resource, Stack, as_mapping, known_or_none
 from ..workloads import CLUSTER
 from .specs import DEFAULTS, REFERENCE, first_text, get_field, is_hidden
@@ -15,6 +15,11 @@ from .vhosts import Topology, is_retained, list_plugins, locate_broker
 _ALLOWED_NAMESPACES = "rabbitmq.com/topology-allowed-namespaces"
 _OFFICIAL_IMAGE = re.compile(r"$|(docker\.io/)?(library/)?rabbitmq[:@]")
 _TYPE_NAMES = {str: "a string", int: "an integer", bool: "true or false", dict: "an object"}
+_UNREAD_FIELDS = {
+    "Queue": ("deleteIfEmpty", "deleteIfUnused", "deletionPolicy"),
+    **dict.fromkeys(("Exchange", "Binding", "Policy", "OperatorPolicy"), ()),
+}
+"""The remaining fields of the kinds that the model reads completely."""
 _CHOICES = {
     ("Binding", "destinationType"): ("queue", "exchange"),
     ("Vhost", "defaultQueueType"): QUEUE_TYPES,
@@ -68,8 +73,7 @@ def _check_fields(resource: Resource) -> Problems:
         if name == REFERENCE or value is None or is_hidden(resource, f"spec.{name}"):
             continue
         if name not in defaults:
-            if intended := find_intended(name, defaults):
-                yield _problem(resource, f"there is no field spec.{name}{format_suggestion(intended)}")
+            yield from _check_unknown_field(resource, name)
         elif type(value) is not type(defaults[name]):
             yield _problem(resource, f"spec.{name} is {value!r}, but must be {_TYPE_NAMES[type(defaults[name])]}")
         elif value not in (choices := _CHOICES.get((resource.kind, name), (value,))):
@@ -80,6 +84,29 @@ def _check_fields(resource: Resource) -> Problems:
     targets = [first_text(resource.get(f"spec.{REFERENCE}.{path}")) for path in ("name", "connectionSecret.name")]
     if None not in targets and targets.count("") != 1:
         yield _problem(resource, f"spec.{REFERENCE} needs either a name or a connectionSecret")
+
+
+def _check_unknown_field(resource: Resource, name: str) -> Problems:
+    defaults = DEFAULTS[resource.kind]
+    text = f"there is no field spec.{name}"
+    if intended := find_intended(name, defaults):
+        yield _problem(resource, f"{text}{format_suggestion(intended)}")
+    elif resource.kind not in _UNREAD_FIELDS or name in _UNREAD_FIELDS[resource.kind]:
+        return
+    elif name.startswith("x-") or name in SETTINGS:
+        yield _problem(
+            resource, f"{text}: move it into spec.{'arguments' if 'arguments' in defaults else 'definition'}"
+        )
+    else:
+        yield _problem(resource, text, "the operator's release has it")
+
+
+def find_overridden_types(topology: Topology) -> Problems:
+    for queue in topology.vhost.queues.values():
+        kind = topology.vhost.get_type(queue)
+        argument = get_field(queue.origin, "arguments").get("x-queue-type", kind)
+        if argument and argument != kind:
+            yield Problem(queue, f"spec.type makes it a {kind} queue, although x-queue-type is {argument}")
 
 
 def _check_permissions(resource: Resource) -> Problems:

@@ -1,20 +1,23 @@
 """Groups a stack's custom resources by broker and vhost."""
 
+import glob
 import re
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
-from .._routing.objects import Binding, Declared, Destination, Policy, compile_pattern, is_invalid_pattern
+from .._routing.objects import Declared, Exchange, Policy, compile_pattern, is_invalid_pattern
 from .._routing.settings import CLASSIC
 from .._routing.traffic import Traffic
 from .._routing.vhost import Vhost
-from ..resources import Resource, Stack, as_sequence
+from ..resources import Resource, Stack, as_mapping, as_sequence, known_or_none
 from ..workloads import CLUSTER
 from .specs import DEFAULTS, Location, first_text, is_hidden, locate, read_object
 
 PLUGINS = "spec.rabbitmq.additionalPlugins"
+EXISTING_EXCHANGES = "eco2.dev/existing-exchanges"
+"""An annotation with the exchanges that someone else declares, one on each line."""
 _CONFIG = "spec.rabbitmq.additionalConfig"
 
 
@@ -97,10 +100,9 @@ class Topology:
                 names += [first_text(resource.get(f"spec.{field}")) for field in ("srcQueue", "destQueue")]
             elif resource.kind == "SuperStream":
                 names += [f"{first_text(resource.get(path))}*" for path in ("metadata.name", "spec.name")]
-        # The component refuses a binding to an undeclared exchange, unless that is marked as existing.
-        bindings = [item for item in self._objects if isinstance(item, Binding) and item.origin.is_in_vhost_component]
-        declared = {item.name for item in self._objects if isinstance(item, Destination)}
-        names += {name for binding in bindings for name in (binding.source, binding.destination)} - declared
+        existing = {name for resource in self.resources for name in _list_existing_exchanges(resource)}
+        declared = {item.name for item in self._objects if isinstance(item, Exchange)}
+        names += map(glob.escape, existing - declared)
         return list(filter(None, names))
 
     def _find_default_queue_type(self) -> str | None:
@@ -108,6 +110,11 @@ class Topology:
         if own != "":
             return own
         return self._get_config("default_queue_type", CLASSIC) if self._is_owned() else None
+
+
+def _list_existing_exchanges(resource: Resource) -> list[str]:
+    annotations = as_mapping(known_or_none(resource.get("metadata.annotations")))
+    return (first_text(annotations.get(EXISTING_EXCHANGES)) or "").splitlines()
 
 
 def is_retained(resource: Resource) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from .._routing.keys import parse_key
 from .._routing.objects import Binding
 from .._routing.router import Message
-from .._topology.specs import locate
+from .._topology.specs import Location, locate
 from .._topology.style import ARCHIVE, DEAD, DELAY, list_styled, list_work_queues
 from .._topology.vhosts import Topology, read_topologies
 from ..resources import UNKNOWN, Part, Resource, Stack
@@ -63,7 +63,9 @@ def list_service_topologies(stack: Stack, service: Resource) -> list[Topology]:
     """Returns the vhost in the service's Permission, or else all vhosts. An incomplete one makes the rule undecided."""
     topologies = read_topologies(stack)
     _, permission = find_rabbitmq_user(stack, service)
-    found = [topologies[locate(permission)]] if permission else list(topologies.values())
+    # A name and a connection Secret can refer to the same broker, so only the vhost's name is compared.
+    wanted = Location(None, None, locate(permission).vhost if permission else None)
+    found = [topology for location, topology in topologies.items() if wanted.may_equal(location)]
     if not all(topology.is_complete for topology in found):
         UNKNOWN.record_use()
     return found

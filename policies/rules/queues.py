@@ -30,6 +30,7 @@ from ..rule import Setting, Violations, is_named, rule
 EXACT = re.compile(r"\^((?:[A-Za-z0-9_]|\\[^A-Za-z0-9])+)\$")
 """A pattern for one name: anchored, and every character that could mean something else is escaped."""
 MILLISECONDS_A_DAY = 86_400_000
+_TRANSIENT = "it is not durable, so a restart of the broker deletes its messages"
 
 TOPOLOGY = "Change the definitions that you pass to Topology, or create them with work_queues()"
 
@@ -77,7 +78,10 @@ def require_quorum_queues(queue: Resource) -> Violations:
     if queue.has_queue_style:
         yield from queue.must_be("spec.type", "quorum")
     if queue.has_queue_style or not queue.get("spec.autoDelete"):
-        yield from queue.must_be("spec.durable", True)
+        # The operator's default is a transient queue, but in a Vhost someone has asked for one.
+        is_chosen = queue.is_in_vhost_component and not queue.has_queue_style
+        for violation in queue.must_be("spec.durable", True):
+            yield replace(violation, text=_TRANSIENT, is_notice=True) if is_chosen else violation
 
 
 @rule("Queue", remedy="Move the arguments to the queue's Policy", is_style=True)

@@ -46,9 +46,11 @@ def check_short_form(given: Definitions) -> None:
     for name, kind in (("exchanges", Exchange), ("queues", Queue), ("bindings", Binding), ("policies", Policy)):
         for item in getattr(given, name):
             check_type(f"Each of a Vhost's {name}", item, kind)
+    topics = {"amq.topic", *(exchange.name for exchange in given.exchanges if exchange.type == "topic")}
     for queue in given.queues:
         check_queue(_without_short_form(queue))
         _check_queue_options(queue)
+        _check_topic_keys(queue, topics)
         _check_competing_policies(queue, given.policies)
 
 
@@ -65,6 +67,15 @@ def _check_queue_options(queue: Queue) -> None:
         when_known(parse_duration)(f"The retry_after of {subject}", queue.retry_after)
         if queue.type == "stream":
             raise SettingsError(f"The stream {queue.name!r} cannot have retry_after: every reader would get the retry.")
+
+
+def _check_topic_keys(queue: Queue, topics: set[str]) -> None:
+    for exchange, keys in queue.bindings.items():
+        if exchange in topics and not keys:
+            raise SettingsError(
+                f"The queue {queue.name!r} needs a routing key for the topic exchange {exchange!r}. "
+                'To receive every message, pass ["#"].'
+            )
 
 
 def _check_competing_policies(queue: Queue, policies: Sequence[Policy]) -> None:

@@ -58,6 +58,7 @@ class Topology(pulumi.ComponentResource):
         self._args = args
         self._prefix = f"{name}-" if args.qualified_names else ""
         self._declared: dict[tuple[str, str], tuple[str, ...]] = {}
+        self._existing = [exchange.name for exchange in definitions.exchanges if exchange.existing]
         self._vhosts = self._declare_vhost(definitions.vhost)
         self._declare_contents(definitions)
         self.register_outputs({"vhost": definitions.vhost})
@@ -120,9 +121,17 @@ class Topology(pulumi.ComponentResource):
             name=name,
             namespace=args.namespace,
             labels=_input_labels(derive(to_label_value, vhost), kind.lower()),
+            annotations=self._annotate_existing(spec),
             spec={**spec, **({} if kind == "Vhost" else {"vhost": vhost}), "rabbitmqClusterReference": args.cluster},
             opts=opts,
         )
+
+    def _annotate_existing(self, spec: Mapping[str, Any]) -> dict[str, str]:
+        """Tells the policy pack which of the exchanges that an object refers to are declared elsewhere."""
+        settings = spec.get("arguments", spec.get("definition"))
+        used = [spec.get("source"), spec.get("destination"), *(settings.values() if settings else ())]
+        names = [name for name in self._existing if name in used]
+        return {"eco2.dev/existing-exchanges": "\n".join(names)} if names else {}
 
     def _reserve_name(self, kind: str, name: str, parts: tuple[str, ...]) -> None:
         """Rejects two objects with the same name. Neither is renamed, because a deployed stack may already have it."""

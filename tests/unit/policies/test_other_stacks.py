@@ -1,4 +1,4 @@
-"""Tests the pack on another stack built from our components: the example shop, which has two queues of its own."""
+"""Tests the pack on other stacks built from our components: the queues example, and a release's with work_queues()."""
 
 import contextlib
 import functools
@@ -9,18 +9,23 @@ import pytest
 
 from policies.resources import Stack
 from tests.certificates import Authority
+from tests.common.releases import RELEASES
 from tests.unit.conftest import ROOT, record, stack_config
 from tests.unit.policies.conftest import as_stack, changed, kubernetes, messages, violations_by_rule
 
-PROGRAM = ROOT / "examples" / "queues" / "stacks" / "__main__.py"
-"""The program that `eco2 init` creates for such a service."""
+[WORK_QUEUES_RELEASE] = (release for release in RELEASES if str(release) == "fe6e5cd")
+
+
+def run_example(root: Path, stack: str, **overlay: str) -> Stack:
+    config = stack_config(stack, **overlay)
+    folder = root / "examples" / "queues" / "stacks"
+    with contextlib.chdir(folder):
+        return as_stack(record(lambda: runpy.run_path(str(folder), run_name="__main__"), config, stack))
 
 
 @functools.cache
 def shop(stack: str, **overlay: str) -> Stack:
-    config = stack_config(stack, **overlay)
-    with contextlib.chdir(PROGRAM.parent):
-        return as_stack(record(lambda: runpy.run_path(str(PROGRAM), run_name="__main__"), config, stack))
+    return run_example(WORK_QUEUES_RELEASE.root, stack, **overlay)
 
 
 @pytest.mark.parametrize(
@@ -73,3 +78,20 @@ def test_components_are_recognised_in_any_namespace() -> None:
     assert not messages("forbid-service-account-tokens", changed(operator, "metadata.namespace", "operators"))
     timers = kubernetes("Deployment", "celery-beat", {"replicas": 2}, namespace="shop")
     assert messages("keep-single-pods", timers)
+
+
+def test_consumed_queue_may_refer_to_the_broker_by_a_secret() -> None:
+    reference = {"connectionSecret": {"name": "admin"}}
+    resources = [
+        changed(resource, "spec.rabbitmqClusterReference", reference) if resource.kind == "Queue" else resource
+        for resource in shop("dev").resources
+    ]
+    assert not messages("require-queues-of-consumers", *resources)
+
+
+@pytest.mark.parametrize("source", ["dlq.invoices", "to.invoices"])
+def test_missing_binding_in_vhost_example_is_detected(source: str) -> None:
+    resources = run_example(ROOT, "dev", image="registry.example/shop:1").resources
+    message, *_ = messages("forbid-message-loss", *(item for item in resources if item.get("spec.source") != source))
+    assert f"goes to {source}" in message
+    assert "Undecided" not in message

@@ -8,6 +8,7 @@ import pytest
 from pulumi.runtime import rpc
 
 from policies._routing.keys import KeyIndex, intersect, parse_pattern
+from policies._topology.vhosts import EXISTING_EXCHANGES
 from policies.resources import UNKNOWN, Resource
 from policies.rules.editions import CURRENT_EDITION
 from policies.stack_settings import list_stack_names, load_settings
@@ -55,6 +56,8 @@ CASES = [
     mistake(INVALID, "spec.routingKey is 1", changed(binding("dead", "parked"), "spec.routingKey", 1)),
     mistake(INVALID, "cannot have the argument x-max-priority", queue("orders", x_max_priority=5)),
     mistake(INVALID, "not a regular expression", policy("all", "*", max_length=1)),
+    mistake(INVALID, "move it into spec.arguments", changed(queue("orders"), "spec.x-max-length", 5)),
+    mistake(INVALID, "move it into spec.definition", changed(orders(), "spec.max-length", 5)),
     mistake(DUPLICATE, "with other settings", changed(policy("parked", max_length=1), "spec.name", "orders")),
     mistake(DUPLICATE, "deletes it with all", plain("Vhost", "a", name="/"), plain("Vhost", "b", name="/")),
     mistake(IGNORED, "ignores the whole policy orders, and drops rejected messages", orders(queue_mode="lazy")),
@@ -71,6 +74,15 @@ CASES = [
     mistake(IGNORED, "works only with an integer", queue("orders", x_delivery_limit="5")),
     mistake(IGNORED, "name is alternate-exchange", exchange("events", "topic", x_alternate_exchange="dead")),
     mistake(IGNORED, "ignores x-kind unless", exchange("dead", "headers"), binding("dead", "parked", x_kind="a")),
+    mistake(IGNORED, "although x-queue-type is quorum", queue("orders", "classic", x_queue_type="quorum")),
+    mistake(
+        LOSS,
+        "expires deletes parked and its",
+        policy("parked", expires=60_000),
+        queue("latest", x_max_length=5, x_overflow="drop-head"),
+        binding("dead", "latest"),
+    ),
+    mistake(LOSS, "expires deletes parked and", orders(message_ttl=1000), policy("parked", expires=60_000)),
     mistake(LOSS, "expires deletes parked", policy("parked", expires=60_000)),
     mistake(
         LOSS,
@@ -120,6 +132,8 @@ UNDECIDED = {
     "no consumer rejects messages there": shop(orders(pattern=".*")),
     "drops messages at its message-ttl": shop(policy("orders", message_ttl=1000)),
     "a classic queue is lost": shop(queue("orders", "classic", x_max_priority=5)),
+    "no field spec.internal": shop(changed(exchange("dead", "fanout"), "spec.internal", True)),
+    "expires deletes tap": shop(queue("tap", x_expires=60_000), binding("dead", "tap")),
     "a value is unknown": shop(orders(dead_letter_exchange=rpc.UNKNOWN)),
     "unsupported syntax": shop(orders(pattern=r"^\Qorders\E$")),
 }
@@ -146,6 +160,18 @@ def test_doubt_is_one_advisory(says: str) -> None:
     assert says in line
 
 
+@pytest.mark.parametrize(
+    "edits",
+    [
+        (WAIT, orders(expires=86_400_000)),
+        (exchange("events", "x-delayed-message", x_delayed_type="topic"), orders(dead_letter_exchange="events")),
+    ],
+    ids=["work queue that expires", "delayed exchange"],
+)
+def test_retry_design_gets_only_advisories(edits: tuple[Resource, ...]) -> None:
+    assert {line.split()[0] for line in analyze(shop(*edits))} == {"advisory"}
+
+
 def test_style_applies_to_celery_apps_and_listed_vhosts() -> None:
     expected = "blocked require-work-queue-limits"
     assert expected in str(analyze(within(f"eco2:celery:CeleryApp${TOPOLOGY}", resource) for resource in shop()))
@@ -154,7 +180,9 @@ def test_style_applies_to_celery_apps_and_listed_vhosts() -> None:
 
 
 def test_vhost_components_may_share_a_vhost_and_bind_existing_exchanges() -> None:
-    parts = [within("eco2:rabbitmq:Vhost", part) for part in shop(plain("Vhost", "b", name="shop"), without=["events"])]
+    marked = changed(binding("events", "orders", "order.*"), "metadata.annotations", {EXISTING_EXCHANGES: "events"})
+    resources = shop(plain("Vhost", "b", name="shop"), marked, without=["events"])
+    parts = [within("eco2:rabbitmq:Vhost", part) for part in resources]
     assert not messages(DUPLICATE, BROKER, *parts)
     [message] = messages(INVALID, BROKER, *parts)
     assert "Undecided" in message

@@ -144,6 +144,7 @@ def plain_topology(queue) -> Topology:
     [
         (lambda: shop(exchanges=[]), "names the exchange 'events'"),
         (lambda: shop(Queue(name="a", bindings={"events": "order.*"})), "must be a list of strings"),
+        (lambda: shop(Queue(name="a", bindings={"events": []})), "needs a routing key for the topic exchange"),
         (lambda: shop(Queue(name="a", retry_after=30)), 'must be a time from "1s"'),
         (lambda: shop(Queue(name="a", type="lazy")), "must be one of quorum, classic, stream"),
         (lambda: shop(Queue(name="a", type="classic", delivery_limit=1)), "needs a quorum queue"),
@@ -204,17 +205,36 @@ def test_example_passes_the_policies() -> None:
     assert violations_by_rule(as_stack(stack), "library") == {}
 
 
-def test_each_kind_of_queue_and_an_adopted_file_pass_the_policies() -> None:
+@pytest.mark.parametrize(
+    ("is_existing", "location"),
+    [(False, {"vhost": "shop"}), (False, {"vhost": "/"}), (True, {"vhost": "shop", "create_vhost": False})],
+)
+def test_each_kind_of_queue_passes_the_policies_in_a_shared_vhost(is_existing: bool, location) -> None:
     def program() -> None:
-        broker = RabbitMQ("mq", cluster=replace(PINNED, prometheus_namespace="metrics"))
+        cluster = replace(PINNED, prometheus_namespace="metrics")
+        broker = RabbitMQ.existing("mq", namespace="mq") if is_existing else RabbitMQ("mq", cluster=cluster)
         others = [
             Queue(name="old", type="classic", retry_after="1m"),
             Queue(name="log", type="stream", policy={"max-age": "7D"}),
             Queue(name="latest", policy={"overflow": "drop-head", "max-length": 5, "message-ttl": 1000}),
+            Queue(name="fresh", retry_after="5s", policy={"message-ttl": 60_000}),
         ]
-        shop(INVOICES, *others, broker=broker).client("invoicer", publishes=["to.old"], egress_policy=True, **CLIENT)
-        shop(Queue(name="mails"), name="mail", vhost="shop", exchanges=[], broker=broker)
+        first = shop(INVOICES, *others, broker=broker, **location)
+        first.client("invoicer", publishes=["to.old"], egress_policy=True, **CLIENT)
+        shared = [Exchange(name="events", existing=True)]
+        shop(replace(INVOICES, name="mails"), name="mail", exchanges=shared, broker=broker, **location)
+
+    found = violations_by_rule(as_stack(record(program)), "library")
+    # A broker that may have several nodes gets one advisory about classic queues.
+    assert [report.is_notice for report in found.pop("require-quorum-queues", [])] == [True] * is_existing
+    assert found == {}
+
+
+def test_adopted_file_passes_the_policies() -> None:
+    def program() -> None:
+        broker = RabbitMQ("mq", cluster=PINNED)
         adopted = Vhost.from_definitions("legacy", ROOT / "tests" / "data" / "definitions.json", broker=broker)
         adopted.client("reader", namespace="tools", pods={}, consumes=["parked"], publishes=["amq.default"])
 
-    assert violations_by_rule(as_stack(record(program)), "library") == {}
+    found = violations_by_rule(as_stack(record(program)), "library")
+    assert [report for reports in found.values() for report in reports if not report.is_notice] == []
