@@ -63,7 +63,7 @@ def _describe_keys(keys: Keys) -> str:
 
 def _check_all_dead_letters(traffic: Traffic) -> Problems:
     """Reports an overlap of patterns only if it adds something to what is known about its queue."""
-    reported = set()
+    reported: set[tuple[Queue, str]] = set()
     for arrival in sorted(traffic.successors, key=lambda arrival: traffic.is_overlap(arrival.keys)):
         for problem in _check_dead_letters(traffic, arrival):
             if (arrival.queue, problem.doubt) not in reported or not traffic.is_overlap(arrival.keys):

@@ -15,7 +15,7 @@ from .vhosts import Topology, is_retained, list_plugins, locate_broker
 _ALLOWED_NAMESPACES = "rabbitmq.com/topology-allowed-namespaces"
 _OFFICIAL_IMAGE = re.compile(r"$|(docker\.io/)?(library/)?rabbitmq[:@]")
 _TYPE_NAMES = {str: "a string", int: "an integer", bool: "true or false", dict: "an object"}
-_UNREAD_FIELDS = {
+_UNREAD_FIELDS: dict[str, tuple[str, ...]] = {
     "Queue": ("deleteIfEmpty", "deleteIfUnused", "deletionPolicy"),
     **dict.fromkeys(("Exchange", "Binding", "Policy", "OperatorPolicy"), ()),
 }

@@ -147,6 +147,14 @@ def test_mistake_blocks_from_edition_3(case: Case) -> None:
         assert "itself failed" not in str(found)
 
 
+@pytest.mark.parametrize("parents", ["kubernetes:yaml/v2:ConfigFile", TOPOLOGY, f"eco2:rabbitmq:Vhost${TOPOLOGY}"])
+def test_mistake_in_a_file_or_component_blocks_only_from_edition_3(parents: str) -> None:
+    resources = [within(parents, resource) for resource in shop(orders(queue_mode="lazy"))]
+    for edition, level in ((1, "advisory"), (2, "advisory"), (3, "blocked")):
+        [line] = analyze(resources, {"enforce-edition": {"edition": edition}})
+        assert line.startswith(f"{level} {IGNORED}")
+
+
 @pytest.mark.parametrize("parents", ["my:own:Component", TOPOLOGY, f"eco2:rabbitmq:Vhost${TOPOLOGY}"])
 @pytest.mark.parametrize("design", SOUND)
 def test_sound_design_gets_no_message(design: str, parents: str) -> None:
