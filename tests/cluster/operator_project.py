@@ -50,6 +50,7 @@ class Project:
     def create(self, program: str, images: dict[str, str]) -> None:
         """Writes the project and creates its stack. ``images`` has the names of the lab's images, by setting."""
         create_project(Checkout(ROOT), self.folder, "queues")
+        self._remove_image()
         (self.folder / "stacks" / "__main__.py").write_text(program)
         settings = _SETTINGS | {key: find_lab_image(name) for key, name in images.items()}
         config = {f"eco2:{key}": value for key, value in settings.items()}
@@ -69,6 +70,14 @@ class Project:
         script = f'eco2() {{ {sys.executable} -m eco2 "$@"; }}; {command} 2>&1'
         shell = Shell({"PULUMI_HOME": str(Path.home() / ".pulumi"), **self.shell.environment, **variables})
         return shell("bash", "-c", script, stdin="", timeout_seconds=900, cwd=self.folder).stdout
+
+    def _remove_image(self) -> None:
+        """These programs run no app, so setup must not ask for the example's image."""
+        (self.folder / "Dockerfile").unlink()
+        file = self.folder / "Pulumi.yaml"
+        project = yaml.safe_load(file.read_text())
+        del project["config"]["image"]
+        file.write_text(yaml.safe_dump(project))
 
     def _publish_manifests(self) -> None:
         for name, key in _PUBLISHED.items():

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from app import topology
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -22,7 +24,9 @@ def tracked_files(pattern: str) -> list[Path]:
 
 @pytest.mark.parametrize("folder", ["eco2", "infra", "lab", "policies", "stacks", "tests"])
 def test_queue_names_are_defined_only_in_topology(folder: str) -> None:
-    name = re.compile(r"[\"'](?:dlq|archive|retry)\.[a-z0-9_.]+[\"']|[\"']scan\.(?:vision|rule|answer|reward)[\"']")
+    names = {queue.name for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES, *topology.RETRY_QUEUES)}
+    names |= {task.queue for task in topology.CHAIN}
+    name = re.compile(rf"[\"'](?:{'|'.join(map(re.escape, names))})[\"']")
     typed = [
         f"{path}: {found}" for path in tracked_files(f"{folder}/*.py") if (found := name.findall(path.read_text()))
     ]

@@ -168,7 +168,7 @@ class FakeCluster(ClusterClient):
 def bare(*nodes: Object) -> FakeCluster:
     """Returns a fresh kubeadm cluster that has no DNS server yet."""
     classes = [storage_class("standard", "rancher.io/local-path", is_default=True)]
-    return FakeCluster("v1.34.0", "172.18.0.2", 6443, nodes=list(nodes or [node("one")]), storageclasses=classes)
+    return FakeCluster("v1.35.0", "172.18.0.2", 6443, nodes=list(nodes or [node("one")]), storageclasses=classes)
 
 
 def with_provider_id(name: str, provider_id: str, *taints: Object) -> Object:

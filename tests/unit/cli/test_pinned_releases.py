@@ -133,4 +133,6 @@ def test_setup_gives_a_new_stack_the_newest_tested_topology_operator(stack: Stac
 def test_setup_keeps_the_default_topology_operator_where_it_is_needed(stack: Stack, tmp_path: Path) -> None:
     assert chosen_settings(stack, {TOPOLOGY: "1.16.0"}) == {}
     assert chosen_settings(stack.with_settings({"topologyOperatorImage": "mirror.example/operator:1"}), {}) == {}
-    assert chosen_settings(clusters.load_stack(clusters.project(tmp_path / "shop", "queues"), "dev"), {}) == {}
+    folder = clusters.project(tmp_path / "shop", "queues")
+    (folder / "stacks" / "__main__.py").write_text("args = topology_operator_args(config)")
+    assert chosen_settings(clusters.load_stack(folder, "dev"), {}) == {}

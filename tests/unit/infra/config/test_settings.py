@@ -87,7 +87,7 @@ def test_program_warns_of_misspelt_keys(monkeypatch: pytest.MonkeyPatch) -> None
         ("rabbitmqStorage", "3Gi", "twice rabbitmqResources.memoryLimit"),
         ("rabbitmqTerminationGraceSeconds", 5, "30 or more"),
         ("rabbitmqMemoryRequest", "4Gi", r"memoryRequest \(4Gi\) is above rabbitmqResources.memoryLimit \(2Gi\)"),
-        ("workerCpuRequest", "3", "workerResources.cpuRequest .* is above"),
+        ("apiCpuRequest", "3", "apiResources.cpuRequest .* is above"),
         ("redisMaxMemory", "900Mi", "three quarters of redisResources.memoryLimit"),
         ("redisStorage", "1Gi", "twice redisMaxMemory"),
         ("redisPassword", "short", "openssl rand"),

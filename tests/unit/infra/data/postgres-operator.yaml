@@ -23,6 +23,14 @@ rules:
     resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations]
     verbs: [get, patch]
 ---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: cnpg-viewer-role}
+rules:
+  - apiGroups: [postgresql.cnpg.io]
+    resources: ["*"]
+    verbs: [get, list, watch]
+---
 apiVersion: v1
 kind: Service
 metadata: {name: cnpg-webhook-service, namespace: cnpg-system}
