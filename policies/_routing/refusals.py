@@ -74,6 +74,9 @@ def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
             yield Problem(queue, f"a {kind} queue cannot have the argument {name}", vhost.get_type_doubt(queue))
     if "x-dead-letter-routing-key" in queue.arguments and "x-dead-letter-exchange" not in queue.arguments:
         yield Problem(queue, "the argument x-dead-letter-routing-key needs the argument x-dead-letter-exchange")
+    policies = (vhost.find_policy(queue), vhost.find_policy(queue, is_operator=True))
+    if all(policy and "queue-master-locator" in policy.definition for policy in policies):
+        yield Problem(queue, "the broker cannot merge the queue-master-locator of a policy and an operator policy")
 
 
 def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
