@@ -2,7 +2,9 @@
 
 from collections.abc import Iterator
 
+from .._routing.keys import ANY
 from .._routing.objects import Destination, Queue
+from .._routing.router import DEFAULT_EXCHANGE, Arrival
 from ..celery_apps import TASKS
 from ..resources import UNKNOWN, Part, Resource, Stack
 from .vhosts import Topology, read_topologies
@@ -50,11 +52,18 @@ def get_definition(topology: Topology, target: Destination) -> Part:
 
 
 def list_keepers(topology: Topology, queue: Queue) -> list[Queue]:
-    """Returns the queues that keep a queue's dead letters."""
-    if is_delay(get_definition(topology, queue)):
+    """Returns the queues that keep a queue's dead letters. A route through an alternate exchange does not count."""
+    if is_delay(get_definition(topology, queue)) or _misses_all_bindings(topology, queue):
         return []
     targets = sorted(topology.traffic.dead_letter_targets[queue], key=lambda target: target.name)
     return [target for target in targets if not has_copies(get_definition(topology, target))]
+
+
+def _misses_all_bindings(topology: Topology, queue: Queue) -> bool:
+    message = topology.traffic.router.dead_letter(Arrival(queue, ANY))
+    if not message or message.exchange == DEFAULT_EXCHANGE:
+        return False
+    return not any(binding.source == message.exchange for binding in topology.traffic.route(message).bindings)
 
 
 def has_copies(definition: Part) -> bool:

@@ -140,6 +140,7 @@ BLOCKED = (
         "Policy rabbitmq/scan-answer",
         "spec.definition.dead-letter-routing-key",
     ),
+    policy("celery", "dead-letter-routing-key", "typo", "require-dead-letter-queues", "unroutable dead letters"),
     policy("dlq-scan-reward", "message-ttl", 3_600_000, "require-dead-letter-queues", "dead letters die first"),
     policy("scan-vision", "dead-letter-strategy", "at-most-once", "require-safe-dead-lettering", "at most once"),
     policy("retry-1s", "overflow", "drop-head", "require-safe-dead-lettering", "a full queue that drops messages"),
