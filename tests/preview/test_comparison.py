@@ -13,6 +13,7 @@ from eco2._base.paths import Checkout
 from eco2._cli.preview.report import Section
 from eco2._project import project, requirements
 from tests.common.clients import ROOT
+from tests.common.manual import readme_session
 from tests.common.package import UvTool, build_wheel
 from tests.preview.repository import COMMIT, Repository, section
 
@@ -61,6 +62,18 @@ def checkout(clone: Repository) -> Iterator[Repository]:
 
 def preview_prod(checkout: Repository, *, fails: bool = False) -> str:
     return checkout.shell("make --old-file=.venv/deployable preview STACK=prod BASE=main", fails=fails)
+
+
+def assert_readme_shows(command: str, report: str) -> None:
+    for excerpt in readme_session(command)[command].split("…"):
+        assert " ".join(excerpt.split()) in " ".join(report.split())
+
+
+@pytest.mark.long
+def test_misspelt_dead_letter_exchange_is_blocked(checkout: Repository) -> None:
+    checkout.edit("app/topology.py", "DeadLetters(exchange=UNROUTED.name)", 'DeadLetters(exchange="unruoted")')
+    report = checkout.shell("make --old-file=.venv/deployable preview BASE=main", fails=True)
+    assert_readme_shows("make preview BASE=main", report)
 
 
 def test_removed_queue_blocks_and_unrelated_resources_are_not_listed(shop: Repository) -> None:
@@ -226,6 +239,7 @@ class TestProd:
         report = preview_prod(checkout)
         assert "update Deployment scan/scan-api\n    spec.replicas: 2 -> 3" in section(report, Section.OTHER)
         assert len(report.splitlines()) <= 24
+        assert_readme_shows("make preview STACK=prod BASE=main", report)
 
     @pytest.mark.long
     def test_release_is_ok_and_short(self, checkout: Repository) -> None:
