@@ -14,10 +14,7 @@ _UNITS = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000}
 
 
 def draw_topology(definitions: Definitions, retries: Mapping[str, Sequence[str]]) -> str:
-    """Returns Mermaid text. ``retries`` lists, for each queue, the exchanges to which its consumers send retries.
-
-    Such an exchange leads to a delay queue of the same name.
-    """
+    """Returns Mermaid text. ``retries`` lists, for each queue, the exchanges to which its consumers send retries."""
     chart = _Chart(definitions)
     for binding in definitions.bindings:
         chart.add_binding(binding)
@@ -38,8 +35,6 @@ class _Chart:
         self._nodes: list[str] = []
         self._exchanges: dict[str, str] = {}
         self._queues: dict[str, str] = {}
-        self._returning: set[str] = set()
-        """The queues that dead-letter a message to the queue that its own routing key names."""
         self._arrows: defaultdict[tuple[str, str, str], list[str]] = defaultdict(list)
         for exchange in definitions.exchanges:
             self._find_or_add_exchange(exchange.name, "" if exchange.existing else exchange.type)
@@ -64,17 +59,13 @@ class _Chart:
         if exchange is None or queue.type == "stream":
             return
         self._add_detour(self._queues[queue.name], exchange, "dead letters", key)
-        if exchange == "" and not key:
-            self._returning.add(queue.name)
-        elif exchange == "" and key in self._queues:
+        if exchange == "" and key in self._queues:
             # The default exchange has an implicit binding for every queue.
             self.add_binding(Binding(exchange="", queue=key, routing_key=key))
 
     def add_retries(self, queue: str, exchanges: Sequence[str]) -> None:
         for exchange in exchanges:
             self._add_detour(self._queues[queue], exchange, "retries")
-            if exchange in self._returning:
-                self.add_binding(Binding(exchange="", queue=queue))
 
     def format(self) -> str:
         lines = ["flowchart LR", *self._nodes]
@@ -89,7 +80,8 @@ class _Chart:
     def _find_or_add_exchange(self, name: str, kind: str = "") -> str:
         if name not in self._exchanges:
             node = self._exchanges[name] = f"e{len(self._exchanges)}"
-            self._nodes.append(node + "{{" + _quote(name or "default exchange", kind) + "}}")
+            label = _quote(name, kind) if name else _quote("default exchange", "to the queue in the key")
+            self._nodes.append(node + "{{" + label + "}}")
         return self._exchanges[name]
 
     def _add_queue(self, queue: Queue) -> None:
