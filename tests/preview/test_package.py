@@ -331,8 +331,9 @@ def test_new_projects_need_no_import_hook(package: Package, python: Path, tmp_pa
     for example in EXAMPLES:
         package.run_shell(f"PYTHONPATH=. eco2 init {example} --example {example}", str(tmp_path))
     programs = "".join(file.read_text() for file in tmp_path.glob("*/*/__main__.py"))
-    imports = re.findall(r"(?m)^from .*$", programs)
-    assert {line.split()[1].partition(".")[0] for line in imports} == {"eco2", "pathlib", "pulumi_kubernetes"}
+    # The example `queues` has the module plain_kubernetes beside its program.
+    imports = re.findall(r"(?m)^from (?!plain_kubernetes ).*$", programs)
+    assert {line.split()[1].partition(".")[0] for line in imports} == {"eco2"}
     without_hook = "import sys; sys.meta_path[:] = [f for f in sys.meta_path if type(f).__name__ != '_TopLevel']"
     (tmp_path / "imports.py").write_text("\n".join([without_hook, *imports]))
     package.run_shell(f"{python} imports.py", str(tmp_path))
