@@ -112,7 +112,9 @@ def test_broker_that_was_filled_by_hand_is_adopted_with_its_messages(shop: Shop,
     shop.up()
 
     assert read_topology(management) == before
-    assert [len(default_vhost.messages(queue)) for queue in ("urgent", "주문%2Fnew")] == [1, 1]
+    assert len(default_vhost.messages("urgent")) == 1
+    # A quorum queue with a single active consumer refuses basic.get.
+    wait_for("the message count", lambda: management.get("/api/queues/%2F/주문%2Fnew").json().get("messages") == 1)
     state = in_lab(shop, "pulumi stack export --show-secrets")
     assert "x-max-priority" in state
     for user in json.loads((shop.folder / "stacks" / "definitions.json").read_bytes())["users"]:
