@@ -50,7 +50,7 @@ class Project:
     def create(self, program: str, images: dict[str, str]) -> None:
         """Writes the project and creates its stack. ``images`` has the names of the lab's images, by setting."""
         create_project(Checkout(ROOT), self.folder, "queues")
-        self._remove_image()
+        self._remove_app()
         (self.folder / "stacks" / "__main__.py").write_text(program)
         settings = _SETTINGS | {key: find_lab_image(name) for key, name in images.items()}
         config = {f"eco2:{key}": value for key, value in settings.items()}
@@ -71,9 +71,10 @@ class Project:
         shell = Shell({"PULUMI_HOME": str(Path.home() / ".pulumi"), **self.shell.environment, **variables})
         return shell("bash", "-c", script, stdin="", timeout_seconds=900, cwd=self.folder).stdout
 
-    def _remove_image(self) -> None:
+    def _remove_app(self) -> None:
         """These programs run no app, so setup must not ask for the example's image."""
         (self.folder / "Dockerfile").unlink()
+        shutil.rmtree(self.folder / "app")
         file = self.folder / "Pulumi.yaml"
         project = yaml.safe_load(file.read_text())
         del project["config"]["image"]
