@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ._policies import find_policy
+from ._policies import PolicyIndex, find_policy
 from .definitions import Binding, Definitions, Exchange, Queue
 
 _ROUTE = "-->"
@@ -31,7 +31,7 @@ class _Chart:
     """Exchanges are hexagons, and queues are boxes. Bindings are solid arrows, and all other routes are dotted."""
 
     def __init__(self, definitions: Definitions) -> None:
-        self._policies = definitions.policies
+        self._policies = PolicyIndex(definitions.policies)
         self._nodes: list[str] = []
         self._exchanges: dict[str, str] = {}
         self._queues: dict[str, str] = {}
@@ -92,7 +92,7 @@ class _Chart:
 
     def _read_settings(self, item: Queue | Exchange) -> dict[str, Any]:
         """An argument overrides the policy, except that the lower of two numbers applies."""
-        policy = find_policy(self._policies, item)
+        policy = find_policy(self._policies.list_candidates(item), item)
         settings: dict[str, Any] = dict(policy.definition) if policy else {}
         for argument, value in item.arguments.items():
             key = argument.removeprefix("x-")

@@ -17,6 +17,7 @@ from ..kubernetes.labels import _input_labels
 from . import definitions as own
 from ._checks import check_definitions, warn_about_ignored_limits
 from ._names import is_object_name, to_label_value, unique_name
+from ._policies import PolicyIndex
 from ._protocols import Binding, Definitions, Exchange, Policy, Queue, complete, complete_definitions
 from .objects import RabbitmqObject
 
@@ -77,13 +78,29 @@ class Topology(pulumi.ComponentResource):
         queues = {
             queue.name: self._declare_in_vhost("Queue", queue.name, queue_spec(queue)) for queue in definitions.queues
         }
-        for policy in definitions.policies:
-            self._declare_object("Policy", (policy.name,), policy_name(policy), policy_spec(policy), self._vhosts)
+        self._declare_policies(definitions, exchanges, queues)
         for binding in definitions.bindings:
             ends = (exchanges.get(binding.exchange), queues.get(binding.queue), exchanges.get(binding.to_exchange))
             after = [end for end in ends if end] or self._vhosts
             parts = _identify_binding(binding)
             self._declare_object("Binding", parts, binding_name(binding), binding_spec(binding), after)
+
+    def _declare_policies(
+        self,
+        definitions: own.Definitions,
+        exchanges: Mapping[str, RabbitmqObject],
+        queues: Mapping[str, RabbitmqObject],
+    ) -> None:
+        """A policy waits for its targets. RabbitMQ may not apply it to one that is created at the same moment."""
+        index = PolicyIndex(definitions.policies)
+        after = {policy.name: list(self._vhosts) for policy in definitions.policies}
+        for items, declared in ((definitions.exchanges, exchanges), (definitions.queues, queues)):
+            for item in items:
+                if item.name in declared:
+                    for policy in index.list_candidates(item):
+                        after[policy.name].append(declared[item.name])
+        for policy in definitions.policies:
+            self._declare_object("Policy", (policy.name,), policy_name(policy), policy_spec(policy), after[policy.name])
 
     def _declare_in_vhost(self, kind: str, name: str, spec: Mapping[str, Any]) -> RabbitmqObject:
         return self._declare_object(kind, (name,), object_name(name), spec, self._vhosts)

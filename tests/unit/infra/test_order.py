@@ -54,6 +54,14 @@ def test_binding_depends_on_exchange_and_queue(each_stack: Recording) -> None:
         assert {binding.spec["source"], binding.spec["destination"]} <= ends
 
 
+def test_policy_depends_on_its_targets(each_stack: Recording) -> None:
+    """If RabbitMQ creates both at once, the queue can stay without its policy, and drop rejected messages."""
+    for policy in each_stack.of_kind("Policy"):
+        kind = "Exchange" if policy.spec["applyTo"] == "exchanges" else "Queue"
+        targets = [item for item in each_stack.of_kind(kind) if re.search(policy.spec["pattern"], item.spec["name"])]
+        assert names(each_stack.dependencies_of(policy), kind) == names(targets, kind) != set()
+
+
 def test_permission_depends_on_user(each_stack: Recording) -> None:
     for permission in each_stack.of_kind("Permission"):
         assert permission.metadata["name"] in names(each_stack.dependencies_of(permission), "User")
