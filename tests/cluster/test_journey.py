@@ -185,7 +185,8 @@ def test_corrected_image_replaces_the_redis_pod_that_never_started(user: User, i
     user.run(f"pulumi config set --stack dev eco2:redisImage {image.partition('/')[0]}/mistyped:1")
     failure = user.run_shell("eco2 deploy --keep-image --skip-policies", "shop", check=False)
     file.write_text(original)
-    assert "cannot pull its image" in failure.stderr, failure.stdout + failure.stderr
+    assert failure.returncode == 1, failure.stdout
+    assert "cannot pull its image" in failure.stdout + failure.stderr
 
     output = user.run("eco2 deploy --keep-image")
 

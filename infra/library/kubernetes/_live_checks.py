@@ -32,6 +32,7 @@ from .labels import PART_OF
 
 _NAMESPACE = "kubernetes:core/v1:Namespace"
 _DEPLOYMENT = "kubernetes:apps/v1:Deployment"
+_WORKLOADS = (_DEPLOYMENT, "kubernetes:apps/v1:StatefulSet")
 
 
 def with_live_checks(opts: pulumi.ResourceOptions | None) -> pulumi.ResourceOptions:
@@ -130,7 +131,7 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
     binding = pulumi.ResourceHookBinding(
         before_create=[hooks.owner if in_preview else hooks.existing],
         before_update=[before_update] if before_update else None,
-        after_update=[hooks.rollout] if is_deployment and (is_ours or is_shared) else None,
+        after_update=[hooks.rollout] if resource.type_ in _WORKLOADS and (is_ours or is_shared) else None,
     )
     opts = pulumi.ResourceOptions.merge(resource.opts, pulumi.ResourceOptions(hooks=binding, depends_on=hooks.is_ready))
     return pulumi.ResourceTransformationResult(props, opts)

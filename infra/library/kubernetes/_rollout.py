@@ -1,4 +1,4 @@
-"""Confirms a Deployment's rollout, and explains one that is stuck.
+"""Confirms the rollout of a Deployment or a StatefulSet, and explains one that is stuck.
 
 The provider's own wait sometimes accepts the status from before the update. A ``pulumi.com/waitFor`` annotation would
 avoid that, but it replaces that wait, which also reports the pods' errors. The confirmation therefore runs after it.
@@ -22,29 +22,29 @@ _SCHEDULING_POLL_SECONDS = 30
 _STATUS_POLL_SECONDS = 1
 
 
-async def wait_for_rollout(cluster: LiveCluster, deployment: Declared) -> None:
+async def wait_for_rollout(cluster: LiveCluster, workload: Declared) -> None:
     """Raises ``pulumi.RunError``, with the pods' errors, if the rollout does not finish."""
-    if get_annotation(deployment.metadata, "pulumi.com/skipAwait") in ("true", "ready"):
+    if get_annotation(workload.metadata, "pulumi.com/skipAwait") in ("true", "ready"):
         return
-    seconds = int(get_annotation(deployment.metadata, "pulumi.com/timeoutSeconds") or _DEFAULT_SECONDS)
+    seconds = int(get_annotation(workload.metadata, "pulumi.com/timeoutSeconds") or _DEFAULT_SECONDS)
     deadline = time.monotonic() + seconds
     detector = FailureDetector()
     try:
-        while not is_rolled_out(live := await _watch_status(cluster, deployment)):
-            problems, objects = await _read_problems(cluster, deployment)
+        while not is_rolled_out(live := await _watch_status(cluster, workload)):
+            problems, objects = await _read_problems(cluster, workload)
             if failure := detector.find_failure(problems, objects, time.monotonic()):
-                raise pulumi.RunError(f"The rollout of {deployment} has failed. {failure}")
+                raise pulumi.RunError(f"The rollout of {workload} has failed. {failure}")
             if is_stalled(live) or time.monotonic() > deadline:
-                lines = [f"The rollout of {deployment} has failed: it did not finish in time.", *map(str, problems)]
+                lines = [f"The rollout of {workload} has failed: it did not finish in time.", *map(str, problems)]
                 raise pulumi.RunError("\n".join(lines))
     except ClusterReadError as error:
-        pulumi.log.warn(f"Cannot confirm the rollout of {deployment}: {error}.")
+        pulumi.log.warn(f"Cannot confirm the rollout of {workload}: {error}.")
 
 
-async def _watch_status(cluster: LiveCluster, deployment: Declared) -> Object:
-    """Returns the Deployment as soon as it is rolled out, or else after ``POLL_SECONDS``."""
+async def _watch_status(cluster: LiveCluster, workload: Declared) -> Object:
+    """Returns the workload as soon as it is rolled out, or else after ``POLL_SECONDS``."""
     end = time.monotonic() + POLL_SECONDS
-    while live := await cluster.get("deployments.v1.apps", deployment.name, deployment.namespace):
+    while live := await cluster.get(f"{workload.kind.lower()}s.v1.apps", workload.name, workload.namespace):
         if is_rolled_out(live) or time.monotonic() >= end:
             return live
         await asyncio.sleep(_STATUS_POLL_SECONDS)
@@ -75,12 +75,12 @@ async def warn_if_unschedulable(cluster: LiveCluster, deployment: Declared) -> N
                 return
 
 
-async def _read_problems(cluster: LiveCluster, deployment: Declared) -> tuple[list[Problem], list[Object]]:
+async def _read_problems(cluster: LiveCluster, workload: Declared) -> tuple[list[Problem], list[Object]]:
     objects = []
     with suppress(ClusterReadError):
         for resource in RESOURCES.split(","):
-            objects += await cluster.list_objects(resource, deployment.namespace)
-    problems = list_problems("Deployment", deployment.namespace, deployment.name, objects)
+            objects += await cluster.list_objects(resource, workload.namespace)
+    problems = list_problems(workload.kind, workload.namespace, workload.name, objects)
     if any(problem.cause is Cause.SCHEDULING for problem in problems):
         with suppress(ClusterReadError):
             objects += await cluster.list_objects("events", ALL_NAMESPACES, SCALE_UP_FIELDS)

@@ -7,12 +7,13 @@ import ssl
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import pulumi
 import pytest
 import yaml
 
-from infra.library.kubernetes import _api, _live, _login
+from infra.library.kubernetes import _api, _live, _login, _rollout
 from infra.library.kubernetes._api import ClusterReadError
 from infra.library.kubernetes._live import LiveCluster
 from infra.library.kubernetes._ownership import Declared
@@ -258,3 +259,13 @@ def test_unreadable_rollout_only_warns(server: Server, monkeypatch) -> None:
     monkeypatch.setattr(pulumi.log, "warn", warnings.append)
     asyncio.run(wait_for_rollout(connect(server.kubeconfig()), Declared("apps/v1", "Deployment", {"name": "web"})))
     assert "Cannot confirm the rollout of Deployment web: the API server answered 401" in warnings[0]
+
+
+def test_stateful_set_with_the_status_of_its_previous_version_is_not_rolled_out(monkeypatch) -> None:
+    monkeypatch.setattr(_rollout, "POLL_SECONDS", 0)
+    status = {"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "availableReplicas": 1}
+    stale = {"metadata": {"name": "redis", "namespace": "shop", "generation": 2}, "spec": {"replicas": 1}}
+    cluster = AsyncMock(**{"list_objects.return_value": []})
+    cluster.get.side_effect = [stale | {"status": status}, stale | {"status": status | {"observedGeneration": 2}}]
+    asyncio.run(wait_for_rollout(cluster, Mock(kind="StatefulSet", metadata=stale["metadata"])))
+    assert [call.args[0] for call in cluster.get.await_args_list] == ["statefulsets.v1.apps"] * 2
