@@ -77,6 +77,8 @@ def deploy_stacks(current: Version, earlier: Version) -> Sequence[str]:
     """Returns two images. Both stacks run the second."""
     for version in (current, earlier):
         version.user.run_shell("eco2 init shop --example celery")
+    for file in ("Pulumi.{}.yaml", "policies/{}.json"):
+        earlier.user.run_shell(f"cp {file.format('dev')} {file.format(earlier.stack)}", "shop")
     first = current.set_up("")
     current.user.run_shell("echo '# The second version.' >> shop/app/tasks.py")
     second = current.set_up("--rebuild")
