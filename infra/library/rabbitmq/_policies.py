@@ -10,6 +10,32 @@ from .definitions import Exchange, Policy, Queue
 QUEUE_TARGETS = {"quorum": "quorum_queues", "classic": "classic_queues", "stream": "streams"}
 """The ``apply_to`` that selects each type of queue."""
 POLICY_TARGETS = (*QUEUE_TARGETS.values(), "queues", "exchanges", "all")
+_CLASSIC_KEYS = {"queue-master-locator", "queue-mode"}
+_QUORUM_KEYS = {
+    "dead-letter-strategy",
+    "delivery-limit",
+    "max-in-memory-bytes",
+    "max-in-memory-length",
+    "target-group-size",
+}
+_STREAM_KEYS = {"initial-cluster-size", "max-age", "stream-max-segment-size-bytes"}
+_NON_STREAM_KEYS = {
+    "dead-letter-exchange",
+    "dead-letter-routing-key",
+    "expires",
+    "max-length",
+    "message-ttl",
+    "overflow",
+}
+_UNSUPPORTED_KEYS = {
+    "classic": _QUORUM_KEYS | _STREAM_KEYS,
+    "quorum": _CLASSIC_KEYS | _STREAM_KEYS,
+    "stream": _CLASSIC_KEYS | _QUORUM_KEYS | _NON_STREAM_KEYS,
+}
+"""A queue ignores a whole policy that has one of these keys.
+
+The library cannot import the policy pack, which a project may replace. A unit test compares this with the pack's table.
+"""
 _ONE_NAME = re.compile(r"\^((?:[\w-]|\\\W)+)\$")
 
 
@@ -32,9 +58,13 @@ class PolicyIndex:
 
 
 def find_policy(policies: Iterable[Policy], item: Queue | Exchange) -> Policy | None:
-    """Returns the matching policy with the highest priority. It skips patterns that it cannot read."""
-    matching = (policy for policy in policies if _matches(policy, item))
+    """Returns the policy with the highest priority that the broker can apply. It skips unreadable patterns."""
+    matching = (policy for policy in policies if _matches(policy, item) and _is_supported(policy, item))
     return max(matching, key=lambda policy: policy.priority, default=None)
+
+
+def _is_supported(policy: Policy, item: Queue | Exchange) -> bool:
+    return isinstance(item, Exchange) or _UNSUPPORTED_KEYS[item.type].isdisjoint(policy.definition)
 
 
 def _matches(policy: Policy, item: Queue | Exchange) -> bool | None:

@@ -11,8 +11,11 @@ import pytest
 from app import topology as app_topology
 from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
+from infra.library.rabbitmq._diagram import draw_topology
+from infra.library.rabbitmq._policies import find_policy
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
+from policies._routing.settings import POLICY_KEYS, QUEUE_TYPES, find_unsupported
 from tests.certificates import Authority
 from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config
 from tests.unit.policies.conftest import as_stack, violations_by_rule
@@ -193,6 +196,25 @@ def test_diagram_shows_bindings_retries_and_dead_letters() -> None:
         ("to.invoices", "", "invoices"),
     }
     assert "TTL 30 s" in diagram
+
+
+@pytest.mark.parametrize("queue_type", QUEUE_TYPES)
+def test_queue_ignores_the_same_policies_as_in_the_routing_model(queue_type: str) -> None:
+    queue = Queue(name="plain", type=queue_type)
+    policies = {key: Policy(name=key, pattern=".*", apply_to="queues", definition={key: 1}) for key in POLICY_KEYS}
+    ignored = {key for key, policy in policies.items() if not find_policy([policy], queue)}
+    assert ignored == set(find_unsupported(POLICY_KEYS, queue_type))
+
+
+def test_diagram_shows_the_next_policy_if_the_broker_ignores_the_first() -> None:
+    lazy = {"dead-letter-exchange": "ignored", "queue-mode": "lazy"}
+    policies = [
+        Policy(name="first", pattern=".*", apply_to="queues", definition=lazy, priority=1),
+        Policy(name="next", pattern=".*", apply_to="queues", definition={"dead-letter-exchange": "applied"}),
+    ]
+    diagram = draw_topology(Definitions(vhost="shop", queues=[Queue(name="plain")], policies=policies), {})
+    assert "applied" in diagram
+    assert "ignored" not in diagram
 
 
 def test_diagram_keeps_names_as_text() -> None:
