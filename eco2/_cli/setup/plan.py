@@ -107,7 +107,9 @@ class SetupPlan:
             return False
         if not stack.is_chosen(key) or stack.get(key) == UNBUILT or (not stack.get(key) and key.endswith(_NONE_YET)):
             return True
-        if stack.is_eco2 and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
+        # Unlike Pulumi.dev.yaml, the prod file and its copies name an AWS cluster, even if the name is empty.
+        is_from_prod = stack.is_eco2 and stack.is_chosen("awsClusterName")
+        if is_from_prod and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
             return True
         shipped = SHIPPED_AWS if stack.is_eco2 else SHIPPED_NODES
         is_new = (

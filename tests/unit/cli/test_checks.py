@@ -56,6 +56,12 @@ def test_dev_settings_adapt_to_cluster(
     assert remaining_problems(stack(), cluster()) == {}
 
 
+def test_setup_keeps_a_default_that_the_user_has_chosen(stack: Stacks) -> None:
+    chosen = stack(storageClass="gp3", rabbitmqNodeDomain="data")
+    assert planned_settings(chosen, clusters.kind()) == {}
+    assert {"storage", "data nodes"} <= remaining_problems(chosen, clusters.kind()).keys()
+
+
 @pytest.mark.parametrize(
     ("version", "severity"), [("v3.186.0", Severity.FAILED), ("v3.237.1", Severity.WARNING), ("v3.238.0", Severity.OK)]
 )
