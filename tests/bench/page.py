@@ -33,7 +33,8 @@ SECTIONS = (
         "Scans",
         "A scan runs through the lab's dev stack, from the POST at the gateway to the answer and the reward. A "
         "stand-in replaces the model. Latency is the time from the request to the answer, minus the model's time. The "
-        "same cores also run Kubernetes, the clients and the stand-in, so latency rises steeply near the highest rate.",
+        "same cores also run Kubernetes, the clients and the stand-in, so latency rises steeply near the highest rate. "
+        "If that rate is below 20 scans/s, the latencies measure a growing backlog.",
         {
             SCANS_A_SECOND: "Highest rate (scans/s)",
             "20 scans/s: overhead, p50": "Median latency at 20 scans/s (ms)",
