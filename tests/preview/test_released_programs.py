@@ -108,6 +108,8 @@ def test_edited_policy_file_gets_advisories_until_it_names_the_edition(stack: Of
         return run(stack, command, "edited_policies", fails=fails)
 
     released = json.loads((release.root / "policies" / "library.json").read_text())
+    # From 0.3.0 on, the shipped file names an edition, and a release then refuses these edits too.
+    released.pop("enforce-edition", None)
     run(stack, UP, "edited_policies", root=release.root)
 
     output = preview(released | {"require-probe": "disabled", "cover-workloads": {"note": "Ask the platform team."}})
