@@ -6,7 +6,7 @@ Docker Desktop, it uses the built-in model and loads the images into the nodes, 
 Setup shows its plan and asks before it writes. It generates passwords, pins the operators' manifests and the images,
 and records your choices in `policies/<stack>.json`. It creates no Kubernetes objects, and never replaces a secret or a
 value that you chose, except that --app-image, --model-image and --rebuild replace the stack's own images. Until prod
-is deployed, its initial storageClass and rabbitmqNodeDomain do not count as your choice.
+is deployed, setup may replace the initial storageClass and rabbitmqNodeDomain of Pulumi.prod.yaml to fit the cluster.
 
 It uses the registry login of Docker or Podman. Only a registry at localhost, NAME.localhost or a loopback address may
 use plain HTTP. A stack that requires digests, such as prod, needs a registry even on a local cluster.

@@ -20,6 +20,8 @@ SHIPPED_NODES = {"eco2:rabbitmqNodeDomain": "data"}
 """The initial values in the Celery example's stack file. Setup may replace them until the stack has an image."""
 _SHIPPED_DEFAULTS = {"eco2:storageClass": "gp3", **SHIPPED_NODES}
 """The defaults that Pulumi.prod.yaml repeats. Setup may replace them until the stack is deployed."""
+_PROD_KEYS = ("awsClusterName", "protectData")
+"""Pulumi.prod.yaml and its copies have both keys, whatever their values. A dev stack on EKS has only the first."""
 
 _NONE_YET = ("authIssuer", "apiCertificateArn", "apiUrl", "backupUrl", "alertWebhookUrl", "Image", "Sha256")
 """Suffixes of the keys for which an empty value means "not set yet", so that setup may fill them in."""
@@ -107,8 +109,7 @@ class SetupPlan:
             return False
         if not stack.is_chosen(key) or stack.get(key) == UNBUILT or (not stack.get(key) and key.endswith(_NONE_YET)):
             return True
-        # Unlike Pulumi.dev.yaml, the prod file and its copies name an AWS cluster, even if the name is empty.
-        is_from_prod = stack.is_eco2 and stack.is_chosen("awsClusterName")
+        is_from_prod = stack.is_eco2 and all(map(stack.is_chosen, _PROD_KEYS))
         if is_from_prod and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
             return True
         shipped = SHIPPED_AWS if stack.is_eco2 else SHIPPED_NODES

@@ -56,8 +56,9 @@ def test_dev_settings_adapt_to_cluster(
     assert remaining_problems(stack(), cluster()) == {}
 
 
-def test_setup_keeps_a_default_that_the_user_has_chosen(stack: Stacks) -> None:
-    chosen = stack(storageClass="gp3", rabbitmqNodeDomain="data")
+@pytest.mark.parametrize("others", [{}, {"awsClusterName": ""}, {"protectData": "true"}])
+def test_setup_keeps_a_default_that_the_user_has_chosen(stack: Stacks, others: dict[str, str]) -> None:
+    chosen = stack(storageClass="gp3", rabbitmqNodeDomain="data", **others)
     assert planned_settings(chosen, clusters.kind()) == {}
     assert {"storage", "data nodes"} <= remaining_problems(chosen, clusters.kind()).keys()
 
