@@ -180,6 +180,15 @@ def test_ignored_limit_gets_a_warning(program, message: str, warnings: list[str]
     assert [message in warning for warning in warnings] == [True]
 
 
+def test_policy_that_the_broker_ignores_does_not_compete(warnings: list[str]) -> None:
+    classic_only = Policy(name="lazy", pattern=".*", apply_to="queues", definition={"queue-mode": "lazy"}, priority=100)
+    stack = record(lambda: shop(policies=[classic_only]))
+    assert {"lazy", "queue.invoices"} <= specs(stack, "Policy").keys()
+    assert warnings == []
+    with pytest.raises(SettingsError, match="would replace that of the queue 'old'"):
+        record(lambda: shop(Queue(name="old", type="classic"), policies=[classic_only]))
+
+
 def draw(*queues: Queue) -> str:
     return record(lambda: pulumi.export("diagram", shop(*queues).diagram)).outputs["diagram"]
 
