@@ -21,7 +21,7 @@ SHIPPED_NODES = {"eco2:rabbitmqNodeDomain": "data"}
 _SHIPPED_DEFAULTS = {"eco2:storageClass": "gp3", **SHIPPED_NODES}
 """The defaults that Pulumi.prod.yaml repeats. Setup may replace them until the stack is deployed."""
 _PROD_KEYS = ("awsClusterName", "protectData")
-"""Setup treats a stack file with both keys, whatever their values, as Pulumi.prod.yaml or a copy of it."""
+"""Together, these keys identify Pulumi.prod.yaml and its copies. A dev stack on EKS also sets awsClusterName."""
 
 _NONE_YET = ("authIssuer", "apiCertificateArn", "apiUrl", "backupUrl", "alertWebhookUrl", "Image", "Sha256")
 """Suffixes of the keys for which an empty value means "not set yet", so that setup may fill them in."""
