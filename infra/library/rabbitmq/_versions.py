@@ -6,9 +6,16 @@
 
 import re
 import sys
+from datetime import date
 
 Version = tuple[int, ...]
 """The series, such as (4, 2), and the patch release where it is known."""
+
+NEWEST_IMAGE = "rabbitmq:4.3.7-management"
+"""The image that `eco2 setup` gives a stack that has not been deployed."""
+
+END_OF_SUPPORT: dict[Version, date] = {(4, 2): date(2026, 7, 31), (4, 3): date(2027, 1, 31)}
+"""The last day of each series' community support. Older series have none."""
 
 _STOPS = ((3, 13), (4, 2))
 """Release series that an upgrade cannot skip, because the next one requires their feature flags. See the release notes
