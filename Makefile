@@ -16,10 +16,14 @@ AS_LOCKED := --require-hashes --no-deps -r
 # uv is much faster than pip. It uses the system's certificates, because a corporate proxy may have its own CA.
 UV := $(RUN)/uv --quiet --system-certs pip
 
+# RABBITMQ=4.3 selects the brokers' release series for these targets, as --rabbitmq does for pytest.
+RABBITMQ :=
+smoke containers test-cluster test-long chaos: export ECO2_LAB_RABBITMQ = $(RABBITMQ)
+
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run scan stop logs accuracy install up down preview render test smoke test-cluster journey test-long test-all images environment unit containers plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run scan stop logs accuracy install up down preview render test smoke test-cluster journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -79,7 +83,7 @@ smoke: $(VENV)/installed ## Test scans from end to end, in containers
 	@$(SMOKE)
 SMOKE := $(RUN)/pytest tests/containers/test_scan.py
 
-test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls]
+test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=4.3]
 	@$(MAKE) --no-print-directory --jobs=2 images environment checkov $(if $(ONLY),,opentofu)
 	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
 	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
@@ -108,7 +112,7 @@ test-long: preflight $(VENV)/installed ## Run the long tests that have not passe
 LONG_TOOLS := images application browser privileged-tools checkov opentofu $(VENV)-ministack/installed
 
 test-all: lint-macos ## Run all tests, including the long ones
-	@$(MAKE) --no-print-directory application test containers test-cluster test-long AGAIN=yes
+	@$(MAKE) --no-print-directory application test containers next-broker test-cluster test-long AGAIN=yes
 
 # Expands to the folder's test files that ONLY names, or to the whole folder.
 files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)
@@ -136,10 +140,13 @@ privileged-tools: $(RUN)/promtool
 	@$(PYTHON) -m lab.packages iproute2 nftables
 
 # Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
-containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page]
+containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page] [RABBITMQ=4.3]
 	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) $(CHOSEN) $(call files,containers)
 # A file that ONLY names runs whole, because all of its tests may be long.
 MARK := $(if $(ONLY),,-m 'not long')
+
+next-broker: $(VENV)/installed ## Test scans, the broker's settings and the routing model on RabbitMQ 4.3
+	@$(RUN)/pytest --rabbitmq=4.3 $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model broker_settings)
 
 plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
 
@@ -160,7 +167,7 @@ sbom: $(VENV)/installed ## Write the app image's software bill of materials (Cyc
 	@$(RUN)/python -m eco2 sbom --out '$(OUT)'
 OUT := .lab/sbom/app.cdx.json
 
-chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill]
+chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill] [RABBITMQ=4.3]
 	@$(RUN)/python -m eco2 chaos --only '$(ONLY)'
 
 bench: preflight $(VENV)/installed $(VENV)-bench/installed ## Benchmark the stack and its alternatives in the lab: make bench [ONLY=chain,burst]

@@ -14,7 +14,7 @@ from eco2._project import policy_packs, project
 from eco2._project.stack_file import find_stack_file, read_stack_file
 from lab import packages
 from lab.builder.building import build_images_in_background, build_tools_in_background
-from lab.builder.images import ALERTMANAGER, MODEL_FOR_NODES, OLD_BROKER, PROJECT_BASE, ImageBuilder
+from lab.builder.images import ALERTMANAGER, MODEL_FOR_NODES, NEXT_BROKER, OLD_BROKER, PROJECT_BASE, ImageBuilder
 from lab.builder.project_image import build_project_image
 from lab.deploy.needs import StackRequirements, stack_requirements
 from lab.deploy.stack import API_OUTPUT, TRY_OUTPUT, Stack
@@ -28,8 +28,8 @@ from lab.preflight import check_machine
 from lab.records import LabRecord
 from lab.teardown import clean_leftovers, take_down
 
-_BY_NAME = {"rabbitmqImage": OLD_BROKER, "alertmanagerImage": ALERTMANAGER}
-"""The lab images that ``--set`` can select by name, by setting."""
+_BY_NAME = (("rabbitmqImage", OLD_BROKER), ("rabbitmqImage", NEXT_BROKER), ("alertmanagerImage", ALERTMANAGER))
+"""The lab images that ``--set`` can select by name, each with its setting."""
 _OVERRIDES = "overrides.json"
 """The file with the values of the last ``up --set``, which a release keeps."""
 
@@ -161,7 +161,7 @@ def build_stack(
     images = cluster.images
     kafka = build_kafka_settings(cluster.pinned_image) if addons.KAFKA in images else {}
     model = {"modelImage": cluster.pinned_image(MODEL_FOR_NODES)} if MODEL_FOR_NODES in images else {}
-    by_name = {key: cluster.pinned_image(name) for key, name in _BY_NAME.items() if options.settings.get(key) == name}
+    by_name = {key: cluster.pinned_image(name) for key, name in _BY_NAME if options.settings.get(key) == name}
     image_settings = {key: cluster.pinned_reference(reference) for key, reference in own_images.items()}
     backups = {"backupEndpoint": s3.ENDPOINT} if needs.bucket else {}
     secrets = backup_secrets(cluster.s3_keys) if needs.bucket else {}

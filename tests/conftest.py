@@ -1,11 +1,13 @@
 """Orders the files of parallel runs, and provides the fixtures that container and cluster tests share."""
 
+import os
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from lab.builder.images import BROKER_BY_SERIES, SERIES_VARIABLE
 from tests.common.clients import ROOT, ModelControl
 
 SLOW_FILES = (
@@ -29,6 +31,16 @@ SLOW_FILES = (
     "containers/test_redis.py",
 )
 """A parallel run starts with these files, so that it does not end with only one process at work."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--rabbitmq", choices=BROKER_BY_SERIES, help="the RabbitMQ series of container and cluster tests")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Passes the series on in the environment, because many tests start their brokers through a command."""
+    if series := config.getoption("--rabbitmq"):
+        os.environ[SERIES_VARIABLE] = series
 
 
 @pytest.hookimpl(trylast=True)

@@ -18,11 +18,11 @@ from lab.builder.images import (
     IMAGES,
     KAFKA,
     MODEL_FOR_COMPOSE,
-    OLD_BROKER,
     ON_REQUEST,
     ONLY_FOR_ECO2,
     PROMETHEUS,
     ImageBuilder,
+    select_images,
 )
 from lab.builder.tools import Tool, ToolBuilder, list_all_tools, list_optional_tools
 from lab.preflight import check_machine
@@ -73,7 +73,7 @@ def build_images_in_background(
 ) -> Iterator[ImageBuilder]:
     """Build the images that are missing, in the background. Of the optional ones, only the ``requested`` are built."""
     left_out = {*ON_REQUEST, MODEL_FOR_COMPOSE} - {*requested}
-    wanted = [image for image in IMAGES if image.name not in left_out]
+    wanted = select_images(image.name for image in IMAGES if image.name not in left_out)
     with closing(ImageBuilder(Cache(get_cache_root()), checkout.root, tools, wanted)) as images:
         images.start()
         yield images
@@ -81,15 +81,15 @@ def build_images_in_background(
 
 @contextmanager
 def build_application_images(
-    checkout: Checkout, *, with_kafka: bool = False, with_model: bool = False, with_old_broker: bool = False
+    checkout: Checkout, *, with_kafka: bool = False, with_model: bool = False, requested: Collection[str] = ()
 ) -> Iterator[ImageBuilder]:
-    """Build the images of the application and its stores, which need no compiled program.
+    """Build the images of the application and its stores, and the ``requested`` ones. None needs a compiled program.
 
     It takes the cache lock only if an image is missing, because a starting lab holds it for minutes.
     """
     cache = Cache(get_cache_root())
-    optional = {**dict.fromkeys(KAFKA, with_kafka), MODEL_FOR_COMPOSE: with_model, OLD_BROKER: with_old_broker}
-    wanted = [image for image in IMAGES if optional.get(image.name, image.name in APPLICATION)]
+    optional = (*(KAFKA if with_kafka else ()), *([MODEL_FOR_COMPOSE] if with_model else []))
+    wanted = select_images((*APPLICATION, *optional, *requested))
     with (
         closing(ToolBuilder(cache, [])) as tools,
         closing(ImageBuilder(cache, checkout.root, tools, wanted)) as images,

@@ -12,10 +12,17 @@ from eco2._base.processes import run
 SUITE = "trixie"
 """The Debian release of the images. The machine itself may run an older one."""
 
+TESTING_SUITE = "forky"
+"""Debian's next release. Its packages change without notice, so only images that tests request may use it."""
+
 CONDA_PREFIX = "/opt/conda"
 
 _UNUSED_FILES = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
 _FORWARDED_SETTINGS = re.compile(r"Acquire::(http|https|Check-|Retries|ForceIPv)")
+
+
+class SeriesUnavailableError(CliError):
+    """Debian no longer has the requested release series of a package."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -70,9 +77,24 @@ MINIMAL_RECIPE = repr((SUITE, _UNUSED_FILES))
 """The inputs that determine the minimal file system, except for package versions."""
 
 
-def build_minimal(layer: Path) -> None:
+def build_minimal(layer: Path, *options: str, suite: str = SUITE) -> None:
     """Write a minimal Debian as a tar. All other file systems start from it, which saves most of the work."""
-    _run_mmdebstrap(layer, "--variant=minbase", suite=SUITE, source=f"deb {_mirror_url()} {SUITE} main")
+    _run_mmdebstrap(layer, "--variant=minbase", *options, suite=suite, source=f"deb {_mirror_url()} {suite} main")
+
+
+def build_minimal_testing(layer: Path, package: str, series: str) -> str:
+    """Write a minimal Debian testing as a tar, and return the upstream version of ``package`` that it offers.
+
+    Raises ``SeriesUnavailableError`` if that version does not belong to ``series``.
+    """
+    policy = layer.with_suffix(".policy")
+    hook = f"chroot $1 apt-cache policy {package} >{shlex.quote(str(policy))}"
+    build_minimal(layer, f"--customize-hook={hook}", suite=TESTING_SUITE)
+    version = "".join(re.findall(r"Candidate: (?:\d+:)?([\d.]+)", policy.read_text()))
+    if not version.startswith(f"{series}."):
+        found = f"version {version}" if version else "no version"
+        raise SeriesUnavailableError(f"Debian {TESTING_SUITE} no longer has {package} {series}: it has {found}")
+    return version
 
 
 def _run_mmdebstrap(layer: Path, *options: str, suite: str = "", source: str = "") -> None:

@@ -1,19 +1,28 @@
 """Lists the lab's container images and builds those that are not cached. Tags are content hashes."""
 
+import os
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from eco2._base.cache import Cache, content_hash
 from eco2._base.console import say
+from eco2._base.errors import CliError
 from eco2._base.parallel import collect_results
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
 from lab.builder import conda
 from lab.builder.archives import SEARCH_PATH, ImageConfig, write_archive, write_layer
-from lab.builder.debian import CONDA_PREFIX, MINIMAL_RECIPE, Account, RootFileSystem, build_minimal
+from lab.builder.debian import (
+    CONDA_PREFIX,
+    MINIMAL_RECIPE,
+    Account,
+    RootFileSystem,
+    build_minimal,
+    build_minimal_testing,
+)
 from lab.builder.dockerfiles import Buildah
 from lab.builder.tools import CLOUDNATIVE_PG_BEFORE, ToolBuilder
 
@@ -44,6 +53,12 @@ TRAEFIK_PACKAGE = conda.Package(
 _ERLANG = ("base", "eldap", "inets", "mnesia", "os-mon", "runtime-tools", "ssl", "syntax-tools", "tools", "xmerl")
 """The parts of Erlang that RabbitMQ uses. Debian's packages are much smaller than conda-forge's."""
 
+_RABBITMQ_ACCOUNT = Account(name="rabbitmq", number=RABBITMQ_UID, home="/var/lib/rabbitmq")
+_RABBITMQ_FOLDERS = (
+    "chroot $1 install --directory --owner=rabbitmq --group=rabbitmq "
+    "/etc/rabbitmq /var/lib/rabbitmq /var/lib/rabbitmq/mnesia /var/log/rabbitmq"
+)
+
 _RABBITMQ_LAYOUT = (
     f"mv $1{CONDA_PREFIX}/lib/rabbitmq $1/opt/rabbitmq && rm -r $1{CONDA_PREFIX} && cd $1/opt/rabbitmq",
     # Settings in /etc/rabbitmq and data in /var/lib/rabbitmq, as in the official image.
@@ -51,8 +66,19 @@ _RABBITMQ_LAYOUT = (
     "install plugins/rabbitmq_management-*/priv/www/cli/rabbitmqadmin sbin",
     # The CLI tools are copies of one program, so hard links save space.
     "for name in escript/*-*; do ln --force escript/rabbitmqctl $name; done",
-    "chroot $1 install --directory --owner=rabbitmq --group=rabbitmq "
-    "/etc/rabbitmq /var/lib/rabbitmq /var/lib/rabbitmq/mnesia /var/log/rabbitmq",
+    _RABBITMQ_FOLDERS,
+)
+
+_DEBIAN_RABBITMQ_LAYOUT = (
+    "cd $1 && mv usr/lib/rabbitmq/lib/rabbitmq_server-* opt/rabbitmq",
+    # Debian's wrapper scripts redirect the log, and its data folder contains an Erlang cookie.
+    "rm -r usr/sbin/rabbitmq* usr/lib/rabbitmq etc/rabbitmq var/lib/rabbitmq var/log/rabbitmq",
+    _RABBITMQ_FOLDERS,
+    # Debian permits transient queues by default, unlike the official image. A file in conf.d cannot undo that, because
+    # it would also override rabbitmq.conf.
+    "sed -i 's/{env, *\\[/&{permit_deprecated_features, #{transient_nonexcl_queues => false}},/' "
+    "opt/rabbitmq/plugins/rabbit-*/ebin/rabbit.app",
+    "grep --quiet transient_nonexcl_queues opt/rabbitmq/plugins/rabbit-*/ebin/rabbit.app",
 )
 
 POSTGRES_PROGRAMS = "/usr/lib/postgresql/17/bin"
@@ -78,7 +104,14 @@ METRICS_SERVER = "metrics-server"
 
 MODEL_FOR_COMPOSE = "builtin-model"
 MODEL_FOR_NODES = "builtin-model-with-weights"
+BROKER = "rabbitmq"
 OLD_BROKER = "rabbitmq-before"
+NEXT_BROKER = "rabbitmq-next"
+DEFAULT_SERIES = RABBITMQ.version.rpartition(".")[0]
+NEXT_SERIES = "4.3"
+BROKER_BY_SERIES = {DEFAULT_SERIES: BROKER, NEXT_SERIES: NEXT_BROKER}
+SERIES_VARIABLE = "ECO2_LAB_RABBITMQ"
+"""The environment variable through which tests select the series of every broker that they start."""
 PROJECT_BASE = "python-slim"
 """The base image for a project's own Dockerfile."""
 
@@ -96,6 +129,14 @@ class DebianImage:
     config: ImageConfig = field(default_factory=ImageConfig)
     conda_package: conda.Package | None = None
     """A package that Debian lacks in this version. The image's tag starts with its version."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class NextBrokerImage:
+    """RabbitMQ from Debian's testing suite. The patch release is known only after the build, so the tag omits it."""
+
+    name: str
+    files: RootFileSystem
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -133,7 +174,34 @@ class DockerfileImage:
     """The build stage, if it is not the last one."""
 
 
-Image = DebianImage | ProgramImage | DockerfileImage
+Image = DebianImage | NextBrokerImage | ProgramImage | DockerfileImage
+
+
+def get_selected_series() -> str:
+    """Return the RabbitMQ series that the environment selects. Raises ``CliError``."""
+    series = os.environ.get(SERIES_VARIABLE) or DEFAULT_SERIES
+    if series not in BROKER_BY_SERIES:
+        raise CliError(f"the lab has no RabbitMQ {series}: choose {' or '.join(BROKER_BY_SERIES)}")
+    return series
+
+
+def resolve_image_name(name: str) -> str:
+    """Return the name of the image that stands for ``name``. Only the broker's depends on the selected series."""
+    return BROKER_BY_SERIES[get_selected_series()] if name == BROKER else name
+
+
+def _rabbitmq_config(version: str) -> ImageConfig:
+    return ImageConfig(
+        entrypoint=("rabbitmq-server",),
+        user=f"{RABBITMQ_UID}:{RABBITMQ_UID}",
+        environment={
+            "PATH": f"/opt/rabbitmq/sbin:{SEARCH_PATH}",
+            "HOME": "/var/lib/rabbitmq",
+            "LANG": "C.UTF-8",
+            "RABBITMQ_LOGS": "-",
+            "RABBITMQ_VERSION": version,
+        },
+    )
 
 
 def _rabbitmq_image(name: str, package: conda.Package) -> DebianImage:
@@ -142,21 +210,11 @@ def _rabbitmq_image(name: str, package: conda.Package) -> DebianImage:
         files=RootFileSystem(
             # Python is for rabbitmqadmin.
             packages=(*(f"erlang-{part}" for part in _ERLANG), "procps", "python3"),
-            account=Account(name="rabbitmq", number=RABBITMQ_UID, home="/var/lib/rabbitmq"),
+            account=_RABBITMQ_ACCOUNT,
             finish=" && ".join(_RABBITMQ_LAYOUT),
         ),
         conda_package=package,
-        config=ImageConfig(
-            entrypoint=("rabbitmq-server",),
-            user=f"{RABBITMQ_UID}:{RABBITMQ_UID}",
-            environment={
-                "PATH": f"/opt/rabbitmq/sbin:{SEARCH_PATH}",
-                "HOME": "/var/lib/rabbitmq",
-                "LANG": "C.UTF-8",
-                "RABBITMQ_LOGS": "-",
-                "RABBITMQ_VERSION": package.version,
-            },
-        ),
+        config=_rabbitmq_config(package.version),
     )
 
 
@@ -205,7 +263,15 @@ IMAGES: tuple[Image, ...] = (
     DockerfileImage(name="envoy", context="lab/envoy", bases={"BASE": "debian", "BUILDER": "python-builder"}),
     DebianImage(name="maven", files=RootFileSystem(packages=("maven", "openssl"))),
     DockerfileImage(name="kafka", context="lab/kafka", bases={"BASE": "debian", "BUILDER": "maven"}),
-    _rabbitmq_image("rabbitmq", RABBITMQ),
+    NextBrokerImage(
+        name=NEXT_BROKER,
+        files=RootFileSystem(
+            packages=("rabbitmq-server", "procps"),
+            account=_RABBITMQ_ACCOUNT,
+            finish=" && ".join(_DEBIAN_RABBITMQ_LAYOUT),
+        ),
+    ),
+    _rabbitmq_image(BROKER, RABBITMQ),
     _rabbitmq_image(OLD_BROKER, RABBITMQ_BEFORE),
     DebianImage(
         name="postgres",
@@ -287,10 +353,22 @@ KAFKA = ("maven", "kafka")
 """These are built only if the event bus is Kafka. The broker and Kafka Connect share one image."""
 
 ON_REQUEST = (
-    *(*ONLY_FOR_ECO2, PROJECT_BASE, *PROMETHEUS, ALERTMANAGER, *KAFKA, MODEL_FOR_NODES, OLD_BROKER, S3),
+    *(*ONLY_FOR_ECO2, PROJECT_BASE, *PROMETHEUS, ALERTMANAGER, *KAFKA, MODEL_FOR_NODES, OLD_BROKER, NEXT_BROKER, S3),
     *(*CLOUDNATIVE_PG, CLOUDNATIVE_PG_BEFORE, *KEDA, METRICS_SERVER, TOPOLOGY_OPERATOR_NEXT, NGINX, TRAEFIK),
 )
 """Each is built only for a stack that needs it (deploy/needs.py)."""
+
+
+def select_images(names: Iterable[str]) -> list[Image]:
+    """Return the images with these names in build order, with the broker of the selected series."""
+    wanted = set(map(resolve_image_name, names))
+    return [image for image in IMAGES if image.name in wanted]
+
+
+def _tag_prefix(image: Image) -> str:
+    if isinstance(image, NextBrokerImage):
+        return f"{NEXT_SERIES}-"
+    return f"{image.conda_package.version}-" if isinstance(image, DebianImage) and image.conda_package else ""
 
 
 class ImageBuilder:
@@ -313,7 +391,7 @@ class ImageBuilder:
         self._futures: dict[str, Future[Path]] = {}
 
     def __contains__(self, name: str) -> bool:
-        return name in self._keys
+        return resolve_image_name(name) in self._keys
 
     @property
     def is_complete(self) -> bool:
@@ -327,14 +405,12 @@ class ImageBuilder:
 
     def reference(self, name: str) -> str:
         """Return the full image name that pods use."""
-        [image] = (image for image in self._images if image.name == name)
-        package = image.conda_package if isinstance(image, DebianImage) else None
-        version = f"{package.version}-" if package else ""
-        return f"localhost/eco2/{name}:{version}{self._keys[name][:12]}"
+        [image] = (image for image in self._images if image.name == resolve_image_name(name))
+        return f"localhost/eco2/{image.name}:{_tag_prefix(image)}{self._keys[image.name][:12]}"
 
     def wait_for_archive(self, name: str) -> Path:
         """Wait until the image is built, and return its archive."""
-        return self._futures[name].result()
+        return self._futures[resolve_image_name(name)].result()
 
     def node_archives(self) -> dict[str, Path]:
         """Wait for all builds, and return the archive of each image that pods use, by reference."""
@@ -361,6 +437,8 @@ class ImageBuilder:
             case DebianImage():
                 pins = [image.conda_package.sha256] if image.conda_package else []
                 return content_hash(image.files.list_build_inputs(), image.config.to_document(""), *pins)
+            case NextBrokerImage():
+                return content_hash(image.files.list_build_inputs(), _rabbitmq_config(NEXT_SERIES).to_document(""))
             case ProgramImage():
                 paths = (image.path, *image.copies)
                 return content_hash(self._tools.keys[image.source], image.source, *paths, image.config.to_document(""))
@@ -403,9 +481,15 @@ class ImageBuilder:
             case DebianImage():
                 added = conda.ensure_installed(self._cache, image.conda_package) if image.conda_package else None
                 image.files.build_tar(layer, self._ensure_minimal_debian(), added)
+                config = image.config
+            case NextBrokerImage():
+                with self._cache.temporary_directory() as scratch:
+                    config = _rabbitmq_config(build_minimal_testing(scratch / _LAYER, "rabbitmq-server", NEXT_SERIES))
+                    image.files.build_tar(layer, scratch / _LAYER)
             case ProgramImage():
                 write_layer(dict.fromkeys((image.path, *image.copies), self._tools.programs[image.source]), layer)
-        write_archive(layer, image.config, name, archive)
+                config = image.config
+        write_archive(layer, config, name, archive)
         layer.unlink()
 
     def _ensure_minimal_debian(self) -> Path:

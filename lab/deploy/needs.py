@@ -44,7 +44,7 @@ def stack_requirements(
         (_needs_alertmanager(checkout, stack, values), [images.ALERTMANAGER], []),
         (values.get("eventBus") == "kafka", images.KAFKA, []),
         (values.get("model") == "builtin", [images.MODEL_FOR_NODES], []),
-        (values.get("rabbitmqImage") == images.OLD_BROKER, [images.OLD_BROKER], []),
+        *((values.get("rabbitmqImage") == name, [name], []) for name in (images.OLD_BROKER, images.NEXT_BROKER)),
         (program_code.serves_static_files(checkout.project), [images.NGINX], []),
         (program_code.has_routes(checkout.project), [images.TRAEFIK], []),
         (bucket, [images.S3], []),

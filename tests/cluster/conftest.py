@@ -11,6 +11,7 @@ import httpx
 import pytest
 
 from eco2._base.paths import Checkout, read_environment
+from lab.builder.images import NEXT_SERIES, get_selected_series
 from lab.chaos.command import HIGH_AVAILABILITY
 from lab.clients.database import find_instance_pods, run_query
 from lab.clients.rewards import RewardRows
@@ -25,6 +26,7 @@ from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
 from tests.cluster.profiles import profiles_of
 from tests.cluster.workloads import BEAT
+from tests.common.broker_series import require_next_broker
 from tests.common.brokers import quick_retries
 from tests.common.clients import ROOT, Broker, ModelControl, Scans
 from tests.common.collector import SETTINGS as TRACING
@@ -122,6 +124,12 @@ def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str,
         **({"alertmanagerImage": "alertmanager"} if ALERTING in files else {}),
         **(HIGH_AVAILABILITY if is_high and MOVE not in files else {}),
     }
+
+
+@pytest.fixture(scope="session", autouse=True)
+def selected_broker() -> None:
+    if get_selected_series() == NEXT_SERIES:
+        require_next_broker()
 
 
 @pytest.fixture(scope="session")

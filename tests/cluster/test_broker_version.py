@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from lab.builder.images import get_selected_series
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
 
@@ -17,5 +18,5 @@ def test_broker_downgrade_is_rejected(command: tuple[str, ...], stack: Stack, sh
     older = stack.with_settings(tmp_path / "older.yaml", rabbitmqImage=f"localhost/rabbitmq:4.1.1@sha256:{'0' * 64}")
     result = older.pulumi(*command, check=False)
     assert result.returncode != 0
-    assert "RabbitMQ cannot go back from 4.2 to 4.1" in result.stdout + result.stderr
+    assert f"RabbitMQ cannot go back from {get_selected_series()} to 4.1" in result.stdout + result.stderr
     assert shell.get(*CLUSTER, namespace="rabbitmq")["spec"] == before

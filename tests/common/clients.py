@@ -22,6 +22,11 @@ ROOT = Path(__file__).parents[2]
 class Broker(apis.BrokerApi):
     """Adds the management API operations that only tests need."""
 
+    def declare_transient_queue(self, name: str, **options: str) -> None:
+        """Declares a queue that is neither durable nor exclusive, which RabbitMQ 4.3 refuses by default."""
+        body = {"durable": False, "arguments": {"x-queue-type": "classic", "x-queue-leader-locator": "client-local"}}
+        self.http.put(f"/api/queues/{self.vhost}/{name}", json=body | options).raise_for_status()
+
     def publish(self, exchange: str, routing_key: str, body: str | bytes, **properties: Any) -> None:
         """Publishes one message, which must be routable. ``properties`` are AMQP properties, including ``headers``."""
         payload = body if isinstance(body, bytes) else body.encode()

@@ -9,7 +9,11 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser
 
+from eco2._cli.containers.engine import uses_lab_images
+from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from lab.builder.images import NEXT_SERIES, get_selected_series
 from lab.clients.rewards import RewardRows
+from tests.common.broker_series import require_next_broker
 from tests.common.clients import Broker, ModelControl, Scans
 from tests.common.pages import PHONE, ScanPage, chromium
 from tests.containers.application import Application, instance_name
@@ -43,6 +47,16 @@ def require_privileged_mark(request: pytest.FixtureRequest, monkeypatch: pytest.
     """Fails an unmarked test that needs root, even when the tests run as root."""
     if not request.node.get_closest_marker("privileged"):
         monkeypatch.setattr(Application, "processes", lambda *_: pytest.fail("mark this test `privileged`"))
+
+
+@pytest.fixture(scope="session", autouse=True)
+def selected_broker() -> None:
+    if get_selected_series() != NEXT_SERIES:
+        return
+    if uses_lab_images():
+        require_next_broker()
+    else:
+        os.environ["RABBITMQ_IMAGE"] = NEWEST_IMAGE
 
 
 @pytest.fixture(scope="session")

@@ -25,7 +25,7 @@ from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
 from eco2._cli.containers import podman
 from lab import packages
-from lab.builder.images import APPLICATION, IMAGES, ImageBuilder
+from lab.builder.images import APPLICATION, ImageBuilder, select_images
 from lab.builder.tools import ToolBuilder
 from tests.common import docker_compose
 from tests.common.cleanup import DOCKER_CGROUP, remove_cgroups
@@ -217,7 +217,7 @@ def _load_images(docker: Docker) -> None:
     tags = _official_images()
     tags |= {"python": "python:3.13-slim", "python-builder": "builder", "postgres": "postgres"}
     cache = Cache(get_cache_root())
-    wanted = [image for image in IMAGES if image.name in {*APPLICATION} - {"app"}]
+    wanted = select_images({*APPLICATION} - {"app"})
     with (
         closing(ToolBuilder(cache, [])) as tools,
         closing(ImageBuilder(cache, ROOT, tools, wanted)) as images,

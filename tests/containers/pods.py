@@ -19,7 +19,7 @@ import httpx
 from eco2._base.cache import Cache
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._cli.containers.podman import ensure_podman
-from lab.builder.images import IMAGES, PROJECT_BASE, ImageBuilder
+from lab.builder.images import PROJECT_BASE, ImageBuilder, select_images
 from lab.builder.project_image import build_project_image
 from lab.builder.tools import ToolBuilder
 from tests.common.clients import ROOT, wait_for
@@ -54,15 +54,14 @@ class Pods:
 
     def load_images(self, project: Path) -> None:
         cache = Cache(get_cache_root())
-        wanted = [image for image in IMAGES if image.name in ("rabbitmq", "postgres", "nginx", PROJECT_BASE)]
+        names = ("rabbitmq", "postgres", "nginx", PROJECT_BASE)
+        wanted = select_images(names)
         with closing(ToolBuilder(cache, [])) as tools, closing(ImageBuilder(cache, ROOT, tools, wanted)) as images:
             with ExitStack() as building:
                 if not images.is_complete:
                     building.enter_context(cache.hold_build_lock())
                 images.start()
-                images_by_name = {
-                    image.name: (images.reference(image.name), images.wait_for_archive(image.name)) for image in wanted
-                }
+                images_by_name = {name: (images.reference(name), images.wait_for_archive(name)) for name in names}
             images_by_name["project"] = build_project_image(
                 Cache(self._folder / "cache"), project, *images_by_name.pop(PROJECT_BASE)
             )

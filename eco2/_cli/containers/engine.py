@@ -77,10 +77,15 @@ def _is_debian() -> bool:
     return platform.system() == "Linux" and parse_distribution_id(Path("/etc/os-release").read_text()) == "debian"
 
 
+def uses_lab_images() -> bool:
+    """Returns whether containers run the lab's images instead of the official ones. Raises ``CliError``."""
+    return _choose_engine() is _Engine.DEBIAN_PODMAN
+
+
 def installed_engine_problem() -> str:
     """Returns why no installed engine can be used, or an empty string. Installs nothing."""
     try:
-        if _choose_engine() is _Engine.DEBIAN_PODMAN and not shutil.which("podman"):
+        if uses_lab_images() and not shutil.which("podman"):
             return "no container engine is available. `make smoke` and `make run` install Podman with apt"
     except CliError as error:
         return str(error)
@@ -91,7 +96,7 @@ def main() -> None:
     try:
         if sys.argv[1:] == ["--check"]:
             say(installed_engine_problem())
-        elif _choose_engine() is _Engine.DEBIAN_PODMAN:
+        elif uses_lab_images():
             build_application(Checkout.locate_current())
     except CliError as error:
         sys.exit(f"error: {error}")

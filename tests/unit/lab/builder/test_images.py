@@ -5,7 +5,7 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from lab.builder import debian
+from lab.builder import debian, images
 from lab.builder.archives import ImageConfig, write_archive, write_layer
 from lab.builder.debian import Account, RootFileSystem
 from lab.builder.dockerfiles import pip_settings
@@ -80,3 +80,27 @@ def test_build_gets_the_machines_package_index() -> None:
     assert "index-url = https://index/simple" in settings
     assert "timeout = 180" in settings
     assert "find-links" not in settings, "a host folder was passed to the build"
+
+
+@pytest.mark.parametrize(
+    ("candidate", "found"), [("4.4.0-1", "version 4.4.0"), ("4.30.1-1", "4.30"), ("(none)", "no version")]
+)
+def test_series_that_debian_has_dropped_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, candidate: str, found: str
+) -> None:
+    (tmp_path / "layer.policy").write_text(f"rabbitmq-server:\n  Installed: (none)\n  Candidate: {candidate}\n")
+    monkeypatch.setattr(debian, "build_minimal", lambda *_, **__: None)
+    with pytest.raises(debian.SeriesUnavailableError, match=f"no longer has rabbitmq-server 4.3: .*{found}"):
+        debian.build_minimal_testing(tmp_path / "layer", "rabbitmq-server", "4.3")
+
+
+@pytest.mark.parametrize(("series", "name"), [("", "rabbitmq"), ("4.2", "rabbitmq"), ("4.3", "rabbitmq-next")])
+def test_selected_series_chooses_the_broker_image(monkeypatch: pytest.MonkeyPatch, series: str, name: str) -> None:
+    monkeypatch.setenv(images.SERIES_VARIABLE, series)
+    assert [image.name for image in images.select_images(["redis", "rabbitmq"])] == [name, "redis"]
+
+
+def test_unknown_series_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(images.SERIES_VARIABLE, "5")
+    with pytest.raises(CliError, match=r"no RabbitMQ 5: choose 4\.2 or 4\.3"):
+        images.select_images(["rabbitmq"])

@@ -76,7 +76,9 @@ def test_every_optional_build_can_be_requested(checkout: Checkout) -> None:
     }
     needs = stack_requirements(checkout, "dev", {}, settings)
     for_projects = [PROJECT_BASE, "nginx", "traefik"]
-    assert (sorted([*needs.images, *for_projects]), sorted(needs.tools)) == (sorted(ON_REQUEST), sorted(OPTIONAL))
+    next_broker = extra_images(stack_requirements(checkout, "dev", {}, {"rabbitmqImage": "rabbitmq-next"}))
+    assert sorted([*needs.images, *for_projects, *next_broker]) == sorted(ON_REQUEST)
+    assert sorted(needs.tools) == sorted(OPTIONAL)
     assert (needs.high_availability, needs.bucket) == (True, "backups")
 
 
