@@ -38,7 +38,7 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
         "storage": _SIZE,
         "create_namespaces": _OWN_NAMESPACE,
         **_always(REFUSED, "namespace"),
-        **_always(RESTART, "resources tls_secret delay_start_seconds termination_grace_seconds"),
+        **_always(RESTART, "resources additional_config tls_secret delay_start_seconds termination_grace_seconds"),
         **_always(IN_PLACE, "plugins tls_ca allowed_namespaces install_operators operators_namespace"),
     },
     "Vhost": {

@@ -1,4 +1,4 @@
-"""Tests the placement of prod's pods, and the constraints that enforce it."""
+"""Tests the placement of prod's pods, the constraints that enforce it, and replication between its brokers."""
 
 from collections import Counter
 
@@ -6,7 +6,8 @@ import pytest
 
 from lab.clients.health import BROKER
 from lab.clients.shell import Shell
-from tests.common.clients import Json
+from tests.cluster.brokers import assert_stream_replicates
+from tests.common.clients import Broker, Json
 
 pytestmark = pytest.mark.prod
 
@@ -53,3 +54,7 @@ def test_broker_volumes_use_configured_storage_class(shell: Shell) -> None:
     assert {claim["spec"]["storageClassName"] for claim in claims} == {"gp3"}
     assert {claim["status"]["capacity"]["storage"] for claim in claims} == {"50Gi"}
     assert len(claims) == 3
+
+
+def test_stream_replicates_under_network_policies(shell: Shell, broker: Broker) -> None:
+    assert_stream_replicates(shell, broker)

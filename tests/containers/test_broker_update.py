@@ -1,4 +1,4 @@
-"""`make run` upgrades a broker with messages in its quorum queues from the previous release series."""
+"""`make run` upgrades a broker with messages in its quorum queues to the next release series."""
 
 import os
 from collections.abc import Iterator
@@ -10,11 +10,11 @@ from kombu import Exchange, Producer
 from app import topology
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._base.processes import run
 from eco2._cli.containers.application import launch_containers
 from eco2._cli.containers.broker import check_data
 from lab.builder.building import build_application_images
-from lab.builder.images import OLD_BROKER
+from lab.builder.images import NEXT_BROKER, OLD_BROKER, SERIES_VARIABLE
+from tests.common.broker_series import require_next_broker
 from tests.common.clients import wait_for
 from tests.containers.application import Application
 
@@ -34,6 +34,15 @@ class UpgradableApplication(Application):
         self._environment["rabbitmq"] = environment
         self._write_override()
 
+    def load_broker(self, name: str) -> str:
+        """Loads one of the lab's broker images, and returns its reference."""
+        with build_application_images(Checkout.locate_current(), requested=[name]) as images:
+            self._compose.run_engine("load", f"--input={images.wait_for_archive(name)}")
+            return images.reference(name)
+
+    def version(self) -> str:
+        return self.broker.http.get("/api/overview").json()["rabbitmq_version"]
+
     def run(self) -> None:
         launch_containers(self._compose)
 
@@ -45,13 +54,16 @@ class UpgradableApplication(Application):
 
 
 @pytest.fixture
-def old_broker(tmp_path: Path) -> Iterator[tuple[UpgradableApplication, str]]:
+def application(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> UpgradableApplication:
+    """Provides an application that has not started. The tests choose their own series."""
+    monkeypatch.delenv(SERIES_VARIABLE, raising=False)
+    return UpgradableApplication(f"eco2-update-{os.environ.get('PYTEST_XDIST_WORKER', 'gw0')}", tmp_path)
+
+
+@pytest.fixture
+def old_broker(application: UpgradableApplication) -> Iterator[tuple[UpgradableApplication, str]]:
     """Provides an application whose broker runs the previous release series, and that broker's image."""
-    application = UpgradableApplication(f"eco2-update-{os.environ.get('PYTEST_XDIST_WORKER', 'gw0')}", tmp_path)
-    compose = application._compose
-    with build_application_images(Checkout.locate_current(), with_old_broker=True) as images:
-        run([compose.engine, "load", "--input", images.wait_for_archive(OLD_BROKER)], environment=compose.environment)
-        image = images.reference(OLD_BROKER)
+    image = application.load_broker(OLD_BROKER)
     application.broker_from(image)
     with application:
         yield application, image
@@ -79,18 +91,18 @@ def test_broker_upgrade_keeps_messages_and_rejects_unsupported_steps(
     fill(application)
     assert not {"rabbitmq_4.2.0", "khepri_db"} & application.flags()
 
-    # No 4.3 image can be built here, so override the version that the image reports, which the check relies on.
+    # The check reads only the version that the image reports, so this step needs no image of 4.3.
     broker = application.container("rabbitmq")
     application.broker_from("", RABBITMQ_VERSION="4.3.6")
     with pytest.raises(CliError, match=r"from 4\.1 to 4\.3 in one step\. Update to the newest 4\.2\.x first"):
         application.run()
     assert application.container("rabbitmq") == broker
-    assert application.broker.http.get("/api/overview").json()["rabbitmq_version"].startswith("4.1.")
+    assert application.version().startswith("4.1.")
 
     application.broker_from("")
     application.run()
     application.wait_until_healthy()
-    assert application.broker.http.get("/api/overview").json()["rabbitmq_version"].startswith("4.2.")
+    assert application.version().startswith("4.2.")
     assert {"rabbitmq_4.2.0", "khepri_db"} <= application.flags()
     assert not application.lacks_flags()
 
@@ -104,3 +116,19 @@ def test_broker_upgrade_keeps_messages_and_rejects_unsupported_steps(
     application.broker_from(old_image)
     with pytest.raises(CliError, match=r"cannot go back from 4\.2 to 4\.1"):
         application.run()
+
+
+def test_upgrade_to_next_series_boots_with_a_transient_queue(application: UpgradableApplication, photo: Path) -> None:
+    require_next_broker()
+    with application:
+        fill(application)
+        application.broker.declare_transient_queue("transient")
+
+        application.broker_from(application.load_broker(NEXT_BROKER))
+        application.run()
+        application.wait_until_healthy()
+
+        assert application.version().startswith("4.3.")
+        assert not application.lacks_flags()
+        assert {queue: drain_messages(application, queue) for queue in KEPT} == dict.fromkeys(KEPT, BODIES)
+        assert application.scans.settle(application.scans.submit(photo))["status"] == "completed"

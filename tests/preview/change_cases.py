@@ -100,6 +100,7 @@ def broker_cases() -> Iterator[Case]:
     yield row("tls_secret", "another", **TLS)
     yield row("tls_ca", TLS["tls_ca"] * 2, **TLS)
     yield from any_change("RabbitMQ", resources=RESOURCES, delay_start_seconds=9, termination_grace_seconds=99)
+    yield from any_change("RabbitMQ", additional_config="channel_max = 256")
     yield from any_change("RabbitMQ", plugins=["rabbitmq_shovel"], allowed_namespaces=["a"], operators_namespace="a")
 
 

@@ -65,6 +65,8 @@ class Flow:
     ports: InputList[int]
     with_udp: bool = False
     """The same ports are open for UDP as well."""
+    port_ranges: tuple[tuple[int, int], ...] = ()
+    """Further ports, as the first and the last of each range. The network plugin must support ``endPort``."""
 
 
 def pods_of(namespace: pulumi.Input[str], application: str, component: str) -> Pods:

@@ -154,10 +154,16 @@ def policy_spec(pods: Pods, flows: Sequence[Flow]) -> NetworkPolicySpecArgs:
 
 def ports(flow: Flow) -> InputList[NetworkPolicyPortArgs]:
     protocols = ("TCP", "UDP") if flow.with_udp else ("TCP",)
-    return reshape(
-        lambda numbers: [NetworkPolicyPortArgs(protocol=kind, port=port) for port in numbers for kind in protocols],
-        flow.ports,
-    )
+
+    def list_ports(numbers: Sequence[int]) -> list[NetworkPolicyPortArgs]:
+        ranges = [*((number, None) for number in numbers), *flow.port_ranges]
+        return [
+            NetworkPolicyPortArgs(protocol=protocol, port=first, end_port=last)
+            for first, last in ranges
+            for protocol in protocols
+        ]
+
+    return reshape(list_ports, flow.ports)
 
 
 def peers(peer: Peer) -> list[NetworkPolicyPeerArgs]:

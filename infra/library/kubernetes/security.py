@@ -30,7 +30,8 @@ def pod_context(
     )
 
 
-def container_context(*, read_only_root: bool = True) -> core.SecurityContextArgs:
+def container_context(*, read_only_root: bool | None = True) -> core.SecurityContextArgs:
+    """Returns a container's security context. If ``read_only_root`` is None, that field is omitted."""
     return core.SecurityContextArgs(
         allow_privilege_escalation=False,
         capabilities=core.CapabilitiesArgs(drop=["ALL"]),

@@ -25,6 +25,9 @@ of 4.2.0 and 4.3.0.
 _RULED_OUT = {(4, 2, 6): "4.2.7", (4, 3, 0): "4.3.1"}
 """Releases that require the configure permission for a passive declare, each with the release that fixes this."""
 
+_BEFORE_ERLANG_CHANGE = (4, 3, 7)
+"""The release through which a rolling upgrade to a later series should go, because that series has a newer Erlang."""
+
 _VERSION = re.compile(r"v?([3-9])\.([0-9]{1,2})(?:\.([0-9]{1,3}))?(?:[-_+].*)?")
 
 
@@ -64,6 +67,16 @@ def find_upgrade_problem(old: Version | None, new: Version | None) -> str:
             "and continue when all its feature flags are enabled."
         )
     return ""
+
+
+def find_rolling_upgrade_risk(old: Version | None, new: Version | None) -> str:
+    """Returns why brokers of the two versions may not work together during an upgrade, or an empty string."""
+    if old is None or new is None or old >= _BEFORE_ERLANG_CHANGE or new[:2] <= _BEFORE_ERLANG_CHANGE[:2]:
+        return ""
+    return (
+        f"A rolling upgrade from RabbitMQ {_format_version(old)} to {_format_version(new)} may fail, because their "
+        f"Erlang versions differ. Update to {_format_version(_BEFORE_ERLANG_CHANGE)} or a later patch release first."
+    )
 
 
 def _format_version(version: Version) -> str:

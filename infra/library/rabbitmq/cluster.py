@@ -19,6 +19,7 @@ from ..kubernetes.placement import on_nodes, one_per_node, tolerations
 from ..kubernetes.resources import amount, quantity, requirements, resources_of
 from ..kubernetes.security import container_context, pod_context
 from . import _versions as _rabbitmq_versions
+from ._config_file import format_config
 from .objects import RabbitmqObject
 
 COMPONENT = "rabbitmq"
@@ -52,9 +53,6 @@ that queue has started, which counts as a refusal. A slow quorum queue gets no d
 for each timeout that passes before it confirms.
 """
 
-_ADVANCED_CONFIG = f"[{{rabbit, [{_KHEPRI_SETTING}, {_DEAD_LETTER_RESEND_SETTING}]}}]."
-"""The settings that rabbitmq.conf has no keys for."""
-
 MIB = 1024 * 1024
 RAFT_WAL_BYTES = 64 * MIB
 """Queue entries stay in memory until this file rolls over. The default of 512 MiB is too much for a small broker."""
@@ -67,6 +65,12 @@ MEMBERSHIP_CHECK_MS = 60_000
 MEMORY_HIGH_WATERMARK = 0.8
 DISK_FREE_FOR_MEMORY = 1.5
 """The free disk space that a broker needs, as a multiple of its memory, so that it can page all of it out."""
+
+_WAL_SETTING = f"{{quorum_wal_max_size_bytes, {RAFT_WAL_BYTES}}}"
+"""RabbitMQ 4.3 ignores ``raft.wal_max_size_bytes``, and reads this setting instead."""
+
+_ADVANCED_CONFIG = f"[{{rabbit, [{_KHEPRI_SETTING}, {_DEAD_LETTER_RESEND_SETTING}, {_WAL_SETTING}]}}]."
+"""The settings that rabbitmq.conf has no keys for in some supported release series."""
 
 
 @accepts_inputs
@@ -140,6 +144,7 @@ class BrokerArgs:
     user_namespaces: InputList[str]
     """Namespaces whose users, permissions and queues may refer to this cluster. ``*`` stands for all."""
     plugins: InputList[str] = PLUGINS
+    additional_config: pulumi.Input[str | None] = ""
 
 
 class Broker(pulumi.ComponentResource):
@@ -201,10 +206,11 @@ def _check_update(old: Inputs, new: Inputs) -> None:
 
 @when_known
 def _check_images(old: str, new: str) -> None:
-    if refusal := _rabbitmq_versions.find_upgrade_problem(
-        _rabbitmq_versions.image_version(old), _rabbitmq_versions.image_version(new)
-    ):
+    versions = (_rabbitmq_versions.image_version(old), _rabbitmq_versions.image_version(new))
+    if refusal := _rabbitmq_versions.find_upgrade_problem(*versions):
         raise SettingsError(f"rabbitmqImage {new!r} is refused. {refusal} See docs/how-to/upgrade.md.")
+    if risk := _rabbitmq_versions.find_rolling_upgrade_risk(*versions):
+        pulumi.log.warn(f"{risk} See docs/how-to/upgrade.md.")
 
 
 def amqp_port(settings: BrokerSettings) -> int:
@@ -225,7 +231,7 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
         "tolerations": tolerations(settings.node_domain),
         "rabbitmq": {
             "additionalPlugins": reshape(list, args.plugins),
-            "additionalConfig": broker_config(settings),
+            "additionalConfig": broker_config(settings, args.additional_config),
             "advancedConfig": _ADVANCED_CONFIG,
         },
         # Enable the feature flags after each upgrade, because the next release series requires them.
@@ -245,8 +251,8 @@ def metrics_in_plain() -> dict[str, Any]:
     return {"ports": [port]}
 
 
-def broker_config(settings: BrokerSettings) -> pulumi.Input[str]:
-    """Returns the rabbitmq.conf lines that override or pin the operator's defaults."""
+def broker_config(settings: BrokerSettings, additional_config: pulumi.Input[str | None] = "") -> pulumi.Input[str]:
+    """Returns the rabbitmq.conf lines that override or pin the operator's defaults, followed by the user's lines."""
     reconciliation = "quorum_queue.continuous_membership_reconciliation"
     lines = {
         "vm_memory_high_watermark.relative": MEMORY_HIGH_WATERMARK,
@@ -256,6 +262,8 @@ def broker_config(settings: BrokerSettings) -> pulumi.Input[str]:
         "consumer_timeout": CONSUMER_TIMEOUT_MS,
         "net_ticktime": NET_TICKTIME_SECONDS,
         "raft.wal_max_size_bytes": RAFT_WAL_BYTES,
+        # Without this, one such queue stops RabbitMQ 4.3 from booting, after it has made the volume unreadable for 4.2.
+        "deprecated_features.permit.transient_nonexcl_queues": "true",
         "queue_leader_locator": "balanced",
         # When a cluster grows from one broker to three, its queues gain replicas automatically.
         f"{reconciliation}.enabled": "true",
@@ -265,7 +273,7 @@ def broker_config(settings: BrokerSettings) -> pulumi.Input[str]:
         # messages, and the operators and Prometheus would each need the CA.
         **({"listeners.tcp": "none"} if settings.tls_secret else {}),
     }
-    return derive(lambda known: "".join(f"{key} = {value}\n" for key, value in known.items()), lines)
+    return derive(format_config, lines, additional_config)
 
 
 def disk_free_bytes(memory_limit: str) -> int:
@@ -283,7 +291,8 @@ def affinity(name: str, settings: BrokerSettings) -> AffinityArgs:
 
 def pod_override(args: BrokerArgs) -> dict[str, Any]:
     """Returns overrides for the operator's pod template: Pod Security ``restricted`` and a faster readiness probe."""
-    hardened = {"securityContext": container_context(read_only_root=False), "imagePullPolicy": args.images.pull_policy}
+    # The operator decides whether the root is read-only. Its releases after 2.22.3 refuse an explicit `false`.
+    hardened = {"securityContext": container_context(read_only_root=None), "imagePullPolicy": args.images.pull_policy}
     probe = readiness("amqps" if args.settings.tls_secret else "amqp")
     return {
         # The operator uses the same group.

@@ -91,6 +91,7 @@ class RabbitMQ(pulumi.ComponentResource):
         storage: pulumi.Input[str] = "10Gi",
         resources: Resources = _RESOURCES,
         plugins: InputList[str] = (),
+        additional_config: pulumi.Input[str | None] = "",
         tls_secret: pulumi.Input[str] = "",
         tls_ca: pulumi.Input[str] = "",
         delay_start_seconds: pulumi.Input[int] = 3,
@@ -111,6 +112,9 @@ class RabbitMQ(pulumi.ComponentResource):
             storage: The volume size of each broker, at least twice its memory limit.
             resources: The CPU and memory of each broker.
             plugins: Plugins in addition to management and metrics, such as ``rabbitmq_shovel``.
+            additional_config: Your own rabbitmq.conf lines, such as ``"channel_max = 256"``. They override the
+                component's lines. A broker does not start if it does not know a key, so try them on a disposable
+                stack. They are stored in a ConfigMap, so include no password.
             tls_secret: A Secret in the brokers' namespace with ``tls.crt`` and ``tls.key`` for ``NAME.NAMESPACE.svc``.
                 You create and renew it. AMQP then accepts only TLS. The management API, metrics and traffic between
                 brokers stay unencrypted.
@@ -149,6 +153,7 @@ class RabbitMQ(pulumi.ComponentResource):
             storage=_priority.with_default_priority_class(cluster, self._own_class),
             user_namespaces=("*",) if self._allowed is None else self._allowed,
             plugins=derive(_add_needed_plugins, plugins),
+            additional_config=additional_config,
         )
         if install_operators:
             _check_installation(name, cluster, operators_namespace)

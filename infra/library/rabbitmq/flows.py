@@ -21,6 +21,8 @@ RABBITMQCTL_PORTS = tuple(range(35672, 35683))
 """The ports on which ``rabbitmqctl`` receives replies from other brokers. They are listed one by one, because some
 network plugins do not support ranges.
 """
+_STREAM_REPLICATION_PORTS = (6000, 6500)
+"""Each replica of a stream listens on a port in this range, which has too many ports to list."""
 
 _NAME = "app.kubernetes.io/name"
 """The one label by which the manifests select the operators' pods, and the cluster operator the brokers."""
@@ -42,7 +44,7 @@ def pods_of_brokers(name: pulumi.Input[str], namespace: pulumi.Input[str]) -> Po
 
 def of_brokers(cluster: Cluster, brokers: Pods, topology_operator: Peer) -> Iterator[Flow]:
     """Yields the brokers' flows. They discover each other through their Endpoints in the Kubernetes API."""
-    yield Flow(brokers, brokers, (EPMD_PORT, ERLANG_PORT, *RABBITMQCTL_PORTS))
+    yield Flow(brokers, brokers, (EPMD_PORT, ERLANG_PORT, *RABBITMQCTL_PORTS), port_ranges=(_STREAM_REPLICATION_PORTS,))
     yield Flow(topology_operator, brokers, (MANAGEMENT_PORT,))
     yield Flow(brokers, Addresses(cluster.api_cidrs), cluster.api_ports)
 

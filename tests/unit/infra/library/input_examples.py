@@ -67,6 +67,7 @@ def broker(call: Call, ca: str) -> None:
         namespace="zz-mq",
         resources=resources(call),
         plugins=["zz_plugin"],
+        additional_config="cluster_name = zz",
         tls_secret="zz-tls",
         tls_ca=ca,
         allowed_namespaces=["shop", "zz-tools"],

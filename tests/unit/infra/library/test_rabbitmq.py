@@ -19,6 +19,7 @@ def test_broker_config_sets_limits(dev: Recording) -> None:
         "consumer_timeout": "1800000",
         "net_ticktime": "20",
         "raft.wal_max_size_bytes": "67108864",
+        "deprecated_features.permit.transient_nonexcl_queues": "true",
         "queue_leader_locator": "balanced",
         "quorum_queue.continuous_membership_reconciliation.enabled": "true",
         "quorum_queue.continuous_membership_reconciliation.target_group_size": "3",
@@ -63,3 +64,15 @@ def test_new_cluster_enables_khepri(each_stack: Recording) -> None:
     """With Mnesia, the cluster would stay split after a network partition that heals too quickly."""
     spec = each_stack.one("RabbitmqCluster", "eco2-rabbitmq").spec
     assert "{forced_feature_flags_on_init, [khepri_db]}" in spec["rabbitmq"]["advancedConfig"]
+
+
+def test_override_leaves_read_only_root_to_the_operator(dev: Recording) -> None:
+    assert "readOnlyRootFilesystem" not in str(dev.one("RabbitmqCluster", "eco2-rabbitmq").spec["override"])
+
+
+def test_brokers_may_replicate_streams_in_both_directions(dev: Recording) -> None:
+    policy = dev.one("NetworkPolicy", "rabbitmq", "rabbitmq").spec
+    streams = {"protocol": "TCP", "port": 6000, "endPort": 6500}
+    for direction, side in (("ingress", "from"), ("egress", "to")):
+        peers = [peer for rule in policy[direction] if streams in rule["ports"] for peer in rule[side]]
+        assert [peer["podSelector"] for peer in peers] == [policy["podSelector"]]

@@ -2,10 +2,13 @@
 
 import re
 
+import pytest
+
 from tests.unit.conftest import ROOT, Recording
 
 
-def test_dead_letter_resend_timeout_matches_compose(each_stack: Recording) -> None:
+@pytest.mark.parametrize("key", ["dead_letter_worker_publisher_confirm_timeout", "quorum_wal_max_size_bytes"])
+def test_advanced_setting_matches_compose(each_stack: Recording, key: str) -> None:
     in_compose = (ROOT / "compose" / "advanced.config").read_text()
-    [setting] = re.findall(r"\{dead_letter_worker_publisher_confirm_timeout, \d+\}", in_compose)
+    [setting] = re.findall(rf"\{{{key}, \d+\}}", in_compose)
     assert setting in each_stack.one("RabbitmqCluster", "eco2-rabbitmq").spec["rabbitmq"]["advancedConfig"]

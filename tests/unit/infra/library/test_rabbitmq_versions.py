@@ -54,6 +54,25 @@ def test_versions_that_break_dead_letter_listing_are_rejected(version: str, mend
         run_stack("dev", rabbitmqImage=f"rabbitmq:{version}-management")
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "count"),
+    [
+        (":4.2.9", ":4.4.0", 1),
+        (":4.3.6", ":4.4", 1),
+        (":4.3.7", ":4.4.0", 0),
+        (":4.2.9", ":4.3.8", 0),
+        (":4.4", ":4.4", 0),
+    ],
+)
+def test_upgrade_across_the_erlang_change_warns(
+    old: str, new: str, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    warnings = []
+    monkeypatch.setattr("pulumi.log.warn", warnings.append)
+    update(old, new)
+    assert ["Update to 4.3.7" in warning for warning in warnings] == [True] * count
+
+
 def test_feature_flags_are_enabled_automatically(each_stack: Recording) -> None:
     assert each_stack.one("RabbitmqCluster", "eco2-rabbitmq").spec["autoEnableAllFeatureFlags"] is True
 
