@@ -9,11 +9,34 @@ from urllib.parse import urlsplit
 from .._app import normalize_origins
 from ..library.checks import SettingsError, one_of
 from .keys import Key
-from .network import SERVICE_HOST
-from .services import Replicated
+from .network import _LOAD_BALANCER, SERVICE_HOST
+from .services import _AWS_ANNOTATION, _AWS_CONTROLLER, Api, Replicated
 
 SECRET_PARTS = {"d", "k"}
 """The parameters that only private and symmetric keys have (RFC 7518, section 6)."""
+
+_AWS_CLASSES = (_AWS_CONTROLLER, "eks.amazonaws.com/nlb")
+_INTERNAL_ANNOTATIONS = {
+    "networking.gke.io/load-balancer-type": "Internal",
+    "cloud.google.com/load-balancer-type": "Internal",
+    "service.beta.kubernetes.io/azure-load-balancer-internal": "true",
+}
+
+
+def _has_internal_load_balancer(api: Api, *, on_aws: bool) -> bool:
+    """Returns whether the settings request an internal load balancer. The policy require-tokens must agree.
+
+    Other clouds ignore the AWS annotations, and the controller of Classic Load Balancers ignores ``scheme``.
+    """
+    if api.service_type != _LOAD_BALANCER:
+        return False
+    scheme = api.annotations.get(f"{_AWS_ANNOTATION}scheme", api.scheme)
+    is_marked = api.annotations.get(f"{_AWS_ANNOTATION}internal", json.dumps(api.scheme == "internal")) == "true"
+    if api.load_balancer_class in _AWS_CLASSES:
+        return scheme == "internal" if scheme else is_marked
+    if on_aws:
+        return is_marked and scheme != "internet-facing"
+    return any(api.annotations.get(name) == value for name, value in _INTERNAL_ANNOTATIONS.items())
 
 
 def check_keys_address(name: str, address: str) -> None:

@@ -30,6 +30,13 @@ ADDRESS = re.compile(r"(?P<name>[a-z0-9-]+)\.(?P<namespace>[a-z0-9-]+)\.svc(\.|$
 """The address of a Service within the cluster."""
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 AWS = "service.beta.kubernetes.io/aws-load-balancer-"
+AWS_CLASSES = ("service.k8s.aws/nlb", "eks.amazonaws.com/nlb")
+INTERNAL = {
+    "networking.gke.io/load-balancer-type": "Internal",
+    "cloud.google.com/load-balancer-type": "Internal",
+    "service.beta.kubernetes.io/azure-load-balancer-internal": "true",
+}
+"""The annotations that request an internal load balancer outside AWS."""
 TLS_PORT = re.compile(r"(https|tls)(-.*)?")
 """Matches the name or application protocol of a port on which the pods terminate TLS."""
 
@@ -255,13 +262,28 @@ def is_public_load_balancer(service: Resource) -> bool:
     return covers_internet(ranges) or not families >= set(as_sequence(service.get("spec.ipFamilies")) or ["IPv4"])
 
 
+def is_internal_load_balancer(stack: Stack, service: Resource) -> bool:
+    """Returns whether the Service requests an internal load balancer.
+
+    Other clouds ignore the AWS annotations, and the controller of Classic Load Balancers ignores ``scheme``.
+    """
+    annotations = as_mapping(service.get("metadata.annotations"))
+    scheme = annotations.get(f"{AWS}scheme")
+    is_marked = annotations.get(f"{AWS}internal") == "true"
+    if service.get("spec.loadBalancerClass") in AWS_CLASSES:
+        return scheme == "internal" if scheme else is_marked
+    if any(resource.type.startswith("aws:eks/") for resource in stack.resources):
+        return is_marked and scheme != "internet-facing"
+    return any(annotations.get(name) == value for name, value in INTERNAL.items())
+
+
 def is_reachable_from_internet(stack: Stack, service: Resource, pods: Pods, port: int) -> bool:
     """Returns whether the internet can reach the pods. A NetworkPolicy counts only if it sees the client's address.
 
     A load balancer's node ports are ignored. The nodes' firewall must close them, and no rule can see it.
     """
     if service.get("spec.type") == "LoadBalancer" and not service.get("spec.externalIPs"):
-        return is_public_load_balancer(service)
+        return is_public_load_balancer(service) and not is_internal_load_balancer(stack, service)
     policy = service.get("spec.externalTrafficPolicy")
     return (policy is not UNKNOWN and policy != "Local") or is_open_to_anybody(stack, pods, port)
 

@@ -7,6 +7,7 @@ import pulumi
 import pytest
 
 from infra.config import settings
+from infra.config.gateway import _INTERNAL_ANNOTATIONS, _has_internal_load_balancer
 from infra.config.services import Api
 from infra.library.checks import SettingsError
 from infra.library.kubernetes.flows import Addresses, Namespace
@@ -32,6 +33,8 @@ AS_DOCUMENTED = ISSUER | {
     "userScansPerDay": "200",
     "highAvailability": True,
 }
+INTERNAL = {"apiLoadBalancerScheme": "internal"}
+WITHOUT_AWS = {"awsClusterName": ""}
 WITH_SECRET = {"gatewayTlsSecret": "gateway-tls"}
 
 
@@ -119,6 +122,38 @@ def test_open_access_warning_agrees_with_policy(
     balanced = changed(annotated(dict(exposed.annotations)), RANGES, list(exposed.source_ranges))
     assert bool(messages("require-tokens", balanced, SERVER, FOR_ANYBODY)) == is_open
     assert (settings.OPEN_TO_ANYBODY in warnings(monkeypatch, **overlay)) == is_open
+
+
+@pytest.mark.parametrize(
+    ("overlay", "annotations", "is_internal"),
+    [
+        (INTERNAL, {}, True),
+        (INTERNAL, {f"{AWS}scheme": "internet-facing"}, False),
+        (INTERNAL, {f"{AWS}internal": False}, False),
+        (INTERNAL | WITHOUT_AWS, {}, False),
+        (INTERNAL | WITHOUT_AWS | {"apiLoadBalancerClass": "eks.amazonaws.com/nlb"}, {}, True),
+        ({}, {f"{AWS}internal": True}, True),
+        ({}, {f"{AWS}scheme": "internal"}, False),
+        ({"apiLoadBalancerClass": "service.k8s.aws/nlb"}, {f"{AWS}scheme": "internal"}, True),
+        ({"apiLoadBalancerClass": "service.k8s.aws/nlb"}, {}, False),
+        ({}, {"networking.gke.io/load-balancer-type": "Internal"}, False),
+        *((WITHOUT_AWS, {name: value}, True) for name, value in _INTERNAL_ANNOTATIONS.items()),
+    ],
+)
+def test_settings_and_policy_agree_on_internal_load_balancers(
+    overlay: dict[str, str], annotations: dict[str, object], is_internal: bool, prod: Recording
+) -> None:
+    on_aws = "awsClusterName" not in overlay
+    read = []
+    config = stack_config("prod", **overlay, apiServiceAnnotations=json.dumps(annotations))
+    record(lambda: read.append(settings.read(Api)), config)
+    assert _has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
+
+    exposed = _api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws)
+    balanced = changed(annotated(dict(exposed.annotations)), RANGES, [])
+    balanced = changed(balanced, "spec.loadBalancerClass", exposed.load_balancer_class)
+    cloud = [resource for resource in as_stack(prod).resources if on_aws and resource.type.startswith("aws:")]
+    assert bool(messages("require-tokens", balanced, SERVER, FOR_ANYBODY, *cloud)) != is_internal
 
 
 @pytest.mark.parametrize(
