@@ -1,6 +1,7 @@
 """Check a stack and its cluster, and report how to fix problems.
 
 If the waste-sorting application is deployed, doctor also sends a test scan. The exit code is 0 only if no check fails.
+Doctor warns if a running broker's release series is out of community support, and prints the steps to upgrade it.
 
 Doctor changes no settings. It omits problems that follow from another one, so run it again after each fix. It needs the
 permissions pods/exec and nodes/proxy. The scan belongs to the user eco2-doctor, or to the user of TOKEN. It counts

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
+from eco2._cli.doctor.broker_support import check_support
 from eco2._cli.doctor.remedies import describe_command, quote_message, update_command
 from eco2._cli.doctor.snapshot import (
     GRACE_SECONDS,
@@ -61,6 +62,8 @@ class BrokerChecker:
         is_own = namespace in self.stack.list_object_names("Namespace")
         everyone = self.snapshot.objects_of_kind("Pod") if is_own else self.cluster.items("pods", namespace)
         pods = [pod for pod in everyone if namespace_of(pod) == namespace and _is_broker(pod, name)]
+        for image in sorted(set(_list_broker_images(pods))):
+            yield check_support(self.stack, broker, image, self.snapshot.time.date(), is_own=own_broker is not None)
         ready = [pod for pod in pods if is_ready(pod)]
         if 2 * len(ready) <= len(pods):
             if f"{broker}-server" not in self.excused and not self._is_excused("rabbitmq-cluster-operator"):
@@ -209,6 +212,11 @@ def _find_referenced_broker(obj: Object) -> str:
 def _is_owned_vhost(obj: Object) -> bool:
     """A ``Vhost`` component shares its vhost, so only its own queues are checked."""
     return obj["kind"] == "Vhost" and is_ready(obj) and SHARED not in obj["metadata"].get("annotations", {})
+
+
+def _list_broker_images(pods: list[Object]) -> list[str]:
+    containers = (container for pod in pods for container in pod["spec"]["containers"])
+    return [container["image"] for container in containers if container["name"] == "rabbitmq"]
 
 
 def _is_broker(pod: Object, name: str) -> bool:

@@ -36,9 +36,11 @@ from infra.library.checks import SettingsError
 from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG
 
+BROKER_IMAGE = "eco2:rabbitmqImage"
+
 _RELOADER = "eco2:prometheusConfigReloaderImage"
 _IMAGES_BY_COMPONENT = {
-    **dict.fromkeys(("RabbitMQ", "Broker"), ("rabbitmqImage",)),
+    **dict.fromkeys(("RabbitMQ", "Broker"), (BROKER_IMAGE,)),
     **dict.fromkeys(("Redis", "RedisResults"), ("redisImage", "redisExporterImage")),
     "PostgreSQL": ("postgresClusterImage",),
     "Monitoring": ("prometheusImage", _RELOADER),
