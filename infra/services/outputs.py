@@ -24,13 +24,14 @@ def exports(
     ``public_url`` is the URL that clients call, if it differs from the Service's address.
     """
     url = pulumi.Output.from_input(public_url.removesuffix("/")) if public_url else api_url(scan_api)
-    local_port = _API_LOCAL_TLS_PORT if gateway and gateway.tls_secret else API_LOCAL_PORT
-    forward = f"kubectl -n {SCAN} port-forward svc/{API} {local_port}"
+    pods_end_tls = bool(gateway and gateway.tls_secret)
     user = WITH_TOKEN if gateway and gateway.issuer else NAMED_USER
     return {
         "api_url": url,
         "api_address": _get_service_address(scan_api),
-        "api_port_forward": scan_api.spec.apply(lambda spec: f"{forward}:{_get_service_port(spec)}"),
+        "api_port_forward": scan_api.spec.apply(
+            lambda spec: _format_port_forward(_get_service_port(spec), pods_end_tls=pods_end_tls)
+        ),
         "curl_examples": url.apply(lambda known: curl_examples(known, user)),
         **({"api_users": users_of(gateway)} if gateway else {}),
         "management_url": f"http://localhost:{MANAGEMENT_PORT}",
@@ -38,6 +39,11 @@ def exports(
         "management_user_command": default_user(broker, "username", namespace),
         "management_password_command": default_user(broker, "password", namespace),
     }
+
+
+def _format_port_forward(port: int, *, pods_end_tls: bool) -> str:
+    local_port = _API_LOCAL_TLS_PORT if pods_end_tls else API_LOCAL_PORT
+    return f"kubectl -n {SCAN} port-forward svc/{API} {local_port}:{port}"
 
 
 def users_of(gateway: Gateway) -> str:

@@ -17,6 +17,7 @@ from typing import Any
 import yaml
 
 from eco2._base.paths import Checkout, read_environment
+from lab.builder.images import resolve_image_name
 from lab.clients.shell import Shell
 from lab.deploy.stack_file import build_lab_settings
 from lab.kubernetes.nodes import BRIDGE_ADDRESS, CONTROL, REGISTRY, REGISTRY_PORT
@@ -154,7 +155,8 @@ def create_new_user(base_dir: Path, releases: ManifestServer) -> NewUser:
 def find_lab_image(name: str) -> str:
     """Returns an image's reference on the nodes, or "" if they do not have it."""
     references = _run_ctr_images("list", "--quiet").split()
-    return next((found for found in references if found.startswith(f"{_LAB_IMAGE_PREFIX}{name}:")), "")
+    prefix = f"{_LAB_IMAGE_PREFIX}{resolve_image_name(name)}:"
+    return next((found for found in references if found.startswith(prefix)), "")
 
 
 def _push_image(name: str) -> str:

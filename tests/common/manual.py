@@ -74,6 +74,9 @@ EXEMPT = {
         "its defaults need GitHub and public registries; test_own_cluster.py adds flags, and test_prompts.py answers "
         "prompts on a terminal"
     ),
+    r"eco2 setup --stack prod --(issuer URL|set clientCidrs=|set apiServiceType=)": (
+        "it is interactive; test_private_prod.py and test_setup_access.py add --yes"
+    ),
     r"python3 -m eco2$": "it is the name of the command in a checkout",
     r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
     r"pulumi config set .* --cwd \.lab/": "it would change a secret of the lab that the other tests use",

@@ -5,8 +5,13 @@ Docker Desktop, it uses the built-in model and loads the images into the nodes, 
 
 Setup shows its plan and asks before it writes. It generates passwords, pins the operators' manifests and the images,
 and records your choices in `policies/<stack>.json`. It creates no Kubernetes objects, and never replaces a secret or a
-value that you chose, except that --app-image, --model-image and --rebuild replace the stack's own images. Until prod
-is deployed, setup may replace the initial storageClass and rabbitmqNodeDomain of Pulumi.prod.yaml to fit the cluster.
+value that you chose, except that --app-image, --model-image and --rebuild replace the stack's own images, and --set
+replaces CPU and memory requests and limits. Until prod is deployed, setup may replace the initial storageClass,
+rabbitmqNodeDomain and apiServiceType of Pulumi.prod.yaml.
+
+A new stack gets the newest RabbitMQ that Eco² supports, unless you chose an image or the cluster may have data of an
+earlier broker. By default, a new prod gets no load balancer unless it has an issuer or restricted clientCidrs. To add
+one later, pass --set apiServiceType=LoadBalancer.
 
 It uses the registry login of Docker or Podman. Only a registry at localhost, NAME.localhost or a loopback address may
 use plain HTTP. A stack that requires digests, such as prod, needs a registry even on a local cluster.
@@ -21,6 +26,7 @@ from eco2._cli.setup.options import (
     ALERTS,
     ARCHITECTURES,
     BACKUP_VARIABLES,
+    LATER,
     MODEL_KEY_VARIABLE,
     MODELS,
     NONE,
@@ -74,9 +80,13 @@ def add_arguments(parser: ArgumentParser) -> None:
         help=f"a file that contains the API key, or - for stdin (default: ${MODEL_KEY_VARIABLE})",
     )
 
-    help_text = f"Setup asks for these if the stack sets protectData, as prod does. Pass `{NONE}` to skip one for now."
+    help_text = f"Setup asks for these if the stack sets protectData, as prod does. Pass `{NONE}` to go without one."
     add = parser.add_argument_group("production", help_text).add_argument
-    add("--issuer", metavar=f"URL|{NONE}", help="your identity provider's issuer URL (the tokens' `iss` claim)")
+    help_text = (
+        f"your identity provider's issuer URL (the tokens' `iss` claim); `{LATER}` keeps a new stack private, and "
+        f"`{NONE}` accepts a public API without authentication"
+    )
+    add("--issuer", metavar=f"URL|{LATER}|{NONE}", help=help_text)
     add("--audience", metavar="NAME", help="the tokens' audience (`aud` claim)")
     add("--jwks-uri", metavar="URL", help="the URL of the issuer's public keys (default: discovered from the issuer)")
     add("--jwks-file", metavar="FILE", help="a file with the issuer's keys, if the gateway cannot reach the issuer")

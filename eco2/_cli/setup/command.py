@@ -16,7 +16,9 @@ from eco2._cli.images import building
 from eco2._cli.images.building import ImageBuild, LocalBuild
 from eco2._cli.images.checks import merge_warnings
 from eco2._cli.images.local import detect_local_cluster
+from eco2._cli.setup.access import describe_private_api, plan_access
 from eco2._cli.setup.asking import Prompter
+from eco2._cli.setup.broker import plan_broker_image
 from eco2._cli.setup.options import ARCHITECTURES, SetupOptions
 from eco2._cli.setup.plan import SetupPlan, write_stack_settings
 from eco2._cli.setup.policy_file import PolicyFile
@@ -60,16 +62,20 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     plan.expect_architectures(options.architecture)
     cluster = _connect_to_cluster(plan.stack)
     apply_fixes(plan, cluster, checks.CLUSTER_CHECKS)
-    Questions(plan, options, prompter, is_local=detect_local_cluster(cluster) is not None).ask_questions()
+    questions = Questions(plan, options, prompter, is_local=detect_local_cluster(cluster) is not None)
+    questions.ask_questions()
     builds = _plan_builds(plan, cluster, options, prompter)
     prompter.require_all_answers()
+    plan_access(plan, cluster, questions.issuer)
     say("Checking the operators' manifests and the images ...")
-    apply_fixes(plan, cluster, {**checks.CLUSTER_CHECKS, "releases": choose_operator_releases, **checks.STACK_CHECKS})
+    apply_fixes(plan, cluster, {**checks.CLUSTER_CHECKS, "releases": choose_operator_releases})
+    broker_warnings = plan_broker_image(plan, cluster)
+    apply_fixes(plan, cluster, checks.STACK_CHECKS)
     for build in builds:
         plan.values.pop(build.key, None)
     findings, awaited = _remaining_findings(plan.stack, cluster, builds)
     say("\nThese checks include the changes that setup proposes:")
-    say("\n".join([*(finding.format_line(stack.name) for finding in findings), ""]))
+    say("\n".join([*(finding.format_line(stack.name) for finding in (*findings, *broker_warnings)), ""]))
     policies.update_from_plan(plan, cluster, [build.reference for build in builds])
     steps = _describe_steps(plan, policies, builds)
     say("\n".join(steps) if steps else f"No changes are needed in {stack.file.name}.")
@@ -87,6 +93,8 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
             say("Nothing was written.")
             return 1
         _apply_plan(plan, policies, builds, options, prompter)
+    if advice := describe_private_api(plan.stack):
+        say(f"\n{advice}")
     update = "eco2 deploy" if stack.image_key and _builds_own_image(plan, builds) else "pulumi up"
     next_step = awaited or f"{update} --stack {shlex.quote(stack.name)}"
     say(f"\nNext{', to create the registry' if awaited else ''}: {next_step}")

@@ -12,6 +12,7 @@ from eco2._cli.findings import Finding, set_command
 from eco2._cli.images.building import UNBUILT
 from eco2._cli.pin import typed
 from eco2._cli.stack import Stack
+from eco2._cli.subjects.access import SERVICE_TYPE, is_private
 from eco2._project.stack_file import PASSWORDS, qualify_setting_key
 
 SHIPPED_AWS = {"aws:region": "ap-northeast-2", "eco2:awsClusterName": "eco2-prod"}
@@ -23,6 +24,8 @@ _SHIPPED_DEFAULTS = {"eco2:storageClass": "gp3", **SHIPPED_NODES}
 _PROD_KEYS = ("awsClusterName", "protectData")
 """Together, these keys identify Pulumi.prod.yaml and its copies. A dev stack on EKS also sets awsClusterName."""
 
+_SIZES = ("CpuRequest", "CpuLimit", "MemoryRequest", "MemoryLimit")
+"""Suffixes of the keys that --set may replace, because the initial stack files already set many of them."""
 _NONE_YET = ("authIssuer", "apiCertificateArn", "apiUrl", "backupUrl", "alertWebhookUrl", "Image", "Sha256")
 """Suffixes of the keys for which an empty value means "not set yet", so that setup may fill them in."""
 _FIXED = (
@@ -55,6 +58,8 @@ class SetupPlan:
         self._reasons: dict[str, str] = {}
         self.asked_for: set[str] = set()
         """The keys whose values come from the user."""
+        self.is_exempt_from_tokens: bool | None = None
+        """Whether the policy file should exempt the API from require-tokens. None leaves the file as it is."""
 
     @property
     def stack(self) -> Stack:
@@ -64,7 +69,8 @@ class SetupPlan:
     def choose_setting(self, key: str, value: str, flag: str) -> None:
         """Plans a value that the user has requested.
 
-        Raises ``CliError`` if the stack already has another value, except for its own images, which each release sets.
+        Raises ``CliError`` if the stack already has another value, except for ``_SIZES`` and for its own images, which
+        each release sets.
         """
         key = qualify_setting_key(key)
         stack = self.stack
@@ -73,7 +79,7 @@ class SetupPlan:
         if not is_same and key in self.asked_for:
             raise CliError(f"{flag} contradicts another option, which sets {key} to {current!r}.")
         is_own_image = key in (stack.image_key, "eco2:appImage", "eco2:modelImage") and not stack.is_secret(key)
-        if not is_same and not is_own_image and not self._is_open(key):
+        if not is_same and not is_own_image and not key.endswith(_SIZES) and not self._is_open(key):
             raise CliError(self._format_conflict_message(key, value, flag))
         self.asked_for.add(key)
         if not (is_same and stack.is_chosen(key)):
@@ -109,6 +115,9 @@ class SetupPlan:
             return False
         if not stack.is_chosen(key) or stack.get(key) == UNBUILT or (not stack.get(key) and key.endswith(_NONE_YET)):
             return True
+        if key == SERVICE_TYPE and stack.is_eco2:
+            # Setup never removes a deployed load balancer, because its address would be lost.
+            return not stack.is_deployed or is_private(stack)
         is_from_prod = stack.is_eco2 and all(map(stack.is_chosen, _PROD_KEYS))
         if is_from_prod and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
             return True

@@ -16,6 +16,7 @@ from eco2._engine.kubectl import ClusterClient, ClusterError
 from infra.library.kubernetes.resources import amount
 
 _LEVEL = "enforcementLevel"
+_API = "scan/scan-api"
 
 _STORAGE_KEYS = {"storageClass", "awsClusterName", "awsEbsCsi"}
 
@@ -57,7 +58,18 @@ class PolicyFile:
         if "authIssuer" in changed and stack.has_setting("authIssuer"):
             self._rules.pop("require-tokens", None)
         if "apiServiceType" in changed and stack.get("apiServiceType") == "LoadBalancer":
-            self._add_setting_value("forbid-public-services", "services", "scan/scan-api")
+            self._add_setting_value("forbid-public-services", "services", _API)
+        if plan.is_exempt_from_tokens:
+            self._add_setting_value("require-tokens", "services", _API)
+        elif plan.is_exempt_from_tokens is not None:
+            self._remove_token_exemption()
+
+    def _remove_token_exemption(self) -> None:
+        rule = self._rules.get("require-tokens")
+        if rule == {"services": [_API]}:
+            del self._rules["require-tokens"]
+        elif isinstance(rule, dict) and _API in rule.get("services", ()):
+            rule["services"].remove(_API)
 
     def _update_node_domain(self, stack: Stack, cluster: ClusterClient) -> None:
         domain = stack.get("rabbitmqNodeDomain")

@@ -13,10 +13,12 @@ from eco2._base.console import replace_control_characters, say
 from eco2._base.errors import CliError
 from eco2._cli.images.registry import Reference
 from eco2._cli.setup import options as flags
+from eco2._cli.setup.access import may_be_open, wants_load_balancer
 from eco2._cli.setup.asking import Prompter, read_file_or_stdin
-from eco2._cli.setup.options import NONE, SetupOptions
+from eco2._cli.setup.options import LATER, NONE, SetupOptions
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
+from eco2._cli.subjects.access import is_private
 from eco2._cli.subjects.settings import can_use_aws_backups, is_production
 from eco2._project.stack_file import (
     BACKUP_SECRETS,
@@ -103,6 +105,8 @@ class Questions:
         self._options = options
         self._prompter = prompter
         self._is_local = is_local
+        self.issuer = options.issuer
+        """This run's answer about the issuer: a URL, ``LATER``, ``NONE``, or "" if the question was not due."""
 
     def ask_questions(self) -> None:
         if not self._plan.before.is_eco2:
@@ -165,9 +169,10 @@ class Questions:
     def _ask_issuer(self) -> None:
         plan = self._plan
         options = self._options
-        question = "What is the issuer URL (`iss` claim) of your identity provider?"
-        is_due = self._is_due("authIssuer", "gatewayNamespace")
-        self._ask_setting("authIssuer", options.issuer, "--issuer", question, is_due=is_due)
+        if not self.issuer and self._is_due("authIssuer", "gatewayNamespace"):
+            self.issuer = self._prompt_for_issuer()
+        if self.issuer:
+            plan.choose_setting("authIssuer", "" if self.issuer in (LATER, NONE) else self.issuer, "--issuer")
         if options.audience:
             plan.choose_setting("authAudience", options.audience, "--audience")
         if options.jwks_uri:
@@ -187,15 +192,32 @@ class Questions:
             if address := discover_jwks_url(issuer) or self._prompter.ask_text(question, "--jwks-uri or --jwks-file"):
                 plan.choose_setting("authJwksUri", address, "--jwks-uri")
 
+    def _prompt_for_issuer(self) -> str:
+        """There is no default if the user has asked for a load balancer that nothing else protects."""
+        question = "What is the issuer URL (`iss` claim) of your identity provider?"
+        if may_be_open(self._plan.stack):
+            question += f" The answer `{NONE}` opens the API to anybody."
+            if wants_load_balancer(self._plan) or self._options.certificate.startswith("arn:"):
+                return self._prompter.ask_text(question, f"--issuer …|{NONE}")
+            question += f" With `{LATER}`, it stays private."
+        return self._prompter.ask_text(question, f"--issuer …|{LATER}|{NONE}", default=LATER)
+
+    def _prompt_for_certificate(self) -> str:
+        """A new private stack can use no certificate: an ARN needs a load balancer, and a Secret needs a namespace."""
+        stack = self._plan.stack
+        if is_private(stack) or (self.issuer == LATER and may_be_open(stack)):
+            return NONE
+        if stack.has_setting("awsClusterName"):
+            question = "What is the ARN of the API's certificate in AWS Certificate Manager?"
+        else:
+            question = "Which Secret holds the API's TLS certificate? Answer none until after the first update."
+        return self._prompter.ask_text(question, f"--certificate …|{NONE}", default=NONE)
+
     def _ask_certificate(self) -> None:
         plan = self._plan
         given = self._options.certificate
         if not given and self._is_due("apiCertificateArn", "gatewayTlsSecret", "gatewayNamespace"):
-            if plan.stack.has_setting("awsClusterName"):
-                question = "What is the ARN of the API's certificate in AWS Certificate Manager?"
-            else:
-                question = "Which Secret holds the API's TLS certificate? Answer none until after the first update."
-            given = self._prompter.ask_text(question, f"--certificate …|{NONE}", default=NONE)
+            given = self._prompt_for_certificate()
         key = "apiCertificateArn" if given == NONE or given.startswith("arn:") else "gatewayTlsSecret"
         self._ask_setting(key, given, "--certificate", "", is_due=False)
         is_due = given not in ("", NONE) and not plan.stack.is_chosen("apiUrl")

@@ -9,12 +9,14 @@ from typing import Any
 from eco2._base.subprocesses import ProgramError, call_program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
+from eco2._cli.subjects.access import CLUSTER_IP, LOAD_BALANCER, SERVICE_TYPE
 from eco2._cli.subjects.network import AWS_CONTROLLER_NAME
 from eco2._cli.subjects.nodes import has_ebs_driver
 from eco2._cli.subjects.operators import find_deployment
 from eco2._cli.subjects.platforms import find_daemon_set, is_auto_mode, is_eks
 from eco2._engine.kubectl import ClusterClient, Object
 from infra.config.aws import ZONES
+from infra.config.services import _AWS_ANNOTATION
 from infra.services._api_service import AWS_CONTROLLER
 
 _NAME = "awsClusterName"
@@ -27,7 +29,7 @@ _AGENT = "eks-pod-identity-agent"
 
 def check_eks(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if is_auto_mode(cluster):
-        yield from _check_auto_mode(stack)
+        yield from _check_auto_mode(stack, cluster)
         return
     if not (stack.is_eco2 and stack.has_setting(_NAME)):
         return
@@ -47,13 +49,15 @@ def check_eks(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     yield _check_network_settings(stack, cluster)
     if not stack.is_deployed:
         yield from _check_addons(stack, cluster)
+    if _will_create_load_balancer(stack, cluster) and find_deployment(cluster, AWS_CONTROLLER_NAME):
+        yield from _load_balancer(stack, cluster)
     needs_agent = [f"eco2:{key}" for key in ("awsBackups", "awsEbsCsi") if stack.is_on(key)]
     if needs_agent and not stack.is_on("awsPodIdentityAgent") and not find_daemon_set(cluster, _AGENT):
         text = f"The cluster lacks the add-on {_AGENT}, which is needed for {' and '.join(needs_agent)}."
         yield failed_finding("aws", text, {"awsPodIdentityAgent": "true"})
 
 
-def _check_auto_mode(stack: Stack) -> Iterator[Finding]:
+def _check_auto_mode(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     """Without AWS resources of its own, a stack can use the nodes, volumes and load balancers of Auto Mode."""
     if stack.is_eco2 and stack.has_setting(_NAME):
         text = (
@@ -72,7 +76,7 @@ def _check_auto_mode(stack: Stack) -> Iterator[Finding]:
         "or store that has a single pod."
     )
     yield warning_finding("aws", text)
-    if stack.is_eco2 and not stack.is_deployed and stack.get("apiServiceType") == "LoadBalancer":
+    if stack.is_eco2 and _will_create_load_balancer(stack, cluster):
         yield from _check_load_balancer_scheme(stack)
 
 
@@ -151,8 +155,16 @@ def _check_addons(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if "eks.amazonaws.com/role-arn" in account["metadata"].get("annotations", {}) and stack.is_on("awsCniOnNodes"):
         text = "vpc-cni has its own IAM role, so the data nodes do not need the CNI permissions."
         yield warning_finding("aws", text, {"awsCniOnNodes": "false"})
-    if stack.get("apiServiceType") == "LoadBalancer" and find_deployment(cluster, AWS_CONTROLLER_NAME):
-        yield from _load_balancer(stack, cluster)
+
+
+def _will_create_load_balancer(stack: Stack, cluster: ClusterClient) -> bool:
+    """The class and scheme of an existing load balancer must stay, because a change would replace it."""
+    if stack.get(SERVICE_TYPE) != LOAD_BALANCER:
+        return False
+    if not stack.is_deployed:
+        return True
+    service = cluster.get("services", "scan-api", "scan")
+    return service is not None and service["spec"].get("type") == CLUSTER_IP
 
 
 def _load_balancer(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
@@ -167,9 +179,16 @@ def _load_balancer(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     yield from _check_load_balancer_scheme(stack)
 
 
+def has_chosen_scheme(stack: Stack) -> bool:
+    """Returns whether a setting or an annotation decides if the AWS load balancer is internal."""
+    annotations = stack.get("apiServiceAnnotations")
+    is_annotated = any(f'"{_AWS_ANNOTATION}{name}"' in annotations for name in ("scheme", "internal"))
+    return is_annotated or stack.is_chosen("apiLoadBalancerScheme")
+
+
 def _check_load_balancer_scheme(stack: Stack) -> Iterator[Finding]:
-    """Setup opens the load balancer to the internet only if callers need a token."""
-    if not stack.is_chosen("apiLoadBalancerScheme"):
+    """The fix opens the load balancer to the internet only if callers need a token."""
+    if not has_chosen_scheme(stack):
         text = "Without eco2:apiLoadBalancerScheme, the internet cannot reach the load balancer."
         yield warning_finding(
             "aws", text, {"apiLoadBalancerScheme": "internet-facing"} if stack.has_setting("authIssuer") else None

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, set_command, warning_finding
 from eco2._cli.stack import Stack
+from eco2._cli.subjects.access import check_access, is_private
 from eco2._cli.subjects.nodes import REPLICAS_OF_STORES, find_application_nodes
 from eco2._cli.subjects.platforms import has_node_autoscaler, is_autopilot
 from eco2._engine.kubectl import ClusterClient
@@ -60,16 +61,10 @@ def check_production(stack: Stack) -> Iterator[Finding]:
     settings = program.load_settings(stack)
     setup = f"eco2 setup --stack {stack.name}"
     if settings.own_gateway is not None:
-        if stack.has_setting("authIssuer"):
-            yield ok_finding("issuer", f"Callers need a token from {stack.get('authIssuer')}.")
-        else:
-            yield warning_finding(
-                "issuer", ("The API does not authenticate callers."), command=f"{setup} --issuer URL --audience NAME"
-            )
+        yield from check_access(stack)
         if not settings._has_tls:
-            yield warning_finding(
-                "certificate", "The API serves plain HTTP.", command=f"{setup} --certificate ARN_OR_SECRET"
-            )
+            command = f"{setup} --certificate {'SECRET' if is_private(stack) else 'ARN_OR_SECRET'}"
+            yield warning_finding("certificate", "The API serves plain HTTP.", command=command)
         elif stack.has_setting("apiCertificateArn"):
             yield ok_finding("certificate", "The load balancer serves HTTPS.")
     if unset := {key: value for key, value in _USER_LIMITS.items() if not stack.is_chosen(key)}:

@@ -86,6 +86,7 @@ def test_prod_on_single_node_reports_missing_requirements(stack: Stacks) -> None
     assert "highAvailability" not in planned_settings(stack("prod"), clusters.kind())
     left = remaining_problems(stack("prod"), clusters.kind())
     assert {subject: finding.state for subject, finding in left.items()} == {
+        "memory": Severity.WARNING,
         "data nodes": Severity.FAILED,
         "high availability": Severity.WARNING,
         "load balancer": Severity.WARNING,

@@ -194,6 +194,11 @@ def test_unusable_flag_is_rejected(user: User, words: str, message: str) -> None
     assert "0123456789abcdef" not in str(error.value)
 
 
+def test_set_replaces_a_request_of_the_initial_file(user: User) -> None:
+    assert user.setup(f"{DEV} --set workerCpuRequest=333m") == 0
+    assert user.config()["workerCpuRequest"] == "333m"
+
+
 def test_deployed_stack_keeps_passwords_and_storage_class(user: User, pulumi: Any) -> None:
     pulumi.stacks["dev"] = [clusters.namespace_in_state("default")]
     with pytest.raises(CliError, match="can delete data"):

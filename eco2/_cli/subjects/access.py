@@ -1,0 +1,56 @@
+"""Checks who can reach the API of Eco²'s own stack, and whether it authenticates them."""
+
+from collections.abc import Iterator
+
+from eco2._cli import program
+from eco2._cli.findings import Finding, ok_finding, warning_finding
+from eco2._cli.stack import Stack
+from infra.config.gateway import _has_internal_load_balancer
+from infra.services._api_service import HTTP_PORT, HTTPS_PORT
+from infra.services.outputs import _format_port_forward
+
+SERVICE_TYPE = "eco2:apiServiceType"
+CLUSTER_IP, LOAD_BALANCER = "ClusterIP", "LoadBalancer"
+GUIDE = "docs/how-to/production.md#open-the-api"
+
+
+def is_private(stack: Stack) -> bool:
+    """Returns whether the API has no address outside the cluster."""
+    return stack.get(SERVICE_TYPE) == CLUSTER_IP
+
+
+def has_internal_load_balancer(stack: Stack) -> bool:
+    """Raises ``SettingsError`` if the stack's settings are invalid."""
+    return _has_internal_load_balancer(program.load_settings(stack).api, on_aws=stack.has_setting("awsClusterName"))
+
+
+def is_open_to_anybody(stack: Stack) -> bool:
+    """Returns whether the internet may be able to call the API without a token. Raises ``SettingsError``."""
+    return program.load_settings(stack).is_open_to_anybody and not has_internal_load_balancer(stack)
+
+
+def port_forward_command(stack: Stack) -> str:
+    has_tls = stack.has_setting("gatewayTlsSecret")
+    return _format_port_forward(HTTPS_PORT if has_tls else HTTP_PORT, pods_end_tls=has_tls)
+
+
+def check_access(stack: Stack) -> Iterator[Finding]:
+    if is_private(stack):
+        yield ok_finding(
+            "api", f"The API has no load balancer. Reach it with `{port_forward_command(stack)}`, or see {GUIDE}."
+        )
+    elif has_internal_load_balancer(stack):
+        yield ok_finding("api", "The stack requests an internal load balancer for the API.")
+    if stack.has_setting("authIssuer"):
+        yield ok_finding("issuer", f"Callers need a token from {stack.get('authIssuer')}.")
+    else:
+        text = f"The API does not authenticate callers. {_describe_callers(stack)} can act as any user."
+        yield warning_finding("issuer", text, command=f"eco2 setup --stack {stack.name} --issuer URL --audience NAME")
+
+
+def _describe_callers(stack: Stack) -> str:
+    if is_private(stack):
+        return "Clients inside the cluster"
+    if has_internal_load_balancer(stack):
+        return "Clients in the load balancer's private network"
+    return "Anybody who reaches its load balancer" if is_open_to_anybody(stack) else "Clients in eco2:clientCidrs"
