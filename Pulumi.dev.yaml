@@ -4,15 +4,18 @@
 config:
   eco2:rabbitmqReplicas: 1
   eco2:rabbitmqStorage: 10Gi
-  # These requests fit a 2-core node and leave room for the extra pods of a rolling update.
-  eco2:workerResources: {cpuRequest: 150m}
-  eco2:postgresResources: {cpuRequest: 100m}
-  eco2:rewardWorkerResources: {cpuRequest: 50m}
+  # These requests fit a node with 2 cores and 5 GiB, and leave room for a rolling update.
+  eco2:rabbitmqMemoryRequest: 384Mi
+  eco2:workerMemoryRequest: 256Mi
+  eco2:workerCpuRequest: 150m
+  eco2:postgresCpuRequest: 100m
+  eco2:rewardWorkerCpuRequest: 50m
+  eco2:celeryBeatCpuRequest: 10m
+  eco2:characterCpuRequest: 50m
+  eco2:saverCpuRequest: 20m
+  eco2:authzCpuRequest: 20m
+  # The remaining components have no separate setting for each field.
   eco2:webhookWorkerResources: {cpuRequest: 10m}
-  eco2:celeryBeatResources: {cpuRequest: 10m}
-  eco2:characterResources: {cpuRequest: 50m}
-  eco2:saverResources: {cpuRequest: 20m}
-  eco2:authzResources: {cpuRequest: 20m}
   eco2:gatewayResources: {cpuRequest: 20m}
   # Used when model is builtin.
   eco2:modelResources: {cpuRequest: 50m, memoryRequest: 640Mi}

@@ -14,19 +14,25 @@ config:
   eco2:rabbitmqReplicas: 3
   eco2:rabbitmqStorage: 50Gi
   # The request equals the limit, so a node that runs out of memory kills other pods before a broker.
-  eco2:rabbitmqResources: {memoryRequest: 2Gi, memoryLimit: 2Gi}
+  eco2:rabbitmqMemoryRequest: 2Gi
+  eco2:rabbitmqMemoryLimit: 2Gi
+  # RabbitMQ recommends four cores. The default awsDataInstanceType has two, and a broker may use both.
+  eco2:rabbitmqCpuLimit: "4"
   # Gives a queue's other members time to catch up before the next broker stops.
   eco2:rabbitmqTerminationGraceSeconds: 600
   eco2:redisStorage: 20Gi
-  eco2:redisResources: {memoryRequest: 4Gi, memoryLimit: 4Gi}
+  eco2:redisMemoryRequest: 4Gi
+  eco2:redisMemoryLimit: 4Gi
   eco2:redisMaxMemory: 3Gi
   eco2:gatewayReplicas: 2
   eco2:apiReplicas: 2
+  # By default, setup changes this to ClusterIP for a new stack without an issuer or restricted clientCidrs.
   eco2:apiServiceType: LoadBalancer
   eco2:workerReplicas: 2
   eco2:postgresStorage: 20Gi
   # The request equals the limit for the same reason as for the brokers.
-  eco2:postgresResources: {memoryRequest: 1Gi, memoryLimit: 1Gi}
+  eco2:postgresMemoryRequest: 1Gi
+  eco2:postgresMemoryLimit: 1Gi
   eco2:characterReplicas: 2
   eco2:authzReplicas: 2
   # Used when model is builtin.

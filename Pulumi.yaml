@@ -1216,7 +1216,9 @@ config:
   awsDataInstanceType:
     type: string
     default: m7i.large
-    description: EC2 instance type of the RabbitMQ nodes.
+    description: >-
+      EC2 instance type of the RabbitMQ nodes. The default has two cores. RabbitMQ's production checklist asks for four,
+      which `m7i.xlarge` has.
   awsDataAmiType:
     type: string
     default: AL2023_x86_64_STANDARD

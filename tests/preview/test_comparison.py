@@ -281,7 +281,7 @@ class TestProd:
 
     @pytest.mark.long
     def test_larger_stores_restart_pods_and_keep_their_data(self, checkout: Repository) -> None:
-        checkout.edit(PROD, "memoryLimit: 1Gi", "memoryLimit: 2Gi")
+        checkout.edit(PROD, "postgresMemoryLimit: 1Gi", "postgresMemoryLimit: 2Gi")
         checkout.edit(PROD, "redisStorage: 20Gi", "redisStorage: 30Gi")
         report = preview_prod(checkout)
         assert 'limits.memory: "1Gi" -> "2Gi"' in section(report, Section.RESTARTS)
