@@ -7,7 +7,19 @@ from eco2._cli.images import building
 from eco2._cli.images.checks import check_images, check_localhost, list_running_images
 from eco2._cli.manifests import check_manifests
 from eco2._cli.stack import Stack
-from eco2._cli.subjects import autopilot, backups, dns, eks, network, nodes, operators, settings, tools, versions
+from eco2._cli.subjects import (
+    autopilot,
+    backups,
+    dns,
+    eks,
+    memory,
+    network,
+    nodes,
+    operators,
+    settings,
+    tools,
+    versions,
+)
 from eco2._cli.subjects.tools import CONTEXT as CONTEXT
 from eco2._engine.kubectl import ClusterClient, ClusterError, Forbidden
 from infra.library.checks import SettingsError
@@ -22,6 +34,7 @@ CLUSTER_CHECKS: Mapping[str, Check] = {
     "data nodes": nodes.check_data_nodes,
     "high availability": settings.check_availability,
     "nodes": nodes.check_application_nodes,
+    "memory": memory.check_memory,
     "autopilot": autopilot.check_autopilot,
     "rabbitmq operators": operators.check_rabbitmq,
     "broker": operators.check_existing_broker,
