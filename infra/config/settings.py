@@ -23,7 +23,7 @@ from .aws import Aws
 from .backups import Backups
 from .checks import check_digests, check_password
 from .cluster import CONFIG_NAMESPACE, REQUIRED, Images, Operators, Rabbitmq, Storage
-from .gateway import Gateway
+from .gateway import Gateway, _has_internal_load_balancer
 from .kafka import EventsWorker, Kafka, KafkaConnect
 from .keys import Group, Key
 from .monitoring import Alerts, Monitoring
@@ -213,9 +213,13 @@ class Settings:
         return self._has_replicated_postgres and self.postgres_operator.is_own
 
     @property
+    def _has_internal_load_balancer(self) -> bool:
+        return _has_internal_load_balancer(self.api, on_aws=bool(self.aws.cluster_name))
+
+    @property
     def is_open_to_anybody(self) -> bool:
         """Whether the API is public and trusts the user ID that any caller sends."""
-        if self.api.service_type != _LOAD_BALANCER or self.gateway.issuer:
+        if self.api.service_type != _LOAD_BALANCER or self.gateway.issuer or self._has_internal_load_balancer:
             return False
         # With custom security groups, the AWS Load Balancer Controller ignores the source ranges.
         ignores_ranges = f"{_AWS_ANNOTATION}security-groups" in self.api.annotations

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from eco2._cli import program
 from eco2._cli.findings import Finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
-from infra.config.gateway import _has_internal_load_balancer
 from infra.services._api_service import HTTP_PORT, HTTPS_PORT
 from infra.services.outputs import _format_port_forward
 
@@ -21,12 +20,12 @@ def is_private(stack: Stack) -> bool:
 
 def has_internal_load_balancer(stack: Stack) -> bool:
     """Raises ``SettingsError`` if the stack's settings are invalid."""
-    return _has_internal_load_balancer(program.load_settings(stack).api, on_aws=stack.has_setting("awsClusterName"))
+    return program.load_settings(stack)._has_internal_load_balancer
 
 
 def is_open_to_anybody(stack: Stack) -> bool:
     """Returns whether the internet may be able to call the API without a token. Raises ``SettingsError``."""
-    return program.load_settings(stack).is_open_to_anybody and not has_internal_load_balancer(stack)
+    return program.load_settings(stack).is_open_to_anybody
 
 
 def port_forward_command(stack: Stack) -> str:
