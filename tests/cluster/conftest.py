@@ -60,6 +60,7 @@ LAST = (
     "test_several_stacks.py",
     "test_adoption.py",
     "test_own_cluster.py",
+    "test_private_prod.py",
     "test_new_operators.py",
     "test_operator_upgrade.py",
     "test_upgrade.py",

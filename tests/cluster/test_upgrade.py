@@ -1,6 +1,7 @@
 """A running stack of a release is upgraded to the current code, with data and under load.
 
-The release runs its own program, components and app image, on the previous RabbitMQ release series.
+The release runs its own program, components and app image. In dev, the same update moves RabbitMQ from 4.1 to 4.2.
+In prod, a second update moves it from 4.2 to 4.3, as the manual describes.
 """
 
 import json
@@ -11,6 +12,7 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -22,7 +24,7 @@ from eco2._base.cache import Cache
 from eco2._base.paths import FOLDER, Checkout, get_cache_root, read_environment
 from infra.library.kubernetes._ownership import OWNER
 from lab.builder.building import build_images_in_background, build_tools_in_background
-from lab.builder.images import OLD_BROKER
+from lab.builder.images import NEXT_BROKER, OLD_BROKER, ONLY_FOR_ECO2, SERIES_VARIABLE
 from lab.chaos.clients import PHOTO, SCAN_TIMEOUT_SECONDS
 from lab.chaos.measuring import REWARD_SECONDS, LoadGenerator, count_duplicate_rewards
 from lab.clients.database import run_query
@@ -31,8 +33,11 @@ from lab.clients.rewards import FLUSH_SECONDS, RewardRows
 from lab.clients.shell import Shell
 from lab.kubernetes.cluster import LabCluster
 from lab.kubernetes.image_store import ImageStore
-from tests.cluster.brokers import connect_broker
+from tests.cluster.brokers import assert_stream_replicates, connect_broker
+from tests.cluster.docs_reader import create_docs_reader
+from tests.cluster.environment import lab_stack
 from tests.cluster.outages import Lab
+from tests.common.broker_series import require_next_broker
 from tests.common.clients import ROOT, ModelControl, Scans, wait_for
 from tests.common.releases import RELEASES
 from tests.common.rewards import CAN, assert_all_granted_once, reward_of
@@ -40,6 +45,7 @@ from tests.common.rewards import CAN, assert_all_granted_once, reward_of
 pytestmark = [pytest.mark.long, pytest.mark.every_stack]
 
 RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
+SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}
 USERS = 10
 """These users earn a reward before the update, and scan the same item again during it."""
 DEAD = topology.dead_letter_queue(topology.SCAN_TASKS[0].queue)
@@ -58,33 +64,35 @@ def run_lab(*words: str, **environment: str) -> None:
     subprocess.run([sys.executable, "-m", "eco2", *words], cwd=ROOT, env=os.environ | environment, check=True)
 
 
-def released_image(stack: str) -> str:
-    """Builds the release's app image, loads it onto the nodes, and returns its reference."""
+def load_image(stack: str, name: str, root: Path) -> str:
+    """Builds an image from the files in ``root``, loads it onto the nodes, and returns its reference."""
     checkout = Checkout.locate_current()
     with (
         build_tools_in_background(checkout) as tools,
-        build_images_in_background(Checkout(RELEASE_BY_STACK[stack].root), tools) as images,
+        build_images_in_background(Checkout(root), tools, requested=(*ONLY_FOR_ECO2, name)) as images,
     ):
         store = ImageStore(Cache(get_cache_root()), tools.programs["containerd"], tools.programs["ctr"])
         cluster = LabCluster(checkout, stack, tools.programs, images, store)
         cluster.add_images(images.node_archives())
-        return cluster.pinned_image("app")
+        return cluster.pinned_image(name)
 
 
 @pytest.fixture
 def released_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> Iterator[Lab]:
     """Deploys the release in a new lab, which replaces the lab of the other tests."""
     stack = pytestconfig.getoption("--stack")
+    monkeypatch.delenv(SERIES_VARIABLE, raising=False)
+    if stack == "prod":
+        require_next_broker()
     folder = Path(shutil.copytree(RELEASE_BY_STACK[stack].root, tmp_path / "release"))
     (folder / ".venv").symlink_to(sys.prefix)
     monkeypatch.setenv(FOLDER, str(folder))
     run_lab("down")
     try:
         run_lab("up", f"--stack={stack}", "--no-deploy")
-        images = (f"--set=appImage={released_image(stack)}", f"--set=rabbitmqImage={OLD_BROKER}")
-        # The release's lab ran prod with the program's default request.
-        request = ["--set=workerCpuRequest=500m"] if stack == "prod" else []
-        run_lab("up", f"--stack={stack}", *images, *request, PYTHONPATH=str(folder))
+        image = load_image(stack, "app", RELEASE_BY_STACK[stack].root)
+        old_broker = [f"--set=rabbitmqImage={OLD_BROKER}"] if stack == "dev" else []
+        run_lab("up", f"--stack={stack}", f"--set=appImage={image}", *old_broker, PYTHONPATH=str(folder))
         shell = Shell(read_environment())
         with httpx.Client(base_url=shell.environment["API_URL"], timeout=30) as http, connect_broker(shell) as broker:
             yield Lab(shell, Scans(http), broker)
@@ -96,6 +104,36 @@ def update(stack: str) -> None:
     """Upgrades the stack. A folder without a project deploys the current program and stack file."""
     (Checkout.locate_current().folder / "Pulumi.yaml").unlink()
     run_lab("up", f"--stack={stack}")
+
+
+def move_to_next_series(lab: Lab, folder: Path) -> None:
+    """Follows the manual, with a transient queue on each broker. The image has a digest, so it needs no setup."""
+    image = load_image("prod", NEXT_BROKER, ROOT)
+    for number, node in enumerate(lab.broker.everywhere("nodes")):
+        lab.broker.declare_transient_queue(f"transient-{number}", node=node["name"])
+    reader = create_docs_reader(lab_stack("prod"), folder)
+    assert not disabled_feature_flags(lab.shell)
+    used = reader("kubectl -n rabbitmq exec eco2-rabbitmq-server-0 -- rabbitmqctl list_deprecated_features --used")
+    assert "transient_nonexcl_queues" in used
+    reader("pulumi config set eco2:rabbitmqImage IMAGE", IMAGE=image)
+    reader("pulumi up")
+    assert running_images(lab.shell, "rabbitmq", "rabbitmq") == {image}
+
+
+@contextmanager
+def brokers_restart_once(lab: Lab) -> Iterator[None]:
+    """Checks that the block replaces each broker's pod once, and waits until the stack is healthy."""
+
+    def list_scheduled_pods() -> set[tuple[str, str]]:
+        events = lab.shell.get("events", namespace="rabbitmq")["items"]
+        pods = (event["involvedObject"] for event in events if event["reason"] == "Scheduled")
+        return {(pod["name"], pod["uid"]) for pod in pods}
+
+    before = list_scheduled_pods()
+    yield
+    lab.wait_until_healthy()
+    brokers = [pod["metadata"]["name"] for pod in lab.shell.list_pods("rabbitmq", "rabbitmq")]
+    assert sorted(name for name, _ in list_scheduled_pods() - before) == sorted(brokers)
 
 
 def object_uids(shell: Shell) -> set[tuple[str, str, str]]:
@@ -116,10 +154,12 @@ def assert_data_is_protected(shell: Shell, stack: str) -> None:
     assert shell.get("namespaces", "rabbitmq")["metadata"]["annotations"][OWNER].endswith(f"/{stack}")
 
 
-def versions(lab: Lab) -> set[str]:
-    """Returns the running API image and broker version."""
-    images = {pod["spec"]["containers"][0]["image"] for pod in lab.shell.list_pods("scan", API)}
-    return images | {lab.broker.http.get("/api/overview").json()["rabbitmq_version"]}
+def running_images(shell: Shell, namespace: str, component: str) -> set[str]:
+    return {pod["spec"]["containers"][0]["image"] for pod in shell.ready_pods(namespace, component)}
+
+
+def broker_series(lab: Lab) -> str:
+    return lab.broker.http.get("/api/overview").json()["rabbitmq_version"].rpartition(".")[0]
 
 
 def disabled_feature_flags(shell: Shell) -> list[str]:
@@ -142,7 +182,10 @@ def failed_scans(lab: Lab, count: int) -> list[str]:
     return tasks
 
 
-def test_upgrade_under_load_keeps_stores_scans_and_rewards(released_lab: Lab, pytestconfig: pytest.Config) -> None:
+def test_upgrade_under_load_keeps_stores_scans_and_rewards(
+    released_lab: Lab, pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    stack = pytestconfig.getoption("--stack")
     shell = released_lab.shell
     scans = released_lab.scans
     rows = RewardRows(partial(run_query, shell), "user")
@@ -152,16 +195,20 @@ def test_upgrade_under_load_keeps_stores_scans_and_rewards(released_lab: Lab, py
     states = {task: scans.status(task) for task in (*rewarded, *failed)}
     decided = rows.decided
     objects = object_uids(shell)
-    old_versions = versions(released_lab)
+    old_series = broker_series(released_lab)
 
     with LoadGenerator(shell.environment["API_URL"], 1, rows.prefix).generate_load() as load:
-        update(pytestconfig.getoption("--stack"))
-        released_lab.wait_until_healthy()
+        with brokers_restart_once(released_lab):
+            update(stack)
+        if stack == "prod":
+            with brokers_restart_once(released_lab):
+                move_to_next_series(released_lab, tmp_path_factory.mktemp("reader"))
     sys.stdout.write(f"answers to POSTs during the update: {Counter(scan.fault or scan.status for scan in load)}\n")
 
-    assert versions(released_lab).isdisjoint(old_versions)
+    assert (old_series, broker_series(released_lab)) == SERIES_BY_STACK[stack]
+    assert running_images(shell, "scan", API) == {load_image(stack, "app", ROOT)}
     assert objects - object_uids(shell) == set()
-    assert_data_is_protected(shell, pytestconfig.getoption("--stack"))
+    assert_data_is_protected(shell, stack)
     assert {task: {key: scans.status(task)[key] for key in state} for task, state in states.items()} == states
     assert decided.items() <= rows.decided.items()
 
@@ -183,3 +230,5 @@ def test_upgrade_under_load_keeps_stores_scans_and_rewards(released_lab: Lab, py
     shell.kubectl("exec", "deployment/reward-worker", "--namespace=scan", "--", *requeue)
     assert {scans.finish(task, SCAN_TIMEOUT_SECONDS)["status"] for task in failed} == {"completed"}
     wait_for("the feature flags of the new series", lambda: not disabled_feature_flags(shell), 120, every_seconds=5)
+    if stack == "prod":
+        assert_stream_replicates(shell, released_lab.broker)
