@@ -8,6 +8,7 @@ import yaml
 
 from app._version import VERSION
 from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
+from infra.library.rabbitmq._versions import NEWEST_IMAGE
 from lab.builder import debian
 from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE
 from lab.builder.tools import required_version
@@ -82,6 +83,10 @@ def test_versions_table_matches_defaults_and_lab() -> None:
     table = page.split("|---|---|---|---|\n")[1].partition("\n\n")[0]
     rows = [[cell.strip() for cell in line.split("|")[1:]] for line in table.splitlines()]
     assert {row[0]: (row[1], row[2]) for row in rows} == expected
+
+
+def test_versions_page_names_the_image_that_setup_chooses() -> None:
+    assert f"`{NEWEST_IMAGE}`" in (ROOT / "docs" / "reference" / "versions.md").read_text()
 
 
 def test_requirements_table_matches_the_code() -> None:
