@@ -1,47 +1,46 @@
 """Finds what the broker accepts, but does not apply."""
 
 import re
+from itertools import permutations
 
+from .comparison import check_with_series
 from .keys import ANY, has_wildcard, parse_pattern
-from .objects import Binding, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
+from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
 from .plugins import HASH_ARGUMENTS
 from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion
-from .settings import (
-    APPLY_TO,
-    ARGUMENTS,
-    POLICY_KEYS,
-    QUORUM,
-    STREAM,
-    find_intended,
-    find_unsupported,
-    select_effective,
-)
+from .series import describe_first_series
+from .settings import APPLY_TO, QUORUM, STREAM, find_intended
 from .traffic import Traffic
 from .vhost import Vhost
 
 INTENDED = "that is intended"
+_FOR_OTHER_QUEUES = "the key is meant for other queues"
 _SAFETY_NETS = ("dead-letter-exchange", "alternate-exchange")
 _STORAGE_ARGUMENTS = ("x-queue-type", "x-queue-mode", "x-queue-version", "x-quorum-initial-group-size")
 """Some clients also pass these to their exchanges, where they change no route."""
 
 
 def find_ignored(traffic: Traffic) -> Problems:
-    vhost = traffic.vhost
-    yield from _check_policies(traffic)
+    return check_with_series(traffic.vhost, lambda vhost: _check_vhost(vhost, traffic.keepers))
+
+
+def _check_vhost(vhost: Vhost, keepers: set[Queue]) -> Problems:
+    yield from _check_policies(vhost, keepers)
     for queue in vhost.queues.values():
         yield from _check_queue_arguments(vhost, queue)
         yield from _check_combinations(vhost, queue)
+        yield from _check_delayed_retry(vhost, queue)
+        yield from _check_quorum_keys(vhost, queue)
     dead_letter_keys = {settings.get("dead-letter-routing-key") for settings in vhost.settings.values()}
     for exchange in vhost.exchanges.values():
-        yield from _check_exchange_arguments(exchange)
+        yield from _check_exchange_arguments(vhost, exchange)
         for binding in vhost.bindings.get(exchange.name, ()):
             yield from _check_binding_arguments(exchange, binding)
             if binding.key not in dead_letter_keys:
                 yield from _check_binding_key(exchange, binding)
 
 
-def _check_policies(traffic: Traffic) -> Problems:
-    vhost = traffic.vhost
+def _check_policies(vhost: Vhost, keepers: set[Queue]) -> Problems:
     cases = [(target, is_operator) for target in vhost.destinations for is_operator in (False, True)]
     applied = {vhost.find_policy(target, is_operator=is_operator) for target, is_operator in cases}
     matched = set()
@@ -49,15 +48,17 @@ def _check_policies(traffic: Traffic) -> Problems:
         winner = vhost.find_policy(target, is_operator=is_operator)
         for policy in vhost.list_matching_policies(target, is_operator=is_operator):
             matched.add(policy)
-            if find_unsupported(policy.definition, vhost.get_type(target)):
+            if vhost.behaviour.find_unsupported(policy.definition, vhost.get_type(target)):
                 yield from _check_unsupported(vhost, target, policy, is_used=policy in applied)
             elif winner and policy is not winner:
-                yield from _check_overridden(traffic, target, policy, winner, is_used=policy in applied)
+                yield from _check_overridden(vhost, keepers, target, policy, winner, is_used=policy in applied)
     named = {policy: target for target in vhost.destinations for policy in vhost.policies_by_name[target.name]}
     for policy in vhost.list_objects(Policy):
         if policy.apply_to in APPLY_TO and compile_pattern(policy.pattern):
             yield from (
-                _check_scope(policy) if policy in matched else [_explain_unused(vhost, policy, named.get(policy))]
+                _check_scope(vhost, policy)
+                if policy in matched
+                else [_explain_unused(vhost, policy, named.get(policy))]
             )
 
 
@@ -65,10 +66,12 @@ def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_
     """A wide policy may be meant for queues of another type, so it is a mistake only if this queue misses something."""
     kind = vhost.get_type(target)
     winner = vhost.find_policy(target, is_operator=policy.is_operator)
-    missed = [key for key in select_effective(policy.definition, kind) if not vhost.find_source(target, key)]
+    missed = [
+        key for key in vhost.behaviour.select_effective(policy.definition, kind) if not vhost.find_source(target, key)
+    ]
     if (winner and winner.priority > policy.priority) or (is_used and not missed):
         return
-    keys = ", ".join(find_unsupported(policy.definition, kind))
+    keys = ", ".join(vhost.behaviour.find_unsupported(policy.definition, kind))
     text = f"the {kind} queue {target.name} does not support {keys}, so it ignores the whole policy {policy.name}"
     if "dead-letter-exchange" in missed:
         text += ", and drops rejected messages"
@@ -78,29 +81,29 @@ def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_
 
 
 def _check_overridden(
-    traffic: Traffic, target: Destination, policy: Policy, winner: Policy, *, is_used: bool
+    vhost: Vhost, keepers: set[Queue], target: Destination, policy: Policy, winner: Policy, *, is_used: bool
 ) -> Problems:
-    vhost = traffic.vhost
     kind = vhost.get_type(target)
-    wanted = select_effective(policy.definition, kind)
+    wanted = vhost.behaviour.select_effective(policy.definition, kind)
     if policy.priority == winner.priority:
-        if wanted != select_effective(winner.definition, kind):
+        if wanted != vhost.behaviour.select_effective(winner.definition, kind):
             names = " and ".join(sorted((policy.name, winner.name)))
             text = f"the policies {names} match {target.name} with the same priority, so either one is ignored"
             yield Problem(policy, text, vhost.get_type_doubt(target))
         return
     missed = [key for key in wanted if not vhost.find_source(target, key)]
-    loses_safety_net = target not in traffic.keepers and any(key in missed for key in _SAFETY_NETS)
+    loses_safety_net = target not in keepers and any(key in missed for key in _SAFETY_NETS)
     if loses_safety_net or (not is_used and (missed or policy.is_for_one_name)):
         keys = ", ".join(missed or policy.definition)
         text = f"only the policy {winner.name} applies to {target.name}, which does not get {keys} from {policy.name}"
         yield Problem(policy, text, "" if loses_safety_net and not is_used else INTENDED)
 
 
-def _check_scope(policy: Policy) -> Problems:
+def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
     for key in policy.definition:
-        if key in POLICY_KEYS and not set(POLICY_KEYS[key].types) & set(APPLY_TO[policy.apply_to]):
-            is_reported = all(find_unsupported({key: None}, kind) for kind in APPLY_TO[policy.apply_to])
+        setting = vhost.behaviour.policy_keys.get(key)
+        if setting and not set(setting.types) & set(APPLY_TO[policy.apply_to]):
+            is_reported = all(vhost.behaviour.find_unsupported({key: None}, kind) for kind in APPLY_TO[policy.apply_to])
             if not is_reported:
                 yield Problem(policy, f"{key} has no effect on {policy.apply_to}")
 
@@ -109,7 +112,7 @@ def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> 
     if named and policy.is_for_one_name:
         text = f"it applies only to {policy.apply_to}, but the type of {named.name} is {vhost.get_type(named)}"
         return Problem(policy, text, vhost.get_type_doubt(named))
-    if misplaced := next(_check_scope(policy), None):
+    if misplaced := next(_check_scope(vhost, policy), None):
         return misplaced
     text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
     for key in _SAFETY_NETS:
@@ -120,24 +123,26 @@ def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> 
 
 def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
     policy = vhost.find_policy(queue)
+    known = vhost.behaviour.arguments
     for name, value in queue.arguments.items():
         key = name.removeprefix("x-")
-        if name not in ARGUMENTS:
-            intended = find_intended(name, ARGUMENTS)
-            text = f"a queue ignores the argument {name}{format_suggestion(intended)}"
+        if name not in known:
+            intended = find_intended(name, known)
+            remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
+            text = f"a queue ignores the argument {name}{remark}"
             yield Problem(queue, text, "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it")
-        elif ARGUMENTS[name].accepts_any_argument and not ARGUMENTS[name].values.accepts(value):
-            yield Problem(queue, f"{name} is {value!r}, but works only with {ARGUMENTS[name].values.description}")
+        elif known[name].accepts_any_argument and not known[name].values.accepts(value):
+            yield Problem(queue, f"{name} is {value!r}, but works only with {known[name].values.description}")
         elif policy and policy.is_for_one_name and policy.definition.get(key, value) != value:
             text = f"the argument {name} of {queue.name} contradicts the policy {policy.name}"
             yield Problem(queue, f"{text}, and {vhost.settings[queue].get(key)!r} applies", INTENDED)
 
 
-def _check_exchange_arguments(exchange: Exchange) -> Problems:
+def _check_exchange_arguments(vhost: Vhost, exchange: Exchange) -> Problems:
     known = ["alternate-exchange", *(HASH_ARGUMENTS if exchange.routing_type == "x-consistent-hash" else ())]
     for name in sorted(exchange.arguments.keys() - known):
         intended = find_intended(name, known)
-        if intended or name in ARGUMENTS or name in POLICY_KEYS:
+        if intended or name in vhost.behaviour.arguments or name in vhost.behaviour.policy_keys:
             doubt = "its queues have that setting themselves" if name in _STORAGE_ARGUMENTS else ""
             yield Problem(exchange, f"an exchange ignores the argument {name}{format_suggestion(intended)}", doubt)
         elif not exchange.type.startswith("x-"):
@@ -159,9 +164,32 @@ def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
             reasons["dead-letter-strategy"] = "its overflow is not reject-publish"
     for key, reason in reasons.items():
         if source := vhost.find_source(queue, key):
-            is_shared = isinstance(source, Policy) and not source.is_for_one_name
-            doubt = "the key is meant for other queues" if is_shared and "dead-letter-exchange" in reason else ""
+            doubt = _FOR_OTHER_QUEUES if _is_shared(source) and "dead-letter-exchange" in reason else ""
             yield Problem(source, f"{queue.name} ignores {key}: {settings[key]}, because {reason}", doubt)
+
+
+def _check_delayed_retry(vhost: Vhost, queue: Queue) -> Problems:
+    settings = vhost.settings[queue]
+    if settings.get("delayed-retry-type") == "disabled":
+        return
+    for key, needed in permutations(("delayed-retry-type", "delayed-retry-min")):
+        if key in settings and needed not in settings and (source := vhost.find_source(queue, key)):
+            doubt = _FOR_OTHER_QUEUES if _is_shared(source) else ""
+            yield Problem(source, f"{queue.name} ignores {key}, because it has no {needed}", doubt)
+
+
+def _is_shared(source: Declared) -> bool:
+    return isinstance(source, Policy) and not source.is_for_one_name
+
+
+def _check_quorum_keys(vhost: Vhost, queue: Queue) -> Problems:
+    """Reports the keys for quorum queues that a queue of another type skips, while it applies the rest of a policy."""
+    kind = vhost.get_type(queue)
+    policy = vhost.find_policy(queue)
+    if policy and kind != QUORUM and QUORUM in APPLY_TO[policy.apply_to]:
+        for key in vhost.behaviour.select_effective(policy.definition, QUORUM):
+            if key in vhost.behaviour.policy_keys and vhost.behaviour.policy_keys[key].types == (QUORUM,):
+                yield Problem(policy, f"{key} has no effect on the {kind} queues that it matches", _FOR_OTHER_QUEUES)
 
 
 def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:

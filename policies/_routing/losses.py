@@ -128,7 +128,7 @@ def _check_exchange(traffic: Traffic, exchange: Exchange) -> Problems:
             yield Problem(source, f"a message that {exchange.name} cannot route {path}", doubt)
     elif exchange.name not in BUILT_IN and exchange.name not in vhost.bindings and exchange.type != "fanout":
         yield Problem(exchange, f"{exchange.name} has no binding, so it drops every message", _BOUND_ELSEWHERE)
-    if not exchange.durable and exchange.name in vhost.bindings:
+    if not exchange.durable and exchange.name in vhost.bindings and not vhost.behaviour.requires_khepri:
         text = f"{exchange.name} is not durable, so a restart can delete it with its bindings"
         yield Problem(exchange, text, "the broker stores its metadata in Khepri")
 

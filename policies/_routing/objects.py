@@ -95,6 +95,8 @@ class Problem:
     text: str
     doubt: str = ""
     """The condition under which this is no mistake. It is empty if the declarations alone prove the mistake."""
+    depends_on_broker: bool = False
+    """Whether it is reported because the broker differs, or may differ, from RabbitMQ 4.2 with its defaults."""
 
 
 Problems = Iterator[Problem]

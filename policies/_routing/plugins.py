@@ -26,6 +26,6 @@ EXCHANGE_TYPES = {
     "x-random": "random_exchange",
     "x-recent-history": "recent_history_exchange",
 }
-"""The plugin that each type needs, without the prefix ``rabbitmq_``."""
+"""The plugin that each type needs in RabbitMQ 4.2, without the prefix ``rabbitmq_``."""
 HASH_ARGUMENTS = ("hash-header", "hash-property")
 """What a consistent-hash exchange can hash instead of the routing key."""

@@ -2,9 +2,20 @@
 
 import re
 
+from .comparison import OTHER_SERIES, check_with_series
+from .keys import Wildcard, parse_pattern
 from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, is_invalid_pattern
-from .plugins import BUNDLED, EXCHANGE_TYPES, HASH_ARGUMENTS
-from .settings import APPLY_TO, ARGUMENTS, OF_OTHER_RELEASES, POLICY_KEYS, QUEUE_TYPES, QUORUM, STREAM, find_intended
+from .plugins import BUNDLED, HASH_ARGUMENTS
+from .series import (
+    MASTER_LOCATOR,
+    PERMIT_KEYS,
+    TRANSIENT_QUEUES,
+    VARYING_KEYS,
+    describe_first_series,
+    is_modelled,
+    is_newer_than_model,
+)
+from .settings import APPLY_TO, QUEUE_TYPES, QUORUM, STREAM, find_intended
 from .vhost import BUILT_IN, Vhost
 
 DECLARED_ELSEWHERE = "another stack or a client declares it"
@@ -14,6 +25,10 @@ _NAME_BYTES = 255
 
 def find_refusals(vhost: Vhost) -> Problems:
     """Yields the problems of single declarations."""
+    return check_with_series(vhost, _check_declarations)
+
+
+def _check_declarations(vhost: Vhost) -> Problems:
     for item in vhost.objects:
         if isinstance(item, Destination):
             yield from _check_name(item)
@@ -59,12 +74,35 @@ def _check_name(target: Destination) -> Problems:
         yield Problem(target, f"the name {target.name} has the reserved prefix 'amq.'")
 
 
+def _check_deprecated(vhost: Vhost, subject: Declared, feature: str, usage: str, advice: str) -> Problems:
+    permit = vhost.permits.get(feature)
+    if permit is False or (not permit and feature in vhost.behaviour.denied_features):
+        text = f"{usage} needs '{PERMIT_KEYS[feature]} = true' in rabbitmq.conf. {advice}"
+        doubt = "the broker has that line" if permit is None and feature in vhost.permits else ""
+        yield Problem(subject, text, doubt, depends_on_broker=True)
+
+
+def _check_master_locator(vhost: Vhost, subject: Declared, name: str) -> Problems:
+    return _check_deprecated(vhost, subject, MASTER_LOCATOR, name, f"Use {name.replace('master', 'leader')} instead")
+
+
 def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
     kind = vhost.get_type(queue)
     if kind in (QUORUM, STREAM) and (queue.auto_delete or not queue.durable):
         yield Problem(queue, f"a {kind} queue must be durable, and cannot be auto-deleted")
+    elif not queue.durable:
+        danger = "Without that line, an existing queue of this kind stops the broker from booting"
+        yield from _check_deprecated(vhost, queue, TRANSIENT_QUEUES, "a queue that is not durable", danger)
+    yield from _check_queue_arguments(vhost, queue)
+    policies = (vhost.find_policy(queue), vhost.find_policy(queue, is_operator=True))
+    if all(policy and "queue-master-locator" in policy.definition for policy in policies):
+        yield Problem(queue, "the broker cannot merge the queue-master-locator of a policy and an operator policy")
+
+
+def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
+    kind = vhost.get_type(queue)
     for name, value in queue.arguments.items():
-        setting = ARGUMENTS.get(name)
+        setting = vhost.behaviour.arguments.get(name)
         if not setting or (setting.is_argument_tolerated and kind not in setting.types):
             continue
         values = setting.argument_values or setting.values
@@ -72,22 +110,22 @@ def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
             yield Problem(queue, f"{name} is {value!r}, but must be {values.description}")
         elif kind in QUEUE_TYPES and kind not in setting.types:
             yield Problem(queue, f"a {kind} queue cannot have the argument {name}", vhost.get_type_doubt(queue))
+        elif name == "x-queue-master-locator":
+            yield from _check_master_locator(vhost, queue, name)
     if "x-dead-letter-routing-key" in queue.arguments and "x-dead-letter-exchange" not in queue.arguments:
         yield Problem(queue, "the argument x-dead-letter-routing-key needs the argument x-dead-letter-exchange")
-    policies = (vhost.find_policy(queue), vhost.find_policy(queue, is_operator=True))
-    if all(policy and "queue-master-locator" in policy.definition for policy in policies):
-        yield Problem(queue, "the broker cannot merge the queue-master-locator of a policy and an operator policy")
 
 
 def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
-    if exchange.type in EXCHANGE_TYPES:
-        yield from check_plugin(vhost, exchange, f"the type {exchange.type}", EXCHANGE_TYPES[exchange.type])
+    types = vhost.behaviour.exchange_types
+    if exchange.type in types:
+        yield from check_plugin(vhost, exchange, f"the type {exchange.type}", types[exchange.type])
     else:
-        intended = find_intended(exchange.type, EXCHANGE_TYPES)
+        intended = find_intended(exchange.type, types)
         has_other_plugins = vhost.plugins is None or not set(vhost.plugins) <= set(BUNDLED)
         doubt = "a plugin adds it" if has_other_plugins and exchange.type.startswith("x-") and not intended else ""
         yield Problem(exchange, f"there is no exchange type {exchange.type}{format_suggestion(intended)}", doubt)
-    if exchange.type == "x-delayed-message" and exchange.routing_type not in EXCHANGE_TYPES:
+    if exchange.type == "x-delayed-message" and exchange.routing_type not in types:
         yield Problem(exchange, "the argument x-delayed-type must name an exchange type")
     if exchange.type == "x-consistent-hash" and all(name in exchange.arguments for name in HASH_ARGUMENTS):
         yield Problem(exchange, f"it can have the argument {' or '.join(HASH_ARGUMENTS)}, but not both")
@@ -103,6 +141,9 @@ def _check_binding(vhost: Vhost, binding: Binding) -> Problems:
         yield Problem(binding, f"x-match is {binding.match_mode!r}, but must be one of {', '.join(MATCH_MODES)}")
     if source and source.type == "x-consistent-hash" and not re.fullmatch(r"0*[1-9]\d*", binding.key):
         yield Problem(binding, f"the key is {binding.key!r}, but {source.name} needs a weight such as '1'")
+    limit = vhost.behaviour.max_hash_wildcards
+    if source and source.type == "topic" and limit and parse_pattern(binding.key).count(Wildcard.MANY) > limit:
+        yield Problem(binding, f"the key is {binding.key!r}, but can have at most {limit} '#' wildcards")
 
 
 def _check_policy(vhost: Vhost, policy: Policy) -> Problems:
@@ -112,14 +153,35 @@ def _check_policy(vhost: Vhost, policy: Policy) -> Problems:
         yield Problem(policy, f"it applies to {policy.apply_to!r}, which is not one of {', '.join(APPLY_TO)}")
     if not policy.definition:
         yield Problem(policy, "its definition is empty")
+    yield from _check_policy_keys(vhost, policy)
+    yield from _check_delayed_retry(vhost, policy)
+
+
+def _check_policy_keys(vhost: Vhost, policy: Policy) -> Problems:
     for key, value in policy.definition.items():
-        if not (setting := POLICY_KEYS.get(key)):
-            is_possible = key.startswith(OF_OTHER_RELEASES) and not vhost.is_modelled_release
-            text = f"RabbitMQ 4.2 has no policy key {key}{format_suggestion(find_intended(key, POLICY_KEYS))}"
-            yield Problem(policy, text, "the broker's release has it" if is_possible else "")
+        if not (setting := vhost.behaviour.policy_keys.get(key)):
+            yield _explain_unknown_key(vhost, policy, key)
         elif policy.is_operator and not setting.in_operator_policies:
             yield Problem(policy, f"an operator policy cannot set {key}")
         elif not setting.values.accepts(value):
             yield Problem(policy, f"{key} is {value!r}, but must be {setting.values.description}")
+        elif key == "queue-master-locator":
+            yield from _check_master_locator(vhost, policy, key)
         else:
             yield from check_plugin(vhost, policy, f"the key {key}", setting.plugin)
+
+
+def _explain_unknown_key(vhost: Vhost, policy: Policy, key: str) -> Problem:
+    intended = find_intended(key, vhost.behaviour.policy_keys)
+    remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
+    may_be_new = is_newer_than_model(vhost.series) and not intended
+    may_exist = may_be_new or (key.startswith(VARYING_KEYS) and not is_modelled(vhost.series))
+    return Problem(policy, f"there is no policy key {key}{remark}", OTHER_SERIES if may_exist else "")
+
+
+def _check_delayed_retry(vhost: Vhost, policy: Policy) -> Problems:
+    valid = vhost.behaviour.select_effective(policy.definition, QUORUM)
+    if valid.get("delayed-retry-type", "disabled") != "disabled" and "delayed-retry-min" not in policy.definition:
+        yield Problem(policy, "delayed-retry-type needs delayed-retry-min in the same policy")
+    if "delayed-retry-max" in valid and valid["delayed-retry-max"] < valid.get("delayed-retry-min", 0):
+        yield Problem(policy, "delayed-retry-max must be at least delayed-retry-min")

@@ -1,7 +1,7 @@
-"""The table of policy keys and queue arguments: their values, and the queue types that support them."""
+"""RabbitMQ 4.2's policy keys and queue arguments, with their values and queue types. series.py has later changes."""
 
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
@@ -33,7 +33,7 @@ def _integers(lowest: int, highest: int | None = None) -> Values:
     return Values(description, lambda value: type(value) is int and value in allowed)
 
 
-def _one_of(*choices: str) -> Values:
+def one_of(*choices: str) -> Values:
     return Values(f"one of {', '.join(choices)}", lambda value: value in choices)
 
 
@@ -41,9 +41,9 @@ _TEXT = Values("a string", lambda value: isinstance(value, str))
 _INTEGER = Values("an integer", lambda value: type(value) is int)
 _BOOLEAN = Values("true or false", lambda value: isinstance(value, bool))
 _AGE = Values("a duration such as 7D or 12h", lambda value: bool(re.fullmatch(r"0*[1-9]\d*[YMDhms]", str(value))))
-_ANYTHING = Values("any value", lambda _: True)
-_COUNT = _integers(0)
-_POSITIVE = _integers(1)
+ANYTHING = Values("any value", lambda _: True)
+COUNT = _integers(0)
+POSITIVE = _integers(1)
 _LOCATORS = ("client-local", "balanced", "random", "least-leaders")
 _TEN_YEARS = 315_360_000_000
 
@@ -68,74 +68,51 @@ class Setting:
 
     @property
     def accepts_any_argument(self) -> bool:
-        return self.argument_values is _ANYTHING
+        return self.argument_values is ANYTHING
 
 
 _QUEUES = (CLASSIC, QUORUM)
 _FEDERATION = Setting(_TEXT, (*_QUEUES, EXCHANGE), QUEUE_TYPES, in_arguments=False, plugin="federation")
 SETTINGS = {
     "alternate-exchange": Setting(_TEXT, (EXCHANGE,), QUEUE_TYPES, in_arguments=False),
-    "consumer-timeout": Setting(_COUNT, QUEUE_TYPES, argument_values=_ANYTHING),
+    "consumer-timeout": Setting(COUNT, QUEUE_TYPES, argument_values=ANYTHING),
     "dead-letter-exchange": Setting(_TEXT, _QUEUES),
     "dead-letter-routing-key": Setting(_TEXT, _QUEUES),
-    "dead-letter-strategy": Setting(_one_of("at-most-once", "at-least-once"), (QUORUM,)),
-    "delivery-limit": Setting(_INTEGER, (QUORUM,), in_operator_policies=True, argument_values=_ANYTHING),
-    "expires": Setting(_POSITIVE, _QUEUES, in_operator_policies=True, argument_values=_integers(1, _TEN_YEARS)),
+    "dead-letter-strategy": Setting(one_of("at-most-once", "at-least-once"), (QUORUM,)),
+    "delivery-limit": Setting(_INTEGER, (QUORUM,), in_operator_policies=True, argument_values=ANYTHING),
+    "expires": Setting(POSITIVE, _QUEUES, in_operator_policies=True, argument_values=_integers(1, _TEN_YEARS)),
     "federation-upstream": _FEDERATION,
     "federation-upstream-pattern": _FEDERATION,
     "federation-upstream-set": _FEDERATION,
-    "initial-cluster-size": Setting(_COUNT, (STREAM,), argument_values=_POSITIVE),
+    "initial-cluster-size": Setting(COUNT, (STREAM,), argument_values=POSITIVE),
     "max-age": Setting(_AGE, (STREAM,)),
-    "max-in-memory-bytes": Setting(_COUNT, (QUORUM,), in_operator_policies=True),
-    "max-in-memory-length": Setting(_COUNT, (QUORUM,), in_operator_policies=True),
-    "max-length": Setting(_COUNT, _QUEUES, in_operator_policies=True),
-    "max-length-bytes": Setting(_COUNT, QUEUE_TYPES, in_operator_policies=True),
+    "max-in-memory-bytes": Setting(COUNT, (QUORUM,), in_operator_policies=True),
+    "max-in-memory-length": Setting(COUNT, (QUORUM,), in_operator_policies=True),
+    "max-length": Setting(COUNT, _QUEUES, in_operator_policies=True),
+    "max-length-bytes": Setting(COUNT, QUEUE_TYPES, in_operator_policies=True),
     "max-priority": Setting(_integers(0, 255), (CLASSIC,), in_policies=False),
-    "message-ttl": Setting(_COUNT, _QUEUES, in_operator_policies=True, argument_values=_integers(0, _TEN_YEARS)),
+    "message-ttl": Setting(COUNT, _QUEUES, in_operator_policies=True, argument_values=_integers(0, _TEN_YEARS)),
     "overflow": Setting(
-        _one_of("drop-head", "reject-publish", "reject-publish-dlx"), _QUEUES, in_operator_policies=True
+        one_of("drop-head", "reject-publish", "reject-publish-dlx"), _QUEUES, in_operator_policies=True
     ),
-    "queue-leader-locator": Setting(
-        _one_of(*_LOCATORS), QUEUE_TYPES, argument_values=_one_of(*_LOCATORS, "min-masters")
-    ),
+    "queue-leader-locator": Setting(one_of(*_LOCATORS), QUEUE_TYPES, argument_values=one_of(*_LOCATORS, "min-masters")),
     "queue-master-locator": Setting(
-        _one_of(*_LOCATORS, "min-masters"), (CLASSIC,), in_operator_policies=True, argument_values=_ANYTHING
+        one_of(*_LOCATORS, "min-masters"), (CLASSIC,), in_operator_policies=True, argument_values=ANYTHING
     ),
-    "queue-mode": Setting(_one_of("default", "lazy"), (CLASSIC,)),
-    "queue-type": Setting(_one_of(*QUEUE_TYPES), QUEUE_TYPES, in_policies=False),
+    "queue-mode": Setting(one_of("default", "lazy"), (CLASSIC,)),
+    "queue-type": Setting(one_of(*QUEUE_TYPES), QUEUE_TYPES, in_policies=False),
     "queue-version": Setting(_integers(1, 2), (CLASSIC,), QUEUE_TYPES, in_operator_policies=True),
-    "quorum-initial-group-size": Setting(_POSITIVE, (QUORUM,), in_policies=False),
+    "quorum-initial-group-size": Setting(POSITIVE, (QUORUM,), in_policies=False),
     "quorum-target-group-size": Setting(
-        _POSITIVE, (QUORUM,), in_policies=False, is_argument_tolerated=True, argument_values=_ANYTHING
+        POSITIVE, (QUORUM,), in_policies=False, is_argument_tolerated=True, argument_values=ANYTHING
     ),
     "routing-key": Setting(_TEXT, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
-    "shards-per-node": Setting(_POSITIVE, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
+    "shards-per-node": Setting(POSITIVE, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
     "single-active-consumer": Setting(_BOOLEAN, _QUEUES, in_policies=False),
     "stream-filter-size-bytes": Setting(_integers(16, 255), (STREAM,), QUEUE_TYPES, is_argument_tolerated=True),
     "stream-max-segment-size-bytes": Setting(_integers(0, 3_000_000_000), (STREAM,)),
-    "target-group-size": Setting(_POSITIVE, (QUORUM,), in_operator_policies=True, in_arguments=False),
+    "target-group-size": Setting(POSITIVE, (QUORUM,), in_operator_policies=True, in_arguments=False),
 }
-POLICY_KEYS = {key: setting for key, setting in SETTINGS.items() if setting.in_policies}
-ARGUMENTS = {f"x-{key}": setting for key, setting in SETTINGS.items() if setting.in_arguments}
-OF_OTHER_RELEASES = ("ha-", "consumer-disconnected-timeout", "delayed-retry-")
-"""The prefixes of policy keys that only earlier or later releases have."""
-
-
-def find_unsupported(definition: Mapping[str, Any], target_type: str) -> list[str]:
-    """Returns the keys because of which a queue of this type ignores the whole policy."""
-    known = {key: POLICY_KEYS[key] for key in definition if key in POLICY_KEYS}
-    return [
-        key for key, setting in known.items() if target_type not in (EXCHANGE, *setting.types, *setting.tolerated_by)
-    ]
-
-
-def select_effective(values: Mapping[str, Any], target_type: str) -> dict[str, Any]:
-    """Returns the valid settings that have an effect on this type."""
-    return {
-        key: value
-        for key, value in values.items()
-        if key in SETTINGS and target_type in SETTINGS[key].types and SETTINGS[key].values.accepts(value)
-    }
 
 
 def find_intended(name: str, known: Collection[str]) -> str:

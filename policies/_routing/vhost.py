@@ -2,13 +2,14 @@
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Any, TypeVar
 
 from .objects import Binding, Declared, Destination, Exchange, Policy, Queue
-from .settings import APPLY_TO, ARGUMENTS, CLASSIC, EXCHANGE, QUORUM, find_unsupported, select_effective
+from .series import Behaviour, Series, find_behaviour
+from .settings import APPLY_TO, CLASSIC, EXCHANGE, QUORUM
 
 Kind = TypeVar("Kind", bound=Declared)
 
@@ -20,6 +21,8 @@ BUILT_IN = {
     "": "direct",
 }
 _QUORUM_DEFAULTS = {"delivery-limit": 20}
+_POLICY_FIRST = ("overflow", "delayed-retry-type")
+"""For these settings, a quorum queue prefers its policy to its argument."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -29,9 +32,18 @@ class Vhost:
     """None if it is unknown. The model then assumes classic queues."""
     plugins: Sequence[str] | None = ()
     """The broker's additional plugins, or None if they are unknown."""
-    is_modelled_release: bool = True
+    series: Series | None = None
+    """The broker's release series, such as (4, 3), or None if it is unknown."""
+    assumed: Behaviour | None = None
+    """Stands for an unknown series while ``check_with_series`` tries each one."""
+    permits: Mapping[str, bool | None] = field(default_factory=dict)
+    """Whether rabbitmq.conf permits each deprecated feature that it names. None stands for an unknown value."""
     external: Sequence[str] = ()
     """Patterns for the queues and exchanges that someone else may declare and bind."""
+
+    @cached_property
+    def behaviour(self) -> Behaviour:
+        return self.assumed or find_behaviour(self.series)
 
     def list_objects(self, kind: type[Kind]) -> list[Kind]:
         return [item for item in self.objects if isinstance(item, kind)]
@@ -90,7 +102,7 @@ class Vhost:
     def find_policy(self, target: Destination, *, is_operator: bool = False) -> Policy | None:
         """Returns the one policy that the broker applies."""
         for policy in self.list_matching_policies(target, is_operator=is_operator):
-            if not find_unsupported(policy.definition, self.get_type(target)):
+            if not self.behaviour.find_unsupported(policy.definition, self.get_type(target)):
                 return policy
         return None
 
@@ -104,25 +116,25 @@ class Vhost:
         policies: dict[str, Any] = {}
         for is_operator in (False, True):
             if policy := self.find_policy(target, is_operator=is_operator):
-                policies = _merge(policies, select_effective(policy.definition, kind))
-        settings = _merge(policies, select_effective(_read_arguments(target), kind))
-        if kind == QUORUM and "overflow" in policies:
-            settings["overflow"] = policies["overflow"]
-        return _QUORUM_DEFAULTS | settings if kind == QUORUM else settings
+                policies = _merge(policies, self.behaviour.select_effective(policy.definition, kind))
+        settings = _merge(policies, self.behaviour.select_effective(self._read_arguments(target), kind))
+        if kind != QUORUM:
+            return settings
+        return _QUORUM_DEFAULTS | settings | {key: policies[key] for key in _POLICY_FIRST if key in policies}
 
     def find_source(self, target: Destination, key: str) -> Declared | None:
         """Returns the object that gives a setting its effective value, or None for a default."""
         value = self.settings[target].get(key, ...)
-        if _read_arguments(target).get(key) == value:
+        if self._read_arguments(target).get(key) == value:
             return target
         policies = (self.find_policy(target), self.find_policy(target, is_operator=True))
         return next((policy for policy in policies if policy and policy.definition.get(key) == value), None)
 
-
-def _read_arguments(target: Destination) -> Mapping[str, Any]:
-    if isinstance(target, Exchange):
-        return target.arguments
-    return {name.removeprefix("x-"): value for name, value in target.arguments.items() if name in ARGUMENTS}
+    def _read_arguments(self, target: Destination) -> Mapping[str, Any]:
+        if isinstance(target, Exchange):
+            return target.arguments
+        known = self.behaviour.arguments
+        return {name.removeprefix("x-"): value for name, value in target.arguments.items() if name in known}
 
 
 def _merge(weaker: Mapping[str, Any], stronger: Mapping[str, Any]) -> dict[str, Any]:

@@ -5,11 +5,12 @@ from dataclasses import replace
 
 from .._routing import ignored, loops, losses, refusals
 from .._routing.objects import Declared, Problem, Problems
+from .._routing.series import NEWEST, format_series, is_newer_than_model
 from .._routing.traffic import Traffic
-from ..resources import Stack
+from ..resources import Resource, Stack
 from ..workloads import CLUSTER
 from . import operators
-from .vhosts import read_topologies
+from .vhosts import read_series, read_topologies
 
 _UNREAD = "the values that could not be read prevent it"
 
@@ -17,6 +18,7 @@ _UNREAD = "the values that could not be read prevent it"
 def find_refusals(stack: Stack) -> Problems:
     for broker in stack.resources_of_kind(CLUSTER):
         yield from operators.check_plugin_names(broker)
+        yield from _check_series(broker)
     for topology in read_topologies(stack).values():
         yield from operators.check_resources(stack, topology)
         yield from refusals.find_refusals(topology.vhost)
@@ -48,6 +50,13 @@ def find_loops(stack: Stack) -> Problems:
 
 def format_problem(problem: Problem) -> str:
     return f"{problem.text}. Undecided: this is fine if {problem.doubt}" if problem.doubt else problem.text
+
+
+def _check_series(broker: Resource) -> Problems:
+    if (series := read_series(broker)) and is_newer_than_model(series):
+        text = f"the routing model does not know {format_series(series)}, and assumes {format_series(NEWEST.series)}"
+        doubt = "the release notes remove nothing that the topology uses"
+        yield Problem(Declared(origin=broker), text, doubt, depends_on_broker=True)
 
 
 def _check_vhosts(stack: Stack, check: Callable[[Traffic], Problems]) -> Problems:

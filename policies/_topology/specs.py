@@ -91,7 +91,7 @@ def _read_field(resource: Resource, name: str) -> Any:
         return value
     if not isinstance(value, dict):
         return None
-    # Leaving out a hidden number changes no route.
+    # Leaving out a hidden number changes no route. SETTINGS lacks delayed-retry-min, whose absence is a mistake.
     known = {key: item for key, item in value.items() if not is_hidden(resource, f"spec.{name}.{key}")}
     hidden = [SETTINGS.get(key.removeprefix("x-")) for key in value.keys() - known.keys()]
     return known if known and hidden and all(setting and setting.values.accepts(1) for setting in hidden) else None

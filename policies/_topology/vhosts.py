@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
 from .._routing.objects import Declared, Exchange, Policy, compile_pattern, is_invalid_pattern
+from .._routing.series import PERMIT_KEYS, Series, parse_series
 from .._routing.settings import CLASSIC
 from .._routing.traffic import Traffic
 from .._routing.vhost import Vhost
@@ -19,6 +20,8 @@ PLUGINS = "spec.rabbitmq.additionalPlugins"
 EXISTING_EXCHANGES = "eco2.dev/existing-exchanges"
 """An annotation with the exchanges that someone else declares, one on each line."""
 _CONFIG = "spec.rabbitmq.additionalConfig"
+_ADVANCED_CONFIG = "spec.rabbitmq.advancedConfig"
+_CONTAINERS = "spec.override.statefulSet.spec.template.spec.containers"
 
 
 @dataclass(frozen=True, eq=False)
@@ -38,12 +41,12 @@ class Topology:
 
     @cached_property
     def vhost(self) -> Vhost:
-        image = first_text(self.broker.get("spec.image")) if self.broker else None
         return Vhost(
             objects=list(filter(None, self._objects)),
             default_queue_type=self._find_default_queue_type(),
             plugins=list_plugins(self.broker) if self.broker else None,
-            is_modelled_release=image == "" or bool(re.search(r":4\.[0-2]\b", image or "")),
+            series=read_series(self.broker) if self.broker else None,
+            permits=self._read_permits(),
             external=self._list_implied_names() if self._is_owned() else ["*"],
         )
 
@@ -80,7 +83,19 @@ class Topology:
         config = first_text(self.broker.get(_CONFIG)) if self.broker else None
         if config is None:
             return None
-        return str([default, *re.findall(rf"(?m)^\s*(?:{key})\s*=\s*(\S+)", config)][-1])
+        return str([default, *re.findall(rf"(?m)^\s*(?:{key})\s*=\s*([^\s#]+)", config)][-1])
+
+    def _read_permits(self) -> dict[str, bool | None]:
+        """The model does not parse advanced.config, which overrides rabbitmq.conf."""
+        advanced = first_text(self.broker.get(_ADVANCED_CONFIG)) if self.broker else None
+        if not self.broker or advanced is None or "permit_deprecated_features" in advanced:
+            return dict.fromkeys(PERMIT_KEYS)
+        values = {feature: self._get_config(re.escape(key)) for feature, key in PERMIT_KEYS.items()}
+        return {
+            feature: {"true": True, "false": False}.get(value or "")
+            for feature, value in values.items()
+            if value or is_hidden(self.broker, _CONFIG)
+        }
 
     def _is_owned(self) -> bool:
         """Returns whether the stack is expected to declare everything in the vhost."""
@@ -126,6 +141,16 @@ def is_retained(resource: Resource) -> bool:
 
 def list_plugins(broker: Resource) -> list[str] | None:
     return None if is_hidden(broker, PLUGINS) else list(map(str, as_sequence(broker.get(PLUGINS))))
+
+
+def read_series(broker: Resource) -> Series | None:
+    """Returns the series in the tag of ``spec.image``. The operator's default image, or an override, is unknown."""
+    for container in as_sequence(known_or_none(broker.get(_CONTAINERS))):
+        fields = as_mapping(known_or_none(container))
+        if "image" in fields and first_text(fields.get("name")) == "rabbitmq":
+            return None
+    image = first_text(broker.get("spec.image")) or ""
+    return parse_series(image.partition("@")[0].rpartition("/")[2].partition(":")[2])
 
 
 def locate_broker(broker: Resource) -> tuple[str | None, str | None]:

@@ -9,7 +9,8 @@ from ..rule import Violations, rule
 def _to_violations(problems: Problems) -> Violations:
     for problem in problems:
         text = checks.format_problem(problem)
-        yield Violation(problem.subject.origin, "", None, "", text=text, is_notice=bool(problem.doubt))
+        violation = Violation(problem.subject.origin, "", None, "", text=text, is_notice=bool(problem.doubt))
+        yield violation.since_edition(4) if problem.depends_on_broker else violation
 
 
 @rule(remedy="Correct it, or the object never becomes ready", first_edition=3)

@@ -1,10 +1,12 @@
 """Generates small RabbitMQ topologies. They share few names and words, so that many routes meet."""
 
+from collections.abc import Iterator
+from itertools import product
 from random import Random
 from typing import Any
 
 from policies._routing.objects import Binding, Declared, Exchange, Policy, Queue
-from policies._routing.settings import APPLY_TO
+from policies._routing.settings import APPLY_TO, CLASSIC, QUORUM
 
 SHORT_TTL = 1
 EXCHANGES = ("x", "y", "z")
@@ -25,6 +27,20 @@ _RARE_SETTINGS: dict[str, tuple[Any, ...]] = {
     "expires": (_LARGE, 0),
     "x-message-ttl": (_LARGE,),
 }
+_SERIES_SETTINGS: tuple[dict[str, Any], ...] = (
+    {"consumer-timeout": _LARGE},
+    {"consumer-timeout": "1h"},
+    {"consumer-disconnected-timeout": _LARGE},
+    {"delayed-retry-type": "all", "delayed-retry-min": 1, "delayed-retry-max": 2},
+    {"delayed-retry-type": "all", "delayed-retry-min": 2, "delayed-retry-max": 1},
+    {"delayed-retry-type": "failed"},
+    {"delayed-retry-type": "disabled"},
+    {"queue-master-locator": "client-local"},
+    {"queue-mode": "eager"},
+    {"queue-version": 1},
+    {"ha-mode": "all"},
+)
+"""Settings that depend on the series. x-stream-filter-size-bytes is left out, as it changed within 4.2."""
 
 
 def generate_objects(random: Random) -> list[Declared]:
@@ -35,6 +51,23 @@ def generate_objects(random: Random) -> list[Declared]:
         *(_generate_queue(random, name) for name in QUEUES),
         *(_generate_binding(random) for _ in range(random.randint(6, 12))),
     ]
+
+
+def list_series_cases() -> Iterator[Declared]:
+    """Yields declarations on both sides of each difference between the series."""
+    for number, settings in enumerate(_SERIES_SETTINGS):
+        yield Policy(name=f"policy{number}", pattern=f"-{number}$", definition=settings)
+        for kind in (CLASSIC, QUORUM):
+            yield Queue(name=f"{kind}-{number}", arguments=_to_arguments({"queue-type": kind, **settings}))
+    yield Queue(name="transient", durable=False)
+    yield Queue(name="temporary", auto_delete=True)
+    yield Exchange(name="hash", type="x-modulus-hash")
+    for source, key in product(("amq.topic", "amq.direct"), ("#.a.#", "#.#.#", "#.a.#.b.#", "###")):
+        yield Binding(source=source, destination="temporary", key=key)
+
+
+def _to_arguments(settings: dict[str, Any]) -> dict[str, Any]:
+    return {f"x-{key}": value for key, value in settings.items()}
 
 
 def generate_key(random: Random, words: str = "ab") -> str:
@@ -55,7 +88,9 @@ def _choose_exchange(random: Random) -> str:
 
 def _generate_settings(random: Random, probability: float) -> dict[str, Any]:
     dead_letters = _choose(random, {"dead-letter-exchange": (_choose_exchange(random),)}, 3 * probability)
-    return dead_letters | _choose(random, _SETTINGS, probability) | _choose(random, _RARE_SETTINGS, probability / 7)
+    rare = _choose(random, _RARE_SETTINGS, probability / 7)
+    by_series = random.choice(_SERIES_SETTINGS) if random.random() < probability / 2 else {}
+    return dead_letters | _choose(random, _SETTINGS, probability) | rare | by_series
 
 
 def _generate_policy(random: Random, priority: int) -> Policy:
@@ -79,7 +114,7 @@ def _generate_exchange(random: Random, name: str) -> Exchange:
 
 def _generate_queue(random: Random, name: str) -> Queue:
     kind = _choose(random, {"queue-type": (*("classic", "classic", "quorum") * 10, "stream")}, 0.7)
-    arguments = {f"x-{key}": value for key, value in (_generate_settings(random, 0.12) | kind).items()}
+    arguments = _to_arguments(_generate_settings(random, 0.12) | kind)
     return Queue(name=name, durable=random.random() < 0.95, auto_delete=random.random() < 0.02, arguments=arguments)
 
 

@@ -3,10 +3,11 @@
 import time
 import uuid
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
+from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
@@ -14,28 +15,39 @@ import amqp
 import httpx
 import pytest
 
+from lab.clients.apis import open_management_client
 from policies._routing.keys import format_keys, parse_key
 from policies._routing.objects import Binding, Declared, Exchange, Policy, Queue
 from policies._routing.refusals import find_missing_ends, find_refusals
 from policies._routing.router import Arrival, Message, Router
-from policies._routing.settings import ARGUMENTS, CLASSIC, QUEUE_TYPES, QUORUM, SETTINGS, STREAM
+from policies._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, parse_series
+from policies._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM, STREAM
 from policies._routing.vhost import Vhost
+from tests.common.clients import wait_for
 from tests.containers.application import Application
-from tests.containers.random_topologies import EXCHANGES, SHORT_TTL, generate_headers, generate_key, generate_objects
+from tests.containers.random_topologies import (
+    EXCHANGES,
+    SHORT_TTL,
+    generate_headers,
+    generate_key,
+    generate_objects,
+    list_series_cases,
+)
 
 THREADS = 8
 BATCH = 50
 MESSAGES = 8
 ARRIVAL_SECONDS = 30
+COMPOSE_PERMITS = {TRANSIENT_QUEUES: True}
 
 
 class Mirror:
     """Declares objects both in the broker, as the topology operator does, and in the model."""
 
-    def __init__(self, http: httpx.Client, vhost: str, default_queue_type: str) -> None:
+    def __init__(self, http: httpx.Client, vhost: str, model: Vhost) -> None:
         self._http = http
         self.vhost = vhost
-        self.model = Vhost(objects=[], default_queue_type=default_queue_type)
+        self.model = model
 
     def declare(self, item: Declared) -> None:
         extended = replace(self.model, objects=[*self.model.objects, item])
@@ -70,14 +82,39 @@ class Mirror:
 
 
 @contextmanager
-def open_mirror(application: Application, default_queue_type: str = CLASSIC) -> Iterator[Mirror]:
-    http = application.broker.http
+def open_mirror(
+    http: httpx.Client, default_queue_type: str = CLASSIC, permits: Mapping[str, bool] = COMPOSE_PERMITS
+) -> Iterator[Mirror]:
+    series = parse_series(http.get("/api/overview?disable_stats=true").json()["rabbitmq_version"])
     vhost = f"routing-{uuid.uuid4()}"
     http.put(f"/api/vhosts/{vhost}", json={"default_queue_type": default_queue_type}).raise_for_status()
     try:
-        yield Mirror(http, vhost, default_queue_type)
+        yield Mirror(
+            http, vhost, Vhost(objects=[], default_queue_type=default_queue_type, series=series, permits=permits)
+        )
     finally:
         http.delete(f"/api/vhosts/{vhost}").raise_for_status()
+
+
+@contextmanager
+def run_second_broker(application: Application, folder: Path, permits: Mapping[str, bool]) -> Iterator[httpx.Client]:
+    """Runs the application's broker image with other deprecated features, which it reads only when it boots."""
+    password = uuid.uuid4().hex
+    lines = [f"{PERMIT_KEYS[feature]} = {str(value).lower()}" for feature, value in permits.items()]
+    (folder / "rabbitmq.conf").write_text("\n".join([*lines, "default_user = test", f"default_pass = {password}", ""]))
+    (folder / "enabled_plugins").write_text("[rabbitmq_management].")
+    port = next(application.spare_ports)
+    service = {
+        "image": application.image("rabbitmq"),
+        "ports": [f"127.0.0.1:{port}:15672"],
+        "volumes": [f"{file}:/etc/rabbitmq/{file.name}:ro,z" for file in folder.iterdir()],
+    }
+    with (
+        application.extra_services({"rabbitmq-2": service}),
+        open_management_client(f"http://127.0.0.1:{port}", ("test", password)) as http,
+    ):
+        wait_for("the second broker runs", lambda: "Server startup complete" in application.logs("rabbitmq-2"), 180)
+        yield http
 
 
 class Delivery(NamedTuple):
@@ -147,7 +184,7 @@ def count(arrivals: list[Arrival]) -> Counter[tuple[str, str]]:
 
 def compare_topology(application: Application, seed: int) -> None:
     random = Random(seed)
-    with open_mirror(application, random.choice((CLASSIC, CLASSIC, QUORUM))) as mirror:
+    with open_mirror(application.broker.http, random.choice((CLASSIC, CLASSIC, QUORUM))) as mirror:
         for item in generate_objects(random):
             mirror.declare(item)
         mirror.compare_policies()
@@ -170,6 +207,27 @@ def test_model_agrees_with_broker(application: Application) -> None:
     compare_topologies(application, range(30))
 
 
+def compare_series_cases(http: httpx.Client, permits: Mapping[str, bool]) -> None:
+    with open_mirror(http, permits=permits) as mirror:
+        for item in list_series_cases():
+            mirror.declare(item)
+        mirror.compare_policies()
+    stability = {flag["name"]: flag["stability"] for flag in http.get("/api/feature-flags").json()}
+    assert mirror.model.behaviour.requires_khepri == (stability["khepri_db"] == "required")
+
+
+def test_table_of_differences_agrees_with_broker(application: Application) -> None:
+    compare_series_cases(application.broker.http, COMPOSE_PERMITS)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("permit", [None, True, False], ids=["default", "permitted", "denied"])
+def test_deprecated_features_agree_with_broker(application: Application, tmp_path: Path, permit: bool | None) -> None:
+    permits = {} if permit is None else dict.fromkeys(PERMIT_KEYS, permit)
+    with run_second_broker(application, tmp_path, permits) as http:
+        compare_series_cases(http, permits)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(1000, 2000, BATCH))
 def test_model_agrees_with_broker_on_many_topologies(application: Application, first: int) -> None:
@@ -177,19 +235,19 @@ def test_model_agrees_with_broker_on_many_topologies(application: Application, f
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("key", [*SETTINGS, "ha-mode"])
+@pytest.mark.parametrize("key", [*NEWEST.settings, "ha-mode"])
 def test_table_of_settings_agrees_with_broker(application: Application, key: str) -> None:
-    words = ("5", "7D", "true", "lazy", "balanced", "min-masters", "at-least-once", "reject-publish-dlx")
+    words = ("5", "7D", "true", "lazy", "balanced", "min-masters", "at-least-once", "reject-publish-dlx", "disabled")
     # A short expiry would delete the queue, and a policy for no replicas makes a stream's declaration fail.
     skipped = {"expires": (1, 2, 100), "initial-cluster-size": (0,)}.get(key, ())
     numbers = [number for number in (-1, 0, 1, 2, 100, 1.5, 600_000, 10**12) if number not in skipped]
     for value in (*words, *numbers, True):
-        with open_mirror(application) as mirror:
+        with open_mirror(application.broker.http) as mirror:
             for is_operator in (False, True):
                 scope = {"pattern": "^plain", "apply_to": "queues", "is_operator": is_operator}
                 mirror.declare(Policy(name="policy", definition={key: value}, **scope))
             for kind in QUEUE_TYPES:
-                if f"x-{key}" in ARGUMENTS:
+                if f"x-{key}" in NEWEST.arguments:
                     mirror.declare(Queue(name=kind, arguments={"x-queue-type": kind, f"x-{key}": value}))
                 if mirror.model.list_objects(Policy):
                     mirror.declare(Queue(name=f"plain-{kind}", arguments={"x-queue-type": kind}))

@@ -6,6 +6,7 @@ from functools import partial
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events, Json, Step
 from policies._routing.losses import list_discards
+from policies._routing.objects import Problem
 from policies._topology import checks
 from policies._topology.specs import DEFAULTS, REFERENCE, get_field, is_hidden, locate
 from policies._topology.vhosts import read_topologies
@@ -52,14 +53,19 @@ def _add_lines(report: Report, title: str, lines: Iterable[str]) -> None:
 
 def _add_problems(report: Report, old: Stack, new: Stack) -> None:
     for title, check in _CHECKS.items():
-        known = {(problem.subject.origin.urn, problem.text) for problem in check(old)}
-        added = [problem for problem in check(new) if (problem.subject.origin.urn, problem.text) not in known]
+        known = set(map(_identify, check(old)))
+        added = [problem for problem in check(new) if _identify(problem) not in known]
         lines = (
             f"{problem.subject.origin.title}: {checks.format_problem(problem)}"
             for problem in added
-            if title == _LOSS or not problem.doubt
+            if title == _LOSS or problem.depends_on_broker or not problem.doubt
         )
         _add_lines(report, title, lines)
+
+
+def _identify(problem: Problem) -> tuple[str, str, str]:
+    """A problem that depends on the broker counts as new when its doubt changes, as with another image."""
+    return problem.subject.origin.urn, problem.text, problem.doubt if problem.depends_on_broker else ""
 
 
 def _list_new_discards(old: Stack, new: Stack) -> Iterator[str]:

@@ -43,7 +43,7 @@ def on_second_broker(resource: Resource) -> Resource:
 CASES = [
     mistake(INVALID, "message-ttl is '60000'", orders(message_ttl="60000"), policy("parked", message_ttl=1)),
     mistake(INVALID, "no policy key x-message-ttl (the closest name is message-ttl)", orders(x_message_ttl=1)),
-    mistake(INVALID, "no policy key ha-mode", BROKER, orders(ha_mode="all")),
+    mistake(INVALID, "no policy key ha-mode", changed(BROKER, "spec.image", "rabbitmq:4.2"), orders(ha_mode="all")),
     mistake(INVALID, "needs the plugin rabbitmq_random_exchange", BROKER, exchange("dead", "x-random")),
     mistake(INVALID, "needs the plugin rabbitmq_shovel", BROKER, plain("Shovel", "move", name="move")),
     mistake(

@@ -27,6 +27,10 @@ def within(parents: str, resource: Resource) -> Resource:
     return make_resource(resource.type, resource.name, resource.properties, urn=urn)
 
 
+def broker(image: Any, config: Any = "") -> Resource:
+    return plain("RabbitmqCluster", "mq", image=image, rabbitmq={"additionalConfig": config})
+
+
 def queue(name: str, kind: str = "quorum", **arguments: Any) -> Resource:
     return plain("Queue", name, name=name, type=kind, durable=True, arguments=_with_hyphens(arguments))
 

@@ -7,7 +7,7 @@ from eco2._cli.preview.report import Report
 from eco2._engine.events import Events, Message, Step
 from policies.resources import Resource
 from tests.unit.policies.conftest import changed
-from tests.unit.policies.topologies import binding, exchange, policy, queue, shop
+from tests.unit.policies.topologies import binding, broker, exchange, policy, queue, shop
 
 
 def compare(before: tuple[Resource, ...], after: tuple[Resource, ...], *errors: Message) -> str:
@@ -67,3 +67,21 @@ def test_explicit_default_is_no_change() -> None:
 
 def test_failed_preview_does_not_report_the_resources_that_it_lacks() -> None:
     assert compare(shop(), shop(without=["parked"]), Message("", "failed")).startswith("No changes")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "is_undecided"),
+    [("4.2.9", "4.3.7", False), ("latest", "4.3.7", False), ("4.2.9", "latest", True), ("4.2.9", "4.4.0", True)],
+)
+def test_upgrade_names_what_the_new_series_would_refuse(old: str, new: str, is_undecided: bool) -> None:
+    unchanged = binding("events", "orders", "#.a.#.b.#")
+    after = shop(broker(f"rabbitmq:{new}"), unchanged)
+    text = compare(shop(broker(f"rabbitmq:{old}"), unchanged), after)
+    assert text.startswith("Review carefully")
+    assert "Binding shop/events-orders: on RabbitMQ 4.3, the key is" in text
+    assert ("Undecided" in text) == is_undecided
+    assert compare(after, (*after, queue("unrelated"))).startswith("No changes")
+
+
+def test_upgrade_of_a_sound_topology_adds_nothing() -> None:
+    assert compare(shop(broker("rabbitmq:4.2.9")), shop(broker("rabbitmq:4.3.7"))).startswith("No changes")

@@ -15,7 +15,8 @@ from infra.library.rabbitmq._diagram import draw_topology
 from infra.library.rabbitmq._policies import find_policy
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
-from policies._routing.settings import POLICY_KEYS, QUEUE_TYPES, find_unsupported
+from policies._routing.series import BEHAVIOURS, Behaviour
+from policies._routing.settings import QUEUE_TYPES
 from tests.certificates import Authority
 from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config
 from tests.unit.policies.conftest import as_stack, violations_by_rule
@@ -208,11 +209,13 @@ def test_diagram_shows_bindings_retries_and_dead_letters() -> None:
 
 
 @pytest.mark.parametrize("queue_type", QUEUE_TYPES)
-def test_queue_ignores_the_same_policies_as_in_the_routing_model(queue_type: str) -> None:
+@pytest.mark.parametrize("behaviour", BEHAVIOURS)
+def test_queue_ignores_the_same_policies_as_in_the_routing_model(behaviour: Behaviour, queue_type: str) -> None:
+    keys = behaviour.policy_keys
     queue = Queue(name="plain", type=queue_type)
-    policies = {key: Policy(name=key, pattern=".*", apply_to="queues", definition={key: 1}) for key in POLICY_KEYS}
+    policies = {key: Policy(name=key, pattern=".*", apply_to="queues", definition={key: 1}) for key in keys}
     ignored = {key for key, policy in policies.items() if not find_policy([policy], queue)}
-    assert ignored == set(find_unsupported(POLICY_KEYS, queue_type))
+    assert ignored == set(behaviour.find_unsupported(keys, queue_type))
 
 
 def test_diagram_shows_the_next_policy_if_the_broker_ignores_the_first() -> None:
