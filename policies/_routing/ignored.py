@@ -56,9 +56,7 @@ def _check_policies(vhost: Vhost, keepers: set[Queue]) -> Problems:
     for policy in vhost.list_objects(Policy):
         if policy.apply_to in APPLY_TO and compile_pattern(policy.pattern):
             yield from (
-                _check_scope(vhost, policy)
-                if policy in matched
-                else [_explain_unused(vhost, policy, named.get(policy))]
+                _check_scope(vhost, policy) if policy in matched else _explain_unused(vhost, policy, named.get(policy))
             )
 
 
@@ -108,17 +106,17 @@ def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
                 yield Problem(policy, f"{key} has no effect on {policy.apply_to}")
 
 
-def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> Problem:
+def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> list[Problem]:
     if named and policy.is_for_one_name:
         text = f"it applies only to {policy.apply_to}, but the type of {named.name} is {vhost.get_type(named)}"
-        return Problem(policy, text, vhost.get_type_doubt(named))
-    if misplaced := next(_check_scope(vhost, policy), None):
+        return [Problem(policy, text, vhost.get_type_doubt(named))]
+    if misplaced := list(_check_scope(vhost, policy)):
         return misplaced
     text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
     for key in _SAFETY_NETS:
         if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges:
             text += f", and its {key} {name} is not declared either"
-    return Problem(policy, text, DECLARED_ELSEWHERE)
+    return [Problem(policy, text, DECLARED_ELSEWHERE)]
 
 
 def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
