@@ -7,6 +7,7 @@ import pytest
 
 from eco2._cli.preview.report import Section
 from policies.resources import Resource
+from policies.stack_settings import load_settings
 from tests.preview.repository import COMMIT, Repository, create_small_project, section
 from tests.unit.policies.topologies import binding, policy, shop
 
@@ -14,6 +15,12 @@ pytestmark = pytest.mark.long
 
 PREVIEW = "eco2 preview --base main"
 LAZY = policy("orders", dead_letter_exchange="dead", queue_mode="lazy")
+OWN_BROKER = """
+from eco2 import Queue, RabbitMQ, Vhost, cluster_from_config
+broker = RabbitMQ("mq", cluster=cluster_from_config())
+old = Queue(name="old", type="classic", durable=False, arguments={"x-queue-version": 1})
+Vhost("shop", broker=broker, queues=[old])
+"""
 
 
 def build_program(*edits: Resource) -> str:
@@ -47,3 +54,15 @@ def test_current_edition_blocks_an_ignored_policy(repository: Repository) -> Non
 def test_copied_stack_is_told_about_its_missing_policy_file(repository: Repository) -> None:
     repository.write("Pulumi.staging.yaml", "")
     assert "policies/staging.json is missing" in repository.shell(f"{PREVIEW} --stack staging", fails=True)
+
+
+def test_upgrade_names_what_the_new_series_would_refuse(tmp_path: Path) -> None:
+    stack = "config: {eco2:rabbitmqImage: 'rabbitmq:4.2.9'}"
+    repository = create_small_project(tmp_path, OWN_BROKER, stack, has_policies=True)
+    repository.edit("Pulumi.dev.yaml", "4.2.9", "4.3.7")
+    for edition, expected in ((3, Section.SAFEGUARDS), (4, Section.REFUSED)):
+        settings = {**load_settings("library"), "enforce-edition": {"edition": edition}}
+        repository.write("policies/dev.json", json.dumps(settings))
+        report = repository.shell(PREVIEW, fails=expected is Section.REFUSED)
+        assert "on RabbitMQ 4.3, x-queue-version is 1" in section(report, expected)
+        assert "from booting" not in report
