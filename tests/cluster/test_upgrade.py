@@ -125,7 +125,7 @@ def brokers_restart_once(lab: Lab) -> Iterator[None]:
     """Checks that the block replaces each broker's pod once, and waits until the stack is healthy."""
 
     def list_scheduled_pods() -> set[tuple[str, str]]:
-        events = lab.shell.get("events", namespace="rabbitmq")["items"]
+        events = json.loads(lab.shell.kubectl("get", "events", "--namespace=rabbitmq", "--output=json"))["items"]
         pods = (event["involvedObject"] for event in events if event["reason"] == "Scheduled")
         return {(pod["name"], pod["uid"]) for pod in pods}
 
