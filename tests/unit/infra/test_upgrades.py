@@ -63,6 +63,11 @@ DEV = Project("dev", "dev")
 PROD = Project("prod", "prod")
 FORMER_QUEUES_EXAMPLE = Project("the example", "dev", "examples/queues", declares_settings=False)
 """Today's example is another program. Projects that copied the former one keep their copy."""
+QUEUES_EXAMPLE = Project(
+    "the queues example", "dev", "examples/queues", OWN_IMAGE, declares_settings=False, policy_file="library"
+)
+BEFORE_VHOST = RELEASES[:6]
+"""The releases that have the former example."""
 PROJECTS = (
     DEV,
     PROD,
@@ -70,6 +75,7 @@ PROJECTS = (
     Project("prod with Kafka, by eco2 init", "prod", settings=KAFKA, declares_settings=False),
     Project("prod with high availability", "prod", settings={"highAvailability": True}),
     FORMER_QUEUES_EXAMPLE,
+    QUEUES_EXAMPLE,
     Project("the Celery example", "dev", "examples/celery", OWN_IMAGE, declares_settings=False, policy_file="library"),
     Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
 )
@@ -112,7 +118,7 @@ resource._get_stack_trace = resource.source_pb2.StackTrace  # The recorders of o
 found = []
 for program, config, stack in json.load(sys.stdin):
     os.chdir(os.path.dirname(program))
-    recording = record(lambda: runpy.run_path(program, run_name="__main__"), config, stack)
+    recording = record(lambda: runpy.run_path(os.getcwd(), run_name="__main__"), config, stack)
     inputs = {urn: resource.inputs for urn, resource in recording.by_urn.items()}
     found.append({"inputs": inputs, "outputs": list(recording.outputs)})
 assert sys.modules["infra"].__file__.startswith(os.environ["PYTHONPATH"])
@@ -133,6 +139,8 @@ def config_schema(root: Path) -> Json:
 def projects_of(release: Release) -> list[Project]:
     """Returns the release's projects. Those with extra settings run for the last release only: each takes a second."""
     present = [project for project in PROJECTS if project.program(release.root).exists()]
+    if release not in BEFORE_VHOST:
+        present.remove(FORMER_QUEUES_EXAMPLE)
     return [project for project in present if not project.settings or release == RELEASES[-1]]
 
 
@@ -160,7 +168,7 @@ def record_current(project: Project, root: Path) -> Recording:
     try:
         with contextlib.chdir(program.parent):
             return record(
-                lambda: runpy.run_path(str(program), run_name="__main__"), project.config(root), project.stack
+                lambda: runpy.run_path(str(program.parent), run_name="__main__"), project.config(root), project.stack
             )
     finally:
         gc.enable()

@@ -135,7 +135,7 @@ def test_resources_object_overrides_flat_keys() -> None:
     [container] = stack.one("Deployment", "scan-worker").spec["template"]["spec"]["containers"]
     resources = container["resources"]
     assert (resources["requests"]["cpu"], resources["limits"]["cpu"]) == ("200m", "3")
-    assert (resources["requests"]["memory"], resources["limits"]["memory"]) == ("1Gi", "3Gi")
+    assert (resources["requests"]["memory"], resources["limits"]["memory"]) == ("256Mi", "3Gi")
 
 
 @pytest.mark.parametrize(
