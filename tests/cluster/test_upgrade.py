@@ -113,8 +113,7 @@ def move_to_next_series(lab: Lab, folder: Path) -> None:
         lab.broker.declare_transient_queue(f"transient-{number}", node=node["name"])
     reader = create_docs_reader(lab_stack("prod"), folder)
     assert not disabled_feature_flags(lab.shell)
-    used = reader("kubectl -n rabbitmq exec eco2-rabbitmq-server-0 -- rabbitmqctl list_deprecated_features --used")
-    assert "transient_nonexcl_queues" in used
+    assert sum(not (queue["durable"] or queue["exclusive"]) for queue in lab.broker.list_in_vhost("queues")) == 3
     reader("pulumi config set eco2:rabbitmqImage IMAGE", IMAGE=image)
     reader("pulumi up")
     assert running_images(lab.shell, "rabbitmq", "rabbitmq") == {image}

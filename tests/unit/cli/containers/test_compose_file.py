@@ -189,7 +189,7 @@ def test_store_configuration_matches_stacks() -> None:
 
     broker = (ROOT / "compose" / "rabbitmq.conf").read_text().splitlines()
     spec = stack.one("RabbitmqCluster", CLUSTER).spec["rabbitmq"]
-    compose_lines = {line for line in broker if line.split()[0] != "load_definitions"}
+    compose_lines = {line for line in broker if line.split()[0] not in ("#", "load_definitions")}
     assert compose_lines
     assert compose_lines <= set(spec["additionalConfig"].splitlines())
     plugins = (ROOT / "compose" / "enabled_plugins").read_text()
