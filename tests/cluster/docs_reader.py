@@ -27,7 +27,7 @@ class DocsReader:
         return result.stdout + result.stderr
 
     def run(self, printed: str, **values: str) -> subprocess.CompletedProcess[str]:
-        return self.shell(*self.words(printed, **values), check=False, cwd=self.folder, timeout_seconds=900)
+        return self.shell(*self.words(printed, **values), check=False, cwd=self.folder, timeout_seconds=1500)
 
     def words(self, printed: str, **values: str) -> tuple[str, ...]:
         """Builds the command line for a printed command, with ``values`` for its uppercase placeholders.

@@ -42,7 +42,7 @@ from tests.common.clients import ROOT, ModelControl, Scans, wait_for
 from tests.common.releases import RELEASES
 from tests.common.rewards import CAN, assert_all_granted_once, reward_of
 
-pytestmark = [pytest.mark.long, pytest.mark.every_stack]
+pytestmark = [pytest.mark.long, pytest.mark.every_stack, pytest.mark.timeout(2700)]
 
 RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
 SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}

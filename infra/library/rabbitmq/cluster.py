@@ -20,7 +20,7 @@ from ..kubernetes.resources import amount, quantity, requirements, resources_of
 from ..kubernetes.security import container_context, pod_context
 from . import _versions as _rabbitmq_versions
 from ._config_file import format_config
-from .objects import RabbitmqObject
+from .objects import TIMEOUTS, RabbitmqObject
 
 COMPONENT = "rabbitmq"
 """The label ``app.kubernetes.io/component`` that the operator gives the brokers' pods."""
@@ -71,6 +71,9 @@ _WAL_SETTING = f"{{quorum_wal_max_size_bytes, {RAFT_WAL_BYTES}}}"
 
 _ADVANCED_CONFIG = f"[{{rabbit, [{_KHEPRI_SETTING}, {_DEAD_LETTER_RESEND_SETTING}, {_WAL_SETTING}]}}]."
 """The settings that rabbitmq.conf has no keys for in some supported release series."""
+
+_RESTART_MINUTES = 15
+"""How long an update waits for each broker. They restart in turn, and one may need ten minutes just to stop."""
 
 
 @accepts_inputs
@@ -174,6 +177,11 @@ class Broker(pulumi.ComponentResource):
                 parent=self,
                 protect=args.storage.protect_data or None,
                 hooks=create_before_update_hook("eco2-broker", _check_update),
+                custom_timeouts=pulumi.CustomTimeouts(
+                    create=TIMEOUTS.create,
+                    update=f"{_RESTART_MINUTES * args.settings.replicas}m",
+                    delete=TIMEOUTS.delete,
+                ),
             ),
         )
         if args.settings.replicas > 1:

@@ -13,7 +13,7 @@ from .._inputs import InputMap, merge_maps
 API_VERSION = "rabbitmq.com/v1beta1"
 
 TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
-"""The limit on every wait for an operator. Starting three brokers takes longest."""
+"""The default limit on a wait for an operator."""
 
 
 class RabbitmqObject(CustomResource):
@@ -45,7 +45,7 @@ class RabbitmqObject(CustomResource):
                 annotations=merge_maps({"pulumi.com/waitFor": wait_for(conditions)}, annotations or {}),
             ),
             spec=spec,
-            opts=pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(custom_timeouts=TIMEOUTS)),
+            opts=pulumi.ResourceOptions.merge(pulumi.ResourceOptions(custom_timeouts=TIMEOUTS), opts),
         )
 
 
