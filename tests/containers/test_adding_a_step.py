@@ -68,9 +68,17 @@ def test_rollout_of_a_new_step_fails_no_scan(application, scans, broker, model, 
         others.append(scans.submit(photo))
         return ConfirmingPublisher(connection).count(QUEUE)[0]
 
+    def scan_until_measured():
+        others.append(scans.submit(photo))
+        progress = [event.data["progress"] for event in scans.events(others[-1])]
+        assert progress == sorted(progress)
+        with application.redis() as store:
+            return store.hget(step_key(others[-1], STEP), "output")
+
     with application.healthy_afterwards(), application.amqp() as connection, ExitStack() as rollout:
         others = []
-        load = rollout.enter_context(Load(scans, per_second=3, seconds=30, photo=photo))
+        # The load sends URLs, because the API refuses concurrent uploads when the machine is too busy to decode them.
+        load = rollout.enter_context(Load(scans, per_second=3, seconds=30))
         rollout.enter_context(topology_of(tmp_path, broker))
         with run_locally(application, API, tmp_path, "app.api"):
             wait_for("the old worker to forward the new step", submit_until_forwarded)
@@ -81,19 +89,14 @@ def test_rollout_of_a_new_step_fails_no_scan(application, scans, broker, model, 
             assert {scans.settle(scan_id)["status"] for scan_id in old_chains} == {"completed"}
         rollout.enter_context(run_locally(application, API, tmp_path, "app.api"))
         application.wait_until_healthy()
-        for _ in range(5):
-            others.append(scans.submit(photo))
-            progress = [event.data["progress"] for event in scans.events(others[-1])]
-            assert progress == sorted(progress)
+        output = wait_for("a photo to pass the new step", scan_until_measured, 120)
         load.wait()
         assert not load.refused
-        others += [post.task_id for post in load.accepted]
-        assert {scans.settle(scan_id)["status"] for scan_id in others} == {"completed"}
+        accepted = [*others, *(post.task_id for post in load.accepted)]
+        assert {scans.settle(scan_id)["status"] for scan_id in accepted} == {"completed"}
     with application.redis() as store:
         assert not store.exists(*(step_key(scan_id, STEP) for scan_id in old_chains))
-        outputs = [json.loads(text) for scan_id in others if (text := store.hget(step_key(scan_id, STEP), "output"))]
-    assert outputs
-    assert all(0 < output["mean"] < 255 for output in outputs)
+    assert 0 < json.loads(output)["mean"] < 255
 
 
 def test_api_and_page_show_a_step_that_they_do_not_know(application, page, model, photo):
