@@ -51,7 +51,7 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "cold-tools": lab.cold_tools,
 }
 NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues", "builtin-model", "preview")
-DEFAULT_BENCHMARKS = ("builtin-model", "preview", "load", "steady", "rate", "chain-burst", "chain", "posts")
+DEFAULT_BENCHMARKS = ("builtin-model", "preview", "load", "steady", "chain-burst", "chain", "posts")
 """The measurements for docs/reference/benchmarks.md."""
 ONCE = ("workers", "cold-tools")
 """These take about 15 minutes each, which is long enough to average out slow periods."""

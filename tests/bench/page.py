@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.bench import capacity
 from tests.bench.chains import FASTSTREAM, PLAIN
-from tests.bench.pipeline import SCANS_A_SECOND
+from tests.bench.pipeline import HALF_RATE, SCANS_A_SECOND
 from tests.bench.posts import BASELINE, POSTS_A_SECOND
 from tests.bench.previews import CONFIG_MAPS, PREVIEW
 from tests.bench.recognition import MODEL_TIME, PHOTOS
@@ -33,12 +33,11 @@ SECTIONS = (
         "Scans",
         "A scan runs through the lab's dev stack, from the POST at the gateway to the answer and the reward. A "
         "stand-in replaces the model. Latency is the time from the request to the answer, minus the model's time. The "
-        "same cores also run Kubernetes, the clients and the stand-in, so latency rises steeply near the highest rate. "
-        "If that rate is below 20 scans/s, the latencies measure a growing backlog.",
+        "same cores also run Kubernetes, the clients and the stand-in, so latency rises steeply near the highest rate.",
         {
             SCANS_A_SECOND: "Highest rate (scans/s)",
-            "20 scans/s: overhead, p50": "Median latency at 20 scans/s (ms)",
-            "20 scans/s: overhead, p95": "95th percentile latency at 20 scans/s (ms)",
+            f"{HALF_RATE}: overhead, p50": "Median latency at half that rate (ms)",
+            f"{HALF_RATE}: overhead, p95": "95th percentile latency at half that rate (ms)",
             COST + STACK: "CPU time per scan, all pods (ms)",
             COST + MACHINE: "CPU time per scan, whole machine (ms)",
         },
@@ -59,6 +58,7 @@ SECTIONS = (
         {
             "chain: burst of 1,000": "Highest rate (chains/s)",
             "chain: overhead, p50": "Median latency (ms)",
+            "chain: publish → start, p99": "Publisher to consumer, 99th percentile (ms; the design's target is 100)",
             "chain: CPU of the whole machine": "CPU time per chain, whole machine (ms)",
         },
     ),

@@ -33,6 +33,7 @@ MODEL_SECONDS = VISION_SECONDS + ANSWER_SECONDS
 BURST = 1000
 RATE_CLIENTS = 100
 SCANS_A_SECOND = "scans, highest rate"
+HALF_RATE = "half of the highest rate"
 FLIGHT_SECONDS = 60
 FLIGHT_RATES = (40, 100)
 """Scans per second."""
@@ -60,13 +61,18 @@ class Scan:
 
 
 def steady() -> Iterator[Figure]:
-    """Sends 20 scans per second for 20 s to a fast model, and measures the product's overhead."""
+    """Measures the highest rate, and then the product's overhead at half of that rate, where no backlog grows."""
     vision = 0.5
     answer = 1.0
+    [highest] = rate()
+    yield highest
+    per_second = statistics.median(highest.values[OURS]) / 2
 
     def measure_round() -> Round:
         with lab_model(lab_stack().shell).set(vision_seconds=vision, answer_seconds=answer):
-            scans = asyncio.run(load(Body(FORM_TYPE, form(photo())), count=400, per_second=20))
+            body = Body(FORM_TYPE, form(photo()))
+            time.sleep(FLUSH_SECONDS + 1)  # The savers are still writing the rewards of the first load.
+            scans = asyncio.run(load(body, count=400, per_second=per_second))
         overheads = overheads_ms(scans, vision + answer)
         return {
             "completed of accepted": len(overheads) / len(scans) * 100,
@@ -78,7 +84,7 @@ def steady() -> Iterator[Figure]:
     goals = {"completed of accepted": ALL, "overhead, p95": Goal(100)}
     for name, values in measure_contenders({OURS: measure_round}).items():
         unit = "%" if name == "completed of accepted" else "ms"
-        yield Figure(f"20 scans/s: {name}", unit, values, goals.get(name), f"{NOTE}, model 1.5 s")
+        yield Figure(f"{HALF_RATE}: {name}", unit, values, goals.get(name), f"{NOTE}, model 1.5 s")
 
 
 def rate() -> Iterator[Figure]:
