@@ -20,12 +20,19 @@ def draw_scan_queues() -> str:
     exchanges = {topology.SCAN.name, topology.DLX.name, retry}
     queues = {*steps, *map(topology.dead_letter_queue, steps), retry}
     whole = complete_definitions(topology.ECO2)
+    policies = [policy for policy in whole.policies if policy.name in (*steps, retry)]
+    # Dead letters expire into archives, which are not shown.
+    policies += [
+        replace(policy, definition={"message-ttl": policy.definition["message-ttl"]})
+        for policy in whole.policies
+        if policy.name in map(topology.dead_letter_queue, steps)
+    ]
     shown = replace(
         whole,
         exchanges=[exchange for exchange in whole.exchanges if exchange.name in exchanges],
         queues=[queue for queue in whole.queues if queue.name in queues],
         bindings=[binding for binding in whole.bindings if binding.queue in queues],
-        policies=[policy for policy in whole.policies if policy.name in (*steps, retry)],
+        policies=policies,
     )
     return draw_topology(shown, {step: [retry] for step in steps})
 
