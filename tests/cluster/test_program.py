@@ -58,8 +58,8 @@ def next_release(stack: Stack, tmp_path: Path) -> Stack:
     shutil.copy(ROOT / "Pulumi.yaml", tmp_path)
     (tmp_path / ".venv").symlink_to(ROOT / ".venv")
     source = tmp_path / "app" / "topology.py"
-    before = f'queue="{topology.REWARD_TASK.queue}", '
-    after = f"{before}message_ttl=timedelta(hours=12), "
+    before = "message_ttl=_REWARD_TTL"
+    after = "message_ttl=timedelta(hours=12)"
     assert before in source.read_text(), "the line that this test changes has moved"
     source.write_text(source.read_text().replace(before, after))
     return replace(stack, project=tmp_path)

@@ -33,7 +33,7 @@ def test_queue_names_are_defined_only_in_topology(folder: str) -> None:
     assert not typed, "queue names are hard-coded; import them from app.topology"
 
 
-@pytest.mark.parametrize("folder", ["infra", "policies", "app/gateway"])
+@pytest.mark.parametrize("folder", ["infra", "policies", "app/gateway", "app/_topology"])
 def test_public_packages_use_relative_imports(folder: str) -> None:
     """Once installed, these modules are under ``eco2``, and ``infra`` or ``app`` may be a user's own package."""
     modules = [path for path in tracked_files(f"{folder}/*.py") if path.name not in ("__main__.py", "_app.py")]

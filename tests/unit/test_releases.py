@@ -17,7 +17,7 @@ import pytest
 from tests.common.clients import ROOT
 from tests.common.releases import POSTGRES_FORMATS, RELEASES, Release
 
-PROMISED = ("infra", "app.topology")
+PROMISED = ("infra", "app.topology", "app._topology")
 PROGRAMS = ("stacks/*.py", "examples/*/stacks/*.py", "policies/__main__.py")
 """The files that users have copies of. Everything that they import from our packages must stay compatible too."""
 PACKAGES = ("app", "infra", "policies")

@@ -20,7 +20,7 @@ from tests.unit.policies.conftest import as_stack, violations_by_rule
 COLLECTOR = "http://collector.tracing.svc:4318"
 ADDITIONS = {
     "SCAN_TASKS": 'scan_step("scan.added"), scan_step("scan.separate", worker="added-worker")',
-    "WORK_QUEUES": '_define_work_queue("added", _REWARD_TTL)',
+    "WORK_QUEUES": '_TEMPLATE.work_queue("added", _REWARD_TTL)',
     "BINDINGS": 'Binding(exchange=CHARACTER.name, queue="added", routing_key="added")',
     "ALL_SERVICES": """
         celery_worker("added-worker", uses=(Server.REDIS,)),
@@ -128,4 +128,4 @@ def test_additions_pass_the_policies(extended: Recording) -> None:
 def test_task_of_an_undeclared_worker_is_refused(tmp_path: Path, worker: str) -> None:
     file = write_topology(tmp_path, {"SCAN_TASKS": f'scan_step("scan.added", worker="{worker}")'})
     with pytest.raises(ValueError, match=rf"scan\.added names the worker '{worker}'.*ALL_SERVICES"):
-        runpy.run_path(str(file))
+        runpy.run_path(str(file), run_name="app.edited_topology")

@@ -1,0 +1,1 @@
+"""The types and derivations behind app/topology.py. Import them from there."""
