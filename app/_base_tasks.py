@@ -7,7 +7,7 @@ from celery.exceptions import Ignore, Reject
 
 from app import clients, topology
 from app._failures import Postponed
-from app.messaging._routes import find_route
+from app.messaging._routes import find_route, fit_countdown
 from app.messaging.unsupported import Unsupported
 from app.state.record import STEP_OF_QUEUE
 from app.steps.running import ScanStep, Work, run_step
@@ -58,6 +58,8 @@ class BaseTask(Task):
 
     def signature_from_request(self, *args: Any, **options: Any) -> Signature:
         """Returns a signature that repeats this call. It omits the route by which the message happened to arrive."""
+        if options.get("countdown") is not None:
+            options["countdown"] = fit_countdown(self.route, options["countdown"])
         signature = super().signature_from_request(*args, **options)
         for option in _DELIVERY_OPTIONS - options.keys():
             signature.options.pop(option, None)
@@ -92,4 +94,6 @@ class StepTask(BaseTask):
             self.defer(reason)
         if not stored.is_new:
             self.count_as_repeated()
+        if step.is_last and (delivery := self.request.get("step_delivery")):
+            delivery.has_completed_scan = True
         return stored.output

@@ -12,7 +12,8 @@ from celery.beat import PersistentScheduler
 from app import topology
 from app.celery import app
 from app.messaging import command_line
-from app.messaging.configuration import check_config
+from app.messaging._start_checks import check_application
+from app.messaging.configuration import build_broker_config, check_config
 from app.runtime import _dns
 from app.runtime.health import LoopHealth, serve
 from app.runtime.logs import configure_logging
@@ -45,11 +46,11 @@ class Beat(beat.Beat):
     """The scheduler of ``celery -A app beat``. Its options override the corresponding environment variables."""
 
     def __init__(self, **options: Any) -> None:
-        check_config(self.app.conf, self.app.settings)
+        # This imports the tasks, which may change the settings and assign a schedule of their own.
+        check_application(self.app)
+        check_config(self.app.conf, build_broker_config(self.app.settings))
         self.settings = BeatSettings(**command_line.options_to_settings(command_line.drop_defaults(options)))
         self.health = LoopHealth()
-        # Import the tasks first, because they may assign a schedule of their own.
-        self.app.finalize()
         replay = build_beat_schedule(self.settings.deadletter_replay_seconds)
         self.app.conf.beat_schedule = self.app.conf.beat_schedule | replay
         super().__init__(

@@ -62,11 +62,16 @@ class Application(Celery):
     def send_task(self, name: str, args: Any = None, kwargs: Any = None, countdown: Any = None, **options: Any) -> Any:
         """Sends a task, also for ``delay()``, ``retry()`` and chains. Raises ``Unsupported`` or a broker error."""
         route = check_call(name, args, kwargs, options, self.tasks)
-        check_chain(options.get("chain") or [], self.tasks)
+        following = check_chain(options.get("chain") or [], self.tasks)
         options |= build_publish_options(route, countdown)
         # Celery would copy the arguments, which include user IDs, into headers that tools display.
         options |= {"producer": self.publisher, "argsrepr": "(...)", "kwargsrepr": "{...}"}
-        return super().send_task(name, args, kwargs, **options)
+        result = super().send_task(name, args, kwargs, **options)
+        result.ignored = False  # Otherwise, get() would return None instead of raising Unsupported.
+        sender = self.current_worker_task
+        if sender and (delivery := sender.request.get("step_delivery")):
+            delivery.record_publish([route, *following], args)
+        return result
 
     @cached_property
     def Worker(self) -> Any:

@@ -21,6 +21,7 @@ from app.api.uploads import Uploads
 from app.api.users import UsersClient
 from app.api.webhooks import WebhookRelay, Webhooks
 from app.celery import app as celery
+from app.messaging._start_checks import check_application
 from app.messaging.broker import broker_connection
 from app.messaging.publishing import Publisher
 from app.runtime.startup import freeze_gc
@@ -67,6 +68,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
 def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
     @asynccontextmanager
     async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, Services]]:
+        check_application(celery)
         redis = connect_async(settings, _REDIS_CONNECTIONS)
         waiting = connect_async(settings, 1, listens=True)
         scans = ScanStore(

@@ -14,6 +14,21 @@ def find_route(name: str) -> topology.Task:
     return TASKS.get(name) or replace(topology.REPLAY_TASK, name=name, ladder=topology.REWARD_LADDER)
 
 
+def may_publish(user: str, exchange: str) -> bool:
+    """Returns False if the topology declares this RabbitMQ user, and does not let it publish to the exchange."""
+    return all(exchange in service.publishes for service in topology.SERVICES if service.name == user)
+
+
+def fit_countdown(route: topology.Task, countdown: float) -> float:
+    """Returns the nearest countdown with which the task's own worker can repeat it."""
+    seconds = [retry.delay.total_seconds() for retry in route.delays]
+    if not seconds:
+        return countdown
+    if countdown <= 0 and not may_publish(route.worker, route.exchange):
+        return seconds[0]
+    return min(countdown, seconds[-1])
+
+
 def build_publish_options(route: topology.Task, countdown: float | None) -> dict[str, Any]:
     """Returns Celery's routing options. A countdown selects a retry queue, because an ETA would wait in a worker."""
     options = {"queue": None, "exchange": route.exchange, "routing_key": route.queue}

@@ -19,9 +19,9 @@ from app.settings import BrokerSettings
 _HEARTBEAT_SECONDS = 30
 
 
-def check_config(config: Mapping[str, Any], settings: BrokerSettings) -> None:
-    """Raises ``Unsupported`` if a setting of this module was changed. All other Celery settings are free."""
-    for name, value in (build_broker_config(settings) | build_task_config()).items():
+def check_config(config: Mapping[str, Any], required: Mapping[str, Any]) -> None:
+    """Raises ``Unsupported`` if one of the required settings was changed."""
+    for name, value in required.items():
         if config[name] != value:
             raise Unsupported(f"Celery's setting {name} cannot be changed. See app/messaging/configuration.py.")
 
@@ -51,6 +51,9 @@ def build_task_config() -> dict[str, Any]:
         # Given only a queue, Celery would publish to the default exchange, which no service may write to.
         "task_routes": {task.name: {"exchange": task.exchange, "routing_key": task.queue} for task in TASKS.values()},
         "task_create_missing_queues": False,
+        # The API would run the steps itself. In a unit test, call task.apply().
+        "task_always_eager": False,
+        "task_protocol": 2,
         "task_acks_late": True,
         # By default, Celery acknowledges the message of a failed task, which would never become a dead letter.
         "task_acks_on_failure": False,

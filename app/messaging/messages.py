@@ -91,17 +91,16 @@ def is_built_in(name: str) -> bool:
     return name.startswith("celery.")
 
 
-def check_chain(following: object, registered: Container[str]) -> None:
-    """Validates the signatures that follow a task in a chain. Raises ``Unsupported``."""
+def check_chain(following: object, registered: Container[str]) -> list[topology.Task]:
+    """Validates the signatures that follow a task in a chain, and returns their routes. Raises ``Unsupported``."""
     if not isinstance(following, list | tuple):
         raise Unsupported("A chain is a list of signatures.")
-    for link in following:
-        if not isinstance(link, dict) or not isinstance(link.get("options") or {}, dict) or link.get("subtask_type"):
-            raise Unsupported("A chain is made of single tasks, without groups and chords.")
-        _check_link(link, registered)
+    return [_check_link(link, registered) for link in following]
 
 
-def _check_link(link: Mapping[str, Any], registered: Container[str]) -> None:
+def _check_link(link: object, registered: Container[str]) -> topology.Task:
+    if not isinstance(link, dict) or not isinstance(link.get("options") or {}, dict) or link.get("subtask_type"):
+        raise Unsupported("A chain is made of single tasks, without groups and chords.")
     options = dict(link.get("options") or {})
     countdown = options.pop("countdown", None)
     route = check_call(link.get("task"), (), {}, options, registered)
@@ -110,6 +109,7 @@ def _check_link(link: Mapping[str, Any], registered: Container[str]) -> None:
             f"In a chain, {route.name} receives the result of the previous task. "
             "Its signature must be .s() without arguments or a countdown, and not .si()."
         )
+    return route
 
 
 def check_message(headers: Mapping[str, Any], document: object, registered: Container[str] = ()) -> None:
@@ -131,8 +131,8 @@ def check_message(headers: Mapping[str, Any], document: object, registered: Cont
 
 def select_custom_headers(headers: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the headers that a retry keeps, which are those that neither Celery nor the broker has added."""
-    return {
-        name: value
-        for name, value in headers.items()
-        if name not in _CELERY_HEADERS and not name.startswith((*DELIVERY_HEADERS, *DEATHS))
-    }
+    return drop_broker_headers({name: value for name, value in headers.items() if name not in _CELERY_HEADERS})
+
+
+def drop_broker_headers(headers: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in headers.items() if not name.startswith((*DELIVERY_HEADERS, *DEATHS))}

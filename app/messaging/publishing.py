@@ -9,18 +9,19 @@ An unroutable message also counts as a failure, so the worker waits until the mi
 
 import logging
 import random
+import re
 import threading
 import time
 from collections.abc import Iterator
 from typing import Any
 
-from amqp import Message
+from amqp import Message, serialization
 from amqp.exceptions import AccessRefused, MessageNacked
 from celery.exceptions import Reject
 from kombu.entity import PERSISTENT_DELIVERY_MODE
 from kombu.serialization import dumps
 
-from app import topology
+from app.messaging._routes import may_publish
 from app.messaging.broker import broker_connection
 from app.messaging.confirms import FAILURES, Publication, PublisherPool
 from app.messaging.messages import UNUSED_HEADERS
@@ -35,6 +36,10 @@ PUBLISHED_AT = "eco2-published-at"
 
 _FIRST_WAIT_SECONDS = 0.1
 _LONGEST_WAIT_SECONDS = 5.0
+
+_TOO_LARGE = re.compile(r"message size \d+ is larger than (?:configured )?max size (\d+)")
+_HEADER_BYTES = 127 * 1024
+"""The headers and a few short properties must fit into one frame of 128 KiB."""
 
 
 class Publisher:
@@ -64,6 +69,11 @@ class Publisher:
             message = _build_message(text.encode(), with_traceparent(headers, span), **properties)
             self._send(Publication(exchange, routing_key, message), retry=retry)
 
+    def publish_copy(self, exchange: str, routing_key: str, body: bytes, headers: dict[str, Any]) -> None:
+        """Publishes a task's message again, without Celery's signals."""
+        message = _build_message(body, headers, content_type="application/json", correlation_id=headers["id"])
+        self._send(Publication(exchange, routing_key, message), retry=True)
+
     def publish_event(self, exchange: str, body: bytes, *, content_type: str, message_id: str) -> None:
         """Publishes an event to a fanout exchange."""
         message = _build_message(body, {}, content_type=content_type, message_id=message_id)
@@ -81,11 +91,15 @@ class Publisher:
 
     def _send_once(self, publication: Publication) -> None:
         publication.message.headers[PUBLISHED_AT] = time.time()
-        self._pool.publish(publication)
+        try:
+            self._pool.publish(publication)
+        except FAILURES as failure:
+            _check_size(publication, failure)
+            raise
 
 
 class WorkerPublisher(Publisher):
-    """Retries until it succeeds. Once ``going_down`` is set, the next failure requeues the task's message.
+    """Retries until it succeeds. Once ``going_down`` is set, a repeated failure requeues the task's message.
 
     If ``waits_for_room`` is False, a full queue dead-letters the task's message instead.
     """
@@ -107,14 +121,28 @@ class WorkerPublisher(Publisher):
                     raise Reject(f"the queue of {target} is full", requeue=False) from failure
                 if attempt == 3:
                     logger.warning("publishing to %s failed three times, still retrying: %r", target, failure)
-                if self.going_down.wait(wait):
+                if self.going_down.wait(wait) and attempt > 1:
                     reason = f"the worker shut down before a message to {target} could be published"
                     raise Reject(reason, requeue=True) from failure
 
     def _check_permission(self, exchange: str) -> None:
         """Raises ``Unsupported`` if the topology does not grant the permission, because waiting would not help."""
-        if any(service.name == self._user and exchange not in service.publishes for service in topology.SERVICES):
+        if not may_publish(self._user, exchange):
             raise Unsupported(f"{self._user} may not publish to {exchange}. Add it to `publishes` in app/topology.py.")
+
+
+def _check_size(publication: Publication, failure: Exception) -> None:
+    """Raises ``Unsupported`` if the message is too large. The failure may be due to another message of its batch."""
+    message = publication.message
+    sizes = [("headers", len(serialization.dumps("F", [message.headers])), _HEADER_BYTES)]
+    if refusal := _TOO_LARGE.search(str(failure)):
+        sizes.append(("arguments", len(message.body), int(refusal[1])))
+    for part, size, limit in sizes:
+        if size > limit:
+            raise Unsupported(
+                f"The {part} of {message.headers.get('task', publication.exchange)} take {size:,} bytes, "
+                f"but the broker accepts {limit:,}. Store the data elsewhere, and send its key."
+            ) from failure
 
 
 def _build_message(body: bytes, headers: dict[str, Any], **properties: str) -> Message:

@@ -23,6 +23,8 @@ _REASONS = {
     ("group", "group_id", "chord"): "groups and chords need results, which are not kept",
     ("time_limit", "soft_time_limit", "timelimit"): "a thread cannot be stopped, so each call has its own timeout",
     ("queue", "exchange", "routing_key"): "each task goes to its own queue in app/topology.py",
+    ("priority",): "give urgent tasks their own queue and worker in app/topology.py",
+    ("delivery_mode",): "all messages are persistent",
     ("serializer", "compression"): "messages are plain JSON",
     ("connection", "producer", "publisher"): "messages are sent on the application's own connections",
 }

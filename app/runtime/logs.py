@@ -10,6 +10,7 @@ current_task_id: ContextVar[str | None] = ContextVar("current_task_id", default=
 
 _NOISY_LOGGERS = (
     "amqp",
+    "celery.app.trace",
     "celery.pool",
     "celery.worker.strategy",
     "kombu",
@@ -44,5 +45,9 @@ def configure_logging(level: str) -> None:
     logging.basicConfig(level=level.upper(), handlers=[handler], force=True)
     for name in _NOISY_LOGGERS:
         logging.getLogger(name).setLevel(logging.ERROR)
-    # Celery logs return values, and the causes of expected failures. Both can contain user data.
-    logging.getLogger("celery.app.trace").setLevel(logging.CRITICAL)
+    logging.getLogger("celery.app.trace").addFilter(_hide_task_outcomes)
+
+
+def _hide_task_outcomes(record: logging.LogRecord) -> bool:
+    """Drops Celery's reports of how tasks ended, which can contain user data. Errors of hooks have no ``data``."""
+    return record.levelno >= logging.CRITICAL or not hasattr(record, "data")

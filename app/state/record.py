@@ -125,7 +125,7 @@ class FinishResult(StrEnum):
     GONE = "gone"
     """Its record has expired."""
     LOST = "lost"
-    """Another copy of the message has taken the step's lease."""
+    """Another copy of the message has taken the step, or Redis has lost the lease."""
     LATE = "late"
     """The wait would end after the scan's deadline."""
     BUSY = "busy"

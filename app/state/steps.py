@@ -20,6 +20,7 @@ from app.state.record import (
     QUARANTINE,
     WORKER_STEPS,
     FinishResult,
+    Status,
     erased_scan_key,
     photo_key,
     step_key,
@@ -87,8 +88,8 @@ class StepInput:
 class Lease:
     """The right to run a step of a scan.
 
-    ``fence`` increases with each lease, and the holder of an older one cannot store anything. ``losses`` counts the
-    worker processes that died while running the step.
+    ``fence`` increases with each lease, and the holder of an older one cannot fail the scan. ``losses`` counts the
+    workers that died or hung while running the step.
     """
 
     task_id: str
@@ -106,7 +107,8 @@ class StepStore:
         self._owner = owner
         self._ttl_seconds = ttl_seconds
         self._lock = threading.Lock()
-        self._running: set[tuple[str, str]] = set()
+        self._running: dict[tuple[str, str], float] = {}
+        """When the lease expires, in monotonic seconds, for each scan and step that this process is running."""
         self._begin = redis.register_script(load_script("begin"))
         self._finish = redis.register_script(load_script("finish"))
         self._wait = redis.register_script(load_script("wait"))
@@ -120,16 +122,22 @@ class StepStore:
 
         The lease includes the step's input, so a step needs only two Redis calls: this one and ``finish``.
         """
+        key = (task_id, step)
+        now = time.monotonic()
+        expiry = now + LEASE_SECONDS
         with self._lock:
-            runs_here = (task_id, step) in self._running
-            self._running.add((task_id, step))
+            runs_here = self._running.get(key, now) > now
+            if not runs_here:
+                self._running[key] = expiry
         if runs_here:
             yield LeaseResult.BUSY
             return
         try:
             yield self._take_lease(task_id, step, progress, with_photo)
         finally:
-            self._running.discard((task_id, step))
+            with self._lock:
+                if self._running.get(key) == expiry:
+                    del self._running[key]
 
     def _take_lease(self, task_id: str, step: str, progress: int, with_photo: bool) -> Lease | LeaseResult:
         before = WORKER_STEPS[: WORKER_STEPS.index(step)]
@@ -171,7 +179,7 @@ class StepStore:
     def finish(
         self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_photo: bool = False
     ) -> FinishResult:
-        """Stores the step's output and applies its changes, if the caller still holds the lease.
+        """Stores the step's output and applies its changes, unless another copy has stored its own.
 
         The call is retried during a short outage. The script is idempotent.
         """
@@ -214,6 +222,11 @@ class StepStore:
         """Returns a step's stored output, or None if there is none or it has expired."""
         output = cast(bytes | None, self._redis.hget(step_key(task_id, step), "output"))
         return json.loads(output) if output is not None else None
+
+    def has_ended(self, task_id: str) -> bool:
+        """Whether the scan is completed or failed, or its record is gone."""
+        status = cast(bytes | None, self._redis.hget(task_key(task_id), "status"))
+        return status is None or status.decode() in (Status.COMPLETED, Status.FAILED)
 
     def is_erased(self, task_id: str) -> bool:
         """Whether the scan was erased with its user."""

@@ -3,6 +3,7 @@
 import json
 import logging
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple, NoReturn
 
@@ -75,6 +76,10 @@ class ScanStep:
         """The scan's progress when the step starts."""
         return WORKER_STEPS.index(self.name) * _PROGRESS_PER_STEP
 
+    @property
+    def is_last(self) -> bool:
+        return self.name == WORKER_STEPS[-1]
+
 
 class StoredOutput(NamedTuple):
     output: dict[str, Any]
@@ -85,7 +90,7 @@ class StoredOutput(NamedTuple):
 def run_step(step: ScanStep, store: StepStore, scan_id: str, *, may_retry: bool) -> StoredOutput:
     """Runs the step if it is this message's turn.
 
-    Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if nothing is left for this message to do.
+    Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if the scan was erased.
     """
     try:
         return _run_unless_erased(step, store, scan_id, may_retry)
@@ -126,21 +131,24 @@ def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: b
             # worker's lease.
             raise StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it", retryable=False)
         outcome = step.work(lease.task_id, lease.given)
+        if step.is_last and outcome.result is None:
+            raise StepFailed(Reason.INTERNAL, "the last step must set the result of its outcome", retryable=False)
         changes = list_changes(step, outcome)
         ending = store.finish(lease, outcome.output, changes, drops_photo=outcome.result is not None)
     except StepFailed as failure:
         _record_failure(failure, lease, store, may_retry)
     except RedisError:
         raise
-    except (Retry, Reject):
+    except (Retry, Reject, Ignore, Postponed):
         # The work has already decided what happens to its message, for example by calling self.retry().
-        store.release(lease)
+        with suppress(RedisError):
+            store.release(lease)
         raise
     except Exception as error:
         logger.exception("unhandled error in step %s", step.name)
         retryable = not isinstance(error, PermanentFailure)
         _record_failure(StepFailed(Reason.INTERNAL, repr(error), retryable=retryable), lease, store, may_retry)
-    _stop_if_lease_is_lost(ending)
+    _postpone_if_lease_is_lost(ending)
     if ending is not FinishResult.STORED:
         raise PermanentFailure(f"its output came too late: {ending}")
     return outcome.output
@@ -168,19 +176,20 @@ def _record_failure(failure: StepFailed, lease: Lease, store: StepStore, may_ret
     if failure.retry_after_seconds > 0:
         seconds = min(failure.retry_after_seconds, _LONGEST_WAIT_SECONDS)
         ending = store.wait(lease, seconds, encode_waiting_notice(lease.given.language))
-        _stop_if_lease_is_lost(ending)
+        _postpone_if_lease_is_lost(ending)
         if ending is not FinishResult.LATE:
             raise RateLimited(str(failure), seconds)
     elif failure.retryable and may_retry:
         store.release(lease)
         raise TemporaryFailure(str(failure))
     ending = store.fail(lease, encode_error_field(failure.reason, lease.given.language))
-    _stop_if_lease_is_lost(ending)
+    _postpone_if_lease_is_lost(ending)
     if ending is FinishResult.FAILED:
         raise ScanFailed(str(failure))
     raise PermanentFailure(str(failure))
 
 
-def _stop_if_lease_is_lost(ending: FinishResult) -> None:
+def _postpone_if_lease_is_lost(ending: FinishResult) -> None:
+    """Keeps the message, because the lease may have no other holder: Redis can lose writes."""
     if ending is FinishResult.LOST:
-        raise Ignore("another copy has the step")
+        raise Postponed("another copy has the step, or Redis has lost its lease")

@@ -7,8 +7,14 @@ from billiard.einfo import ExceptionInfo, ExceptionWithTraceback
 from celery.exceptions import Ignore, Reject, Retry
 from celery.worker.request import Request
 from kombu.message import Message
+from kombu.utils.encoding import str_to_bytes
 
-from app.messaging.messages import check_message, select_custom_headers
+from app import clients
+from app.messaging._routes import build_publish_options, fit_countdown, may_publish
+from app.messaging.messages import check_message, drop_broker_headers, select_custom_headers
+from app.state.record import STEP_OF_QUEUE
+from app.steps._delivery import StepDelivery
+from app.worker._returns import REDELIVERED
 from app.worker._telemetry import EXPECTED_FAILURES, REJECTED
 
 logger = logging.getLogger(__name__)
@@ -24,6 +30,47 @@ class SettlingRequest(Request):
         # A retry copies these headers. Celery's own selection includes the broker's delivery count. With Sentry, it
         # lacks the count of replays.
         self.request_dict["headers"] = select_custom_headers(message.headers)
+        is_step = self.task.route.queue in STEP_OF_QUEUE
+        self._step_delivery = StepDelivery(str(self.args[0])) if is_step and self.args else None
+        self.request_dict["step_delivery"] = self._step_delivery
+        if self.delivery_info["redelivered"]:
+            REDELIVERED.add(self)
+
+    def on_accepted(self, *args: Any, **kwargs: Any) -> None:
+        REDELIVERED.discard(self)
+        super().on_accepted(*args, **kwargs)
+
+    def acknowledge(self) -> None:
+        """Acknowledges the message, or dead-letters it if its scan would otherwise never end."""
+        delivery = self._step_delivery
+        if delivery is None or delivery.may_acknowledge(clients.step_store().has_ended):
+            super().acknowledge()
+            return
+        logger.error(
+            "dead-lettering a message of %s: scan %.36s may not have ended, and no other message continues it. "
+            "A step must run in a chain and return the scan's ID, or call self.retry() or self.defer().",
+            self.type,
+            delivery.scan_id,
+        )
+        REJECTED.inc()
+        self.reject(requeue=False)
+
+    def reject(self, requeue: bool = False) -> None:
+        """Rejects the message. During shutdown, a redelivered message is resent instead of requeued."""
+        if requeue and self.delivery_info["redelivered"] and self.app.publisher.going_down.is_set():
+            self.acknowledged = True
+            REDELIVERED.add(self)
+        else:
+            super().reject(requeue)
+
+    def resend(self) -> None:
+        """Replaces the message with a copy, if the worker has a route to its queue. Raises ``Reject``."""
+        route = self.task.route
+        exchange = build_publish_options(route, fit_countdown(route, 0))["exchange"]
+        if may_publish(route.worker, exchange):
+            headers = drop_broker_headers(self.message.headers)
+            self.app.publisher.publish_copy(exchange, route.queue, str_to_bytes(self.message.body), headers)
+            self.on_ack(logger, self.connection_errors)
 
     def on_retry(self, exc_info: ExceptionInfo) -> None:
         # Without a signature, the task has raised Retry itself, and nothing was published.

@@ -48,6 +48,7 @@ SCANS = Counter("scans_finished_total", "Scans that this process completed or fa
 for _task in topology.TASKS:
     # Start each series at 0. Otherwise, Prometheus would not see the first failure as an increase.
     ENDED.labels(_task.name, "failed")
+    ENDED.labels(_task.name, "retried")
 
 
 @signals.task_prerun.connect

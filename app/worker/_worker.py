@@ -10,10 +10,12 @@ from celery.apps import worker
 
 from app import tracing
 from app.messaging import command_line
-from app.messaging.configuration import check_config
+from app.messaging._start_checks import check_application
+from app.messaging.configuration import build_broker_config, check_config
 from app.messaging.publishing import WorkerPublisher
 from app.runtime import startup
-from app.runtime.health import ConsumerHealth, serve
+from app.runtime.health import serve
+from app.worker._subscriptions import WorkerHealth
 from app.worker.consumer import ReportingConsumer
 from app.worker.kinds import choose_kind_and_queues
 from app.worker.pool import DrainingPool
@@ -30,7 +32,7 @@ class Worker(worker.Worker):
             self.app.settings.rabbitmq_username, explicit.get("queues"), explicit.get("exclude_queues", ())
         )
         self.settings = self.kind.settings(**command_line.options_to_settings(explicit))
-        self.health = ConsumerHealth()
+        self.health = WorkerHealth()
         startup.configure_process(self.kind.service, self.settings)
         self.app.settings = self.settings
         self.app.use_publisher(WorkerPublisher(self.settings, waits_for_room=self.kind.waits_for_room))
@@ -47,7 +49,8 @@ class Worker(worker.Worker):
             without_heartbeat=True,
             quiet=True,
         )
-        check_config(self.app.conf, self.settings)
+        check_application(self.app)
+        check_config(self.app.conf, build_broker_config(self.settings))
         self.own_tasks = self.kind.select_tasks(self.app.tasks)
         for create_client in self.kind.preloads:
             create_client()

@@ -6,12 +6,15 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from amqp.exceptions import RecoverableConnectionError
 from celery.app import trace
 from celery.worker.consumer import Consumer
 from kombu.connection import Connection
 from kombu.message import Message
 
 from app.messaging.amqp_io import receive_frames
+from app.worker._returns import REDELIVERED
+from app.worker._subscriptions import Subscriptions
 from app.worker._telemetry import REJECTED
 
 logger = logging.getLogger(__name__)
@@ -32,6 +35,17 @@ class ReportingConsumer(Consumer):
             self.strategies[task.name] = task.start_strategy(self.app, self)
             # Look the function up now, because Sentry may have wrapped it after this module was imported.
             task.__trace__ = trace.build_tracer(task.name, task, self.app.loader, self.hostname, app=self.app)
+
+    def loop_args(self) -> Any:
+        """Replaces Celery's task consumer, just before the loop of a new connection starts it."""
+        self.task_consumer = Subscriptions(
+            self.app,
+            self.connection,
+            threads=self.pool.limit,
+            health=self.controller.health,
+            on_decode_error=self.on_decode_error,
+        )
+        return super().loop_args()
 
     def call_soon_ack(self, settle: Any, *args: Any) -> None:
         """Batches acknowledgements. ``settle`` is the message's method that acknowledges or rejects it."""
@@ -81,6 +95,7 @@ class ReportingConsumer(Consumer):
 
     def ensure_connected(self, conn: Connection) -> Connection:
         self.controller.health.connecting()
+        REDELIVERED.clear()  # The broker has taken back the previous connection's messages.
         # Celery would wait up to 30 s between two attempts.
         conn.ensure_connection = partial(conn.ensure_connection, interval_max=_RECONNECT_SECONDS)
         return super().ensure_connected(conn)
@@ -96,6 +111,17 @@ class ReportingConsumer(Consumer):
         # Replace kombu's reader, which handles only one message per loop iteration.
         connection = self.connection.connection
         hub.add_reader(connection.sock, _read_pending_frames, connection)
+        hub.call_repeatedly(_RECONNECT_SECONDS, self._consume_missing_queues, connection)
+
+    def _consume_missing_queues(self, connection: Any) -> None:
+        if not self.task_consumer.missing:
+            return
+        try:
+            self.task_consumer.consume()
+            _read_pending_frames(connection)  # With TLS, the first deliveries may have left the socket already.
+        except self.channel_errors as error:
+            # The loop would only log this error, although it may have ended another queue's subscription.
+            raise RecoverableConnectionError(str(error)) from error
 
 
 def _read_pending_frames(connection: Any) -> None:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from celery import Task
+from celery.utils.imports import symbol_by_name
 
 from app import clients, topology
 from app._base_tasks import BaseTask
@@ -39,6 +40,8 @@ def _get_task(name: str, registered: Mapping[str, Task]) -> BaseTask:
         raise Unsupported(f'app/topology.py declares {name}. Add @app.task(name="{name}") to app/tasks.py.')
     if not isinstance(task, BaseTask):
         raise Unsupported(f"The base class of {name} must derive from app.Task, which knows the retry queues.")
+    if not issubclass(symbol_by_name(task.Request), symbol_by_name(BaseTask.Request)):
+        raise Unsupported(f"The Request of {name} must derive from {BaseTask.Request}, which loses no message.")
     return task
 
 

@@ -7,7 +7,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from itertools import groupby
@@ -20,6 +20,7 @@ from kombu.asynchronous.hub import Hub
 from kombu.message import Message
 
 from app.messaging.amqp_io import batched_writes
+from app.worker._returns import resend_redelivered
 
 logger = logging.getLogger(__name__)
 
@@ -54,7 +55,7 @@ class DrainingPool(TaskPool):
         self._has_timer = False
 
     def on_apply(self, target: Callable[..., object], args: Any, kwargs: Any, **options: Any) -> None:
-        """Runs a task in a thread. During shutdown it does nothing, and the broker redelivers the message."""
+        """Runs a task in a thread. During shutdown it does nothing, and the message returns to its queue."""
         if not self._is_stopping:
             running = self.executor.submit(self._run, partial(target, *args, **kwargs), **options)
             self._running.add(running)
@@ -65,6 +66,8 @@ class DrainingPool(TaskPool):
     ) -> None:
         try:
             with self.state_lock:
+                if self._is_stopping:
+                    return
                 accept_callback(os.getpid(), time.monotonic())
             result = trace()
             with self.state_lock:
@@ -103,21 +106,31 @@ class DrainingPool(TaskPool):
                     connection.sock.shutdown(socket.SHUT_RDWR)
 
     def on_stop(self) -> None:
-        self._is_stopping = True
+        with self.state_lock:
+            self._is_stopping = True
         # Cancel tasks that have not started. Their messages are unacknowledged, so another worker gets them.
         self.executor.shutdown(wait=False, cancel_futures=True)
         try:
             self._send_acknowledgements()
-            self._drain_running_tasks()
+            with ThreadPoolExecutor(1) as finisher:
+                self._run_loop_until(finisher.submit(self._finish_messages))
         except Exception as error:
             logger.warning("the last acknowledgements may be lost: %r", error)
         super().on_stop()
 
-    def _drain_running_tasks(self) -> None:
+    def _finish_messages(self) -> None:
+        resend_redelivered()
+        self.executor.shutdown()
+        # These are the messages of tasks that have given up on a publish meanwhile.
+        resend_redelivered()
+
+    def _run_loop_until(self, finished: Future[None]) -> None:
+        finished.add_done_callback(lambda _: self._hub and self._hub.call_soon(lambda: None))  # Wake the loop.
         deadline: float | None = None
         while self._hub is not None and (deadline is None or time.monotonic() < deadline):
-            if deadline is None and not self._running:
+            if deadline is None and finished.done():
                 deadline = time.monotonic() + _LAST_ACKS_SECONDS
                 # Wake the loop when the time is up.
                 self._hub.call_later(_LAST_ACKS_SECONDS, lambda: None)
             self._hub.run_once()
+        finished.result()

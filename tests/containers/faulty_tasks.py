@@ -42,3 +42,13 @@ def retry(self):
 @app.task(name="forbidden")
 def send_to_forbidden_exchange():
     app.send_task("other", exchange="unrouted", routing_key="other")
+
+
+@app.task(name="large")
+def send_large_message(*, body_bytes=0, header_bytes=0):
+    echo.apply_async(["x" * body_bytes], headers={"padding": "x" * header_bytes})
+
+
+@app.task(name="slow")
+def wait_for_shutdown():
+    app.publisher.going_down.wait()

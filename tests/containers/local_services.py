@@ -21,6 +21,7 @@ WORKER_COMMAND = "celery -A app worker"
 class LocalService:
     process: subprocess.Popen[bytes]
     log_file: Path
+    url: str
 
     @property
     def log(self) -> str:
@@ -34,9 +35,14 @@ class LocalService:
 
 @contextmanager
 def run_locally(
-    application: Application, service: str, root: Path, module: str = WORKER_COMMAND, **variables: str
+    application: Application,
+    service: str,
+    root: Path,
+    module: str = WORKER_COMMAND,
+    probe: str = "readyz",
+    **variables: str,
 ) -> Iterator[LocalService]:
-    """Runs ``python -m MODULE`` in ``root`` with the service's RabbitMQ user. The block starts once it is ready."""
+    """Runs ``python -m MODULE`` in ``root`` as the service's user. The block starts once ``probe`` passes."""
     ports = application.spare_ports
     port = next(ports)
     listeners = {"PORT": str(port), "HEALTH_PORT": str(next(ports))} if service == API else {"METRICS_PORT": str(port)}
@@ -44,10 +50,10 @@ def run_locally(
     with tempfile.NamedTemporaryFile() as log, httpx.Client() as http:
         command = [sys.executable, "-m", *module.split()]
         process = subprocess.Popen(command, cwd=root, env=environment, stdout=log, stderr=log)
-        running = LocalService(process, Path(log.name))
+        running = LocalService(process, Path(log.name), f"http://127.0.0.1:{port}")
 
         def has_started() -> bool:
-            return process.poll() is not None or http.get(f"http://127.0.0.1:{port}/readyz").is_success
+            return process.poll() is not None or http.get(f"{running.url}/{probe}").is_success
 
         try:
             wait_for(f"the local {service} to start", has_started, WELL_SECONDS)

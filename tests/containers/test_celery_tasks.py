@@ -8,7 +8,7 @@ import pytest
 
 from app import topology
 from tests.common.clients import ROOT, wait_for
-from tests.common.rewards import CELERY
+from tests.common.rewards import CAN, CELERY
 from tests.containers.application import REWARDS
 from tests.containers.local_services import run_locally
 
@@ -56,10 +56,14 @@ def test_every_kind_of_failure_is_dead_lettered_while_the_worker_continues(worke
         send(broker, "echo", value=1, chain=[link("echo", countdown="soon")]),
         send(broker, "echo", value=1, headers={"expires": "2000-01-01T00:00:00"}),
         send(broker, "forbidden"),
+        send(broker, "large", body_bytes=17 * topology.MIB),
+        send(broker, "large", header_bytes=topology.MIB),
         send(broker, topology.VISION.name),
     }
     wait_for("a dead letter for each failure", lambda: ids_in(broker, DEAD) == failing)
     assert "reward-worker may not publish to unrouted" in worker.log
+    assert "The arguments of echo take" in worker.log
+    assert "The headers of echo take" in worker.log
     assert "Sentry: LookupError in fail" in worker.log
     assert (worker.stop(), ids_in(broker, QUEUE)) == (0, set())
 
@@ -70,6 +74,12 @@ def test_chain_runs_without_remote_control_and_logs_no_arguments(worker, broker)
     assert (worker.stop(), ids_in(broker, QUEUE)) == (0, set())
     assert "a-user-id" not in worker.log
     assert "ACCESS_REFUSED" not in worker.log, "mingle, gossip or remote control has tried to declare its exchange"
+
+
+def test_slow_tasks_leave_threads_for_rewards(worker, broker, scans, model):
+    for _ in range(20):
+        send(broker, "slow")
+    assert scans.settle(scans.submit_url(CAN))["status"] == "completed"
 
 
 def test_retries_wait_in_the_broker_and_sentry_sees_only_the_last_failure(application, worker, broker):

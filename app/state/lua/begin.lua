@@ -17,13 +17,15 @@ end
 if record[1] == 'failed' then
   return {'failed'}
 end
-local output, before, losses, fence = unpack(redis.call('HMGET', step, 'output', 'owner', 'losses', 'fence'))
+local output, before, losses, fence, expiry =
+  unpack(redis.call('HMGET', step, 'output', 'owner', 'losses', 'fence', 'until'))
 losses, fence = tonumber(losses or 0), (fence or 0) + 1
 if output then
   return {'done'}
 end
--- The caller's own lease is a leftover that it failed to release: it never asks for a step that it is running.
-if before and before ~= owner then
+-- The caller's own lease is a leftover that it failed to release: it asks for a step that it is running only after the
+-- lease has expired. Such a hung thread counts as a lost worker.
+if before and (before ~= owner or tonumber(expiry) <= now_ms()) then
   if runner(step) then
     return {'busy'}
   end

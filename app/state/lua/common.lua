@@ -53,9 +53,10 @@ local function runner(step)
   return nil
 end
 
--- Releases the lease with this fencing number, so that a retry need not wait. Returns false if another copy holds it.
+-- Releases the lease with this fencing number, so that a retry need not wait. Returns false if another copy has taken
+-- or finished the step, or if Redis has lost the lease.
 local function end_lease(step, fence)
-  if redis.call('HGET', step, 'fence') ~= fence then
+  if redis.call('HGET', step, 'fence') ~= fence or redis.call('HEXISTS', step, 'output') == 1 then
     return false
   end
   redis.call('HDEL', step, 'owner', 'until')

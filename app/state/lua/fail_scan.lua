@@ -3,7 +3,7 @@
 --
 -- KEYS: record, step. ARGV: fencing number or '', error (JSON), ttl, then the names of the later steps.
 --
--- Returns 'failed', 'final' (it had already ended), 'lost' (another copy holds the lease), 'passed' (a later step has
+-- Returns 'failed', 'final' (it had already ended), 'lost' (see end_lease), 'passed' (a later step has
 -- begun), 'busy' (another copy is running the step) or 'gone'.
 local task, step = KEYS[1], KEYS[2]
 local fence, failure, ttl = ARGV[1], ARGV[2], ARGV[3]

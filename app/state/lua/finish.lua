@@ -1,6 +1,7 @@
--- Stores a step's output, if the caller still holds the lease, and applies its changes to the record.
+-- Stores a step's first output, and applies its changes to the record. The caller need not hold the lease any more.
+-- Otherwise, two copies of a step that outlasts its lease would keep taking it from each other.
 -- KEYS: record, step, photo. ARGV: fencing number, output, ttl, changes (JSON: a list of objects), '1' to drop the photo.
--- Returns 'stored', 'lost' (another copy has the step), 'failed' or 'gone'.
+-- Returns 'stored', 'lost' (another copy has stored its output), 'failed' or 'gone'.
 local task, step, photo = KEYS[1], KEYS[2], KEYS[3]
 local fence, output, ttl, changes, drops_photo = ARGV[1], ARGV[2], ARGV[3], cjson.decode(ARGV[4]), ARGV[5] == '1'
 
@@ -8,17 +9,17 @@ local status, progress = unpack(redis.call('HMGET', task, 'status', 'progress'))
 if not status then
   return 'gone'
 end
-if not end_lease(step, fence) then
-  return 'lost'
+local stored, stored_by = unpack(redis.call('HMGET', step, 'output', 'fence'))
+if stored then
+  -- After a lost write, two copies can have the same fencing number.
+  local is_repeated_call = stored_by == fence and stored == output
+  return is_repeated_call and 'stored' or 'lost'
 end
--- This is a retry of a call whose response was lost.
-if redis.call('HEXISTS', step, 'output') == 1 then
-  return 'stored'
-end
+redis.call('HDEL', step, 'owner', 'until')
 if status == 'failed' then
   return 'failed'
 end
-redis.call('HSET', step, 'output', output)
+redis.call('HSET', step, 'output', output, 'fence', fence)
 redis.call('EXPIRE', step, ttl)
 for _, fields in ipairs(changes) do
   -- During an update, a worker with fewer steps may have reported more progress.

@@ -1,6 +1,6 @@
 -- Releases a step's lease for a retry. With a notice, the retry is delayed and the record shows the notice.
 -- KEYS: record, step. ARGV: fencing number, notice (JSON) or '', ttl, wait in ms.
--- Returns 'stored', 'lost' (another copy has the step), 'gone' or 'late' (the wait would end after the scan's deadline).
+-- Returns 'stored', 'lost' (see end_lease), 'gone' or 'late' (the wait would end after the scan's deadline).
 local task, step = KEYS[1], KEYS[2]
 local fence, notice, ttl, wait_ms = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[4])
 

@@ -154,7 +154,7 @@ def messages(settings: Alerts) -> Iterator[Alert]:
     reward = [topology.REWARD_TASK.queue]
     yield warning(
         name="RewardsPending",
-        expr=f"sum({of_queues(queries.READY, reward)}) + sum({messages_in(queries.WAITING_REWARDS)}) > 0",
+        expr=f"sum({of_queues(queries.READY, reward)}) + sum({queries._waiting_rewards()}) > 0",
         lasting=f"{settings.reward_pending_seconds}s",
         summary="{{ $value }} rewards are waiting",
         description="Users get answers without rewards, because Character or its database is unavailable.",

@@ -19,10 +19,9 @@ DEAD_LETTERS_FOR_PEOPLE = tuple(
 DEAD_LETTER_QUEUES = tuple(queue.name for queue in topology.DEAD_LETTER_QUEUES)
 ARCHIVES = tuple(queue.name for queue in topology.ARCHIVES)
 RETRY_QUEUES = tuple(queue.name for queue in topology.RETRY_QUEUES)
-WAITING_REWARDS = (
-    *(retry.name for retry in topology.REWARD_LADDER),
-    topology.dead_letter_queue(topology.REWARD_TASK.queue),
-)
+_REWARD_RETRIES = tuple(retry.name for retry in topology.REWARD_LADDER)
+_DEAD_REWARDS = topology.dead_letter_queue(topology.REWARD_TASK.queue)
+WAITING_REWARDS = (*_REWARD_RETRIES, _DEAD_REWARDS)
 """The queues that hold rewards which have failed at least once."""
 ALL_QUEUES = tuple(queue.name for queue in topology.QUEUES)
 
@@ -55,3 +54,14 @@ def records() -> list[Rule]:
 
 def messages_in(queues: Iterable[str]) -> str:
     return of_queues(MESSAGES, queues)
+
+
+def _waiting_rewards() -> str:
+    """Returns the lengths of ``WAITING_REWARDS``, without the retry queues if no reward has been retried lately.
+
+    Other tasks share those queues. If the workers' metrics are missing, the queues count.
+    """
+    seconds = int(topology.REWARD_LADDER[-1].delay.total_seconds()) + 60
+    retried = f'scan_tasks_ended_total{{task="{topology.REWARD_TASK.name}",end="retried"}}'
+    none_retried = f"sum(increase({retried}[{seconds}s])) == 0"
+    return f"{messages_in([_DEAD_REWARDS])} or ({messages_in(_REWARD_RETRIES)} unless on () {none_retried})"

@@ -16,6 +16,7 @@ from kombu.message import Message
 from app.messaging import confirms
 from app.messaging._routes import find_route
 from app.messaging.confirms import Publication, PublisherPool
+from app.worker._returns import resend_redelivered
 from app.worker.consumer import ReportingConsumer
 from app.worker.kinds import WorkerKind
 from app.worker.pool import DrainingPool
@@ -117,6 +118,7 @@ def work(celery: Celery, message: Message, outcomes: list[str] | None = None, wo
         consumer.update_strategies()
         consumer.create_task_handler()(message)
         pool.executor.shutdown()
+        resend_redelivered()
     finally:
         reset_worker_optimizations(celery)
     [end] = ends

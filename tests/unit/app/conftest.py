@@ -141,6 +141,9 @@ class FakeSteps:
     def output(self, task_id: str, step: Step) -> dict[str, Any] | None:
         return self.outputs.get(step)
 
+    def has_ended(self, task_id: str) -> bool:
+        return self.erased or bool(self.errors)
+
     def is_erased(self, task_id: str) -> bool:
         return self.erased
 

@@ -1,5 +1,5 @@
 import pytest
-from amqp.exceptions import AccessRefused, MessageNacked
+from amqp.exceptions import AccessRefused, MessageNacked, PreconditionFailed
 from celery.exceptions import Reject
 from kombu.exceptions import OperationalError
 
@@ -34,6 +34,22 @@ def test_worker_retries_publish_until_confirmed(celery: Application, monkeypatch
     celery.use_publisher(WorkerPublisher(WorkerSettings()))
     vision_scan.apply_async(["id"], retry=False)
     assert len(broker.sent) == 1
+
+
+def test_only_the_oversized_message_of_a_batch_is_refused(celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:
+    refusal = PreconditionFailed("PRECONDITION_FAILED - message size 2077 is larger than configured max size 1000")
+    broker = FakeBroker(refusals=2, refusal=refusal).serve(monkeypatch)
+    celery.use_publisher(WorkerPublisher(WorkerSettings()))
+    with pytest.raises(Unsupported, match=r"arguments of scan\.vision .* accepts 1,000"):
+        vision_scan.delay("x" * 2000)
+    vision_scan.delay("id")
+    assert len(broker.sent) == 1
+
+
+def test_result_of_a_sent_task_is_refused(celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:
+    FakeBroker().serve(monkeypatch)
+    with pytest.raises(Unsupported, match="No results"):
+        vision_scan.delay("id").get()
 
 
 def test_publish_outside_worker_is_not_retried(celery: Application, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -93,9 +93,14 @@ def test_permanent_failure_fails_scan_and_rejects_message(failure: StepFailed, m
 
 
 @pytest.mark.parametrize("failure", [None, FINAL])
-def test_lost_lease_is_treated_as_duplicate(failure: StepFailed | None) -> None:
-    with pytest.raises(Ignore):
+def test_lost_lease_postpones_the_step(failure: StepFailed | None) -> None:
+    with pytest.raises(Postponed):
         run_step(fake_step(failure), FakeSteps(ending=FinishResult.LOST), "id", may_retry=True)
+
+
+def test_last_step_without_a_result_fails_its_scan() -> None:
+    with pytest.raises(ScanFailed, match="must set the result"):
+        run_step(fake_step(name=Step.ANSWER), FakeSteps(), "id", may_retry=True)
 
 
 def test_outcome_for_failed_scan_is_rejected() -> None:

@@ -1,19 +1,22 @@
 """Tests what the tasks publish and acknowledge under Celery's own strategy and tracer."""
 
+import logging
 import sys
 from datetime import timedelta
 from unittest.mock import Mock
 
 import pytest
 from celery import signals
-from celery.exceptions import Retry
+from celery.exceptions import Ignore, Retry
 from prometheus_client import REGISTRY
+from redis import RedisError
 
 from app import clients, tasks, topology
-from app._failures import ReceiverBusy, TemporaryFailure
+from app._failures import Postponed, ReceiverBusy, TemporaryFailure
 from app.messaging.confirms import PublisherPool
 from app.messaging.publishing import WorkerPublisher
 from app.messaging.unsupported import Unsupported
+from app.runtime.logs import configure_logging
 from app.settings import WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
@@ -64,6 +67,7 @@ def metric(name, **labels):
 def test_scan_chain_runs_every_task_with_the_scan_as_its_root(celery, broker, store, monkeypatch):
     store.beginning = LeaseResult.DONE
     store.output = lambda _, step: {"step": step}
+    store.has_ended = Mock(side_effect=AssertionError("a healthy scan needs no extra call to Redis"))
     rewards = Mock()
     monkeypatch.setattr(clients, "rewards", lambda: rewards)
     tasks.scan_chain(SCAN).delay()
@@ -151,9 +155,29 @@ def test_last_failure_fails_scan_and_is_dead_lettered(celery, broker, vision, cl
     assert metric("scan_messages_buried_total") == buried, "the failure was also counted as a buried message"
 
 
-def test_duplicate_is_acknowledged(celery, broker, vision, store):
+def test_step_that_lost_its_lease_is_deferred(celery, broker, vision, store):
     store.ending = FinishResult.LOST
-    assert (work(celery, vision.delivered()), broker.sent) == ("acknowledged", [])
+    assert work(celery, vision.delivered()) == "acknowledged"
+    assert [sent.place for sent in broker.sent] == [(TASK.ladder[0].name, TASK.queue)]
+
+
+@pytest.mark.parametrize(("has_ended", "end"), [(True, "acknowledged"), (False, "rejected"), (RedisError, "rejected")])
+def test_ignored_step_is_acknowledged_only_if_its_scan_has_ended(celery, vision, classify, store, has_ended, end):
+    classify.side_effect = Ignore
+    store.has_ended = Mock(side_effect=[has_ended])
+    assert work(celery, vision.delivered()) == end
+
+
+def test_step_without_a_next_step_is_dead_lettered(celery, broker, classify, caplog):
+    tasks.vision_scan.delay(SCAN)
+    assert work(celery, broker.sent.pop().delivered()) == "rejected"
+    assert "must run in a chain" in caplog.text
+
+
+def test_deferral_inside_the_lease_is_published_once(celery, broker, vision, classify, store):
+    classify.side_effect = lambda *_: tasks.vision_scan.defer(Postponed("not yet"))
+    assert work(celery, vision.delivered()) == "acknowledged"
+    assert ([sent.headers["retries"] for sent in broker.sent], store.released) == ([0], 1)
 
 
 @pytest.mark.parametrize("failure", [None, MODEL_ERROR])
@@ -171,7 +195,7 @@ FAULTS = {
     "MemoryError": Mock(side_effect=MemoryError),
     "bare Retry": Mock(side_effect=Retry),
     "exit": lambda _: sys.exit(),
-    "countdown without a queue": lambda task: task.retry(countdown=10_000),
+    "countdown without a queue": lambda task: task.apply_async(countdown=10_000),
     "result that is not JSON": lambda _: object(),
 }
 
@@ -202,6 +226,74 @@ def test_shutdown_before_next_publish_requeues_message(celery, vision, classify,
     celery.use_publisher(WorkerPublisher(WorkerSettings()))
     celery.publisher.going_down.set()
     assert work(celery, vision.delivered()) == "requeued"
+
+
+def test_shutdown_replaces_a_redelivered_message_instead_of_requeuing_it(celery, vision, monkeypatch):
+    broker = FakeBroker(refusals=2).serve(monkeypatch)
+    celery.use_publisher(WorkerPublisher(WorkerSettings()))
+    celery.publisher.going_down.set()
+    message = vision.delivered(**{"x-delivery-count": 9})
+    message.delivery_info["redelivered"] = True
+    assert work(celery, message) == "acknowledged"
+    [copy] = broker.sent
+    assert (copy.place, copy.body, set(copy.headers)) == (vision.place, vision.body, set(vision.headers))
+
+
+def test_retry_without_a_delay_uses_a_route_that_the_worker_may_use(celery, broker, monkeypatch):
+    """The jitter of ``retry_backoff`` often draws 0."""
+    monkeypatch.setattr(clients, "webhook_sender", lambda: tasks.webhook_send.retry(countdown=0))
+    tasks.webhook_send.delay({})
+    assert work(celery, broker.sent.pop().delivered()) == "acknowledged"
+    assert [sent.place[0] for sent in broker.sent] == [topology.WEBHOOK_LADDER[0].name]
+
+
+def test_retry_backoff_stops_growing_at_the_longest_delay(celery, broker):
+    @celery.task(shared=False, autoretry_for=(OSError,), retry_backoff=60, retry_jitter=False, max_retries=5)
+    def fail():
+        raise OSError
+
+    fail.delay()
+    assert [work(celery, broker.sent[-1].delivered()) for _ in range(6)] == ["acknowledged"] * 5 + ["rejected"]
+    assert [retry_delay(sent).total_seconds() for sent in broker.sent[1:]] == [60, 300, 300, 300, 300]
+
+
+@pytest.fixture
+def worker_logging(monkeypatch):
+    """Applies the worker's log levels and filters, but keeps pytest's handlers."""
+    monkeypatch.setattr(logging, "basicConfig", Mock())
+    configure_logging("info")
+
+
+@pytest.mark.parametrize(
+    ("hook", "failure"),
+    [
+        ("before_start", None),
+        ("on_success", None),
+        ("after_return", None),
+        ("on_retry", OSError),
+        ("on_failure", KeyError),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:Exception raised outside body")
+def test_exception_in_a_hook_is_logged(celery, broker, worker_logging, caplog, hook, failure):
+    @celery.task(shared=False, autoretry_for=(OSError,), **{hook: Mock(side_effect=[ValueError("in the hook"), None])})
+    def hooked():
+        if failure:
+            raise failure
+
+    hooked.delay()
+    work(celery, broker.sent.pop().delivered())
+    assert "ValueError: in the hook" in caplog.text
+
+
+def test_cause_of_an_expected_failure_is_not_logged(celery, broker, worker_logging, caplog):
+    @celery.task(shared=False)
+    def fail():
+        raise TemporaryFailure from ValueError("private")
+
+    fail.delay()
+    assert work(celery, broker.sent.pop().delivered()) == "rejected"
+    assert "private" not in caplog.text
 
 
 def test_reward_uses_all_retry_delays(celery, broker, monkeypatch):

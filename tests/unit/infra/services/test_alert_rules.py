@@ -230,6 +230,17 @@ CASES = {
         silent=[3, 8],
         fires=[10],
     ),
+    "retries of other tasks, and then of rewards": AlertCase(
+        alert="RewardsPending",
+        given=[
+            queue(REWARD, "0x30", "_ready"),
+            queue(RUNG, "5x30"),
+            queue(DEAD_REWARD, "0x30"),
+            series("scan_tasks_ended_total", "0x15 1+1x15", task=REWARD, end="retried"),
+        ],
+        silent=[7, 15],
+        fires=[23],
+    ),
     "rewards that are given": AlertCase(
         alert="RewardsPending",
         given=[queue(REWARD, "0x20", "_ready"), queue(REWARD, "40x20"), queue(RUNG, "0x20")],

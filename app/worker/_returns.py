@@ -1,0 +1,27 @@
+"""Keeps clean restarts from using up the deliveries of the messages that wait in a worker.
+
+RabbitMQ counts a failed delivery for each message that a stopping worker returns. The first time is harmless, and the
+message keeps its place in the queue. A redelivered message is replaced by a copy, whose count starts at zero.
+"""
+
+import logging
+from typing import TYPE_CHECKING
+
+from celery.exceptions import Reject
+
+if TYPE_CHECKING:
+    from app.worker._request import SettlingRequest
+
+logger = logging.getLogger(__name__)
+
+REDELIVERED: set["SettlingRequest"] = set()
+"""The redelivered messages of the current connection that are neither running nor settled."""
+
+
+def resend_redelivered() -> None:
+    """Replaces these messages with copies. Call it only when no further task can start."""
+    try:
+        while REDELIVERED:
+            REDELIVERED.pop().resend()
+    except Reject as rejection:
+        logger.warning("the broker will redeliver the remaining messages: %s", rejection.reason)
