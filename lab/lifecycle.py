@@ -6,7 +6,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from eco2._base.cache import Cache
+from eco2._base.cache import APPLICATION_LOCK, Cache
 from eco2._base.console import Phases, say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, get_cache_root
@@ -122,7 +122,7 @@ def _prepare_cluster(checkout: Checkout, options: UpOptions, phases: Phases) -> 
             # Wait for Pulumi's programs too, which are in no image.
             dict(tools.programs)
             tools.prune_old_builds()
-            images.prune_old_builds()
+            images.prune_old_builds(other_lock=APPLICATION_LOCK)
         # The nodes have their images, so the build lock is released before the deployment.
         references = {key: reference for key, (reference, _) in own_images.items()}
         yield cluster, build_stack(cluster, options, needs, references)

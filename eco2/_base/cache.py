@@ -12,6 +12,11 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.processes import process_exists
 
+LAB_LOCK = "lock"
+"""The build lock for compiling programs and starting the lab, which can take half an hour."""
+APPLICATION_LOCK = "application.lock"
+"""The build lock for the images of ``make run``. The lab shares those images, so pruning them needs both locks."""
+
 
 def content_hash(*parts: str | bytes | Path) -> str:
     """Hash strings and files. For a directory, the hash covers the names and contents of its files."""
@@ -75,13 +80,18 @@ class Cache:
             shutil.rmtree(directory, ignore_errors=True)
 
     @contextmanager
-    def hold_build_lock(self) -> Iterator[None]:
-        """Hold the build lock, and remove partial results of builders that were killed."""
+    def hold_build_lock(self, name: str = LAB_LOCK, *, wait: bool = True) -> Iterator[None]:
+        """Hold a build lock, and remove partial results of builders that were killed.
+
+        Without ``wait``, it raises ``BlockingIOError`` if another build holds the lock.
+        """
         self.root.mkdir(parents=True, exist_ok=True)
-        with (self.root / "lock").open("w") as lock:
+        with (self.root / name).open("w") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
+                if not wait:
+                    raise
                 say("waiting for another build on this machine ...")
                 fcntl.flock(lock, fcntl.LOCK_EX)
             for directory in (self.root / "tmp").glob("*"):

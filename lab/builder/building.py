@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext
 from pathlib import Path
 
-from eco2._base.cache import Cache
+from eco2._base.cache import APPLICATION_LOCK, LAB_LOCK, Cache
 from eco2._base.console import say
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._engine.official_pulumi import has_official_pulumi
@@ -85,7 +85,7 @@ def build_application_images(
 ) -> Iterator[ImageBuilder]:
     """Build the images of the application and its stores, and the ``requested`` ones. None needs a compiled program.
 
-    It takes the cache lock only if an image is missing, because a starting lab holds it for minutes.
+    If an image is missing, it waits for other builds of the application, but never for the lab's.
     """
     cache = Cache(get_cache_root())
     optional = (*(KAFKA if with_kafka else ()), *([MODEL_FOR_COMPOSE] if with_model else []))
@@ -93,12 +93,12 @@ def build_application_images(
     with (
         closing(ToolBuilder(cache, [])) as tools,
         closing(ImageBuilder(cache, checkout.root, tools, wanted)) as images,
-        nullcontext() if (is_complete := images.is_complete) else cache.hold_build_lock(),
+        nullcontext() if (is_complete := images.is_complete) else cache.hold_build_lock(APPLICATION_LOCK),
     ):
         images.start()
         yield images
         if not is_complete:
-            images.prune_old_builds()
+            images.prune_old_builds(other_lock=LAB_LOCK)
 
 
 def build_tools(checkout: Checkout) -> None:

@@ -5,6 +5,7 @@ import threading
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -421,12 +422,13 @@ class ImageBuilder:
             if image.name not in BASES
         }
 
-    def prune_old_builds(self) -> None:
-        """Remove all but the most recent builds."""
-        for image in self._images:
-            self._cache.prune_entries(f"images/{image.name}", [self._keys[image.name]], _KEPT_BUILDS - 1)
-        self._cache.prune_entries("debian", [self._minimal_key], 0)
-        self._buildah.prune_images({self.reference(image.name) for image in self._images})
+    def prune_old_builds(self, *, other_lock: str) -> None:
+        """Remove all but the most recent builds, unless a build that may be using them holds ``other_lock``."""
+        with suppress(BlockingIOError), self._cache.hold_build_lock(other_lock, wait=False):
+            for image in self._images:
+                self._cache.prune_entries(f"images/{image.name}", [self._keys[image.name]], _KEPT_BUILDS - 1)
+            self._cache.prune_entries("debian", [self._minimal_key], 0)
+            self._buildah.prune_images({self.reference(image.name) for image in self._images})
 
     def close(self) -> None:
         """Cancel the builds that have not started."""
