@@ -23,13 +23,16 @@ smoke containers test-cluster test-long chaos: export ECO2_LAB_RABBITMQ = $(RABB
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run scan stop logs accuracy install up down preview render test smoke test-cluster journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run dev scan stop logs accuracy install up down preview render test smoke test-cluster journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
 
 run: python ## Start the application in containers, without Kubernetes: make run [API_PORT=8000] [MODEL=stand-in]
 	@$(PYTHON) -m eco2 run
+
+dev: python ## Run the application from the working tree, reload it on each save, and show its logs: make dev [MODEL=stand-in]
+	@$(PYTHON) -m eco2 dev
 
 scan: python ## Scan photos with the running application: make scan PHOTO="a.jpg b.jpg" [OPTIONS="--json --language=ko"]
 	@$(PYTHON) -m eco2 scan $(OPTIONS) $(if $(value PHOTO),-- '$(subst ','\'',$(value PHOTO))',$(if $(OPTIONS),,$(call missing,PHOTO=a.jpg))) $(OR_CLOSED_PIPE)
@@ -216,6 +219,7 @@ lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 eco2/_cli/containers/requirements.in -o eco2/_cli/containers/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --no-deps --python-version 3.13 compose/dev/requirements.in -o compose/dev/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 docs/requirements.in -o docs/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/builder/conda_client/requirements.in -o lab/builder/conda_client/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock lab/extras/requirements.in -o lab/extras/requirements.lock

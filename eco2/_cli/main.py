@@ -15,7 +15,7 @@ from eco2._base.paths import Checkout
 from eco2._base.processes import terminate_all
 
 GROUPS = {
-    "Run the application in containers": ("run", "scan", "stop", "logs", "compose", "accuracy"),
+    "Run the application in containers": ("run", "dev", "scan", "stop", "logs", "compose", "accuracy"),
     "Deploy to your own cluster": (
         "init",
         "setup",

@@ -6,7 +6,7 @@ from pathlib import Path
 from eco2._base.cache import Cache, content_hash
 from eco2._base.processes import run
 
-_INSTALL = ("--quiet", "--disable-pip-version-check", "--require-hashes", "--no-deps", "--only-binary=:all:")
+LOCKED_INSTALL = ("--quiet", "--disable-pip-version-check", "--require-hashes", "--no-deps", "--only-binary=:all:")
 
 
 def ensure_environment(cache: Cache, name: str, lock_file: Path) -> Path:
@@ -17,6 +17,6 @@ def ensure_environment(cache: Cache, name: str, lock_file: Path) -> Path:
 
     def install_requirements(directory: Path) -> None:
         venv.create(directory, with_pip=True)
-        run([directory / "bin" / "python", "-m", "pip", "install", *_INSTALL, "--requirement", lock_file])
+        run([directory / "bin" / "python", "-m", "pip", "install", *LOCKED_INSTALL, "--requirement", lock_file])
 
     return cache.ensure(name, content_hash(lock_file), install_requirements) / "bin" / "python"

@@ -104,6 +104,14 @@ class Docker:
         result = self._run("docker", f"--config={_INSIDE}", *words, stdin=stdin)
         assert result.returncode == 0, result.stdout
 
+    def add_watcher_wheel(self) -> str:
+        """Gives the user the package that `make dev` installs. Returns a shell command that makes pip use it."""
+        packages.install_missing(["python3-venv"])
+        (self.home / "wheels").mkdir(exist_ok=True)
+        for wheel in _wheels(Cache(get_cache_root()), ROOT / "compose" / "dev" / "requirements.lock"):
+            shutil.copy(wheel, self.home / "wheels")
+        return "export PIP_NO_INDEX=1 PIP_FIND_LINKS=~/wheels"
+
     def add_rootless_podman(self) -> str:
         """Gives the user a Podman with this engine's base images. Returns a shell command that hides Docker."""
         packages.install_missing([*podman.PACKAGES, "python3-venv", "slirp4netns", "uidmap"])

@@ -12,6 +12,7 @@ from tests.common.clients import ROOT, wait_for
 from tests.common.releases import RELEASES
 from tests.containers.checkouts import NO_PROXY_THERE
 from tests.containers.docker_engine import WEIGHTS, Docker, running_docker
+from tests.containers.live_edits import check_edit_and_recovery, make_dev
 
 pytestmark = pytest.mark.privileged
 
@@ -78,6 +79,25 @@ def test_docker_compose_alone_starts_the_application_after_the_first_run(shell: 
     shell(f"{IN_FOREGROUND} >/dev/null 2>&1 &")
     wait_for("the API", lambda: shell("curl -so /dev/null -w '%{http_code}' localhost:8000/ || true") == "200", 300)
     assert "This looks like a frying pan." in scan(shell, output)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine", ["docker", "rootless-podman"])
+def test_make_dev_reloads_and_make_run_returns_to_the_image(docker: Docker, shell: Shell, engine: str) -> None:
+    setup = docker.add_watcher_wheel()
+    if engine != "docker":
+        setup += f"; {docker.add_rootless_podman()}"
+
+    def as_developer(command: str) -> str:
+        return shell(f"{setup}; {command}", in_group=engine == "docker")
+
+    try:
+        with make_dev(as_developer) as session:
+            check_edit_and_recovery(session)
+        as_developer("git checkout app; make run MODEL=stand-in")
+        as_developer("touch app/new.py; python3 -m eco2 compose exec -T scan-worker test ! -e app/new.py")
+    finally:
+        as_developer("make stop DATA=delete")
 
 
 @pytest.mark.long

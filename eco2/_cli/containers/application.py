@@ -25,6 +25,11 @@ _EXEC_SECONDS = 30
 
 def start_application(checkout: Checkout) -> None:
     """Starts the application and prints how to use it. Raises ``CliError``."""
+    launch_application(*prepare_project(checkout))
+
+
+def prepare_project(checkout: Checkout) -> tuple[Compose, dict[str, int]]:
+    """Writes the project's name and passwords, and returns its engine and published ports. Raises ``CliError``."""
     compose_file = checkout.root / "compose.yaml"
     file = checkout.folder / variables.NAME
     ports = variables.get_published_ports(variables.read_variables(file), compose_file)
@@ -33,9 +38,14 @@ def start_application(checkout: Checkout) -> None:
     variables.ensure_passwords(file, compose_file)
     if not compose.read("ps", "--quiet").strip():
         _check_free({name: port for name, port in ports.items() if name != "KAFKA_PORT" or compose.has_kafka})
+    return compose, ports
+
+
+def launch_application(compose: Compose, ports: Mapping[str, int]) -> None:
+    """Starts a prepared project and prints how to use it. Raises ``CliError``."""
     launch_containers(compose)
     issuer.check_keys(ports["API_PORT"], compose.compose_variables)
-    _print_next_steps(checkout, ports)
+    _print_next_steps(compose.checkout, ports)
 
 
 def stop_application(checkout: Checkout, *, delete_data: bool) -> None:

@@ -46,8 +46,8 @@ class FailureWatcher:
         """
         deadline = time.monotonic() + _WAIT_SECONDS
         with tempfile.TemporaryFile("w+", errors="replace") as output:
-            with _run_in_background(self._compose, arguments, output if quiet else None) as child:
-                while not _exits_soon(child):
+            with run_in_background(self._compose, arguments, output if quiet else None) as child:
+                while not exits_soon(child):
                     self._raise_if_failing()
                     if time.monotonic() > deadline:
                         raise CliError(f"the application did not start within {_WAIT_SECONDS} s")
@@ -117,7 +117,7 @@ def watch_for_failures(compose: Compose) -> Iterator[FailureWatcher]:
 
 
 @contextmanager
-def _run_in_background(
+def run_in_background(
     compose: Compose, argv: Sequence[str], output: IO[str] | None
 ) -> Iterator[subprocess.Popen[bytes]]:
     """The command gets its own process group, because Docker's client would leave its Compose plugin running."""
@@ -137,7 +137,7 @@ def _run_in_background(
             terminate_process(child)
 
 
-def _exits_soon(child: subprocess.Popen[bytes]) -> bool:
+def exits_soon(child: subprocess.Popen[bytes]) -> bool:
     with suppress(subprocess.TimeoutExpired):
         child.wait(_POLL_SECONDS)
     return child.returncode is not None
