@@ -10,9 +10,9 @@ from kombu.message import Message
 from kombu.utils.encoding import str_to_bytes
 
 from app import clients
+from app._base_tasks import StepTask
 from app.messaging._routes import build_publish_options, fit_countdown, may_publish
 from app.messaging.messages import check_message, drop_broker_headers, select_custom_headers
-from app.state.record import STEP_OF_QUEUE
 from app.steps._delivery import StepDelivery
 from app.worker._returns import REDELIVERED
 from app.worker._telemetry import EXPECTED_FAILURES, REJECTED
@@ -30,7 +30,7 @@ class SettlingRequest(Request):
         # A retry copies these headers. Celery's own selection includes the broker's delivery count. With Sentry, it
         # lacks the count of replays.
         self.request_dict["headers"] = select_custom_headers(message.headers)
-        is_step = self.task.route.queue in STEP_OF_QUEUE
+        is_step = isinstance(self.task, StepTask)
         self._step_delivery = StepDelivery(str(self.args[0])) if is_step and self.args else None
         self.request_dict["step_delivery"] = self._step_delivery
         if self.delivery_info["redelivered"]:

@@ -7,6 +7,7 @@ from celery import _state
 from fastapi.testclient import TestClient
 
 from app import topology
+from app._base_tasks import StepTask
 from app.api.app import create_app
 from app.celery import Application
 from app.messaging._routes import TASKS
@@ -38,6 +39,11 @@ def test_application_uses_only_supported_options(celery, caplog):
     for kind in KINDS.values():
         kind.select_tasks(celery.tasks)
     assert not caplog.messages
+
+
+@pytest.mark.parametrize("name", [step.name for step in topology.SCAN_TASKS])
+def test_step_derives_from_step_task(celery, name):
+    assert isinstance(celery.tasks[name], StepTask), f"Give {name} base=StepTask, or its scans may never end."
 
 
 @pytest.mark.parametrize("place", ["decorator", "base class", "annotation"])
