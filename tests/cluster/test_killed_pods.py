@@ -11,6 +11,7 @@ from lab.clients.rewards import RewardRows
 from lab.clients.shell import Shell
 from tests.cluster.outages import Lab
 from tests.cluster.workloads import Workload
+from tests.common.additions import ADDED_WORKERS
 from tests.common.clients import ModelControl, Scans
 from tests.common.rewards import assert_all_granted_once, assert_granted, submit_until_accepted
 
@@ -24,6 +25,7 @@ PROGRAMS: dict[str, dict[Workload, str]] = {
         ("scan", "celery-beat"): "python",
         ("scan", "reward-worker"): "celery",
         ("scan", "webhook-worker"): "celery",
+        **{(worker.namespace, worker.name): "celery" for worker in ADDED_WORKERS},
     },
     "operators and monitoring": {
         ("auth", "authz"): "python",

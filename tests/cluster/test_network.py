@@ -18,6 +18,7 @@ from infra.services import namespaces
 from lab.clients.shell import Shell
 from tests.cluster.brokers import connect_broker
 from tests.cluster.reachability import Pod, Row, enforces_before_nat, mismatches, probe_all_pairs, running_pods
+from tests.common.additions import ADDED_WORKERS
 from tests.common.clients import Scans, wait_for
 
 pytestmark = pytest.mark.every_stack
@@ -64,6 +65,17 @@ CLIENTS_OF = {
 Without a token issuer, the gateway and the API are open to all addresses, including pods outside the stack's
 namespaces.
 """
+ROW_OF_SERVER = {
+    topology.Server.REDIS: ("redis/redis", 6379),
+    topology.Server.POSTGRES: ("postgres/postgres", 5432),
+    topology.Server.CHARACTER: ("character/character", 50051),
+    topology.Server.MODEL: ("model/model", 8000),
+}
+for worker in ADDED_WORKERS:
+    CLIENTS_OF[f"{worker.namespace}/{worker.name}", 9000] = "monitoring/prometheus"
+    for used in (("rabbitmq/rabbitmq", 5672), *(ROW_OF_SERVER[server] for server in worker.uses)):
+        CLIENTS_OF[used] += f" {worker.namespace}/{worker.name}"
+
 OUTSIDE = {"model/model", "kube-system/kube-dns", "local-path-storage/local-path-provisioner"}
 """Pods outside the stack. They have no policies of their own, so only the other side's policies apply."""
 DNS_ROW = ("kube-system/kube-dns", 53)

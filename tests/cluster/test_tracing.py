@@ -18,4 +18,4 @@ SENDERS = {"gateway", "scan-api", "scan-worker", "reward-worker", "character", "
 def test_network_policies_allow_span_export(scans: Scans, rows: RewardRows, model: ModelControl) -> None:
     with Collector(*LAB) as collector:
         assert_granted(scans, submit(scans, rows, 1), 60)
-        wait_for("spans of all services", lambda: {span.service for span in collector.spans} == SENDERS)
+        wait_for("spans of all services", lambda: {span.service for span in collector.spans} >= SENDERS)

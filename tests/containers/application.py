@@ -34,6 +34,7 @@ from lab.clients.brokers import count_listeners
 from lab.clients.processes import find_cgroup_processes, kill_processes
 from lab.clients.processes import find_processes as running_in
 from tests.certificates import Authority
+from tests.common.additions import ADDED_WORKERS
 from tests.common.brokers import quick_retries
 from tests.common.clients import ROOT, Broker, Json, ModelControl, Scans, wait_for
 
@@ -83,6 +84,7 @@ PORTS = {
     WEBHOOKS: [METRICS_PORT],
     WORKER: [METRICS_PORT],
     COPIES: [METRICS_PORT],
+    **{worker.name: [METRICS_PORT] for worker in ADDED_WORKERS},
 }
 """The ports that tests connect to. Each is published on a free port of the loopback address only."""
 IN_COMPOSE_FILE = {(GATEWAY, 8080): "API_PORT", ("rabbitmq", 15672): "MANAGEMENT_PORT", (KAFKA, 19092): "KAFKA_PORT"}
@@ -547,6 +549,7 @@ def default_environment(collector: str) -> dict[str, dict[str, str]]:
         API: traces | receivers,
         WORKER: traces,
         REWARDS: traces,
+        **{worker.name: traces for worker in ADDED_WORKERS},
         # A replay would take dead letters from whichever test is running. Tests that need replays request them.
         BEAT: {"DEADLETTER_REPLAY_SECONDS": "86400"},
         CHARACTER: traces | {"DRAIN_SECONDS": "0.1"},

@@ -15,6 +15,7 @@ from app import topology
 from app.deadletters.broker import ConfirmingPublisher
 from app.definitions import build_broker_definitions
 from app.state.record import OUTBOX, step_key, task_key
+from tests.common.additions import ADDED_STEPS
 from tests.common.clients import ROOT, wait_for
 from tests.common.load import Load
 from tests.containers.application import API, WORKER
@@ -27,6 +28,8 @@ QUEUE = f"scan.{STEP}"
 
 
 def apply_guide(root):
+    if ADDED_STEPS:
+        pytest.skip("the guide's edit applies only to the built-in steps")
     guide = (ROOT / "docs" / "how-to" / "add-a-step.md").read_text()
     diffs = re.findall(r"(?ms)^ *```diff\n *\+\+\+ (\S+)\n(.*?)^ *```$", guide)
     assert len(diffs) == 3

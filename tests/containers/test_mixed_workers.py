@@ -5,6 +5,7 @@ import uuid
 import pytest
 
 from app import topology
+from tests.common.additions import ADDED_STEPS
 from tests.common.clients import ROOT, wait_for
 from tests.common.load import Load
 from tests.common.releases import RELEASES
@@ -12,7 +13,10 @@ from tests.common.rewards import CAN
 from tests.containers.application import API, REWARDS, WORKER
 from tests.containers.local_services import run_locally
 
-pytestmark = pytest.mark.usefixtures("clean_queues")
+pytestmark = [
+    pytest.mark.usefixtures("clean_queues"),
+    pytest.mark.skipif(bool(ADDED_STEPS), reason="the workers of that release reject unknown steps"),
+]
 
 [RELEASE] = (release for release in RELEASES if str(release) == "fe6e5cd")
 

@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from app.state.record import photo_key, task_key
+from app.state.record import STAGES, photo_key, task_key
 from tests.common.clients import ROOT, Json, ModelControl, Scans
 from tests.containers.application import Application
 
-STEPS = ["pending", "scan", "analyze", "answer", "complete"]
 STATUSES = ["queued", "processing", "completed"]
 GOOD_PHOTOS = sorted((ROOT / "tests" / "data").glob("*.jpg"))
 
@@ -17,7 +16,7 @@ GOOD_PHOTOS = sorted((ROOT / "tests" / "data").glob("*.jpg"))
 def assert_moves_forward(history: list[Json]) -> None:
     progress = [state["progress"] for state in history]
     assert progress == sorted(progress), f"progress decreased: {progress}"
-    for field, order in (("step", STEPS), ("status", STATUSES)):
+    for field, order in (("step", STAGES), ("status", STATUSES)):
         positions = [order.index(state[field]) for state in history]
         assert positions == sorted(positions), f"{field} went back: {[state[field] for state in history]}"
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from app import topology
 from app.tracing import names
 from lab.clients.rewards import RewardRows
 from tests.common.clients import ROOT, ModelControl, Scans, wait_for
@@ -20,26 +21,34 @@ CLIENT = 3
 PRODUCER = 4
 CONSUMER = 5
 
-EXPECTED_TREE = """
-scan-api: POST /classify/async, accepted
-  scan-api: relay, published
-    scan-api: publish scan.direct:scan.vision
-      scan-worker: process scan.vision, retried, attempt 1
-        scan-worker: ask the model, ModelUnavailable
-        scan-worker: publish retry.1s:scan.vision
-          scan-worker: process scan.vision, succeeded, attempt 2
-            scan-worker: ask the model, answered
-            scan-worker: publish scan.direct:scan.rule
-              scan-worker: process scan.rule, succeeded, attempt 1
-                scan-worker: publish scan.direct:scan.answer
-                  scan-worker: process scan.answer, succeeded, attempt 1
-                    scan-worker: ask the model, answered
-                    scan-worker: publish reward.direct:scan.reward
-                      reward-worker: process scan.reward, succeeded, attempt 1
-                        reward-worker: eco2.character.v1.CharacterService/GrantReward, OK
-                          character: eco2.character.v1.CharacterService/GrantReward, OK
-                        reward-worker: publish reward.events
-"""
+GRANT = "eco2.character.v1.CharacterService/GrantReward, OK"
+CALLS_OF_TASK = {
+    topology.VISION: ["scan-worker: ask the model, answered"],
+    topology.ANSWER: ["scan-worker: ask the model, answered"],
+    topology.REWARD_TASK: [f"reward-worker: {GRANT}", f"  character: {GRANT}", "reward-worker: publish reward.events"],
+}
+
+
+def nest(parent: str, children: list[str]) -> list[str]:
+    return [parent, *(f"  {line}" for line in children)]
+
+
+def expected_chain(sender: str, task: topology.Task, *later: topology.Task) -> list[str]:
+    """Returns the spans from a task's message to the end of the chain, if the first call of the model fails."""
+    process = f"{task.worker}: process {task.name}"
+    work = [*CALLS_OF_TASK.get(task, []), *(expected_chain(task.worker, *later) if later else [])]
+    if task == topology.VISION:
+        retry = nest(f"{task.worker}: publish retry.1s:{task.queue}", nest(f"{process}, succeeded, attempt 2", work))
+        attempts = nest(f"{process}, retried, attempt 1", [f"{task.worker}: ask the model, ModelUnavailable", *retry])
+    else:
+        attempts = nest(f"{process}, succeeded, attempt 1", work)
+    return nest(f"{sender}: publish {task.exchange}:{task.queue}", attempts)
+
+
+EXPECTED_TREE = nest(
+    "scan-api: POST /classify/async, accepted",
+    nest("scan-api: relay, published", expected_chain("scan-api", *topology.CHAIN)),
+)
 
 
 def span_tree(spans: list[Span], parent: str, depth: int = 0) -> Iterator[str]:
@@ -74,15 +83,12 @@ def test_scan_is_one_trace_end_to_end(
         assert_granted(scans, [task_id], 60)
 
     def is_whole() -> bool:
-        return (
-            len(collector.of_trace(TRACE)) >= len(EXPECTED_TREE.strip().splitlines())
-            and len(saver_spans(collector)) == 2
-        )
+        return len(collector.of_trace(TRACE)) >= len(EXPECTED_TREE) and len(saver_spans(collector)) == 2
 
     wait_for("all spans of the scan", is_whole)
     spans = collector.of_trace(TRACE)
-    assert "\n".join(span_tree(spans, CALLERS_SPAN)) == EXPECTED_TREE.strip()
-    assert len(spans) == len(EXPECTED_TREE.strip().splitlines()), "the trace has spans outside the expected tree"
+    assert list(span_tree(spans, CALLERS_SPAN)) == EXPECTED_TREE
+    assert len(spans) == len(EXPECTED_TREE), "the trace has spans outside the expected tree"
 
     by_kind = {(span.service, span.name): span.kind for span in spans}
     assert by_kind["scan-api", "POST /classify/async"] == SERVER

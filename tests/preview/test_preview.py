@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.common import manual
+from tests.common.additions import ADDED_TASKS
 
 ROOT = Path(__file__).parents[2]
 POLICY_PACK = "eco2@v1.0.0"
@@ -30,6 +31,7 @@ def test_preview_needs_no_cluster(stack: str, plans: dict[str, subprocess.Comple
     assert re.search(r"Resources:\n +\+ \d{3} to create\n", result.stdout), result.stdout[-500:]
 
 
+@pytest.mark.skipif(bool(ADDED_TASKS), reason="the README counts only the built-in queues and workers")
 def test_preview_prints_the_lines_that_the_readme_shows(plans: dict[str, subprocess.CompletedProcess[str]]) -> None:
     shown = set(manual.readme_session("make preview")["make preview"].splitlines()) - {"", "…"}
     assert shown

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:You're running the worker with s
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
 VISION, RULE, ANSWER = (task.name for task in (topology.VISION, topology.RULE, topology.ANSWER))
-STEPS = [task.queue for task in topology.SCAN_TASKS]
+STEPS = [task.queue for task in topology.TASKS if task.worker == "scan-worker"]
 REWARD = topology.REWARD_TASK.name
 SCAN_WORKER = {"RABBITMQ_USERNAME": "scan-worker", "MODEL_BASE_URL": "http://model/v1"}
 Call = Callable[[Celery], object]
@@ -264,7 +264,7 @@ def test_worker_refuses_missing_or_unsafe_task(app: Application, task: Any, mess
 def test_beat_command_starts_scheduler(run_celery: Type, app: Application, monkeypatch: pytest.MonkeyPatch) -> None:
     started: list[tuple[str, str]] = []
     monkeypatch.setattr(beat.Beat, "run", lambda self: started.append((self.settings.log_level, self.schedule)))
-    app.conf.beat_schedule = {"own": {"task": "app.tasks.own", "schedule": 60}}
+    app.conf.beat_schedule = {"own": {"task": topology.REPLAY_TASK.name, "schedule": 60}}
     assert run_celery("beat -l debug -s /tmp/other").exit_code == 0
     assert started == [("DEBUG", "/tmp/other")]
     assert set(app.conf.beat_schedule) == {"own", "replay-dead-letters"}

@@ -5,7 +5,9 @@ from typing import Any
 
 import pytest
 
+from app import topology
 from infra.library.kubernetes.resources import amount
+from tests.common.additions import ADDED_WORKERS
 from tests.unit.conftest import Recording
 
 ALLOWED_VOLUMES = {
@@ -21,20 +23,7 @@ ALLOWED_VOLUMES = {
 FORBIDDEN = ("hostNetwork", "hostPID", "hostIPC", "hostUsers")
 
 Pod = dict[str, Any]
-SERVICES = (
-    "scan-api",
-    "scan-worker",
-    "reward-worker",
-    "webhook-worker",
-    "celery-beat",
-    "character",
-    "character-worker",
-    "users-worker",
-    "authz",
-    "gateway",
-    "redis",
-    "postgres",
-)
+SERVICES = (*(service.name for service in topology.SERVICES), "gateway", "redis", "postgres")
 JOBS = ("character-migration", "character-warm-up")
 OWN_WORKLOADS = (*SERVICES, *JOBS)
 
@@ -129,11 +118,12 @@ CPU_HEADROOM = 0.3
 
 
 def test_dev_stack_fits_two_core_node_during_update(dev: Recording) -> None:
+    built_in = set(SERVICES) - {worker.name for worker in ADDED_WORKERS}
     requested = sum(
         amount(container["resources"]["requests"]["cpu"]) * resource.spec["replicas"]
         for kind in ("Deployment", "StatefulSet")
         for resource in dev.of_kind(kind)
-        if resource.metadata["name"] in SERVICES
+        if resource.metadata["name"] in built_in
         for container in resource.spec["template"]["spec"]["containers"]
     )
     requested += amount(dev.one("Prometheus", "prometheus").spec["resources"]["requests"]["cpu"])

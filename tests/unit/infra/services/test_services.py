@@ -79,11 +79,11 @@ def annotations(stack: Recording, name: str) -> Any:
     return workload(stack, name).spec["template"]["metadata"]["annotations"]
 
 
-def test_cases_cover_every_app_pod(each_stack: Recording) -> None:
+def test_every_declared_service_has_pods(each_stack: Recording) -> None:
     pods = [resource for kind in ("Deployment", "Job") for resource in each_stack.of_kind(kind)]
     first = {resource.name: resource.spec["template"]["spec"]["containers"][0]["image"] for resource in pods}
     of_app = {name for name, image in first.items() if image.startswith("registry.example/eco2-app")}
-    assert of_app == set(ENVIRONMENTS) == set(COMMANDS)
+    assert of_app == {*SERVICES, *ENVIRONMENTS}, "stacks/__main__.py must declare each service of app/topology.py"
 
 
 @pytest.mark.parametrize("name", ENVIRONMENTS)

@@ -14,7 +14,7 @@ from tests.unit.infra.services.test_services import ENVIRONMENTS, SETTINGS_CLASS
 ENDPOINT = "http://collector.tracing.svc:4318"
 VARIABLE = "OTEL_EXPORTER_OTLP_ENDPOINT"
 NAMES = sorted(pods.name for pods in TRACED)
-TRACED_SERVICES = [name for name in NAMES if name != "gateway"]
+TRACED_SERVICES = [name for name in NAMES if name in ENVIRONMENTS]
 """Envoy gets the endpoint from its configuration file. The other services get it from their environment."""
 
 
