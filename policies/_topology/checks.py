@@ -3,10 +3,11 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-from .._routing import ignored, loops, losses, refusals
-from .._routing.objects import Declared, Problem, Problems
-from .._routing.series import NEWEST, format_series, is_newer_than_model
-from .._routing.traffic import Traffic
+from eco2._routing import ignored, loops, losses, refusals
+from eco2._routing.objects import Declared, Problem, Problems
+from eco2._routing.series import NEWEST, format_series, is_newer_than_model
+from eco2._routing.traffic import Traffic
+
 from ..resources import Resource, Stack
 from ..workloads import CLUSTER
 from . import operators

@@ -3,10 +3,11 @@
 import re
 from collections import defaultdict
 
-from .._routing.objects import Declared, Problem, Problems, is_invalid_pattern
-from .._routing.plugins import BUNDLED, COMMUNITY
-from .._routing.refusals import DECLARED_ELSEWHERE, check_plugin, format_suggestion
-from .._routing.settings import APPLY_TO, EXCHANGE, QUEUE_TYPES, SETTINGS, find_intended
+from eco2._routing.objects import Declared, Problem, Problems, is_invalid_pattern
+from eco2._routing.plugins import BUNDLED, COMMUNITY
+from eco2._routing.refusals import DECLARED_ELSEWHERE, check_plugin, format_suggestion
+from eco2._routing.settings import APPLY_TO, EXCHANGE, QUEUE_TYPES, SETTINGS, find_intended
+
 from ..resources import Resource, Stack, as_mapping, known_or_none
 from ..workloads import CLUSTER
 from .specs import DEFAULTS, REFERENCE, first_text, get_field, is_hidden

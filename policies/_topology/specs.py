@@ -4,8 +4,9 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from .._routing.objects import Binding, Declared, Exchange, Policy, Queue
-from .._routing.settings import SETTINGS
+from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
+from eco2._routing.settings import SETTINGS
+
 from ..resources import UNKNOWN, Resource, has_unknown
 
 REFERENCE = "rabbitmqClusterReference"

@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator
 
-from .._routing.keys import ANY
-from .._routing.objects import Destination, Queue
-from .._routing.router import DEFAULT_EXCHANGE, Arrival
+from eco2._routing.keys import ANY
+from eco2._routing.objects import Destination, Queue
+from eco2._routing.router import DEFAULT_EXCHANGE, Arrival
+
 from ..celery_apps import TASKS
 from ..resources import UNKNOWN, Part, Resource, Stack
 from .vhosts import Topology, read_topologies

@@ -7,11 +7,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
-from .._routing.objects import Declared, Exchange, Policy, compile_pattern, is_invalid_pattern
-from .._routing.series import PERMIT_KEYS, Series, parse_series
-from .._routing.settings import CLASSIC
-from .._routing.traffic import Traffic
-from .._routing.vhost import Vhost
+from eco2._routing.objects import Declared, Exchange, Policy, compile_pattern, is_invalid_pattern
+from eco2._routing.series import PERMIT_KEYS, Series, parse_series
+from eco2._routing.settings import CLASSIC
+from eco2._routing.traffic import Traffic
+from eco2._routing.vhost import Vhost
+
 from ..resources import Resource, Stack, as_mapping, as_sequence, known_or_none
 from ..workloads import CLUSTER
 from .specs import DEFAULTS, Location, first_text, is_hidden, locate, read_object

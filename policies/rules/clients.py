@@ -5,9 +5,10 @@
 
 from collections.abc import Iterator
 
-from .._routing.keys import parse_key
-from .._routing.objects import Binding
-from .._routing.router import Message
+from eco2._routing.keys import parse_key
+from eco2._routing.objects import Binding
+from eco2._routing.router import Message
+
 from .._topology.specs import Location, locate
 from .._topology.style import ARCHIVE, DEAD, DELAY, list_styled, list_work_queues
 from .._topology.vhosts import Topology, read_topologies

@@ -4,10 +4,11 @@ import re
 from dataclasses import replace
 from typing import Any
 
-from .._routing.keys import ANY
-from .._routing.objects import Binding, Exchange
-from .._routing.router import Message
-from .._routing.settings import CLASSIC
+from eco2._routing.keys import ANY
+from eco2._routing.objects import Binding, Exchange
+from eco2._routing.router import Message
+from eco2._routing.settings import CLASSIC
+
 from .._topology.style import (
     ARCHIVE,
     DEAD,

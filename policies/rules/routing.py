@@ -1,6 +1,7 @@
 """Rules for every RabbitMQ topology. They report what the broker would do, whatever the names are."""
 
-from .._routing.objects import Problems
+from eco2._routing.objects import Problems
+
 from .._topology import checks
 from ..resources import Stack, Violation
 from ..rule import Violations, rule

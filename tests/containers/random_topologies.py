@@ -5,8 +5,8 @@ from itertools import product
 from random import Random
 from typing import Any
 
-from policies._routing.objects import Binding, Declared, Exchange, Policy, Queue
-from policies._routing.settings import APPLY_TO, CLASSIC, QUORUM
+from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
+from eco2._routing.settings import APPLY_TO, CLASSIC, QUORUM
 
 SHORT_TTL = 1
 EXCHANGES = ("x", "y", "z")

@@ -15,14 +15,14 @@ import amqp
 import httpx
 import pytest
 
+from eco2._routing.keys import format_keys, parse_key
+from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
+from eco2._routing.refusals import find_missing_ends, find_refusals
+from eco2._routing.router import Arrival, Message, Router
+from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, parse_series
+from eco2._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM, STREAM
+from eco2._routing.vhost import Vhost
 from lab.clients.apis import open_management_client
-from policies._routing.keys import format_keys, parse_key
-from policies._routing.objects import Binding, Declared, Exchange, Policy, Queue
-from policies._routing.refusals import find_missing_ends, find_refusals
-from policies._routing.router import Arrival, Message, Router
-from policies._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, parse_series
-from policies._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM, STREAM
-from policies._routing.vhost import Vhost
 from tests.common.clients import wait_for
 from tests.containers.application import Application
 from tests.containers.random_topologies import (

@@ -5,8 +5,8 @@ from functools import partial
 
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events, Json, Step
-from policies._routing.losses import list_discards
-from policies._routing.objects import Problem
+from eco2._routing.losses import list_discards
+from eco2._routing.objects import Problem
 from policies._topology import checks
 from policies._topology.specs import DEFAULTS, REFERENCE, get_field, is_hidden, locate
 from policies._topology.vhosts import read_topologies

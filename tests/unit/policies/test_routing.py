@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from pulumi.runtime import rpc
 
-from policies._routing.keys import KeyIndex, intersect, parse_pattern
+from eco2._routing.keys import KeyIndex, intersect, parse_pattern
 from policies._topology.vhosts import EXISTING_EXCHANGES
 from policies.resources import UNKNOWN, Resource
 from policies.rules.editions import CURRENT_EDITION

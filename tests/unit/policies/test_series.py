@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from pulumi.runtime import rpc
 
+from eco2._routing.series import NEWEST
 from infra import Exchange, Queue, RabbitMQ, Vhost
 from infra.library.rabbitmq._versions import NEWEST_IMAGE, image_version
-from policies._routing.series import NEWEST
 from policies._topology.vhosts import read_series
 from policies.resources import Resource
 from tests.unit.conftest import ROOT, record
@@ -185,4 +185,4 @@ def test_model_knows_the_series_of_new_stacks() -> None:
 
 
 def test_model_needs_only_the_standard_library() -> None:
-    subprocess.run([sys.executable, "-S", "-c", "from policies._routing import loops, losses"], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-S", "-c", "from eco2._routing import loops, losses"], cwd=ROOT, check=True)

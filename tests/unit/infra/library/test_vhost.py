@@ -9,14 +9,14 @@ import pulumi
 import pytest
 
 from app import topology as app_topology
+from eco2._routing.series import BEHAVIOURS, Behaviour
+from eco2._routing.settings import QUEUE_TYPES
 from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
 from infra.library.rabbitmq._diagram import draw_topology
 from infra.library.rabbitmq._policies import find_policy
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
-from policies._routing.series import BEHAVIOURS, Behaviour
-from policies._routing.settings import QUEUE_TYPES
 from tests.certificates import Authority
 from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config
 from tests.unit.policies.conftest import as_stack, violations_by_rule
