@@ -45,7 +45,7 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
         "name": _NAME,
         "queues": {"added": IN_PLACE, "removed": LOSES_DATA},
         **_always(REFUSED, "broker vhost"),
-        **_always(IN_PLACE, "exchanges bindings policies create_vhost alert_backlog"),
+        **_always(IN_PLACE, "exchanges bindings policies create_vhost default_queue_type tags alert_backlog"),
     },
     "Queue": {
         "retry_after": {"removed": LOSES_DATA, "otherwise": IN_PLACE},
@@ -53,7 +53,7 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
         "defaults": {"turned off": LOSES_DATA},
         **_always(LOSES_DATA, "name"),
         **_always(REFUSED, "type arguments durable auto_delete"),
-        **_always(IN_PLACE, "bindings delivery_limit"),
+        **_always(IN_PLACE, "bindings delivery_limit redelivery_delay dead_letter_policy"),
     },
     "Exchange": {**_always(REFUSED, "type arguments durable auto_delete"), **_always(IN_PLACE, "name existing")},
     "PostgreSQL": {

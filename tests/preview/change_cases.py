@@ -116,7 +116,7 @@ def vhost_cases() -> Iterator[Case]:
     yield row("exchanges", lambda: [eco2.Exchange(name="events")])
     yield row("bindings", lambda: [eco2.Binding(exchange="amq.topic", queue="orders", routing_key="#")])
     yield row("policies", lambda: [eco2.Policy(name="ttl", pattern="^tmp", definition={"message-ttl": 1})])
-    yield from any_change("Vhost", create_vhost=False, alert_backlog=5)
+    yield from any_change("Vhost", create_vhost=False, default_queue_type="quorum", tags=["eu"], alert_backlog=5)
 
 
 def queue_and_exchange_cases() -> Iterator[Case]:
@@ -127,6 +127,7 @@ def queue_and_exchange_cases() -> Iterator[Case]:
     yield row("policy", {"message-ttl": 1000}, "otherwise")
     yield row("defaults", False, "turned off")
     yield from any_change("Queue", name="other", bindings={"amq.topic": ["#"]}, delivery_limit=3)
+    yield from any_change("Queue", redelivery_delay="5s", dead_letter_policy={"message-ttl": 86_400_000})
     yield from any_change("Exchange", name="other", existing=True)
     for owner, kind in (("Queue", "classic"), ("Exchange", "topic")):
         yield case(owner, "type", kind, refusal=f"to {kind}")

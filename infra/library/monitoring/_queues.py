@@ -1,6 +1,7 @@
 """The monitor, alerts and panels of the queues in one vhost. All of their metrics come from the broker."""
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -16,6 +17,8 @@ from .queries import _build_job_selector, _build_queue_matcher
 from .rules import Alert, critical, warning
 from .targets import QUEUE_FAMILIES, _build_job_relabeling, _per_queue_endpoint, endpoint
 
+_NEARLY_FULL = 0.9
+
 
 @dataclass(frozen=True, kw_only=True)
 class Wording:
@@ -28,6 +31,15 @@ class Wording:
     dead_letter_causes: str = "rejected, expired or delivered too often"
 
 
+@dataclass(frozen=True)
+class Capacity:
+    """A limit at which a queue refuses new messages."""
+
+    queue: str
+    limit: pulumi.Input[str | int]
+    is_in_bytes: bool
+
+
 @dataclass(frozen=True, kw_only=True)
 class WatchedQueues:
     work: Sequence[str]
@@ -37,6 +49,9 @@ class WatchedQueues:
     """Retry queues and streams, in which messages are meant to stay."""
     patterns: Sequence[str] = ()
     """Regular expressions for further queues, which only get metrics."""
+    capacities: Sequence[Capacity] = ()
+    may_delay: bool = False
+    """Whether the work queues can delay redeliveries. A delayed message is neither ready nor unacknowledged."""
     wording: Wording = Wording()
 
     @property
@@ -51,7 +66,8 @@ class WatchedQueues:
 
     def _build_endpoint(self, job: str, broker: str, vhost: str) -> dict[str, Any]:
         """Returns an endpoint that uses the pods' port, because a TLS broker's Service may list only the TLS port."""
-        page = endpoint(METRICS_PORT_NAME) | _per_queue_endpoint(vhost, (*QUEUE_FAMILIES, "queue_delivery_metrics"))
+        families = (*QUEUE_FAMILIES, "queue_delivery_metrics", *(["queue_metrics"] if self.capacities else []))
+        page = endpoint(METRICS_PORT_NAME) | _per_queue_endpoint(vhost, families)
         page["targetPort"] = page.pop("port")
         kept = "|".join((*map(re.escape, self.names), *self.patterns))
         return page | {
@@ -65,10 +81,32 @@ class WatchedQueues:
         }
 
     def build_alerts(self, job: str, backlog: int) -> Iterator[Alert]:
+        wording = self.wording
+        if self.work:
+            yield from self._build_backlog_alerts(job, backlog)
+        if self.capacities:
+            yield self._build_capacity_alert(job)
+        if self.dead_letters:
+            yield warning(
+                name=f"{wording.alert_prefix}DeadLetters",
+                expr=f"{_query_queues(job, 'messages', self.dead_letters)} > 0",
+                lasting="1m",
+                summary="{{ $labels.queue }} has {{ $value }} messages",
+                description=f"These {wording.message}s were {wording.dead_letter_causes}. They are not retried.",
+            )
+        yield critical(
+            name=f"{wording.alert_prefix}QueueMissing",
+            expr=f"(count({_query_queues(job, 'messages', self.names)}) or vector(0)) < {len(self.names)}",
+            lasting="5m",
+            summary=f"The broker reports {{{{ $value }}}} of the {wording.owner}'s {len(self.names)} queues",
+            description="The others are gone or have no leader, or Prometheus cannot reach the broker.",
+        )
+
+    def _build_backlog_alerts(self, job: str, backlog: int) -> Iterator[Alert]:
         prefix = self.wording.alert_prefix
         messages = f"{self.wording.message}s"
         consumer = self.wording.consumer
-        waiting = _query_queues(job, "messages_ready", self.work)
+        waiting = self._query_waiting(job)
         yield critical(
             name=f"{prefix}QueueWithoutConsumers",
             # An empty queue needs no consumer: its workers may have been scaled to zero.
@@ -84,28 +122,34 @@ class WatchedQueues:
             summary=f"{{{{ $value }}}} {messages} wait in {{{{ $labels.queue }}}}",
             description=f"{messages.capitalize()} arrive faster than the {consumer}s finish them.",
         )
-        yield warning(
-            name=f"{prefix}DeadLetters",
-            expr=f"{_query_queues(job, 'messages', self.dead_letters)} > 0",
+
+    def _build_capacity_alert(self, job: str) -> Alert:
+        groups: defaultdict[tuple[object, bool], list[str]] = defaultdict(list)
+        for capacity in self.capacities:
+            groups[capacity.limit, capacity.is_in_bytes].append(capacity.queue)
+        conditions = (
+            f"{_query_undelivered(job, queues, is_in_bytes=is_in_bytes)} > {_NEARLY_FULL} * {limit}"
+            for (limit, is_in_bytes), queues in groups.items()
+        )
+        return critical(
+            name=f"{self.wording.alert_prefix}QueueFull",
+            expr=" or ".join(conditions),
             lasting="1m",
-            summary="{{ $labels.queue }} has {{ $value }} messages",
-            description=f"These {messages} were {self.wording.dead_letter_causes}. They are not retried.",
+            summary=f"{{{{ $labels.queue }}}} is more than {_NEARLY_FULL:.0%} full",
+            description="A full queue refuses new messages. A publisher that does not wait for confirms loses them.",
         )
-        yield critical(
-            name=f"{prefix}QueueMissing",
-            expr=f"(count({_query_queues(job, 'messages', self.names)}) or vector(0)) < {len(self.names)}",
-            lasting="5m",
-            summary=f"The broker reports {{{{ $value }}}} of the {self.wording.owner}'s {len(self.names)} queues",
-            description="The others are gone or have no leader, or Prometheus cannot reach the broker.",
-        )
+
+    def _query_waiting(self, job: str) -> str:
+        return _query_undelivered(job, self.work) if self.may_delay else _query_queues(job, "messages_ready", self.work)
 
     def build_panels(self, job: str) -> Iterator[Panel]:
         message = self.wording.message
         consumer = self.wording.consumer
         subject = f"{message.capitalize()}s that"
         prefetched = f"They run, or a {consumer} has prefetched them."
+        if self.work:
+            yield Panel(f"{subject} wait", Unit.COUNT, {"{{queue}}": self._query_waiting(job)}, "")
         for title, metric, names, description in (
-            (f"{subject} wait", "messages_ready", self.work, ""),
             (f"{subject} {consumer}s hold", "messages_unacked", self.work, prefetched),
             ("Consumers", "consumers", self.work, ""),
             ("Dead letters", "messages", self.dead_letters, f"These {message}s are not retried automatically."),
@@ -113,6 +157,8 @@ class WatchedQueues:
         ):
             if names:
                 yield Panel(title, Unit.COUNT, {"{{queue}}": _query_queues(job, metric, names)}, description)
+        if not self.work:
+            return
         for verb, event, description in (
             ("acknowledged", "acked", f"The broker cannot tell a {message} that fails from one that succeeds."),
             ("delivered again", "redelivered", f"Their {consumer} was stopped or lost before it finished them."),
@@ -129,6 +175,16 @@ def build_gauge_query(job: str, metric: str, matcher: str) -> str:
 
 def _query_queues(job: str, metric: str, queues: Sequence[str]) -> str:
     return build_gauge_query(job, metric, _build_queue_matcher(queues))
+
+
+def _query_undelivered(job: str, queues: Sequence[str], *, is_in_bytes: bool = False) -> str:
+    """Counts what no consumer holds: ready and delayed messages, and dead letters that have not left yet."""
+    unit = "_bytes" if is_in_bytes else ""
+    total, unacked = (
+        _build_job_selector(f"rabbitmq_detailed_queue_{metric}{unit}", job, _build_queue_matcher(queues))
+        for metric in ("messages", "messages_unacked")
+    )
+    return f"max by (queue) ({total} - {unacked})"
 
 
 def _build_keep_relabeling(label: str, pattern: str) -> dict[str, Any]:

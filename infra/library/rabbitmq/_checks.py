@@ -18,7 +18,7 @@ _NAME_BYTES = 255
 """What AMQP 0-9-1 allows for a name or a routing key."""
 _LARGEST_INTEGER = 2**53
 """Pulumi and the operator pass numbers on as floats."""
-_VHOST_FIELDS = ("bindings", "delivery_limit", "retry_after", "policy")
+_VHOST_FIELDS = ("bindings", "delivery_limit", "redelivery_delay", "retry_after", "policy", "dead_letter_policy")
 
 
 def check_definitions(definitions: Definitions) -> None:

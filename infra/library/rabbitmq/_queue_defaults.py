@@ -6,8 +6,11 @@ reaches no other queue a second time, and needs no permission for the default ex
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import product
 
 import pulumi
+
+from eco2._routing.series import NEWEST
 
 from .._errors import SettingsError, warn_once
 from .._inputs import derive, when_known
@@ -15,6 +18,8 @@ from .._value_checks import check_integer, check_strings, check_type, parse_dura
 from ._checks import check_queue
 from ._dead_letters import QUORUM_LIMITS, RETENTION, SIZE_LIMIT, dead_letter_queue
 from ._policies import QUEUE_TARGETS, find_policy
+from ._redelivery import build_redelivery_keys, check_redelivery_delay, to_milliseconds
+from ._versions import Version
 from .definitions import Binding, Definitions, Exchange, Policy, Queue, exactly
 
 _PRIORITY = 100
@@ -29,8 +34,12 @@ def retry_queue(queue: str) -> str:
     return f"retry.{queue}"
 
 
-def _inbound_exchange(queue: str) -> str:
+def inbound_exchange(queue: str) -> str:
     return f"to.{queue}"
+
+
+def policy_name(queue: str) -> str:
+    return f"queue.{queue}"
 
 
 def is_work_queue(queue: Queue) -> bool:
@@ -42,7 +51,7 @@ def has_dead_letter_queue(queue: Queue) -> bool:
     return is_work_queue(queue) and not has_own_route
 
 
-def check_short_form(given: Definitions) -> None:
+def check_short_form(given: Definitions, version: Version | None) -> None:
     for name, kind in (("exchanges", Exchange), ("queues", Queue), ("bindings", Binding), ("policies", Policy)):
         for item in getattr(given, name):
             check_type(f"Each of a Vhost's {name}", item, kind)
@@ -50,8 +59,10 @@ def check_short_form(given: Definitions) -> None:
     for queue in given.queues:
         check_queue(_without_short_form(queue))
         _check_queue_options(queue)
+        check_redelivery_delay(queue, version)
+        _check_own_policies(queue)
         _check_topic_keys(queue, topics)
-        _check_competing_policies(queue, given.policies)
+        _check_competing_policies(queue, given.policies, version)
 
 
 def _check_queue_options(queue: Queue) -> None:
@@ -69,6 +80,18 @@ def _check_queue_options(queue: Queue) -> None:
             raise SettingsError(f"The stream {queue.name!r} cannot have retry_after: every reader would get the retry.")
 
 
+def _check_own_policies(queue: Queue) -> None:
+    check_type(f"The dead_letter_policy of the queue {queue.name!r}", queue.dead_letter_policy, dict)
+    if queue.dead_letter_policy and not has_dead_letter_queue(queue):
+        raise SettingsError(f"The queue {queue.name!r} gets no dead-letter queue: remove its dead_letter_policy.")
+    for argument, queue_type in (("policy", queue.type), ("dead_letter_policy", "quorum")):
+        if keys := NEWEST.find_unsupported(getattr(queue, argument), queue_type):
+            warn_once(
+                f"Remove {', '.join(keys)} from the {argument} of the queue {queue.name!r}. The Vhost leaves that out, "
+                f"because a {queue_type} queue would ignore its whole policy, with all of its limits."
+            )
+
+
 def _check_topic_keys(queue: Queue, topics: set[str]) -> None:
     for exchange, keys in queue.bindings.items():
         if exchange in topics and not keys:
@@ -78,19 +101,25 @@ def _check_topic_keys(queue: Queue, topics: set[str]) -> None:
             )
 
 
-def _check_competing_policies(queue: Queue, policies: Sequence[Policy]) -> None:
+def _check_competing_policies(queue: Queue, policies: Sequence[Policy], version: Version | None) -> None:
     """RabbitMQ does not merge policies, so a second one either removes the queue's limits or has no effect."""
-    remedy = "Move its keys to Queue(policy=...), narrow its pattern, or pass Queue(defaults=False)."
-    for limited in _list_limited_queues(queue):
-        other = find_policy(policies, limited)
-        if other and other.priority >= _PRIORITY:
+    remedy = (
+        "Move its keys to Queue(policy=...) or Queue(dead_letter_policy=...), narrow its pattern, or pass "
+        "Queue(defaults=False)."
+    )
+    for limited, other in product(_list_limited_queues(queue, version), policies):
+        if not find_policy([other], limited):
+            continue
+        if other.priority >= _PRIORITY:
             raise SettingsError(f"The policy {other.name!r} would replace that of the queue {limited.name!r}. {remedy}")
-        if other and limited is queue:
-            warn_once(f"The policy {other.name!r} has no effect on the queues that have their own. {remedy}")
+        warn_once(
+            f"The policy {other.name!r} has no effect on the queues that have their own, which include dead-letter "
+            f"and retry queues. {remedy}"
+        )
 
 
-def _list_limited_queues(queue: Queue) -> Iterator[Queue]:
-    if _build_limits(queue):
+def _list_limited_queues(queue: Queue, version: Version | None) -> Iterator[Queue]:
+    if _build_limits(queue, version):
         yield queue
     if has_dead_letter_queue(queue):
         yield Queue(name=dead_letter_queue(queue.name))
@@ -98,8 +127,9 @@ def _list_limited_queues(queue: Queue) -> Iterator[Queue]:
         yield Queue(name=retry_queue(queue.name))
 
 
-def expand_queues(given: Definitions) -> Definitions:
-    parts = [part for queue in given.queues for part in _expand_queue(queue)]
+def expand_queues(given: Definitions, version: Version | None = None) -> Definitions:
+    """``version`` is that of the broker, if it is known."""
+    parts = [part for queue in given.queues for part in _expand_queue(queue, version)]
     return Definitions(
         vhost=given.vhost,
         exchanges=[*given.exchanges, *(part for part in parts if isinstance(part, Exchange))],
@@ -109,30 +139,52 @@ def expand_queues(given: Definitions) -> Definitions:
     )
 
 
-def _expand_queue(queue: Queue) -> Iterator[_Part]:
+def _expand_queue(queue: Queue, version: Version | None) -> Iterator[_Part]:
     yield _without_short_form(queue)
     for exchange, keys in queue.bindings.items():
         for key in keys or [""]:
             yield Binding(exchange=exchange, queue=queue.name, routing_key=key)
-    if limits := _build_limits(queue):
+    if limits := _build_limits(queue, version):
         yield _build_policy(queue, limits)
     if queue.defaults or queue.retry_after:
-        yield from _build_fanout(_inbound_exchange(queue.name), queue.name)
+        yield from _build_fanout(inbound_exchange(queue.name), queue.name)
     if has_dead_letter_queue(queue):
-        yield from _build_side_queue(dead_letter_queue(queue.name), RETENTION)
+        yield from _build_side_queue(dead_letter_queue(queue.name), _build_dead_letter_limits(queue, limits))
     if queue.retry_after:
-        delay = derive(lambda text: 1000 * parse_duration("retry_after", text), queue.retry_after)
-        limits = {**QUORUM_LIMITS, "message-ttl": delay, _DEAD_LETTER_EXCHANGE: _inbound_exchange(queue.name)}
+        delay = derive(to_milliseconds, queue.retry_after)
+        limits = {**QUORUM_LIMITS, "message-ttl": delay, _DEAD_LETTER_EXCHANGE: inbound_exchange(queue.name)}
         yield from _build_side_queue(retry_queue(queue.name), limits)
 
 
 def _without_short_form(queue: Queue) -> Queue:
-    return replace(queue, bindings={}, delivery_limit=None, retry_after="", policy={})
+    return replace(
+        queue, bindings={}, delivery_limit=None, redelivery_delay="", retry_after="", policy={}, dead_letter_policy={}
+    )
 
 
-def _build_limits(queue: Queue) -> _Limits:
+def _build_limits(queue: Queue, version: Version | None) -> _Limits:
     chosen = {} if queue.delivery_limit is None else {"delivery-limit": queue.delivery_limit}
-    return {**_build_default_limits(queue), **chosen, **queue.policy}
+    own = _select_supported(queue.policy, queue.type)
+    return {**_build_default_limits(queue), **chosen, **build_redelivery_keys(queue, version), **own}
+
+
+def _build_dead_letter_limits(queue: Queue, limits: _Limits) -> _Limits:
+    """Limits the size only if ``queue`` keeps the dead letters that a full dead-letter queue refuses."""
+    keeps_refused = all(
+        set(list_values(queue, limits, key)) == {QUORUM_LIMITS[key]} for key in ("overflow", "dead-letter-strategy")
+    )
+    size = SIZE_LIMIT if keeps_refused else {}
+    return {**RETENTION, **size, **_select_supported(queue.dead_letter_policy, "quorum")}
+
+
+def list_values(queue: Queue, limits: _Limits, key: str) -> list[pulumi.Input[str | int]]:
+    """Returns the values that a setting has in the queue's policy and in its arguments."""
+    return [value for value in (limits.get(key), queue.arguments.get(f"x-{key}")) if value is not None]
+
+
+def _select_supported(limits: _Limits, queue_type: str) -> _Limits:
+    unsupported = NEWEST.find_unsupported(limits, queue_type)
+    return {key: value for key, value in limits.items() if key not in unsupported}
 
 
 def _build_default_limits(queue: Queue) -> _Limits:
@@ -163,7 +215,7 @@ def _build_fanout(exchange: str, queue: str) -> Iterator[_Part]:
 
 def _build_policy(queue: Queue, limits: _Limits) -> Policy:
     return Policy(
-        name=f"queue.{queue.name}",
+        name=policy_name(queue.name),
         pattern=exactly(queue.name),
         apply_to=QUEUE_TARGETS[queue.type],
         definition=limits,

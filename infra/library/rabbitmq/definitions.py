@@ -50,14 +50,23 @@ class Queue:
     """The routing keys that the queue receives, by exchange. For a fanout exchange, pass an empty list."""
     delivery_limit: pulumi.Input[int] | None = None
     """How often a quorum queue redelivers a message before it becomes a dead letter. ``None`` means 10, and -1 means no
-    limit. Retries through ``retry_after`` do not count.
+    limit. Retries through ``retry_after`` do not count, nor does ``basic.nack`` on RabbitMQ 4.3.
+    """
+    redelivery_delay: pulumi.Input[str] = ""
+    """How long a failed message waits before its first redelivery, from ``"1s"`` to ``"24h"``. The second wait is twice
+    as long, the third three times, and so on up to ten times. It needs a quorum queue and RabbitMQ 4.3.
     """
     retry_after: pulumi.Input[str] = ""
-    """Adds a retry queue with this delay, from ``"1s"`` to ``"24h"``."""
+    """Adds a retry queue with this delay, from ``"1s"`` to ``"24h"``. The consumer must republish failed messages
+    to it, which no client library does by itself.
+    """
     policy: Mapping[str, pulumi.Input[str | int]] = field(default_factory=dict, hash=False)
     """Further keys of the queue's policy, such as ``message-ttl``. They override the defaults. Your own
-    ``dead-letter-exchange`` replaces the dead-letter queue.
+    ``dead-letter-exchange`` replaces the dead-letter queue. A key that the queue's type does not support is left out
+    with a warning, because RabbitMQ would ignore the whole policy.
     """
+    dead_letter_policy: Mapping[str, pulumi.Input[str | int]] = field(default_factory=dict, hash=False)
+    """Overrides keys of the dead-letter queue's policy, such as ``message-ttl`` and ``max-length-bytes``."""
     defaults: bool = True
     """If ``False``, the queue gets no default limits, dead-letter queue, metrics or alerts."""
     arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)

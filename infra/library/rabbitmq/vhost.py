@@ -1,7 +1,6 @@
 """``Vhost``: the exchanges, queues and clients of any service that uses RabbitMQ."""
 
-from collections.abc import Collection, Mapping, Sequence
-from difflib import get_close_matches
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -12,27 +11,28 @@ from .._errors import warn_once
 from .._inputs import accepts_inputs, derive, validated
 from .._renames import choose_object_name
 from .._value_checks import check_integer, check_labels, check_strings, check_type
-from ..checks import SettingsError, check_name
+from ..checks import SettingsError, check_name, one_of
 from ..kubernetes._providers import on_cluster_of
 from ..kubernetes.flows import Pods
 from ..monitoring._component import ComponentMonitoring
 from ..monitoring._queues import WatchedQueues
-from ._checks import list_usable_exchanges
 from ._clients import ClientPlan
 from ._clients import VhostClient as VhostClient
-from ._dead_letters import dead_letter_queue
 from ._definitions_file import DefinitionsFile, read_definitions
 from ._diagram import draw_topology
-from ._queue_defaults import check_short_form, expand_queues, has_dead_letter_queue, is_work_queue, retry_queue
+from ._permissions import ClientAccess
+from ._policies import QUEUE_TARGETS
+from ._queue_defaults import check_short_form, expand_queues, retry_queue
 from ._shared_topology import SharedTopology
+from ._versions import Version, image_version
+from ._watched_queues import select_watched_queues
 from .component import RabbitMQ, _ExistingRabbitMQ
-from .definitions import Binding, Definitions, Exchange, Policy, Queue, Rights, any_of
+from .definitions import Binding, Definitions, Exchange, Policy, Queue
 from .topology import TopologyArgs
 
 _TYPE = "eco2:rabbitmq:Vhost"
 _LONGEST_NAME = 31
 """A client's label joins two names, and a label can have 63 characters."""
-_DEFAULT_EXCHANGE = "amq.default"
 
 
 class Vhost(pulumi.ComponentResource):
@@ -49,7 +49,6 @@ class Vhost(pulumi.ComponentResource):
     """The name of the component's objects."""
     vhost: pulumi.Input[str]
     """The vhost's name on the broker."""
-    _vhost_spec: Mapping[str, Any] = {}
 
     @accepts_inputs
     def __init__(
@@ -63,6 +62,8 @@ class Vhost(pulumi.ComponentResource):
         policies: Sequence[Policy] = (),
         vhost: pulumi.Input[str] = "",
         create_vhost: bool = True,
+        default_queue_type: str = "",
+        tags: Sequence[str] = (),
         alert_backlog: pulumi.Input[int] = 1000,
         opts: pulumi.ResourceOptions | None = None,
     ) -> None:
@@ -78,7 +79,10 @@ class Vhost(pulumi.ComponentResource):
             vhost: The vhost's name. It defaults to ``name``.
             create_vhost: Creates the vhost, unless it is ``/``. Pass ``False`` for a vhost that someone else manages,
                 because the operator would reset its description, tags and default queue type.
-            alert_backlog: An alert fires when more than this many messages wait in a queue.
+            default_queue_type: The type of a durable queue that a client declares without ``x-queue-type``. It applies
+                only if the component creates the vhost.
+            tags: The vhost's tags in the management UI. They apply only if the component creates the vhost.
+            alert_backlog: An alert fires when more than this many messages wait in a queue, including delayed ones.
         """
         self.name = choose_object_name(_TYPE, name, opts)
         check_name("A Vhost's name", self.name, _LONGEST_NAME)
@@ -90,16 +94,19 @@ class Vhost(pulumi.ComponentResource):
             bindings=list(bindings),
             policies=list(policies),
         )
-        given, alert_backlog = validated(_check_arguments, given, alert_backlog)
+        version = _find_version(broker)
+        given, alert_backlog, _ = validated(_check_arguments, given, alert_backlog, version)
+        vhost_spec = _build_vhost_spec(default_queue_type, tags)
         opts = on_cluster_of([] if broker._is_on_any_cluster else [broker], name, opts)
         super().__init__(_TYPE, name, *with_fixed_location(opts, vhost=given.vhost, broker=broker.host))
         self.vhost = given.vhost
         self._broker = broker
-        self._definitions = expand_queues(given)
+        self._given = given
+        self._definitions = expand_queues(given, version)
         self._retries = {queue.name: [retry_queue(queue.name)] for queue in given.queues if queue.retry_after}
         self._clients: set[str] = set()
-        self._topology = self._declare_topology(create_vhost and self.vhost != "/")
-        self._watch_queues([queue for queue in given.queues if queue.defaults], alert_backlog)
+        self._topology = self._declare_topology(vhost_spec if create_vhost and self.vhost != "/" else None)
+        self._watch_queues(alert_backlog)
         self.register_outputs({"vhost": self.vhost})
 
     @staticmethod
@@ -131,8 +138,15 @@ class Vhost(pulumi.ComponentResource):
         """
         file = read_definitions(Path(path), vhost, supports_mirroring=isinstance(broker, _ExistingRabbitMQ))
         _warn_about_file(name, path, file)
-        arguments = vars(file.definitions) | {"broker": broker, "create_vhost": create_vhost, "opts": opts}
-        return _ImportedVhost(name, file.vhost_spec, arguments)
+        return Vhost(
+            name,
+            broker=broker,
+            create_vhost=create_vhost,
+            default_queue_type=file.vhost_spec.get("defaultQueueType", ""),
+            tags=file.vhost_spec.get("tags", ()),
+            opts=opts,
+            **vars(file.definitions),
+        )
 
     @accepts_inputs
     def client(
@@ -143,14 +157,18 @@ class Vhost(pulumi.ComponentResource):
         pods: Mapping[str, pulumi.Input[str]],
         consumes: Sequence[str] = (),
         publishes: Sequence[str] = (),
+        declares: Sequence[str] = (),
+        subscribes: Sequence[str] = (),
+        temporary_queues: bool = False,
+        replies: bool = False,
         egress_policy: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> VhostClient:
         """Lets your pods consume and publish.
 
         Creates a RabbitMQ user with only these permissions, puts its Secret into the pods' namespace, and allows the
-        pods to reach the broker's AMQP port. The user cannot declare or delete anything, so turn off your client
-        library's declarations.
+        pods to reach the broker's AMQP port. By default, the user cannot declare or delete anything. See
+        docs/reference/clients.md for the settings of common client libraries.
 
         Args:
             name: The client's name, up to 31 characters.
@@ -159,6 +177,14 @@ class Vhost(pulumi.ComponentResource):
             consumes: The queues that the client may consume and purge. It may also publish their retries.
             publishes: The exchanges that the client may publish to. ``to.QUEUE`` leads to one queue, and
                 ``amq.default`` to all queues of the vhost.
+            declares: The queues and exchanges that the client may declare again, and the queues that it may bind again.
+                This also lets it delete them, and add or remove any binding between those queues and their exchanges.
+            subscribes: The exchanges that the client may bind temporary queues to. It implies ``temporary_queues``, and
+                lets the client read every message of those exchanges.
+            temporary_queues: Lets the client declare and consume queues with generated names, such as for replies. They
+                have no limits or alerts. It can also use another client's non-exclusive one, if it knows the name.
+            replies: Lets the client answer requests at their ``reply_to``. Replies use the default exchange, so it can
+                also publish to every queue of the vhost.
             egress_policy: Set this if NetworkPolicies restrict the pods' egress. It adds one that allows the broker and
                 DNS. Otherwise leave it off, because the pods' first egress policy blocks their other connections.
         """
@@ -167,10 +193,19 @@ class Vhost(pulumi.ComponentResource):
             raise SettingsError(f"The Vhost {self.name} has a client {name!r} already.")
         self._clients.add(name)
         namespace, pods = validated(_check_pods, namespace, pods)
+        access = ClientAccess(
+            consumes=consumes,
+            publishes=publishes,
+            declares=declares,
+            subscribes=subscribes,
+            temporary_queues=temporary_queues,
+            replies=replies,
+        )
+        access.check(name, self._definitions)
         plan = ClientPlan(
             broker=self._broker,
             vhost=self.vhost,
-            rights=self._build_rights(name, consumes, publishes),
+            rights=access.build_rights(f"{self.name}.{name}", self._broker.namespace, self._given),
             pods=Pods(namespace, name, tuple(pods.items())),
             has_egress_policy=egress_policy,
             opts=pulumi.ResourceOptions.merge(self._child_options(self._broker, self._topology), opts),
@@ -182,7 +217,7 @@ class Vhost(pulumi.ComponentResource):
         """The topology as Mermaid text. It is an Output if the topology contains one."""
         return derive(draw_topology, self._definitions, self._retries)
 
-    def _declare_topology(self, creates_vhost: bool) -> SharedTopology:
+    def _declare_topology(self, vhost_spec: Mapping[str, Any] | None) -> SharedTopology:
         broker = self._broker
         args = TopologyArgs(
             namespace=broker.namespace,
@@ -190,50 +225,36 @@ class Vhost(pulumi.ComponentResource):
             protect=broker.cluster.protect_data,
             definitions=self._definitions,
         )
-        return SharedTopology(self.name, args, self._vhost_spec if creates_vhost else None, self._child_options(broker))
+        return SharedTopology(self.name, args, vhost_spec, self._child_options(broker))
 
-    def _watch_queues(self, queues: Sequence[Queue], backlog: pulumi.Input[int]) -> None:
+    def _watch_queues(self, backlog: pulumi.Input[int]) -> None:
         broker = self._broker
-        if not queues or not broker.cluster.prometheus_namespace:
+        if not broker.cluster.prometheus_namespace or not any(queue.defaults for queue in self._given.queues):
             return
-        streams = [queue.name for queue in queues if not is_work_queue(queue)]
-        watched = WatchedQueues(
-            work=[queue.name for queue in queues if is_work_queue(queue)],
-            dead_letters=[dead_letter_queue(queue.name) for queue in queues if has_dead_letter_queue(queue)],
-            holding=[*map(retry_queue, self._retries), *streams],
-        )
+        watched = select_watched_queues(self._given, self._definitions)
         opts = self._child_options(self._topology)
         watch = ComponentMonitoring(self.name, "rabbitmq_vhost", broker.namespace, broker.cluster, opts)
         job = watch.job_label("vhost")
         watched.declare_monitor(watch, "vhost", broker.reference, self.vhost)
-        watch.declare_alerts(derive(watched.build_alerts, job, backlog))
+        watch.declare_alerts(derive(WatchedQueues.build_alerts, watched, job, backlog))
         watch.declare_dashboard("Vhost", derive(watched.build_panels, job))
-
-    def _build_rights(self, client: str, consumes: Sequence[str], publishes: Sequence[str]) -> Rights:
-        queues = {queue.name for queue in self._definitions.queues}
-        exchanges = {*list_usable_exchanges(self._definitions), _DEFAULT_EXCHANGE}
-        _check_declared(f"The argument consumes of the client {client!r}", consumes, "queue", queues)
-        _check_declared(f"The argument publishes of the client {client!r}", publishes, "exchange", exchanges)
-        if not consumes and not publishes:
-            raise SettingsError(f"The client {client!r} needs consumes or publishes.")
-        retries = [exchange for queue in consumes for exchange in self._retries.get(queue, ())]
-        return Rights(
-            name=f"{self.name}.{client}",
-            namespace=self._broker.namespace,
-            read=any_of(consumes),
-            write=any_of([*publishes, *retries]),
-        )
 
     def _child_options(self, *needed: pulumi.Resource) -> pulumi.ResourceOptions:
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
 
 
-class _ImportedVhost(Vhost):
-    """Gives the vhost the metadata from a definitions file."""
+def _find_version(broker: RabbitMQ) -> Version | None:
+    """Returns None for an existing broker, and for an image that is an Output or has no version in its tag."""
+    image = broker.cluster.images.rabbitmq
+    return image_version(image) if isinstance(image, str) and not isinstance(broker, _ExistingRabbitMQ) else None
 
-    def __init__(self, name: str, vhost_spec: Mapping[str, Any], arguments: Mapping[str, Any]) -> None:
-        self._vhost_spec = vhost_spec
-        super().__init__(name, **arguments)
+
+def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str, Any]:
+    if default_queue_type:
+        one_of(*QUEUE_TARGETS)("default_queue_type", default_queue_type)
+    check_strings("A Vhost's tags", tags)
+    spec = {"defaultQueueType": default_queue_type, "tags": list(tags)}
+    return {key: value for key, value in spec.items() if value}
 
 
 def _warn_about_file(name: str, path: str | Path, file: DefinitionsFile) -> None:
@@ -243,19 +264,11 @@ def _warn_about_file(name: str, path: str | Path, file: DefinitionsFile) -> None
         warn_once(f"{path}: {file.vhost_hint}")
 
 
-def _check_arguments(definitions: Definitions, alert_backlog: object) -> None:
-    check_short_form(definitions)
+def _check_arguments(definitions: Definitions, alert_backlog: object, version: Version | None) -> None:
+    check_short_form(definitions, version)
     check_integer("alert_backlog", alert_backlog, 0)
 
 
 def _check_pods(namespace: object, labels: object) -> None:
     check_name("A client's namespace", namespace)
     check_labels("A client's pods", labels)
-
-
-def _check_declared(argument: str, names: Sequence[str], kind: str, declared: Collection[str]) -> None:
-    check_strings(argument, names)
-    for name in names:
-        if name not in declared:
-            hint = "".join(f" Did you mean {match!r}?" for match in get_close_matches(name, declared, n=1))
-            raise SettingsError(f"{argument} names the {kind} {name!r}, which the Vhost does not have.{hint}")

@@ -78,7 +78,15 @@ def broker(call: Call, ca: str) -> None:
 
 
 def vhost(call: Call, ca: str) -> None:
-    queue = call(eco2.Queue, name="orders", delivery_limit=5, retry_after="30s", policy={"message-ttl": 1000})
+    queue = call(
+        eco2.Queue,
+        name="orders",
+        delivery_limit=5,
+        retry_after="30s",
+        redelivery_delay="5s",
+        policy={"max-length": 1000},
+        dead_letter_policy={"message-ttl": 86_400_000},
+    )
     policy = call(
         eco2.Policy, name="spare", pattern="zz", apply_to="exchanges", definition={"alternate-exchange": "zz"}
     )

@@ -51,7 +51,10 @@ def record_monitored(has_prometheus: bool = True) -> Recording:
                 opts=opts,
             )
         if has_prometheus:
-            queues = [eco2.Queue(name="orders", retry_after="1m"), eco2.Queue(name="log", type="stream")]
+            queues = [
+                eco2.Queue(name="orders", retry_after="1m", policy={"max-length": 100}),
+                eco2.Queue(name="log", type="stream"),
+            ]
             eco2.Vhost("shop", broker=eco2.RabbitMQ.existing("mq", namespace="mq", cluster=cluster), queues=queues)
 
     return record(program)
@@ -83,6 +86,10 @@ def vhost_queue(name: str, what: str, values: str) -> dict[str, str]:
     return series(f"rabbitmq_detailed_queue_{what}", values, job="mq/shop/vhost", queue=name)
 
 
+def vhost_contents(name: str, total: str, unacked: str = "0x20", unit: str = "") -> list[dict[str, str]]:
+    return [vhost_queue(name, f"messages{unit}", total), vhost_queue(name, f"messages_unacked{unit}", unacked)]
+
+
 def brokers(metric: str, *values: str, name: str = "mq") -> list[dict[str, str]]:
     return [series(metric, value, job=f"{name}/{name}/brokers", pod=str(pod)) for pod, value in enumerate(values)]
 
@@ -107,16 +114,30 @@ DISK = "rabbitmq_alarms_free_disk_space_watermark"
 CASES = {
     "a vhost's consumer is gone": AlertCase(
         alert="VhostQueueWithoutConsumers",
-        given=[vhost_queue("orders", "messages_ready", "3x20"), vhost_queue("orders", "consumers", "1x2 0x17")],
+        given=[*vhost_contents("orders", "3x20"), vhost_queue("orders", "consumers", "1x2 0x17")],
         silent=[2, 7],
         fires=[9],
     ),
-    "a vhost's backlog": AlertCase(
-        alert="VhostQueueTooLong", given=[vhost_queue("orders", "messages_ready", "1001x20")], fires=[11]
+    "a vhost's backlog of delayed messages": AlertCase(
+        alert="VhostQueueTooLong",
+        given=[*vhost_contents("orders", "1001x20"), vhost_queue("orders", "messages_ready", "0x20")],
+        fires=[11],
+    ),
+    "prefetched messages are no backlog": AlertCase(
+        alert="VhostQueueTooLong", given=vhost_contents("orders", "1001x20", "250x20"), silent=[19]
+    ),
+    "a short queue fills up": AlertCase(
+        alert="VhostQueueFull", given=vhost_contents("orders", "90x5 100x5"), silent=[5], fires=[8]
+    ),
+    "large dead letters fill their queue": AlertCase(
+        alert="VhostQueueFull",
+        given=vhost_contents("dlq.orders", "2e8x5 2.6e8x5", unit="_bytes"),
+        silent=[5],
+        fires=[8],
     ),
     "retry queues and streams are no backlog": AlertCase(
         alert="VhostQueueTooLong",
-        given=[vhost_queue(name, "messages_ready", "5000x20") for name in ("retry.orders", "log")],
+        given=[*vhost_contents("retry.orders", "5000x20"), *vhost_contents("log", "5000x20")],
         silent=[19],
     ),
     "a vhost's dead letter": AlertCase(

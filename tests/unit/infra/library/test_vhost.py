@@ -15,6 +15,7 @@ from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
 from infra.library.rabbitmq._diagram import draw_topology
 from infra.library.rabbitmq._policies import find_policy
+from infra.library.rabbitmq._queue_defaults import expand_queues
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from tests.certificates import Authority
@@ -22,6 +23,7 @@ from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config
 from tests.unit.policies.conftest import as_stack, violations_by_rule
 
 INVOICES = Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="30s")
+DELAYED = Queue(name="a", redelivery_delay="30s")
 CLIENT = {"namespace": "billing", "pods": {"app": "invoicer"}, "consumes": ["invoices"]}
 
 
@@ -29,6 +31,11 @@ def shop(*queues: Queue, name: str = "shop", broker: RabbitMQ | None = None, **a
     arguments.setdefault("exchanges", [Exchange(name="events", type="topic")])
     broker = broker or RabbitMQ.existing("mq", namespace="mq")
     return Vhost(name, broker=broker, queues=queues or [INVOICES], **arguments)
+
+
+def own_broker(tag: str) -> RabbitMQ:
+    images = replace(PINNED.images, rabbitmq=f"rabbitmq:{tag}")
+    return RabbitMQ("mq", cluster=replace(PINNED, images=images, prometheus_namespace="metrics"))
 
 
 def specs(stack: Recording, kind: str) -> dict:
@@ -71,6 +78,41 @@ def test_queue_gets_no_dead_letter_queue_that_it_cannot_use(options) -> None:
 def test_default_does_not_lower_an_argument() -> None:
     stack = record(lambda: shop(Queue(name="a", arguments={"x-delivery-limit": 50})))
     assert "delivery-limit" not in specs(stack, "Policy")["queue.a"]["definition"]
+
+
+@pytest.mark.parametrize(
+    ("version", "options", "expected"),
+    [
+        ((4, 3), {"redelivery_delay": "30s"}, {"type": "all", "min": 30_000, "max": 300_000}),
+        ((4, 3, 7), {}, {"type": "returned", "min": 1000}),
+        ((4, 3), {"policy": {"delayed-retry-type": "disabled"}}, {"type": "disabled"}),
+        ((4, 3), {"arguments": {"x-delayed-retry-type": "failed", "x-delayed-retry-min": 5000}}, {}),
+        ((4, 3), {"arguments": {"x-single-active-consumer": True}}, {}),
+        ((4, 3), {"type": "classic"}, {}),
+        ((4, 3), {"defaults": False}, {}),
+        ((4, 2, 9), {}, {}),
+        (None, {}, {}),
+    ],
+)
+def test_redelivery_keys_depend_on_the_series_and_the_queue(version, options, expected) -> None:
+    expanded = expand_queues(Definitions(vhost="shop", queues=[Queue(name="a", **options)]), version)
+    keys = [item for policy in expanded.policies for item in policy.definition.items() if "delayed" in item[0]]
+    assert keys == [(f"delayed-retry-{key}", value) for key, value in expected.items()]
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, 256 * 2**20),
+        ({"dead_letter_policy": {"max-length-bytes": 5}}, 5),
+        ({"type": "classic"}, None),
+        ({"policy": {"overflow": "drop-head"}}, None),
+        ({"arguments": {"x-dead-letter-strategy": "at-most-once"}}, None),
+    ],
+)
+def test_dead_letter_queue_has_a_size_limit_only_if_that_loses_nothing(options, expected) -> None:
+    policy = specs(record(lambda: shop(Queue(name="a", **options))), "Policy")["queue.dlq.a"]
+    assert policy["definition"].get("max-length-bytes") == expected
 
 
 def test_vhost_is_retained_and_queues_are_protected() -> None:
@@ -156,6 +198,14 @@ def plain_topology(queue) -> Topology:
         (lambda: shop(Queue(name="a", durable=False)), "must be durable"),
         (lambda: shop(Queue(name="a", arguments={"x-queue-type": "classic"})), "contradicts its type"),
         (lambda: shop(Queue(name="a"), Queue(name="dlq.a")), "'dlq.a' is in the definitions twice"),
+        (lambda: shop(DELAYED, broker=own_broker("4.2.9")), "or use retry_after"),
+        (lambda: shop(replace(DELAYED, type="classic")), "needs a quorum queue"),
+        (lambda: shop(Queue(name="a", redelivery_delay=30)), "redelivery_delay of the queue 'a' must be a time"),
+        (lambda: shop(Queue(name="a", type="stream", dead_letter_policy={"max-length": 1})), "no dead-letter queue"),
+        (lambda: shop(default_queue_type="lazy"), "must be one of quorum, classic, stream"),
+        (lambda: shop().client("a", declares=True, **CLIENT), "must be a list of strings"),
+        (lambda: shop().client("a", subscribes=["event"], **CLIENT), "Did you mean 'events'?"),
+        (lambda: shop().client("a", replies=["invoices"], **CLIENT), "The argument replies of the client 'a' must be"),
         (lambda: shop("a"), "queues must be Queue(...)"),
         (lambda: shop(bindings=[Binding(exchange="events")]), "either a queue or an exchange"),
         (lambda: shop(policies=catch_all(100)), "would replace that of the queue 'invoices'"),
@@ -173,6 +223,9 @@ def test_mistake_is_refused_with_its_cause(program, message: str) -> None:
     ("program", "message"),
     [
         (lambda: shop(policies=catch_all(0)), "The policy 'all' has no effect"),
+        (lambda: shop(policies=[replace(*catch_all(0), pattern=r"^dlq\.")]), "Queue(dead_letter_policy=...)"),
+        (lambda: shop(Queue(name="a", policy={"queue-mode": "lazy"})), "Remove queue-mode from the policy"),
+        (lambda: shop(DELAYED), "the broker's version is unknown"),
         (lambda: plain_topology(app_topology.Queue(name="a")), "No policy sets the limits of a"),
     ],
 )
@@ -262,6 +315,18 @@ def test_each_kind_of_queue_passes_the_policies_in_a_shared_vhost(is_existing: b
     # A broker that may have several nodes gets one advisory about classic queues.
     assert [report.is_notice for report in found.pop("require-quorum-queues", [])] == [True] * is_existing
     assert found == {}
+
+
+def test_delays_client_options_and_partial_alerts_pass_the_policies() -> None:
+    def program() -> None:
+        broker = own_broker("4.3.7-management")
+        options = {"declares": ["invoices", "events"], "subscribes": ["events"], "replies": True}
+        shop(INVOICES, DELAYED, broker=broker).client("invoicer", **CLIENT, **options)
+        Vhost("streams", broker=broker, queues=[Queue(name="log", type="stream")])
+        source = Queue(name="jobs", policy={"dead-letter-exchange": "to.failed"})
+        Vhost("routed", broker=broker, queues=[source, Queue(name="failed", type="stream")])
+
+    assert violations_by_rule(as_stack(record(program)), "library") == {}
 
 
 def test_adopted_file_passes_the_policies() -> None:
