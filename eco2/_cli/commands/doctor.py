@@ -2,6 +2,7 @@
 
 If the waste-sorting application is deployed, doctor also sends a test scan. The exit code is 0 only if no check fails.
 Doctor warns if a running broker's release series is out of community support, and prints the steps to upgrade it.
+It also compares each broker's exchanges, queues, bindings, policies, users and permissions with the deployed ones.
 
 Doctor changes no settings. It omits problems that follow from another one, so run it again after each fix. It needs the
 permissions pods/exec and nodes/proxy. The scan belongs to the user eco2-doctor, or to the user of TOKEN. It counts

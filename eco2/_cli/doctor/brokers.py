@@ -1,11 +1,12 @@
-"""Checks the brokers for unready topology objects, resource alarms, and queues without consumers."""
+"""Checks the brokers for resource alarms, differences from their topology, and queues without consumers."""
 
-import json
 import re
+import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
+from eco2._cli.broker_pod import BrokerPod, belongs_to_broker, find_referenced_broker
 from eco2._cli.doctor.broker_support import check_support
 from eco2._cli.doctor.remedies import describe_command, quote_message, update_command
 from eco2._cli.doctor.snapshot import (
@@ -17,16 +18,16 @@ from eco2._cli.doctor.snapshot import (
     join_names,
     namespaced_name,
 )
+from eco2._cli.doctor.topology import OPERATOR, TopologyChecker
 from eco2._cli.doctor.vhosts import (
     check_vhost,
     describe_dead_letters,
-    describe_lost_queues,
     get_queue_counter,
     select_vhost_objects,
 )
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.stack import CELERY_APP, Stack
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
 from infra.library.kubernetes._shared import SHARED
 
 CONSUMES = "eco2.dev/consumes"
@@ -46,10 +47,10 @@ class BrokerChecker:
     """The workloads, as NAMESPACE/NAME, whose failure another finding already explains."""
 
     def check_brokers(self) -> Iterator[Finding]:
-        """Checks each broker that the stack owns or has a vhost or queues on."""
+        """Checks each broker that the stack owns or declares topology on."""
         own_brokers = {namespaced_name(broker): broker for broker in self.snapshot.objects_of_kind("RabbitmqCluster")}
-        queues = select_vhost_objects(self.stack, self.snapshot.objects_of_kind("Queue"))
-        used = map(_find_referenced_broker, [*self.snapshot.objects_of_kind("Vhost"), *queues])
+        contents = select_vhost_objects(self.stack, self.snapshot.objects_of_kind(*TOPOLOGY))
+        used = map(find_referenced_broker, [*self.snapshot.objects_of_kind("Vhost"), *contents])
         for broker in sorted({*own_brokers, *used}):
             try:
                 yield from self._check_broker(broker, own_brokers.get(broker))
@@ -57,11 +58,11 @@ class BrokerChecker:
                 yield warning_finding("broker", f"The alarms and queues of {broker} could not be read. {error}")
 
     def _check_broker(self, broker: str, own_broker: Object | None) -> Iterator[Finding]:
-        namespace, _, name = broker.partition("/")
+        namespace = broker.partition("/")[0]
         # The snapshot has a broker's pods only in the stack's own namespaces.
         is_own = namespace in self.stack.list_object_names("Namespace")
         everyone = self.snapshot.objects_of_kind("Pod") if is_own else self.cluster.items("pods", namespace)
-        pods = [pod for pod in everyone if namespace_of(pod) == namespace and _is_broker(pod, name)]
+        pods = [pod for pod in everyone if belongs_to_broker(pod, broker)]
         for image in sorted(set(_list_broker_images(pods))):
             yield check_support(self.stack, broker, image, self.snapshot.time.date(), is_own=own_broker is not None)
         ready = [pod for pod in pods if is_ready(pod)]
@@ -69,16 +70,21 @@ class BrokerChecker:
             if f"{broker}-server" not in self.excused and not self._is_excused("rabbitmq-cluster-operator"):
                 yield self._unavailable_finding(broker, own_broker, f"{len(ready)} of its {len(pods)} pods are ready.")
             return
-        yield from self._check_alarms(broker, ready[0])
-        topology = [obj for obj in self.snapshot.objects_of_kind(*TOPOLOGY) if _find_referenced_broker(obj) == broker]
-        if not self._is_excused("messaging-topology-operator"):
-            yield from self._check_topology(topology)
+        server = BrokerPod(self.cluster, ready[0])
+        yield from self._check_alarms(broker, server)
+        checker = TopologyChecker(self.stack, self.snapshot, broker, server)
+        yield from checker.check_topology(operator_runs=not self._is_excused(OPERATOR))
+        yield from self._check_vhosts(broker, server)
+
+    def _check_vhosts(self, broker: str, server: BrokerPod) -> Iterator[Finding]:
+        topology = [obj for obj in self.snapshot.objects_of_kind(*TOPOLOGY) if find_referenced_broker(obj) == broker]
         for vhost in (obj["spec"]["name"] for obj in topology if _is_owned_vhost(obj)):
-            yield from self._check_queues(broker, vhost, self._list_queues(ready[0], vhost))
+            yield from self._check_queues(broker, vhost, server.list_queues(vhost, "messages", "consumers"))
         declared = select_vhost_objects(self.stack, topology)
         for vhost in sorted({obj["spec"]["vhost"] for obj in declared if obj["kind"] == "Queue"}):
             contents = [obj for obj in declared if obj["spec"].get("vhost") == vhost]
-            yield from check_vhost(vhost, contents, self._list_queues(ready[0], vhost))
+            command = f"eco2 dead-letters list --stack {self.stack.name} --vhost {shlex.quote(vhost)}"
+            yield from check_vhost(vhost, contents, server.list_queues(vhost, "messages", "consumers"), command)
 
     def _is_excused(self, name: str) -> bool:
         return any(workload.endswith(f"/{name}") for workload in self.excused)
@@ -93,8 +99,8 @@ class BrokerChecker:
         state = failed_finding if self.snapshot.age_in_seconds(own_broker) > GRACE_SECONDS else warning_finding
         return state("broker", f"{broker} is not ready: {reason}", command=describe_command(own_broker))
 
-    def _check_alarms(self, broker: str, pod: Object) -> Iterator[Finding]:
-        alarms = list(_ALARM.finditer(self._run_rabbitmq_cli(pod, "rabbitmq-diagnostics", "alarms")))
+    def _check_alarms(self, broker: str, server: BrokerPod) -> Iterator[Finding]:
+        alarms = list(_ALARM.finditer(server.read_alarms()))
         if not alarms:
             yield ok_finding("broker", f"{broker} runs and has no alarm.")
         for resource in sorted({alarm["resource"] for alarm in alarms}):
@@ -110,34 +116,8 @@ class BrokerChecker:
             yield failed_finding(
                 "broker",
                 f"A {kind} alarm on {join_names(pods)} blocks all publishers. Drain the long queues, or raise {size}.",
-                command=f"kubectl -n {namespace_of(pod)} exec {pods[0]} -c rabbitmq -- {diagnostic}",
+                command=f"kubectl -n {namespace_of(server.pod)} exec {pods[0]} -c rabbitmq -- {diagnostic}",
             )
-
-    def _check_topology(self, objects: list[Object]) -> Iterator[Finding]:
-        """Yields one finding, about the unready object that the others most likely depend on."""
-        unready = [obj for obj in objects if not is_ready(obj)]
-        overdue = [obj for obj in unready if self.snapshot.age_in_seconds(obj) > GRACE_SECONDS]
-        if overdue:
-            first = min(overdue, key=lambda obj: list(TOPOLOGY).index(obj["kind"]))
-            reason = find_condition(first, "Ready").get("message") or "the topology operator has not reported a status"
-            others = f" Other unready objects: {len(unready) - 1}." if len(unready) > 1 else ""
-            text = f"{first['kind']} {namespaced_name(first)} is not ready: {quote_message(reason)}{others}"
-            yield failed_finding("topology", text, command=describe_command(first))
-        elif unready:
-            yield warning_finding(
-                "topology", f"The operator is still declaring {len(unready)} of {len(objects)} objects."
-            )
-        elif objects:
-            yield ok_finding("topology", f"All {len(objects)} RabbitMQ objects are ready.")
-
-    def _list_queues(self, pod: Object, vhost: str) -> dict[str, Object]:
-        listing = self._run_rabbitmq_cli(
-            pod, "rabbitmqctl", "list_queues", f"--vhost={vhost}", "name", "messages", "consumers"
-        )
-        try:
-            return {queue["name"]: queue for queue in json.loads(listing)}
-        except ValueError:
-            raise ClusterError(f"rabbitmqctl says: {quote_message(listing)}") from None
 
     def _check_queues(self, broker: str, vhost: str, queues: Mapping[str, Object]) -> Iterator[Finding]:
         consumers = self._find_queue_consumers(broker, vhost)
@@ -146,10 +126,11 @@ class BrokerChecker:
             for name, deployments in consumers.items()
             if not get_queue_counter(queues.get(name, {}), "consumers")
         }
+        # The topology check reports a missing queue.
         idle = {
             name: deployments[0]
             for name, deployments in unattended.items()
-            if not any(map(self._may_be_idle, deployments))
+            if name in queues and not any(map(self._may_be_idle, deployments))
         }
         for deployment in {namespaced_name(consumer): consumer for consumer in idle.values()}.values():
             yield self._no_consumer_finding(
@@ -170,7 +151,7 @@ class BrokerChecker:
         by_queue = defaultdict(list)
         for deployment in self.snapshot.objects_of_kind("Deployment"):
             rights = self.snapshot.find_object("Permission", namespaced_name(deployment))
-            if rights and (_find_referenced_broker(rights), rights["spec"]["vhost"]) == (broker, vhost):
+            if rights and (find_referenced_broker(rights), rights["spec"]["vhost"]) == (broker, vhost):
                 for queue in deployment["metadata"].get("annotations", {}).get(CONSUMES, "").split(","):
                     if queue and not queue.startswith((_DEAD, _ARCHIVED)):
                         by_queue[queue].append(deployment)
@@ -180,8 +161,6 @@ class BrokerChecker:
         return namespaced_name(deployment) in self.excused or is_scaled_to_zero(self.stack, self.snapshot, deployment)
 
     def _no_consumer_finding(self, names: list[str], deployment: Object, queues: Mapping[str, Object]) -> Finding:
-        if lost := [name for name in names if name not in queues]:
-            return describe_lost_queues(lost)
         text = f"There is no consumer of {join_names(names)}"
         text += f" (waiting messages: {sum(get_queue_counter(queues[name], 'messages') for name in names)})"
         if deployment["spec"]["replicas"] == 0:
@@ -189,11 +168,6 @@ class BrokerChecker:
             return failed_finding("queues", text, command=update_command(self.stack, refresh=True))
         logs = f"kubectl -n {namespace_of(deployment)} logs deploy/{name_of(deployment)} --tail=100"
         return failed_finding("queues", f"{text}. Check the log of {namespaced_name(deployment)}.", command=logs)
-
-    def _run_rabbitmq_cli(self, pod: Object, *command: str) -> str:
-        """Runs one of RabbitMQ's CLI tools in the broker's pod, where it needs no password."""
-        target = (f"--namespace={namespace_of(pod)}", name_of(pod), "--container=rabbitmq")
-        return self.cluster.run("exec", *target, "--", *command, "--quiet", "--timeout=30", "--formatter=json")
 
 
 def is_scaled_to_zero(stack: Stack, snapshot: ClusterSnapshot, workload: Object) -> bool:
@@ -204,11 +178,6 @@ def is_scaled_to_zero(stack: Stack, snapshot: ClusterSnapshot, workload: Object)
     return workload["spec"]["replicas"] == 0 and (scaler is not None or is_declared)
 
 
-def _find_referenced_broker(obj: Object) -> str:
-    reference = obj["spec"]["rabbitmqClusterReference"]
-    return f"{reference.get('namespace') or namespace_of(obj)}/{reference.get('name')}"
-
-
 def _is_owned_vhost(obj: Object) -> bool:
     """A ``Vhost`` component shares its vhost, so only its own queues are checked."""
     return obj["kind"] == "Vhost" and is_ready(obj) and SHARED not in obj["metadata"].get("annotations", {})
@@ -217,8 +186,3 @@ def _is_owned_vhost(obj: Object) -> bool:
 def _list_broker_images(pods: list[Object]) -> list[str]:
     containers = (container for pod in pods for container in pod["spec"]["containers"])
     return [container["image"] for container in containers if container["name"] == "rabbitmq"]
-
-
-def _is_broker(pod: Object, name: str) -> bool:
-    labels = labels_of(pod)
-    return (labels.get("app.kubernetes.io/name"), labels.get("app.kubernetes.io/component")) == (name, "rabbitmq")

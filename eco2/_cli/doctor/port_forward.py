@@ -1,10 +1,10 @@
-"""Forwards a local port to a Service."""
+"""Forwards a local port to a Service or a pod."""
 
 import re
 import subprocess
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import IO
 
 from eco2._cli.doctor.remedies import quote_message
@@ -14,11 +14,18 @@ _SECONDS = 60
 _FORWARDING_LINE = re.compile(r"Forwarding from (127\.0\.0\.1:\d+) ")
 
 
+def forward_port(cluster: ClusterClient, service: Object) -> AbstractContextManager[str]:
+    return _forward(cluster, "service", service, service["spec"]["ports"][0]["port"])
+
+
+def forward_pod_port(cluster: ClusterClient, pod: Object, port: int) -> AbstractContextManager[str]:
+    return _forward(cluster, "pod", pod, port)
+
+
 @contextmanager
-def forward_port(cluster: ClusterClient, service: Object) -> Iterator[str]:
+def _forward(cluster: ClusterClient, kind: str, obj: Object, port: int) -> Iterator[str]:
     """Yields the local HOST:PORT, which stays open until the block exits. Raises ``ClusterError``."""
-    target = (f"--namespace={namespace_of(service)}", f"service/{name_of(service)}")
-    port = service["spec"]["ports"][0]["port"]
+    target = (f"--namespace={namespace_of(obj)}", f"{kind}/{name_of(obj)}")
     with cluster.command() as kubectl:
         command = [*kubectl, "port-forward", "--address=127.0.0.1", *target]
         child = subprocess.Popen(

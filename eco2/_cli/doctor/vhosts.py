@@ -19,12 +19,11 @@ def select_vhost_objects(stack: Stack, objects: Sequence[Object]) -> list[Object
     return [obj for obj in objects if (obj["kind"], namespaced_name(obj)) in declared]
 
 
-def check_vhost(vhost: str, objects: Sequence[Object], queues: Mapping[str, Object]) -> Iterator[Finding]:
-    """Compares the declared ``objects`` with the broker's ``queues``."""
+def check_vhost(
+    vhost: str, objects: Sequence[Object], queues: Mapping[str, Object], list_command: str
+) -> Iterator[Finding]:
+    """Checks the consumers and dead letters of the broker's ``queues`` that ``objects`` declare."""
     specs = {obj["spec"]["name"]: obj["spec"] for obj in objects if obj["kind"] == "Queue"}
-    lost = [name for name, spec in specs.items() if name not in queues and not _is_temporary(spec)]
-    if lost:
-        yield describe_lost_queues(lost)
     present = {name: queues[name] for name in specs if name in queues}
     readable = [obj["spec"]["permissions"]["read"] for obj in objects if obj["kind"] == "Permission"]
     dead = {dead_letter_queue(name) for name in specs} & present.keys()
@@ -36,15 +35,11 @@ def check_vhost(vhost: str, objects: Sequence[Object], queues: Mapping[str, Obje
     }
     if idle := {name: queue for name, queue in work.items() if not get_queue_counter(queue, "consumers")}:
         yield _describe_idle_queues(vhost, idle)
-    elif not lost:
-        text = f"The vhost {vhost} has its {len(present)} queues."
+    else:
+        text = f"The vhost {vhost} has {len(present)} of its {len(specs)} queues."
         yield ok_finding("queues", f"{text} All {len(work)} work queues have consumers." if work else text)
     if held := describe_dead_letters(vhost, {name: present[name] for name in dead}):
-        yield warning_finding("queues", f"{held} See docs/how-to/queues.md#replay-dead-letters.")
-
-
-def _is_temporary(spec: Object) -> bool:
-    return bool(spec.get("autoDelete") or not spec.get("durable") or "x-expires" in spec.get("arguments", {}))
+        yield warning_finding("queues", f"{held} See docs/how-to/queues.md#replay-dead-letters.", command=list_command)
 
 
 def _describe_idle_queues(vhost: str, queues: Mapping[str, Object]) -> Finding:
@@ -55,11 +50,6 @@ def _describe_idle_queues(vhost: str, queues: Mapping[str, Object]) -> Finding:
         "clients' logs, and that their pods have the labels given to Vhost.client."
     )
     return failed_finding("queues", text) if waiting else warning_finding("queues", text)
-
-
-def describe_lost_queues(names: Sequence[str]) -> Finding:
-    text = f"The broker lacks {join_names(names)}. Restart the topology operator, which then declares the queues again."
-    return failed_finding("queues", text)
 
 
 def describe_dead_letters(vhost: str, queues: Mapping[str, Object]) -> str:

@@ -1,5 +1,6 @@
 """Checks that each image of a stack exists, supports the nodes' architectures, and is pinned to a digest."""
 
+import json
 import shlex
 import threading
 from collections import defaultdict
@@ -56,6 +57,13 @@ _parsing = threading.Lock()
 
 def required_image_keys(stack: Stack) -> list[str]:
     """Returns the full keys of the images that the stack runs. Raises ``SettingsError``."""
+    settings = (key.name for _, key in Images.keys().values() if key.name.endswith("Image"))
+    # A setting may be for a component that the program declares in a module that we do not read.
+    chosen = [] if stack.is_eco2 else [key for key in settings if stack.is_chosen(key) and stack.get(key)]
+    return list(dict.fromkeys([*_list_program_image_keys(stack), *map(qualify_setting_key, chosen)]))
+
+
+def _list_program_image_keys(stack: Stack) -> list[str]:
     own_keys = [source.key for source in building.list_image_sources(stack)]
     if stack.is_eco2:
         keys = list(program.stack_images(stack))
@@ -63,11 +71,17 @@ def required_image_keys(stack: Stack) -> list[str]:
         program_calls = dict(find_calls(stack.folder))
         keys = [key for name, keys in _IMAGES_BY_COMPONENT.items() if name in program_calls for key in keys]
         keys += [key.replace("Manifest", "Image") for key in manifests.required_manifest_keys(stack)]
-        settings = (key.name for _, key in Images.keys().values() if key.name.endswith("Image"))
-        keys += [key for key in settings if stack.is_chosen(key) and stack.get(key)]
     if serves_static_files(stack.folder):
         keys.append("nginxImage")
-    return list(dict.fromkeys([*own_keys, *map(qualify_setting_key, keys)]))
+    return [*own_keys, *map(qualify_setting_key, keys)]
+
+
+def _find_unused_keys(stack: Stack, keys: Collection[str]) -> set[str]:
+    """Returns the image settings that neither the program's code nor a deployed resource uses."""
+    if stack.is_eco2 or not stack.is_deployed:
+        return set()
+    deployed = json.dumps([resource.get("inputs") for resource in stack.resources])
+    return {key for key in keys if stack.get(key) not in deployed} - set(_list_program_image_keys(stack))
 
 
 def list_running_images(stack: Stack, cluster: ClusterClient) -> set[str]:
@@ -93,7 +107,15 @@ def check_images(
     except SettingsError:
         return [warning_finding("images", "The images cannot be checked until the stack's settings are valid.")]
     checks = [_ImageCheck(stack, key, frozenset(architectures), running, local) for key in keys]
-    return run_in_parallel(_ImageCheck.check_image, checks, at_once=_PARALLEL_CHECKS)
+    findings = run_in_parallel(_ImageCheck.check_image, checks, at_once=_PARALLEL_CHECKS)
+    unused = _find_unused_keys(stack, keys)
+    # A dropped warning keeps its settings, so setup still pins the digest.
+    return [
+        replace(finding, state=Severity.OK, text="The deployed stack does not use this image.", command="")
+        if key in unused and finding.state is Severity.WARNING
+        else finding
+        for key, finding in zip(keys, findings, strict=True)
+    ]
 
 
 def check_one_image(stack: Stack, key: str, architectures: Collection[str], local: LocalCluster | None) -> Finding:

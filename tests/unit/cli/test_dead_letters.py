@@ -9,7 +9,10 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
+from eco2._cli.dead_letters import command
 from eco2._cli.main import parser
+from eco2._cli.stack import Stack
+from eco2._engine.kubectl import ClusterClient
 
 LAUNCHER = ["python", "/etc/eco2-celery"]
 EXIT_MESSAGE = "command terminated with exit code 1\n"
@@ -28,6 +31,18 @@ def deployment(namespace, name, app, command, ready=1):
     }
 
 
+def vhost(name, broker="mq"):
+    spec = {"vhost": name, "rabbitmqClusterReference": {"namespace": "mq", "name": broker}}
+    routes = {"to.invoices": "invoices", "dlq.invoices": "dlq.invoices", "to.log": "log"}
+    return [
+        {
+            "metadata": {"namespace": "mq", "name": f"{name}.{queue}"},
+            "spec": {"source": source, "destination": queue, **spec},
+        }
+        for source, queue in routes.items()
+    ]
+
+
 ECO2 = [
     deployment("scan", name, "scan", ["celery", "-A", "app", "worker"]) for name in ("scan-worker", "reward-worker")
 ]
@@ -40,10 +55,13 @@ STAGING = deployment("staging", "shop-worker-default", "shop", [*LAUNCHER, "work
 class Terminal:
     folder: Path
 
-    def __call__(self, typed, *deployments, errors="", code=0):
+    def __call__(self, typed, *objects, errors="", code=0):
         """Runs the command and returns its exit code."""
+        bindings = [obj for obj in objects if "vhost" in obj["spec"]]
+        deployments = [obj for obj in objects if obj not in bindings]
         lines = [
             f'echo "$KUBECONFIG" "$@" > {self.folder}/called',
+            f"[ $2 = bindings.rabbitmq.com ] && echo {shlex.quote(json.dumps({'items': bindings}))} && exit",
             f"[ $1 = get ] && echo {shlex.quote(json.dumps({'items': deployments}))} && exit",
             "[ $1 = config ] && echo staging && exit",
             f"printf %s {shlex.quote(errors)} >&2; exit {code}",
@@ -96,13 +114,24 @@ def test_local_lab_overrides_current_context(eco2) -> None:
 @pytest.mark.parametrize(
     ("typed", "deployments", "message"),
     [
-        ("list", [], "neither Eco² nor a CeleryApp in the context staging"),
+        ("list", [], "nor a Vhost with dead-letter queues in the context staging"),
         ("list", [*ECO2, SHOP, STAGING], "several apps. Choose one with --app: eco2, shop, staging.shop"),
         ("list --app shpo", [SHOP], "no app shpo. Choose one with --app: shop"),
         ("list", [IDLE], "shop has no worker pod"),
         ("retry --yes", [SHOP], "with a filter"),
         ("retry --all --to celery", ECO2, "eco2 does not support --to"),
         ("list --error x", [SHOP], "shop does not support --error"),
+        ("list --message-id x", [SHOP, *vhost("a")], "app shop does not support --message-id"),
+        ("list --vhost a --task x", [SHOP, *vhost("a")], "vhost a does not support --task"),
+        ("list --vhost a --app shop", [], "cannot be combined"),
+        ("list --vhost a", [SHOP], "Found no Vhost"),
+        ("list --vhost b", vhost("a"), "No such vhost .*: --vhost a"),
+        ("list", [*vhost("a"), *vhost("b")], "Several vhosts .*: --vhost a, --vhost b"),
+        ("list --vhost a", [*vhost("a"), *vhost("a", "new")], "--vhost a --broker mq/mq, --vhost a --broker mq/new"),
+        ("list --broker mq/new", [*vhost("a"), *vhost("a", "new")], "mq/new has no ready pod"),
+        ("list --queue log", vhost("a"), "Choose from: invoices"),
+        ("list --limit 0", vhost("a"), "at least 1"),
+        ("list --newer-than soon", vhost("a"), "must be an age"),
     ],
 )
 def test_invalid_usage_is_rejected_before_exec(eco2, typed, deployments, message) -> None:
@@ -128,3 +157,13 @@ def test_empty_list_is_distinguished_from_failure(eco2, capsys, typed, errors, c
 def test_pods_of_an_earlier_release_need_an_update(eco2) -> None:
     with pytest.raises(CliError, match="pulumi up"):
         eco2("list", SHOP, errors="Error: No such command 'letters'.\n", code=2)
+
+
+def test_stack_selects_only_its_own_vhosts(eco2, monkeypatch) -> None:
+    own = [
+        {"type": "kubernetes:rabbitmq.com/v1beta1:Binding", "id": f"mq/{obj['metadata']['name']}"} for obj in vhost("a")
+    ]
+    stack = Stack(name="dev", folder=Path(), file=Path(), resources=tuple(own))
+    monkeypatch.setattr(command, "_open_cluster", lambda *_: (ClusterClient(), stack))
+    with pytest.raises(CliError, match=r"Choose one: --vhost a\.$"):
+        eco2("list --stack dev --vhost b", *vhost("a"), *vhost("b"))

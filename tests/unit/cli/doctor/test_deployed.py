@@ -36,6 +36,7 @@ class DeployedCluster(ClusterClient):
     objects: list[Object] = field(default_factory=list)
     resources: list[Object] = field(default_factory=list)
     queues: dict[str, dict[str, Any]] = field(default_factory=dict)
+    definitions: Object = field(default_factory=lambda: {"vhosts": [{"name": "eco2"}, {"name": "/"}]})
     alarms: list[str] = field(default_factory=list)
     log: str = ""
     may_exec: bool = True
@@ -126,6 +127,9 @@ class DeployedCluster(ClusterClient):
             raise Forbidden('kubectl says: pods "eco2-rabbitmq-server-0" is forbidden')
         if "alarms" in arguments:
             return json.dumps({"result": "ok", "local": self.alarms, "global": []})
+        if "export_definitions" in arguments:
+            queues = [{"name": name, "vhost": "/", "durable": True, "auto_delete": False} for name in self.queues]
+            return json.dumps({"rabbit_version": "4.2.5", "queues": queues, **self.definitions})
         if "list_queues" in arguments:
             return json.dumps(list(self.queues.values()))
         return self.log if "logs" in arguments else ""
@@ -289,18 +293,6 @@ def test_doctor_reports_quota_and_missing_deployment(cluster: DeployedCluster) -
     assert "lacks scan/reward-worker" in gone
     assert "scan/scan-api cannot create pods" in quota
     assert "exceeded quota" in quota
-
-
-def test_topology_failures_are_reported_in_one_line(cluster: DeployedCluster) -> None:
-    for name in ("a", "b"):
-        cluster.add("Binding", f"rabbitmq/{name}", BROKER)
-    refusal = {"type": "Ready", "status": "False", "message": "failed to declare queue"}
-    cluster.add("Queue", "rabbitmq/orders", BROKER, {"conditions": [refusal]})
-    cluster.failure(
-        "Queue rabbitmq/orders is not ready: failed to declare queue",
-        "Other unready objects: 2",
-        "queue.rabbitmq.com orders",
-    )
 
 
 @pytest.mark.parametrize(

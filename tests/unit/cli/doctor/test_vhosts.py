@@ -43,10 +43,11 @@ def test_missing_consumer_fails_only_if_messages_wait(cluster: DeployedCluster, 
 
 def test_deleted_queue_fails(cluster: DeployedCluster) -> None:
     del cluster.queues["dlq.orders"]
-    cluster.failure("The broker lacks dlq.orders")
+    cluster.failure("The vhost / lacks the queue dlq.orders")
 
 
 def test_dead_letters_link_to_the_guide(cluster: DeployedCluster) -> None:
     cluster.queues["dlq.orders"]["messages"] = 2
     [line] = cluster.problems()
     assert "dlq.orders (2). See docs/how-to/queues.md#replay-dead-letters" in line
+    assert line.endswith("Run: eco2 dead-letters list --stack dev --vhost /")

@@ -189,6 +189,18 @@ class TestWithRegistry:
         )
         assert "is built for arm64, but some nodes are amd64" in result.text
 
+    def test_unused_image_is_no_warning(self, registry: Registry, shop: Stack, tmp_path: Path) -> None:
+        name = f"{registry.host}/redis:missing"
+        queues = library_project(tmp_path / "queues", "queues")
+        for base, deployed, state in (
+            (queues, "other:1", Severity.OK),
+            (queues, name, Severity.WARNING),
+            (shop, "other:1", Severity.WARNING),
+        ):
+            pod = {"type": "kubernetes:core/v1:Pod", "custom": True, "inputs": {"image": deployed}}
+            stack = base.with_settings({"redisImage": name, "imagePullPolicy": "IfNotPresent"})
+            assert finding(replace(stack, resources=(pod,)), "redisImage").state == state
+
     def test_private_image_needs_login_and_pull_secret(self, private_registry: Registry, tmp_path: Path) -> None:
         name = f"{private_registry.host}/redis:8"
         digest = private_registry.put("redis", "8", "amd64")

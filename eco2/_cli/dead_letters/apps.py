@@ -3,7 +3,6 @@
 The worker already has the broker's address, a user and a route, so no password leaves the cluster.
 """
 
-import os
 import re
 import subprocess
 import sys
@@ -11,22 +10,18 @@ from argparse import Namespace
 from dataclasses import dataclass
 
 from eco2._base.errors import CliError
-from eco2._base.paths import Checkout, read_environment
+from eco2._cli.dead_letters.options import CELERY_OPTIONS, ECO2_OPTIONS, format_option, select_options
 from eco2._cli.doctor.brokers import CONSUMES
-from eco2._cli.target import format_command, open_stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from infra.library.celery._checks import LAUNCHER_FOLDER
 
 _ECO2 = "eco2"
 _ECO2_WORKER = ("scan", "reward-worker")
-_FILTERS = ("queue", "task_id", "reason", "task", "error", "newer_than")
-_ONLY_FOR_ECO2 = ("error", "newer_than")
-_ONLY_FOR_CELERY = ("task", "to")
 _KUBECTL_EXIT = re.compile(r"(?m)^command terminated with exit code \d+\n")
 
 
 @dataclass(frozen=True)
-class _WorkerDeployment:
+class WorkerDeployment:
     """A Deployment whose pods can read all dead letters of an app."""
 
     deployment: Object
@@ -47,17 +42,13 @@ class _WorkerDeployment:
         return status.get("readyReplicas", 0), status.get("replicas", 0)
 
 
-def run_action(checkout: Checkout, arguments: Namespace) -> int:
+def list_workers(deployments: list[Object]) -> list[WorkerDeployment]:
+    return [candidate for deployment in deployments if (candidate := _as_worker_deployment(deployment))]
+
+
+def run_in_app(cluster: ClusterClient, candidates: list[WorkerDeployment], arguments: Namespace) -> int:
     """Returns the exit code. Raises ``CliError``."""
-    if arguments.action == "retry" and not arguments.all and not any(getattr(arguments, name) for name in _FILTERS):
-        raise CliError("Choose the dead letters to retry with a filter such as --task-id or --queue, or with --all.")
-    cluster, namespaces = _cluster_and_namespaces(checkout, arguments.stack)
-    deployments = [deployment for namespace in namespaces for deployment in cluster.items("deployments", namespace)]
-    workers = _choose_deployment(
-        [candidate for deployment in deployments if (candidate := _as_worker_deployment(deployment))],
-        arguments.app,
-        cluster,
-    )
+    workers = _choose_deployment(candidates, arguments.app)
     done = _execute_in_pod(cluster, workers, _build_command(workers, arguments))
     errors, is_from_the_pod = _KUBECTL_EXIT.subn("", done.stderr)
     sys.stderr.write(errors)
@@ -69,47 +60,29 @@ def run_action(checkout: Checkout, arguments: Namespace) -> int:
     return done.returncode
 
 
-def _cluster_and_namespaces(checkout: Checkout, stack_name: str | None) -> tuple[ClusterClient, list[str]]:
-    """Returns the cluster and the namespaces to search. An empty name means all namespaces."""
-    if stack_name is None:
-        if checkout.environment.exists():
-            os.environ.update(read_environment(checkout))
-        return ClusterClient(), [""]
-    stack = open_stack(checkout, stack_name, prefers_lab=False)
-    if not stack.is_deployed:
-        raise CliError(f"The stack {stack_name} is not deployed. Run: {format_command('deploy', stack)}")
-    return stack.cluster(), sorted({path.partition("/")[0] for path in stack.list_object_names("Deployment")})
-
-
-def _as_worker_deployment(deployment: Object) -> _WorkerDeployment | None:
+def _as_worker_deployment(deployment: Object) -> WorkerDeployment | None:
     if CONSUMES not in (deployment["metadata"].get("annotations") or {}):
         return None
     if (namespace_of(deployment), name_of(deployment)) == _ECO2_WORKER:
-        return _WorkerDeployment(deployment, ["python", "-m", "app.deadletters"], is_eco2=True)
+        return WorkerDeployment(deployment, ["python", "-m", "app.deadletters"], is_eco2=True)
     container = _get_first_container(deployment)
     command = [*container.get("command", ()), *container.get("args", ())]
     if LAUNCHER_FOLDER not in command:
         return None
     # The words before the launcher include the entrypoint, if the Deployment names one.
-    return _WorkerDeployment(deployment, [*command[: command.index(LAUNCHER_FOLDER) + 1], "letters"])
+    return WorkerDeployment(deployment, [*command[: command.index(LAUNCHER_FOLDER) + 1], "letters"])
 
 
 def _get_first_container(deployment: Object) -> Object:
     return dict(deployment["spec"]["template"]["spec"]["containers"][0])
 
 
-def _choose_deployment(
-    candidates: list[_WorkerDeployment], app: str | None, cluster: ClusterClient
-) -> _WorkerDeployment:
+def _choose_deployment(candidates: list[WorkerDeployment], app: str | None) -> WorkerDeployment:
     apps = sorted({candidate.app for candidate in candidates})
-    if not apps:
-        raise CliError(
-            f"Found neither Eco² nor a CeleryApp in the context {cluster.get_context_name()}. Check --stack."
-        )
     matching = [name for name in apps if app in (None, name)] or [name for name in apps if name.endswith(f".{app}")]
     if len(matching) != 1:
         problem = "There are several apps" if matching else f"There is no app {app}"
-        raise CliError(f"{problem}. Choose one with --app: {', '.join(matching or apps)}.")
+        raise CliError(f"{problem}. Choose one with --app: {', '.join(matching or apps)}. For a Vhost, use --vhost.")
     best = max(
         (candidate for candidate in candidates if candidate.app == matching[0]), key=lambda candidate: candidate.rank
     )
@@ -118,21 +91,17 @@ def _choose_deployment(
     return best
 
 
-def _build_command(workers: _WorkerDeployment, arguments: Namespace) -> list[str]:
+def _build_command(workers: WorkerDeployment, arguments: Namespace) -> list[str]:
     command = ["requeue" if workers.is_eco2 and arguments.action == "retry" else arguments.action]
-    for name in (*_FILTERS, "limit", "to", "all", "yes"):
-        value = getattr(arguments, name, None)
-        option = f"--{name.replace('_', '-')}"
-        if value is None or value is False:
-            continue
-        if name in (_ONLY_FOR_CELERY if workers.is_eco2 else _ONLY_FOR_ECO2):
-            raise CliError(f"The app {workers.app} does not support {option}. See `eco2 dead-letters retry --help`.")
+    supported = ECO2_OPTIONS if workers.is_eco2 else CELERY_OPTIONS
+    for name, value in select_options(arguments, supported, f"The app {workers.app}").items():
+        option = format_option(name)
         command.append(option if value is True else f"{option}={value}")
     return command
 
 
 def _execute_in_pod(
-    cluster: ClusterClient, workers: _WorkerDeployment, argv: list[str]
+    cluster: ClusterClient, workers: WorkerDeployment, argv: list[str]
 ) -> subprocess.CompletedProcess[str]:
     """Runs the command. Its output goes straight to the terminal, so a long retry shows its progress."""
     deployment = workers.deployment

@@ -1,0 +1,75 @@
+"""Finds the dead-letter queues of ``Vhost`` components, and connects to their broker through a port-forward."""
+
+from base64 import b64decode
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from eco2._base.errors import CliError
+from eco2._cli.broker_pod import BrokerPod, belongs_to_broker, find_referenced_broker
+from eco2._cli.dead_letters.session import Session, open_session
+from eco2._cli.doctor.port_forward import forward_pod_port
+from eco2._cli.doctor.snapshot import is_ready
+from eco2._engine.kubectl import ClusterClient, Object
+from infra.library.rabbitmq._dead_letters import dead_letter_queue
+from infra.library.rabbitmq._queue_defaults import inbound_exchange
+from infra.library.rabbitmq.cluster import AMQP_PORT, AMQPS_PORT
+
+
+@dataclass(frozen=True)
+class DeployedVhost:
+    broker: str
+    """The NAMESPACE/NAME of the RabbitmqCluster."""
+    name: str
+    queues: Sequence[str]
+    """The queues that have a dead-letter queue."""
+
+    def find_pod(self, cluster: ClusterClient) -> BrokerPod:
+        for pod in cluster.items("pods", self.broker.partition("/")[0]):
+            if belongs_to_broker(pod, self.broker) and is_ready(pod) and "deletionTimestamp" not in pod["metadata"]:
+                return BrokerPod(cluster, pod)
+        raise CliError(f"The broker {self.broker} has no ready pod. Run `eco2 doctor`.")
+
+    @contextmanager
+    def connect(self, server: BrokerPod) -> Iterator[Session]:
+        """Logs in as the broker's default user, with which the topology operator has declared the queues."""
+        namespace, _, name = self.broker.partition("/")
+        broker = server.cluster.get("rabbitmqclusters.rabbitmq.com", name, namespace) or {}
+        secret_name = broker.get("status", {}).get("binding", {}).get("name")
+        secret = secret_name and server.cluster.get("secret", secret_name, namespace)
+        if not secret:
+            raise CliError(f"The broker {self.broker} has no Secret for its default user, which this command needs.")
+        username, password = (b64decode(secret["data"][key]).decode() for key in ("username", "password"))
+        has_tls = bool(broker["spec"].get("tls", {}).get("secretName"))
+        with (
+            forward_pod_port(server.cluster, server.pod, AMQPS_PORT if has_tls else AMQP_PORT) as address,
+            open_session(address, username, password, self.name, has_tls=has_tls) as session,
+        ):
+            yield session
+
+
+def list_vhosts(bindings: Sequence[Object]) -> list[DeployedVhost]:
+    """Recognises a ``Vhost``'s queue by the Binding objects that lead to it and to its dead-letter queue."""
+    routes = defaultdict(set)
+    for binding in bindings:
+        spec = binding["spec"]
+        routes[find_referenced_broker(binding), spec["vhost"]].add((spec.get("source"), spec.get("destination")))
+    vhosts = []
+    for (broker, name), pairs in sorted(routes.items()):
+        reachable = sorted(queue for source, queue in pairs if source == inbound_exchange(queue))
+        if queues := [queue for queue in reachable if (dead_letter_queue(queue), dead_letter_queue(queue)) in pairs]:
+            vhosts.append(DeployedVhost(broker, name, queues))
+    return vhosts
+
+
+def choose_vhost(vhosts: Sequence[DeployedVhost], name: str | None, broker: str | None) -> DeployedVhost:
+    matching = [vhost for vhost in vhosts if name in (None, vhost.name) and broker in (None, vhost.broker)]
+    if len(matching) == 1:
+        return matching[0]
+    needs_broker = broker or len({vhost.name for vhost in vhosts}) < len(vhosts)
+    choices = (
+        f"--vhost {vhost.name}" + (f" --broker {vhost.broker}" if needs_broker else "") for vhost in matching or vhosts
+    )
+    problem = "Several vhosts have" if matching else "No such vhost has"
+    raise CliError(f"{problem} the dead-letter queues of a Vhost. Choose one: {', '.join(choices)}.")

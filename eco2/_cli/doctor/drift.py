@@ -1,0 +1,222 @@
+"""Compares the topology operator's objects with a broker's exported definitions.
+
+An object stays ready when someone changes the broker by hand, until the operator next declares it.
+"""
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from eco2._cli.doctor.snapshot import join_names, namespaced_name
+from eco2._cli.findings import Finding, failed_finding, warning_finding
+from eco2._engine.kubectl import Object, namespace_of
+from eco2._routing.objects import Exchange, Policy, Queue
+from eco2._routing.series import parse_series
+from eco2._routing.vhost import Vhost
+
+_SECTIONS = {
+    "vhosts": "vhost",
+    "users": "user",
+    "permissions": "permissions of",
+    "exchanges": "exchange",
+    "queues": "queue",
+    "policies": "policy",
+    "bindings": "binding",
+}
+"""The compared sections of an export, and what a finding calls their entries."""
+_TYPE = "x-queue-type"
+_RESTORE = "To restore the declared topology now, restart the topology operator."
+
+
+class _Problem(Enum):
+    MISSING = auto()
+    CHANGED = auto()
+    REPLACED = auto()
+    OUTRANKED = auto()
+    UNDECLARED = auto()
+
+
+class _Key(NamedTuple):
+    section: str
+    vhost: str
+    """Empty for users and vhosts."""
+    name: str
+
+    def __str__(self) -> str:
+        return f"the {_SECTIONS[self.section]} {self.name}"
+
+
+_Entries = Mapping[_Key, Object]
+
+
+@dataclass(frozen=True)
+class Difference:
+    problem: _Problem
+    vhost: str
+    subject: str
+
+
+def find_differences(applied: Sequence[Object], known: Sequence[Object], export: Object) -> list[Difference]:
+    """Compares the objects in ``applied``. ``known`` also has the unready ones, and those of other stacks."""
+    users = {namespaced_name(obj): obj.get("status", {}).get("username") for obj in known if obj["kind"] == "User"}
+    declared, expected = (_index_objects(objects, users) for objects in (applied, known))
+    actual = {_identify(section, entry): entry for section in _SECTIONS for entry in export.get(section, ())}
+    vhosts = {key.vhost for key in declared if key.vhost}
+    lost = {vhost for vhost in vhosts if _Key("vhosts", "", vhost) not in actual}
+    declared = {key: entry for key, entry in declared.items() if key.vhost not in lost}
+    found = [Difference(_Problem.MISSING, "", f"the vhost {vhost}") for vhost in lost]
+    found += _compare_entries(declared, expected, actual)
+    found += _find_undeclared_bindings(declared, expected, actual)
+    for vhost in sorted(vhosts - lost):
+        found += _find_outranked_policies(_build_model(vhost, export), declared, expected)
+    return found
+
+
+def describe_differences(broker: str, differences: Sequence[Difference], restart_command: str) -> Iterator[Finding]:
+    """Yields one finding for each kind of problem in each vhost."""
+    groups = defaultdict(list)
+    for difference in differences:
+        groups[difference.vhost, difference.problem].append(difference.subject)
+    for (vhost, problem), subjects in groups.items():
+        place = f"The vhost {vhost}" if vhost else f"The broker {broker}"
+        names = join_names(subjects, limit=8)
+        match problem:
+            case _Problem.MISSING:
+                yield failed_finding("topology", f"{place} lacks {names}. {_RESTORE}", command=restart_command)
+            case _Problem.CHANGED:
+                yield failed_finding("topology", f"{place} differs in {names}. {_RESTORE}", command=restart_command)
+            case _Problem.REPLACED:
+                remedy = "RabbitMQ cannot change these in place: see docs/how-to/queues.md#change-a-queue."
+                yield failed_finding("topology", f"{place} differs in {names}. {remedy}")
+            case _Problem.OUTRANKED:
+                remedy = "Lower its priority or narrow its pattern, because RabbitMQ does not merge policies."
+                yield warning_finding("topology", f"{place} applies the undeclared policy {names}. {remedy}")
+            case _Problem.UNDECLARED:
+                remedy = "Declare what you need, and unbind the rest in the management UI."
+                yield warning_finding("topology", f"{place} has {names}, which the stack does not declare. {remedy}")
+
+
+def _index_objects(objects: Sequence[Object], users: Mapping[str, str | None]) -> _Entries:
+    entries = (_to_entry(obj, users) for obj in objects)
+    return {_identify(section, entry): entry for section, entry in filter(None, entries)}
+
+
+def _to_entry(obj: Object, users: Mapping[str, str | None]) -> tuple[str, Object] | None:
+    """Returns the section and the entry that an export should have, or None if the object's user is unknown."""
+    spec = obj["spec"]
+    vhost = {"vhost": spec.get("vhost", "/")}
+    arguments = {"arguments": spec.get("arguments") or {}}
+    match obj["kind"]:
+        case "Vhost":
+            return "vhosts", {"name": spec["name"]}
+        case "User":
+            user = users[namespaced_name(obj)]
+            return ("users", {"name": user}) if user else None
+        case "Permission":
+            user = spec.get("user") or users.get(f"{namespace_of(obj)}/{spec.get('userReference', {}).get('name')}")
+            rights = {right: spec.get("permissions", {}).get(right, "") for right in ("configure", "write", "read")}
+            return ("permissions", {**vhost, "user": user, **rights}) if user else None
+        case "Policy":
+            scope = {"apply-to": spec.get("applyTo", "all"), "priority": spec.get("priority", 0)}
+            return "policies", {**vhost, **scope, **{key: spec[key] for key in ("name", "pattern", "definition")}}
+        case "Binding":
+            ends = {key: spec.get(key, "") for key in ("source", "destination")}
+            route = {"destination_type": spec.get("destinationType"), "routing_key": spec.get("routingKey", "")}
+            return "bindings", {**vhost, **ends, **route, **arguments}
+    identity = {key: spec[key] for key in ("name", "type") if spec.get(key)}
+    lifetime = {"durable": spec.get("durable", False), "auto_delete": spec.get("autoDelete", False)}
+    return f"{obj['kind'].lower()}s", {**vhost, **identity, **lifetime, **arguments}
+
+
+def _identify(section: str, entry: Object) -> _Key:
+    if section != "bindings":
+        return _Key(section, entry.get("vhost", ""), entry.get("name") or entry.get("user", ""))
+    kind = "exchange " if entry["destination_type"] == "exchange" else ""
+    key = f" ({entry['routing_key']})" if entry["routing_key"] else ""
+    arguments = f" with {json.dumps(entry['arguments'], sort_keys=True)}" if entry["arguments"] else ""
+    return _Key(section, entry["vhost"], f"{entry['source']} -> {kind}{entry['destination']}{key}{arguments}")
+
+
+def _compare_entries(declared: _Entries, expected: _Entries, actual: _Entries) -> Iterator[Difference]:
+    absent = {key for key in expected if key not in actual and not _is_built_in(key)}
+    for key, entry in declared.items():
+        if key in actual:
+            if changes := "; ".join(_list_changes(entry, actual[key])):
+                problem = _Problem.REPLACED if key.section in ("queues", "exchanges") else _Problem.CHANGED
+                yield Difference(problem, key.vhost, f"{key} ({changes})")
+        # A binding is deleted with either of its ends.
+        elif key in absent and not _is_temporary(entry) and absent.isdisjoint(_list_ends(key, entry)):
+            yield Difference(_Problem.MISSING, key.vhost, str(key))
+
+
+def _list_changes(declared: Object, actual: Object) -> Iterator[str]:
+    """Ignores the further arguments of a queue or an exchange, because the broker adds some itself."""
+    pairs = {name: (value, actual.get(name)) for name, value in declared.items() if not isinstance(value, dict)}
+    for table in ("arguments", "definition"):
+        wanted, found = declared.get(table, {}), actual.get(table) or {}
+        names = wanted | found if table == "definition" else wanted
+        pairs |= {name: (wanted.get(name), found.get(name)) for name in names}
+    for name, (wanted, found) in pairs.items():
+        if wanted != found:
+            yield f"{name} is {_format_value(found)} instead of {_format_value(wanted)}"
+
+
+def _format_value(value: object) -> str:
+    return "unset" if value is None else json.dumps(value, ensure_ascii=False)
+
+
+def _is_built_in(key: _Key) -> bool:
+    return key.section == "exchanges" and key.name.startswith("amq.")
+
+
+def _is_temporary(entry: Object) -> bool:
+    return entry.get("auto_delete") or not entry.get("durable", True) or "x-expires" in entry.get("arguments", {})
+
+
+def _list_ends(key: _Key, entry: Object) -> list[_Key]:
+    """Returns a binding's source and destination, and nothing for other entries."""
+    if key.section != "bindings":
+        return []
+    destination = _Key(f"{entry['destination_type']}s", key.vhost, entry["destination"])
+    return [_Key("exchanges", key.vhost, entry["source"]), destination]
+
+
+def _find_undeclared_bindings(declared: _Entries, expected: _Entries, actual: _Entries) -> Iterator[Difference]:
+    """Reports only bindings to the stack's queues and exchanges, because others may subscribe to its exchanges."""
+    for key, entry in actual.items():
+        if key.section == "bindings" and key not in expected and _list_ends(key, entry)[1] in declared:
+            yield Difference(_Problem.UNDECLARED, key.vhost, str(key))
+
+
+def _build_model(vhost: str, export: Object) -> Vhost:
+    """Returns what the routing model needs to choose policies. Each object's origin is its key."""
+
+    def select(section: str) -> Iterator[tuple[_Key, Object]]:
+        return ((_identify(section, entry), entry) for entry in export.get(section, ()) if entry["vhost"] == vhost)
+
+    queues = [Queue(origin=key, name=key.name, arguments={_TYPE: entry.get("type")}) for key, entry in select("queues")]
+    exchanges = [Exchange(origin=key, name=key.name) for key, _ in select("exchanges")]
+    policies = [
+        Policy(
+            origin=key,
+            name=key.name,
+            pattern=entry["pattern"],
+            definition=entry["definition"],
+            apply_to=entry["apply-to"],
+            priority=entry["priority"],
+        )
+        for key, entry in select("policies")
+    ]
+    return Vhost(objects=[*queues, *exchanges, *policies], series=parse_series(export["rabbit_version"]))
+
+
+def _find_outranked_policies(model: Vhost, declared: _Entries, expected: _Entries) -> Iterator[Difference]:
+    for target in model.destinations:
+        winner = model.find_policy(target)
+        if target.origin in declared and winner and winner.origin not in expected:
+            for policy in model.list_matching_policies(target):
+                if policy.origin in declared and policy.priority <= winner.priority:
+                    yield Difference(_Problem.OUTRANKED, policy.origin.vhost, f"{winner.name} instead of {policy.name}")

@@ -1,0 +1,263 @@
+"""Tests `eco2 dead-letters` and doctor's comparison on a real broker. tests/cluster adds kubectl and the operator."""
+
+import json
+import socket
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import nullcontext
+from struct import pack
+
+import amqp
+import pytest
+
+from eco2._base.errors import CliError
+from eco2._base.paths import Checkout
+from eco2._cli.broker_pod import BrokerPod
+from eco2._cli.dead_letters import command, vhosts
+from eco2._cli.dead_letters.letter import Letter
+from eco2._cli.dead_letters.properties import Properties
+from eco2._cli.dead_letters.session import open_session
+from eco2._cli.doctor.drift import describe_differences, find_differences
+from eco2._cli.main import parser
+from eco2._engine.kubectl import ClusterClient
+from infra import Binding, Exchange, Queue, Vhost
+from tests.common.clients import ROOT, wait_for
+from tests.containers.application import Application
+from tests.containers.vhosts import LiveVhost, open_vhost, take
+
+LABELS = {"app.kubernetes.io/name": "mq", "app.kubernetes.io/component": "rabbitmq"}
+POD = {
+    "metadata": {"namespace": "mq", "name": "mq-server-0", "labels": LABELS},
+    "status": {"conditions": [{"type": "Ready", "status": "True"}]},
+}
+TYPED_HEADERS = {
+    b"long": b"l" + pack(">q", 7),
+    b"short": b"s" + pack(">h", -7),
+    b"float": b"f" + pack(">f", 1.5),
+    b"bytes": b"x" + pack(">I", 2) + b"\xff\0",
+    b"milliseconds": b"T" + pack(">Q", 1_800_000_000_000),
+    b"CC": b"A" + pack(">IcI", 10, b"S", 5) + b"mails",
+}
+
+
+class Shop(ClusterClient):
+    """Answers kubectl's requests from the declared objects, and runs `kubectl exec` in the broker's container."""
+
+    def __init__(self, application: Application, vhost: LiveVhost, capsys: pytest.CaptureFixture[str]) -> None:
+        super().__init__()
+        self._application = application
+        self._capsys = capsys
+        self.vhost = vhost
+        self.address = f"127.0.0.1:{vhost.amqp_port}"
+        self.login = {"username": application.amqp().userid, "password": application.amqp().password}
+        self.connection = amqp.Connection(self.address, *self.login.values(), virtual_host=vhost.vhost)
+
+    def deploy(self, *queues: Queue, bindings=(), **invoice_options) -> None:
+        keys = {"events": ["order.*"]}
+        contents = {
+            "exchanges": [Exchange(name="events", type="topic")],
+            "queues": [Queue(name="invoices", bindings=keys, **invoice_options), Queue(name="mails", bindings=keys)],
+        }
+        contents["queues"] += queues
+        self.run_program(lambda mq: Vhost("shop", broker=mq, vhost=self.vhost.vhost, bindings=bindings, **contents))
+
+    def run_program(self, program) -> None:
+        stack = self.vhost.deploy(program)
+        overrides = {"vhost": self.vhost.vhost, "rabbitmqClusterReference": {"namespace": "mq", "name": "mq"}}
+        self.objects = [
+            {"kind": kind, "spec": resource.spec | overrides}
+            for kind in ("Exchange", "Queue", "Binding", "Policy")
+            for resource in stack.of_kind(kind)
+        ]
+
+    def run(self, *arguments: str) -> str:
+        if arguments[0] == "exec":
+            return self._application.exec("rabbitmq", *arguments[arguments.index("--") + 1 :]).stdout
+        answers = {
+            "deployments": {"items": []},
+            "pods": {"items": [POD]},
+            "bindings.rabbitmq.com": {"items": [obj for obj in self.objects if obj["kind"] == "Binding"]},
+            "rabbitmqclusters.rabbitmq.com": {"spec": {}, "status": {"binding": {"name": "mq-default-user"}}},
+            "secret": {"data": {key: b64encode(value.encode()).decode() for key, value in self.login.items()}},
+        }
+        return json.dumps(answers[arguments[1]])
+
+    def dead_letters(self, typed: str, code: int = 0) -> str:
+        self._capsys.readouterr()
+        arguments = parser().parse_args(["dead-letters", *typed.split()])
+        assert arguments.run(Checkout(ROOT), arguments) == code
+        return self._capsys.readouterr().out
+
+    def compare(self) -> str:
+        differences = find_differences(self.objects, self.objects, BrokerPod(self, POD).export_definitions())
+        return "\n".join(finding.format_line("dev") for finding in describe_differences("mq/mq", differences, ""))
+
+    def request(self, method: str, section: str, path: str, **body) -> None:
+        self.vhost.http.request(method, f"/api/{section}/{self.vhost.vhost}/{path}", json=body).raise_for_status()
+
+    def open_session(self):
+        return open_session(self.address, *self.login.values(), self.vhost.vhost, has_tls=False)
+
+    def read(self) -> list[Letter]:
+        with self.open_session() as session:
+            return list(session.read(["invoices"]))
+
+    def add_dead_letters(self, count: int) -> None:
+        channel = self.connection.channel()
+        for number in range(count):
+            channel.basic_publish(amqp.Message("", message_id=str(number)), "dlq.invoices", "order.paid")
+        self.expect("dlq.invoices", count)
+
+    def reject(self, queue: str = "invoices", *, dead_letters: int = 1) -> None:
+        take(self.vhost, queue, "reject_requeue_false")
+        self.expect("dlq.invoices", dead_letters)
+
+    def expect(self, queue: str, count: int) -> None:
+        with self.connection.channel() as channel:
+            wait_for(f"{count} in {queue}", lambda: channel.queue_declare(queue, passive=True)[1:] == (count, 0))
+
+
+@pytest.fixture
+def shop(application: Application, capsys, monkeypatch) -> Iterator[Shop]:
+    with open_vhost(application.broker.http, application.port("rabbitmq", 5672)) as vhost:
+        shop = Shop(application, vhost, capsys)
+        monkeypatch.setattr(command, "_open_cluster", lambda *_: (shop, None))
+        monkeypatch.setattr(vhosts, "forward_pod_port", lambda *_: nullcontext(shop.address))
+        with shop.connection:
+            yield shop
+
+
+def test_retry_keeps_the_message_and_reaches_only_its_queue(shop: Shop) -> None:
+    shop.deploy(policy={"dead-letter-routing-key": "dead"})
+    fields = {"message_id": b"m1", "content_encoding": b"gzip", "priority": b"\3", "delivery_mode": b"\2"}
+    fields |= {"reply_to": b"amq.rabbitmq.reply-to.gone", "timestamp": pack(">Q", 1_800_000_000_000)}
+    message = amqp.Message(bytes(range(256)) * 1000)
+    sender = {"user_id": shop.login["username"].encode()}
+    message._serialize_properties = Properties(fields | sender, TYPED_HEADERS).encode
+    shop.connection.channel().basic_publish_confirm(message, "events", "order.paid")
+    shop.reject()
+
+    shown = json.loads(shop.dead_letters("show --queue invoices"))
+    assert (shown["reason"], shown["routing_key"], shown["headers"]["long"]) == ("rejected", "order.paid", 7)
+    assert shown["body"] == {"base64": b64encode(message.body).decode()}
+    assert shop.dead_letters("retry --queue invoices --yes").endswith("order.paid  -> invoices\nSent again: 1.\n")
+    shop.expect("dlq.invoices", 0)
+    shop.expect("mails", 1)
+
+    shop.reject()
+    [letter] = shop.read()
+    assert (letter.body, letter.routing_key, letter.properties.fields) == (message.body, "order.paid", fields)
+    # RabbitMQ removes CC when it replaces the routing key.
+    assert letter.copy_properties().headers | {b"CC": TYPED_HEADERS[b"CC"]} == TYPED_HEADERS
+    assert letter.properties.decode_headers()["x-death"][0]["count"] == 1
+
+
+def test_listing_uses_up_no_deliveries(shop: Shop) -> None:
+    shop.deploy()
+    shop.add_dead_letters(3)
+    # RabbitMQ's default limit is 20.
+    for _ in range(22):
+        assert [letter.summary["message_id"] for letter in shop.read()] == ["0", "1", "2"]
+        shop.expect("dlq.invoices", 3)
+    shop.request("DELETE", "policies", "queue.dlq.invoices")
+    with pytest.raises(CliError, match=r"Reading dlq\.invoices could delete messages"):
+        shop.dead_letters("list")
+
+
+def test_interrupted_retry_loses_nothing(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    shop.deploy()
+    shop.add_dead_letters(120)
+    publish = amqp.Channel.basic_publish
+
+    def publish_until_cut(channel, message, *arguments, **options):
+        if Properties.parse(message._serialize_properties()).fields["message_id"] == b"70":
+            channel.connection.sock.shutdown(socket.SHUT_RDWR)
+        publish(channel, message, *arguments, **options)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(amqp.Channel, "basic_publish", publish_until_cut)
+        with pytest.raises(CliError, match="No message is lost"):
+            shop.dead_letters("retry --all --yes")
+    channel = shop.connection.channel()
+    wait_for("the letters return", lambda: not channel.queue_declare("dlq.invoices", passive=True).consumer_count)
+    shop.dead_letters("retry --all --yes")
+    shop.expect("dlq.invoices", 0)
+    assert {int(message["properties"]["message_id"]) for message in shop.vhost.messages("invoices")} == set(range(120))
+
+
+def test_letters_stay_if_their_queue_is_full_or_unbound(shop: Shop) -> None:
+    shop.deploy(type="classic", policy={"max-length": 2})
+    shop.add_dead_letters(5)
+    assert shop.dead_letters("retry --all --yes", code=2).count("stays: invoices is full") == 3
+    shop.expect("dlq.invoices", 3)
+    shop.request("DELETE", "bindings", "e/to.invoices/q/invoices/~")
+    with pytest.raises(CliError, match="NO_ROUTE"), shop.open_session() as session:
+        session.move([(letter, "to.invoices") for letter in session.read(["invoices"])])
+    shop.expect("dlq.invoices", 3)
+
+
+@pytest.mark.long
+def test_retry_returns_each_letter_to_the_queue_where_it_failed(shop: Shop) -> None:
+    shop.deploy(Queue(name="환불", policy={"dead-letter-exchange": "dlq.invoices"}), retry_after="1s")
+    shop.vhost.publish("retry.invoices", "a", "1")
+    retried = take(shop.vhost, "invoices")
+    shop.vhost.publish("to.환불", "b", "2", **retried["properties"])
+    shop.reject("환불")
+    shop.vhost.publish("retry.invoices", "a", "1", **retried["properties"])
+    shop.reject(dead_letters=2)
+    rows = shop.dead_letters("list --reason rejected --newer-than 1h").splitlines()
+    assert [row.split()[0] for row in rows] == ["QUEUE", "환불", "invoices"]
+    shop.expect("dlq.invoices", 2)
+
+    shop.request("POST", "bindings", "e/to.invoices/q/mails")
+    assert "stays: 'to.invoices' must lead only" in shop.dead_letters("retry --all --yes", code=2)
+    for queue, count in {"환불": 1, "mails": 0, "dlq.invoices": 1}.items():
+        shop.expect(queue, count)
+    shop.dead_letters("retry --routing-key a --to mails --yes")
+    assert take(shop.vhost, "mails")["payload"] == "1"
+
+
+@pytest.mark.long
+def test_filter_and_retry_reach_the_end_of_a_long_queue(shop: Shop) -> None:
+    shop.deploy()
+    shop.add_dead_letters(2500)
+    for typed, ending, left in (
+        ("retry --all", "Would send again: 2500. Add --yes to do it.\n", 2500),
+        ("retry --message-id 2499 --yes", "Sent again: 1.\n", 2499),
+        ("retry --all --limit 99 --yes", "Sent again: 99.\n", 2400),
+        ("retry --all --yes", "Sent again: 2400.\n", 0),
+    ):
+        assert shop.dead_letters(typed).endswith(ending)
+        shop.expect("dlq.invoices", left)
+        shop.expect("invoices", 2500 - left)
+    assert shop.dead_letters("list") == shop.dead_letters("show", code=1) == ""
+
+
+def test_doctor_reports_changes_by_hand(shop: Shop) -> None:
+    headers = Binding(exchange="amq.headers", queue="mails", arguments={"size": 1, "rate": 1.5, "지역": "서울"})
+    shop.deploy(Queue(name="log", type="stream"), bindings=[headers], retry_after="5s")
+    assert shop.compare() == ""
+
+    shop.request("DELETE", "bindings", "e/events/q/invoices/order.*")
+    shop.request("DELETE", "exchanges", "dlq.invoices")
+    shop.request("DELETE", "policies", "queue.invoices")
+    shop.request("PUT", "policies", "queue.dlq.mails", pattern="^x$", definition={"max-length": 1})
+    shop.request("PUT", "policies", "theirs", pattern="^mails$", definition={"max-length": 1}, priority=200)
+    shop.request("POST", "bindings", "e/events/q/mails", routing_key="c++")
+    shop.request("DELETE", "queues", "log")
+    shop.request("PUT", "queues", "log", durable=True)
+    report = shop.compare()
+    for part in (
+        "the binding events -> invoices (order.*), the binding to.log -> log, the exchange dlq.invoices and the policy",
+        "delivery-limit is unset instead of -1",
+        "max-length is 1 instead of unset",
+        'the queue log (type is "classic" instead of "stream")',
+        "the undeclared policy theirs instead of queue.mails",
+        "the binding events -> mails (c++), which the stack does not declare",
+    ):
+        assert part in report
+
+
+def test_doctor_finds_no_difference_in_an_adopted_file(shop: Shop) -> None:
+    shop.run_program(lambda mq: Vhost.from_definitions("old", ROOT / "tests" / "data" / "definitions.json", broker=mq))
+    assert shop.compare() == ""

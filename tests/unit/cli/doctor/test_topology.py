@@ -1,0 +1,83 @@
+"""Tests which differences doctor reports. tests/containers/test_vhost_commands.py compares with a real broker."""
+
+import pytest
+
+from eco2._cli.doctor import command
+from tests.unit.cli.doctor.test_deployed import BROKER, READY, DeployedCluster, ago
+
+RESTART = "Run: kubectl -n operators rollout restart deploy/messaging-topology-operator"
+ROUTE = {"source": "amq.topic", "destination": "orders"}
+
+
+@pytest.fixture
+def cluster(monkeypatch: pytest.MonkeyPatch) -> DeployedCluster:
+    monkeypatch.setattr(command, "check_all", lambda stack, cluster: [])
+    return DeployedCluster()
+
+
+def declare(cluster: DeployedCluster, kind: str, name: str, **spec):
+    cluster.declare(f"rabbitmq.com/v1beta1:{kind}", f"rabbitmq/{name}")
+    return cluster.add(kind, f"rabbitmq/{name}", {"name": name, "vhost": "eco2", **BROKER, **spec}, READY)
+
+
+def test_missing_queue_is_reported_without_its_bindings(cluster: DeployedCluster) -> None:
+    declare(cluster, "Queue", "orders", durable=True)
+    declare(cluster, "Binding", "a", destinationType="queue", **ROUTE)
+    cluster.failure("The vhost eco2 lacks the queue orders. ", RESTART)
+
+
+def test_missing_vhost_is_reported_without_its_contents(cluster: DeployedCluster) -> None:
+    declare(cluster, "Queue", "orders", durable=True, vhost="shop")
+    cluster.failure("The broker rabbitmq/eco2-rabbitmq lacks the vhost shop. ", RESTART)
+
+
+@pytest.mark.parametrize("spec", [{"durable": False}, {"autoDelete": True}, {"arguments": {"x-expires": 1}}])
+def test_temporary_queue_and_its_binding_may_be_missing(cluster: DeployedCluster, spec) -> None:
+    declare(cluster, "Queue", "orders", **{"durable": True} | spec)
+    declare(cluster, "Binding", "a", destinationType="queue", **ROUTE)
+    assert cluster.problems() == []
+
+
+def test_objects_and_subscriptions_of_others_are_ignored(cluster: DeployedCluster) -> None:
+    cluster.add("Queue", "rabbitmq/theirs", {"name": "theirs", "vhost": "eco2", "durable": True, **BROKER}, READY)
+    binding = {"vhost": "eco2", "destination_type": "queue", "routing_key": "#", "arguments": {}, **ROUTE}
+    cluster.definitions["bindings"] = [binding]
+    assert cluster.problems() == []
+
+
+def test_changed_permissions_are_reported(cluster: DeployedCluster) -> None:
+    declare(cluster, "User", "api")["status"]["username"] = "shop.api"
+    declare(cluster, "Permission", "api", userReference={"name": "api"}, permissions={"read": "^a$"})
+    cluster.definitions["users"] = [{"name": "shop.api", "password_hash": "secret"}]
+    rights = {"configure": "", "write": "", "read": ".*"}
+    cluster.definitions["permissions"] = [{"user": "shop.api", "vhost": "eco2", **rights}]
+    cluster.failure('the permissions of shop.api (read is ".*" instead of "^a$")', RESTART)
+
+
+@pytest.mark.parametrize("metadata", [{"generation": 2}, {"generation": 1, "deletionTimestamp": ago(1)}])
+def test_change_that_the_operator_has_not_handled_is_no_difference(cluster: DeployedCluster, metadata) -> None:
+    queue = declare(cluster, "Queue", "orders", durable=True)
+    queue["status"]["observedGeneration"] = 1
+    queue["metadata"] |= metadata
+    [line] = cluster.problems()
+    assert line.startswith("warning topology: The operator is still declaring or deleting 1 of")
+
+
+def test_each_reason_of_the_operator_is_reported_once(cluster: DeployedCluster) -> None:
+    for name, message in {"a": "401 Unauthorized", "b": "inequivalent arg", "c": "inequivalent arg"}.items():
+        refusal = {"type": "Ready", "status": "False", "message": message}
+        declare(cluster, "Queue", name, durable=True)["status"] = {"conditions": [refusal]}
+    declare(cluster, "Binding", "d")["status"] = {}
+    denied, refused, ignored = cluster.problems()
+    assert "set_permissions -p eco2" in denied
+    assert "Queue rabbitmq/b (and 1 more) is not ready" in refused
+    assert "inequivalent arg. Run: kubectl -n rabbitmq describe queue.rabbitmq.com b" in refused
+    assert "has not reported a status" in ignored
+
+
+def test_unreadable_export_is_a_warning_that_does_not_quote_it(cluster: DeployedCluster, monkeypatch) -> None:
+    run = cluster.run
+    monkeypatch.setattr(cluster, "run", lambda *words: '{"secret' if "export_definitions" in words else run(*words))
+    [line] = cluster.problems()
+    assert "warning topology: rabbitmq/eco2-rabbitmq could not be compared" in line
+    assert "secret" not in line
