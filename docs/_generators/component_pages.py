@@ -22,7 +22,7 @@ _VHOST_BEHAVIOUR = """\
 | Object | Purpose |
 |---|---|
 | Policy `queue.NAME` | Sets the limits, with priority 100. A queue holds 256 MiB, and then refuses new messages. |
-| Exchange and queue `dlq.NAME` | Keeps dead letters for 30 days. |
+| Exchange and queue `dlq.NAME` | Keeps up to 256 MiB of dead letters for 30 days. See `dead_letter_policy`. |
 | Exchange and queue `retry.NAME` | With `retry_after`, holds a message for that time and then returns it. |
 | Exchange `to.NAME` | Leads only to this queue. Retries and replays use it. |
 | [Alerts and a dashboard](../metrics.md) | They exist if the broker's `cluster` has a Prometheus. |
@@ -30,27 +30,41 @@ _VHOST_BEHAVIOUR = """\
 A message keeps its routing key on all of these routes. A quorum queue dead-letters at least once, unless you set
 `overflow` to `drop-head`. A classic queue can lose a dead letter when a broker fails.
 
+While `dlq.NAME` is full, further dead letters stay in their queue and count towards its limit. A classic or `drop-head`
+queue would drop them, so its dead-letter queue has no size limit.
+
 RabbitMQ drops a message that matches no binding. Publish with confirms and the `mandatory` flag to detect that.
 
 ## What a consumer does
 
 Consume with manual acknowledgements, and make the handler idempotent, because a message can arrive twice.
+[Client libraries](../clients.md) has complete consumers.
 
 | To | Do this | Result |
 |---|---|---|
 | Finish | `basic.ack` | The message is deleted. |
 | Give up | `basic.reject` with `requeue=false` | It goes to `dlq.NAME`. |
-| Retry at once | `basic.reject` with `requeue=true` | After `delivery_limit` redeliveries, it goes to `dlq.NAME`. |
-| Retry later | The steps below | It returns after `retry_after`. |
+| Retry | `basic.reject` with `requeue=true` | It returns up to `delivery_limit` times, and then goes to `dlq.NAME`. |
 
 A consumer that crashes or loses its connection also causes a redelivery. Classic queues have no delivery limit.
 
-To retry later:
+A redelivery is immediate unless the queue has a `redelivery_delay`. That delay also applies after a lost connection,
+and later messages overtake the delayed one. To change the longest delay, set `delayed-retry-max` in `policy`, in
+milliseconds.
+
+RabbitMQ 4.3 counts neither `basic.nack` nor a consumer timeout towards the limit. To slow such a loop, a quorum queue
+delays these redeliveries by one second by default. A queue with a single active consumer does not, to keep its order.
+Nor does one on `RabbitMQ.existing`, or on an image that is an Output or has no version in its tag. To turn the default
+off, pass `policy={"delayed-retry-type": "disabled"}`.
+
+For a delay on RabbitMQ 4.2 or in a classic queue, set `retry_after`, and republish the message:
 
 1. Read your own counter from a header, such as `retries`. If it has reached your maximum, give up. **RabbitMQ does not
     limit these retries**, because each is a new message.
 2. Publish a copy to the exchange `retry.NAME`, with the same routing key, the counter plus one, and no `user_id`.
 3. Wait for the publisher confirm, and then acknowledge the original.
+
+If you lower `retry_after`, new retries wait behind the older ones, which keep their delay.
 
 A replayed dead letter keeps its headers, and so its counter.
 
@@ -73,7 +87,7 @@ shop = Vhost(
     "shop",
     broker=RabbitMQ("mq", cluster=cluster_from_config()),
     exchanges=[Exchange(name="events", type="topic")],
-    queues=[Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="30s")],
+    queues=[Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5)],
 )
 invoicer = shop.client("invoicer", namespace="billing", pods={"app": "invoicer"}, consumes=["invoices"])
 pulumi.export("diagram", shop.diagram)
