@@ -82,7 +82,7 @@ def is_known(violation: Violation) -> bool:
 def format_violation(rule: Rule, violation: Violation) -> str:
     """Returns a message with the resource, the property, its actual and expected values, and the fix."""
     if violation.text:
-        return f"{violation.resource.title}: {violation.text}" + ("" if violation.is_notice else f". {rule.remedy}")
+        return f"{violation.resource.title}: {violation.text}"
     found = SECRET if violation.resource.is_secret(violation.property) else format_value(violation.found)
     found = found if len(found) <= LONGEST_VALUE else f"{found[:LONGEST_VALUE]} …"
     return f"{violation.resource.title}: {violation.property} is {found}, wanted {violation.wanted}. {rule.remedy}"

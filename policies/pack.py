@@ -19,10 +19,10 @@ from .decoding import decode_properties
 from .judging import Report, evaluate_rule, find_stale_exemptions
 from .registry import RULES
 from .resources import Resource, Stack
-from .rule import Rule, is_named
+from .rule import EXEMPTIONS, Rule, is_named
 from .rules.editions import enforce_edition
 from .rules.queues import enforce_queue_style
-from .stack_settings import has_only_defaults, setting_errors
+from .stack_settings import ALL, has_only_defaults, setting_errors
 
 NAME = "eco2"
 MAX_MESSAGE_BYTES = 400 * 2**20
@@ -81,7 +81,16 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         if errors := [report.message for report in found if report.edition <= self._edition]:
             context.abort(grpc.StatusCode.INVALID_ARGUMENT, " ".join(errors))
         self._misspelt = found
+        if self._levels.get(ALL) == protocol.DISABLED:
+            self._enable_rules_with_exemptions()
         return Empty()
+
+    def _enable_rules_with_exemptions(self) -> None:
+        """The engine gives an entry without a level that of "all", so one exemption would turn its whole rule off."""
+        for rule in self._rules:
+            if self._levels[rule.name] == protocol.DISABLED and self._settings.get(rule.name, {}).get(EXEMPTIONS):
+                level = protocol.EnforcementLevel.Value(rule.level.name)
+                self._levels[rule.name] = level if self._edition >= 4 else protocol.ADVISORY
 
     def ConfigureStack(self, request: Any, context: Any) -> Any:
         return protocol.AnalyzerStackConfigureResponse()

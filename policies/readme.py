@@ -7,7 +7,7 @@ from typing import Any
 from .exceptions import EXEMPT
 from .registry import RULES
 from .resources import format_value
-from .rule import Rule
+from .rule import EXEMPTIONS, Rule
 from .stack_settings import LEVEL, list_stack_names, load_settings
 
 README = Path(__file__).with_name("README.md")
@@ -42,7 +42,8 @@ def _format_rule_row(rule: Rule) -> str:
 
 def _describe_settings(rule: Rule) -> Iterator[str]:
     for name, setting in rule.settings.items():
-        yield f"`{name}`: {setting.description} ({_setting_values(rule.name, name, setting.default)})"
+        if name != EXEMPTIONS:
+            yield f"`{name}`: {setting.description} ({_setting_values(rule.name, name, setting.default)})"
 
 
 def _setting_values(rule: str, name: str, default: Any) -> str:

@@ -110,7 +110,7 @@ class Violation:
     edition: int = 1
     """The edition of the pack that added its check."""
     text: str = ""
-    """Replaces the property and its values in the message, for a violation that concerns several objects."""
+    """Replaces the property, its values and the rule's remedy in the message."""
     is_notice: bool = False
     """A notice never blocks, because the stack alone does not prove a mistake."""
 
@@ -236,6 +236,10 @@ class Resource(Part):
     def is_in_vhost_component(self) -> bool:
         return "eco2:rabbitmq:Vhost" in self._types
 
+    @property
+    def is_in_celery_app(self) -> bool:
+        return "eco2:celery:CeleryApp" in self._types
+
     @cached_property
     def has_queue_style(self) -> bool:
         """Whether Eco² has designed it, for a ``CeleryApp`` or for its own vhost. The analyzer adds those that opt in.
@@ -245,7 +249,7 @@ class Resource(Part):
         if "eco2:topology:Topology" not in self._types or self.is_in_vhost_component:
             return False
         is_own = known_or_none(self.get("spec.vhost")) == "eco2" and self.name.startswith(f"{self.kind.lower()}-")
-        return is_own or "eco2:celery:CeleryApp" in self._types
+        return is_own or self.is_in_celery_app
 
     @property
     def object_name(self) -> str:

@@ -43,12 +43,16 @@ class Setting:
         return {"default": self.default, "description": self.description, **types[type(self.default)]}
 
 
+EXEMPT = Setting({}, "the reason for each exempt resource")
+"""A rule lists this setting only if its function needs the exemptions."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Rule:
     name: str
     description: str
     remedy: str
-    """How to fix a violation. It is appended to every message."""
+    """How to fix a violation. It is appended to every message that has no text of its own."""
     check: Callable[..., Violations]
     """The rule's function, which receives the settings as keyword arguments."""
     settings: Mapping[str, Setting]
@@ -68,7 +72,7 @@ class Rule:
     @property
     def schema(self) -> dict[str, Any]:
         """The JSON Schema of each setting."""
-        settings = {**self.settings, EXEMPTIONS: Setting({}, "the reason for each exempt resource")}
+        settings = {**self.settings, EXEMPTIONS: EXEMPT}
         return {name: setting.schema for name, setting in settings.items()}
 
     def find_violations(self, subject: Resource | Stack, given: Mapping[str, Any]) -> Violations:

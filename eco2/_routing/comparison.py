@@ -1,13 +1,13 @@
 """Runs a check for each series, to find out which of its problems depend on the series."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import replace
 
 from .objects import Problem, Problems
 from .series import BEHAVIOURS, OLDEST, Behaviour, format_series, is_modelled
 from .vhost import Vhost
 
-OTHER_SERIES = "the broker's series differs in this"
+OTHER_SERIES = "the broker runs a series that supports it"
 
 
 def check_with_series(vhost: Vhost, check: Callable[[Vhost], Problems]) -> Problems:
@@ -17,16 +17,21 @@ def check_with_series(vhost: Vhost, check: Callable[[Vhost], Problems]) -> Probl
         yield from own
         return
     possible = {entry: list(check(replace(vhost, series=None, assumed=entry))) for entry in BEHAVIOURS}
-    shared = set.intersection(*map(set, possible.values()))
+    shared = set.intersection(*(set(map(_identify, problems)) for problems in possible.values()))
     relevant = {vhost.behaviour: own} if vhost.series else possible
     yield from dict.fromkeys(
-        problem if problem in shared else _name_series(problem, entry, is_certain=is_modelled(vhost.series))
+        problem if _identify(problem) in shared else _name_series(problem, entry, is_certain=is_modelled(vhost.series))
         for entry, problems in relevant.items()
         for problem in problems
     )
 
 
+def _identify(problem: Problem) -> Hashable:
+    """Two series may refuse the same value with different texts, because they allow different ranges."""
+    return problem.subject, problem.target, problem.group
+
+
 def _name_series(problem: Problem, entry: Behaviour, *, is_certain: bool) -> Problem:
     doubts = dict.fromkeys(filter(None, (problem.doubt, "" if is_certain else OTHER_SERIES)))
     text = f"on {format_series(entry.series)}, {problem.text}"
-    return Problem(problem.subject, text, ", or if ".join(doubts), depends_on_broker=True)
+    return replace(problem, text=text, doubt=", or if ".join(doubts), depends_on_broker=True)

@@ -3,6 +3,7 @@
 import re
 from itertools import permutations
 
+from .causes import Cause
 from .comparison import check_with_series
 from .keys import ANY, has_wildcard, parse_pattern
 from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
@@ -75,7 +76,8 @@ def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_
         text += ", and drops rejected messages"
     is_for_others = is_used and (winner or kind == STREAM)
     is_mistake = policy.is_for_one_name or (missed and not is_for_others)
-    yield Problem(policy, text, vhost.get_type_doubt(target) if is_mistake else "the policy is meant for other queues")
+    doubt = vhost.get_type_doubt(target) if is_mistake else "the policy is meant for other queues"
+    yield Problem(Cause.UNSUPPORTED_POLICY, policy, text, doubt, root=f"{kind} {keys}", target=target.name)
 
 
 def _check_overridden(
@@ -83,18 +85,21 @@ def _check_overridden(
 ) -> Problems:
     kind = vhost.get_type(target)
     wanted = vhost.behaviour.select_effective(policy.definition, kind)
+    root = winner.name if policy.is_for_one_name else policy.name
     if policy.priority == winner.priority:
         if wanted != vhost.behaviour.select_effective(winner.definition, kind):
             names = " and ".join(sorted((policy.name, winner.name)))
             text = f"the policies {names} match {target.name} with the same priority, so either one is ignored"
-            yield Problem(policy, text, vhost.get_type_doubt(target))
+            doubt = vhost.get_type_doubt(target)
+            yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=f"tie with {root}", target=target.name)
         return
     missed = [key for key in wanted if not vhost.find_source(target, key)]
     loses_safety_net = target not in keepers and any(key in missed for key in _SAFETY_NETS)
     if loses_safety_net or (not is_used and (missed or policy.is_for_one_name)):
         keys = ", ".join(missed or policy.definition)
         text = f"only the policy {winner.name} applies to {target.name}, which does not get {keys} from {policy.name}"
-        yield Problem(policy, text, "" if loses_safety_net and not is_used else INTENDED)
+        doubt = "" if loses_safety_net and not is_used else INTENDED
+        yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=root, target=target.name)
 
 
 def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
@@ -103,20 +108,20 @@ def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
         if setting and not set(setting.types) & set(APPLY_TO[policy.apply_to]):
             is_reported = all(vhost.behaviour.find_unsupported({key: None}, kind) for kind in APPLY_TO[policy.apply_to])
             if not is_reported:
-                yield Problem(policy, f"{key} has no effect on {policy.apply_to}")
+                yield Problem(Cause.IGNORED_SETTING, policy, f"{key} has no effect on {policy.apply_to}")
 
 
 def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> list[Problem]:
     if named and policy.is_for_one_name:
         text = f"it applies only to {policy.apply_to}, but the type of {named.name} is {vhost.get_type(named)}"
-        return [Problem(policy, text, vhost.get_type_doubt(named))]
+        return [Problem(Cause.UNUSED_POLICY, policy, text, vhost.get_type_doubt(named))]
     if misplaced := list(_check_scope(vhost, policy)):
         return misplaced
     text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
     for key in _SAFETY_NETS:
-        if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges:
+        if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges and name not in vhost.existing:
             text += f", and its {key} {name} is not declared either"
-    return [Problem(policy, text, DECLARED_ELSEWHERE)]
+    return [Problem(Cause.UNUSED_POLICY, policy, text, DECLARED_ELSEWHERE)]
 
 
 def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
@@ -128,12 +133,24 @@ def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
             intended = find_intended(name, known)
             remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
             text = f"a queue ignores the argument {name}{remark}"
-            yield Problem(queue, text, "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it")
+            doubt = "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it"
+            yield Problem(Cause.IGNORED_ARGUMENT, queue, text, doubt)
         elif known[name].accepts_any_argument and not known[name].values.accepts(value):
-            yield Problem(queue, f"{name} is {value!r}, but works only with {known[name].values.description}")
+            yield Problem(
+                Cause.IGNORED_ARGUMENT,
+                queue,
+                f"{name} is {value!r}, but works only with {known[name].values.description}",
+                root=name,
+            )
         elif policy and policy.is_for_one_name and policy.definition.get(key, value) != value:
             text = f"the argument {name} of {queue.name} contradicts the policy {policy.name}"
-            yield Problem(queue, f"{text}, and {vhost.settings[queue].get(key)!r} applies", INTENDED)
+            yield Problem(
+                Cause.IGNORED_ARGUMENT,
+                queue,
+                f"{text}, and {vhost.settings[queue].get(key)!r} applies",
+                INTENDED,
+                root=name,
+            )
 
 
 def _check_exchange_arguments(vhost: Vhost, exchange: Exchange) -> Problems:
@@ -142,10 +159,15 @@ def _check_exchange_arguments(vhost: Vhost, exchange: Exchange) -> Problems:
         intended = find_intended(name, known)
         if intended or name in vhost.behaviour.arguments or name in vhost.behaviour.policy_keys:
             doubt = "its queues have that setting themselves" if name in _STORAGE_ARGUMENTS else ""
-            yield Problem(exchange, f"an exchange ignores the argument {name}{format_suggestion(intended)}", doubt)
+            yield Problem(
+                Cause.IGNORED_ARGUMENT,
+                exchange,
+                f"an exchange ignores the argument {name}{format_suggestion(intended)}",
+                doubt,
+            )
         elif not exchange.type.startswith("x-"):
             text = f"a {exchange.type} exchange ignores the argument {name}"
-            yield Problem(exchange, text, "a plugin or a client reads it")
+            yield Problem(Cause.IGNORED_ARGUMENT, exchange, text, "a plugin or a client reads it")
 
 
 def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
@@ -163,7 +185,14 @@ def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
     for key, reason in reasons.items():
         if source := vhost.find_source(queue, key):
             doubt = _FOR_OTHER_QUEUES if _is_shared(source) and "dead-letter-exchange" in reason else ""
-            yield Problem(source, f"{queue.name} ignores {key}: {settings[key]}, because {reason}", doubt)
+            yield Problem(
+                Cause.IGNORED_SETTING,
+                source,
+                f"{queue.name} ignores {key}: {settings[key]}, because {reason}",
+                doubt,
+                root=f"{key} {reason}",
+                target=queue.name,
+            )
 
 
 def _check_delayed_retry(vhost: Vhost, queue: Queue) -> Problems:
@@ -173,7 +202,14 @@ def _check_delayed_retry(vhost: Vhost, queue: Queue) -> Problems:
     for key, needed in permutations(("delayed-retry-type", "delayed-retry-min")):
         if key in settings and needed not in settings and (source := vhost.find_source(queue, key)):
             doubt = _FOR_OTHER_QUEUES if _is_shared(source) else ""
-            yield Problem(source, f"{queue.name} ignores {key}, because it has no {needed}", doubt)
+            yield Problem(
+                Cause.IGNORED_SETTING,
+                source,
+                f"{queue.name} ignores {key}, because it has no {needed}",
+                doubt,
+                root=key,
+                target=queue.name,
+            )
 
 
 def _is_shared(source: Declared) -> bool:
@@ -187,7 +223,12 @@ def _check_quorum_keys(vhost: Vhost, queue: Queue) -> Problems:
     if policy and kind != QUORUM and QUORUM in APPLY_TO[policy.apply_to]:
         for key in vhost.behaviour.select_effective(policy.definition, QUORUM):
             if key in vhost.behaviour.policy_keys and vhost.behaviour.policy_keys[key].types == (QUORUM,):
-                yield Problem(policy, f"{key} has no effect on the {kind} queues that it matches", _FOR_OTHER_QUEUES)
+                yield Problem(
+                    Cause.IGNORED_SETTING,
+                    policy,
+                    f"{key} has no effect on the {kind} queues that it matches",
+                    _FOR_OTHER_QUEUES,
+                )
 
 
 def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:
@@ -195,27 +236,44 @@ def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:
     pattern = parse_pattern(binding.key)
     literal = f"so {binding.destination} gets only messages whose key is literally {binding.key}"
     if kind == "direct" and has_wildcard(pattern):
-        yield Problem(binding, f"the direct exchange {exchange.name} has no wildcards, {literal}")
+        yield Problem(
+            Cause.IGNORED_WILDCARD,
+            binding,
+            f"the direct exchange {exchange.name} has no wildcards, {literal}",
+            root=exchange.name,
+        )
     elif kind == "topic" and any(isinstance(word, str) and re.search(r"[*#]", word) for word in pattern):
-        yield Problem(binding, f"a wildcard must be a whole word between dots, {literal}")
-    elif kind in ("fanout", "headers") and pattern not in ((), ANY) and not binding.conditions:
+        yield Problem(Cause.IGNORED_WILDCARD, binding, f"a wildcard must be a whole word between dots, {literal}")
+    elif kind == "headers" and pattern not in ((), ANY) and not binding.conditions:
         text = f"the {kind} exchange {exchange.name} ignores the key {binding.key}"
         if binding.key not in (binding.source, binding.destination):
-            yield Problem(binding, f"{text}, so {binding.destination} gets every message", INTENDED)
+            yield Problem(
+                Cause.IGNORED_CONDITION,
+                binding,
+                f"{text}, so {binding.destination} gets every message",
+                INTENDED,
+                root=exchange.name,
+            )
 
 
 def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:
     kind = exchange.routing_type
     if kind in ("direct", "fanout", "topic") and "x-match" in binding.arguments:
-        yield Problem(binding, f"the {kind} exchange {exchange.name} does not compare headers")
+        yield Problem(Cause.IGNORED_CONDITION, binding, f"the {kind} exchange {exchange.name} does not compare headers")
     if kind != "headers":
         return
     for name, value in binding.conditions.items():
         if "x-match" not in binding.arguments and value in MATCH_MODES and find_intended(name, ["x-match"]):
-            yield Problem(binding, f"{exchange.name} takes {name} for a header{format_suggestion('x-match')}")
+            yield Problem(
+                Cause.IGNORED_CONDITION,
+                binding,
+                f"{exchange.name} takes {name} for a header{format_suggestion('x-match')}",
+            )
     if skipped := sorted(binding.arguments.keys() - binding.conditions.keys() - {"x-match"}):
         yield Problem(
-            binding, f"{exchange.name} ignores {', '.join(skipped)} unless x-match is all-with-x or any-with-x"
+            Cause.IGNORED_CONDITION,
+            binding,
+            f"{exchange.name} ignores {', '.join(skipped)} unless x-match is all-with-x or any-with-x",
         )
     elif binding.match_mode.startswith("any") and not binding.conditions:
-        yield Problem(binding, "x-match is any, but it lists no header, so no message matches")
+        yield Problem(Cause.IGNORED_CONDITION, binding, "x-match is any, but it lists no header, so no message matches")

@@ -5,32 +5,66 @@ not delivering the message.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, partial
+from itertools import islice
+from typing import NamedTuple
 
-from .objects import Problem, Problems, Queue
-from .router import Arrival
+from .causes import Cause
+from .objects import MOST_NAMES, Problem, Problems, Queue, format_names
+from .retries import find_copied_retries
+from .router import Arrival, Message
 from .traffic import Traffic
 
-Graph = Mapping[Arrival, list[Arrival]]
+_Node = Arrival | Message
+_Graph = Mapping[_Node, Sequence[_Node]]
+"""An arrival leads to its dead letter, and a message to its arrivals."""
+_DROPPED = "where the broker detects the cycle and never delivers it"
+
+
+class _Fate(NamedTuple):
+    """Where a message goes if nobody consumes it."""
+
+    passed: dict[Queue, None]
+    """The queues in which it expires, in order."""
+    resting: set[Queue]
+    """Up to two of the queues in which it stays."""
 
 
 def find_loops(traffic: Traffic) -> Problems:
-    for cycle in _find_cycles(_select_doomed(traffic)):
-        text = f"a message that expires in {_describe(cycle)}, where the broker detects the cycle and never delivers it"
+    doomed = _select_doomed(traffic)
+    yield from _find_expiry_cycles(traffic, doomed)
+    yield from _find_rejection_loops(traffic)
+    yield from _find_dropped_returns(traffic, doomed)
+    yield from find_copied_retries(traffic)
+
+
+def _find_expiry_cycles(traffic: Traffic, doomed: _Graph) -> Problems:
+    for cycle in _find_cycles(doomed):
         queue = cycle[0].queue
         is_retention = len(cycle) == 1 and queue in traffic.keepers and "x-message-ttl" in queue.arguments
-        yield _make_problem(traffic, cycle, text, "the TTL is meant to delete dead letters" if is_retention else "")
-    for cycle in _find_cycles(traffic.successors):
-        queue = cycle[0].queue
-        if len(cycle) == 1 and not traffic.has_ttl(queue):
-            doubt = _find_doubt_about_return(traffic, queue)
-            yield _make_problem(traffic, cycle, f"a message rejected in {_describe(cycle)} at once, without end", doubt)
-        elif consumed := [index for index, arrival in enumerate(cycle) if not traffic.has_ttl(arrival.queue)]:
-            cycle = _rotate(cycle, consumed[0])
-            text = f"a message rejected in {_describe(cycle)}, and no delivery limit counts these rounds"
-            if len(consumed) == 1 and traffic.vhost.settings[cycle[0].queue].get("delivery-limit", -1) >= 0:
-                text += ". A message that is requeued beyond the limit takes the same way, but never returns"
-            yield _make_problem(traffic, cycle, text, "the consumer limits them, for example with the header x-death")
+        doubt = "the TTL is meant to delete dead letters" if is_retention else ""
+        text = f"a message that expires in {_describe([stop.queue for stop in cycle])}, {_DROPPED}"
+        yield _make_problem(traffic, Cause.EXPIRY_CYCLE, cycle[0], text, doubt)
+
+
+def _find_rejection_loops(traffic: Traffic) -> Problems:
+    """Reports the cycles without a delay. One with a delay is the usual design for retries."""
+    graph: dict[_Node, Sequence[_Node]] = {}
+    deliveries = {message: set(arrivals) for message, arrivals in traffic.deliveries.items()}
+    for arrival, message in traffic.dead_letters.items():
+        queue = arrival.queue
+        if traffic.has_ttl(queue):
+            continue
+        if arrival in deliveries[message]:
+            text = f"a message rejected in {_describe([queue])} at once, without end"
+            yield _make_problem(traffic, Cause.REJECTION_LOOP, arrival, text, _find_doubt_about_return(traffic, queue))
+        else:
+            graph |= {arrival: [message], message: traffic.deliveries[message]}
+    for cycle in _find_cycles(graph):
+        text = f"a message rejected in {_describe([stop.queue for stop in cycle])}, and no queue has a TTL to delay it"
+        doubt = "the messages have their own expiration, or a consumer limits the rounds"
+        yield _make_problem(traffic, Cause.REJECTION_LOOP, cycle[0], text, doubt)
 
 
 def _find_doubt_about_return(traffic: Traffic, queue: Queue) -> str:
@@ -40,51 +74,96 @@ def _find_doubt_about_return(traffic: Traffic, queue: Queue) -> str:
     return "no consumer rejects messages there" if queue in traffic.keepers else ""
 
 
-def _make_problem(traffic: Traffic, cycle: list[Arrival], text: str, doubt: str) -> Problem:
-    queue = cycle[0].queue
-    if cycle[0] in traffic.guesses and "dead-letter-routing-key" not in traffic.vhost.settings[queue]:
+def _find_dropped_returns(traffic: Traffic, doomed: _Graph) -> Problems:
+    """Reports the messages that leave a queue without a rejection, and that no other queue keeps."""
+    find_fate = cache(partial(_find_fate, traffic))
+    reported = {node.queue for node in doomed if isinstance(node, Arrival)}
+    for arrival, message in traffic.dead_letters.items():
+        queue = arrival.queue
+        if queue not in reported and traffic.vhost.list_limits(queue):
+            problems = (_check_fate(traffic, arrival, find_fate(sample)) for sample in message.list_samples())
+            if problem := next(filter(None, problems), None):
+                reported.add(queue)
+                yield problem
+
+
+def _check_fate(traffic: Traffic, arrival: Arrival, fate: _Fate) -> Problem | None:
+    queue = arrival.queue
+    path = _describe([queue, *islice((other for other in fate.passed if other is not queue), MOST_NAMES)])
+    if queue in fate.passed and not fate.resting:
+        text = f"a message that expires in {path}, {_DROPPED}"
+        return _make_problem(traffic, Cause.EXPIRY_CYCLE, arrival, text, "a consumer gets it or a copy in time")
+    if fate.passed and fate.resting == {queue}:
+        key, limit = next(iter(traffic.vhost.list_limits(queue).items()))
+        text = f"a message beyond the {key} of {limit} in {path}, {_DROPPED}"
+        return _make_problem(traffic, Cause.LIMIT_CYCLE, arrival, text, "such a message is disposable", root=key)
+    return None
+
+
+def _find_fate(traffic: Traffic, message: Message) -> _Fate:
+    fate = _Fate({}, set())
+    pending = [message]
+    seen = {message}
+    for current in pending:
+        for arrival in traffic.route(current).arrivals:
+            if not traffic.has_ttl(arrival.queue) or not (onward := traffic.router.dead_letter(arrival)):
+                fate.resting.add(arrival.queue)
+                if len(fate.resting) > 1:
+                    return fate
+                continue
+            fate.passed[arrival.queue] = None
+            if onward not in seen:
+                seen.add(onward)
+                pending.append(onward)
+    return fate
+
+
+def _make_problem(traffic: Traffic, cause: Cause, start: Arrival, text: str, doubt: str, root: str = "") -> Problem:
+    queue = start.queue
+    if traffic.has_guessed_key(start):
         doubt = doubt or "publishers use other keys"
-    return Problem(traffic.vhost.find_source(queue, "dead-letter-exchange") or queue, text, doubt)
+    source = traffic.vhost.find_source(queue, "dead-letter-exchange") or queue
+    root = root or traffic.dead_letters[start].exchange or "amq.default"
+    return Problem(cause, source, text, doubt, root=root, target=queue.name)
 
 
-def _describe(cycle: list[Arrival]) -> str:
-    first, *others = (arrival.queue.name for arrival in cycle)
-    return f"{first} goes to {', '.join(others)} and back to {first}" if others else f"{first} returns to {first}"
+def _describe(cycle: Sequence[Queue]) -> str:
+    first, *others = (queue.name for queue in cycle)
+    return f"{first} goes to {format_names(others)} and back to {first}" if others else f"{first} returns to {first}"
 
 
-def _select_doomed(traffic: Traffic) -> Graph:
-    """Returns the arrivals from which every copy of a message keeps expiring."""
+def _select_doomed(traffic: Traffic) -> _Graph:
+    """Returns the part of the traffic from which every copy of a message keeps expiring."""
+    graph: dict[_Node, Sequence[_Node]] = {}
+    for arrival, message in traffic.dead_letters.items():
+        if traffic.has_ttl(arrival.queue) and traffic.deliveries[message] and not traffic.route(message).is_incomplete:
+            graph |= {arrival: [message], message: traffic.deliveries[message]}
     predecessors = defaultdict(list)
-    for arrival, successors in traffic.successors.items():
+    for node, successors in graph.items():
         for successor in successors:
-            predecessors[successor].append(arrival)
-    doomed = dict(traffic.successors)
-    safe = [arrival for arrival, successors in doomed.items() if not successors or not traffic.has_ttl(arrival.queue)]
-    for arrival in safe:
-        if doomed.pop(arrival, None) is not None:
-            safe += predecessors[arrival]
-    return doomed
+            predecessors[successor].append(node)
+    safe = [node for node in predecessors if node not in graph]
+    for node in safe:
+        safe += [predecessor for predecessor in predecessors[node] if graph.pop(predecessor, None)]
+    return graph
 
 
-def _find_cycles(graph: Graph) -> Iterator[list[Arrival]]:
+def _find_cycles(graph: _Graph) -> Iterator[list[Arrival]]:
     """Searches depth-first, without recursion. Each cycle starts at the queue whose name sorts first."""
     seen = set()
-    path: dict[Arrival, int] = {}
+    path: dict[_Node, int] = {}
     branches = [iter(graph)]
     while branches:
-        arrival = next(branches[-1], None)
-        if arrival is None:
+        node = next(branches[-1], None)
+        if node is None:
             branches.pop()
             if path:
                 path.popitem()
-        elif arrival in path:
-            cycle = list(path)[path[arrival] :]
-            yield _rotate(cycle, cycle.index(min(cycle, key=lambda stop: stop.queue.name)))
-        elif arrival not in seen:
-            seen.add(arrival)
-            path[arrival] = len(path)
-            branches.append(iter(graph[arrival]))
-
-
-def _rotate(cycle: list[Arrival], start: int) -> list[Arrival]:
-    return [*cycle[start:], *cycle[:start]]
+        elif node in path:
+            cycle = [stop for stop in list(path)[path[node] :] if isinstance(stop, Arrival)]
+            start = cycle.index(min(cycle, key=lambda stop: stop.queue.name))
+            yield [*cycle[start:], *cycle[:start]]
+        elif node not in seen:
+            seen.add(node)
+            path[node] = len(path)
+            branches.append(iter(graph.get(node, ())))

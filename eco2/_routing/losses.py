@@ -1,33 +1,30 @@
 """Finds the ways in which the broker loses a message."""
 
+from .causes import Cause
+from .dead_ends import list_dead_ends
 from .ignored import INTENDED
-from .keys import ANY, Keys, format_keys, list_samples
-from .objects import Binding, Destination, Exchange, Problem, Problems, Queue
-from .refusals import DECLARED_ELSEWHERE
-from .router import DEFAULT_EXCHANGE, Arrival, Message
-from .settings import STREAM
+from .objects import Destination, Problem, Problems, Queue
+from .settings import CLASSIC, STREAM
 from .traffic import Traffic
+from .unused_routes import find_unused_routes
 from .vhost import BUILT_IN, Vhost
 
-_BOUND_ELSEWHERE = "another stack or a client adds a binding"
-_OTHER_KEYS = "publishers use only keys that do match"
-_MOST_STOPS = 3
+CHECKED_BY_HAND = "you have checked them yourself"
 _SHORTEST_RETENTION = 3_600_000
 """A shorter TTL on a queue of dead letters suggests a retry delay."""
 
 
 def find_losses(traffic: Traffic) -> Problems:
     vhost = traffic.vhost
-    yield from _check_all_dead_letters(traffic)
+    dead_ends = list_dead_ends(traffic)
+    yield from dead_ends
+    yield from find_unused_routes(traffic, dead_ends)
     last_keepers = _find_last_keepers(traffic)
     for queue in vhost.queues.values():
-        yield from _check_lifetime(traffic, queue, is_last_keeper=queue in last_keepers)
-        yield from _check_limits(traffic, queue)
-    for exchange in vhost.exchanges.values():
-        yield from _check_exchange(traffic, exchange)
-    for binding in vhost.list_objects(Binding):
-        if not binding.to_queue and binding.destination in vhost.exchanges:
-            yield from _check_forwarding(traffic, binding)
+        yield from _check_lifetime(vhost, queue, is_last_keeper=queue in last_keepers)
+        yield from _check_limits(traffic, queue, is_last_keeper=queue in last_keepers)
+    yield from _find_transient_exchanges(vhost)
+    yield from _find_unchecked(traffic)
 
 
 def list_discards(vhost: Vhost, target: Destination) -> dict[str, str]:
@@ -35,7 +32,7 @@ def list_discards(vhost: Vhost, target: Destination) -> dict[str, str]:
     settings = vhost.settings[target]
     if not isinstance(target, Queue):
         text = f"{target.name} drops a message that matches no binding"
-        return {} if settings.get("alternate-exchange") or _is_unused(vhost, target) else {"unroutable": text}
+        return {} if settings.get("alternate-exchange") or vhost.is_unused(target) else {"unroutable": text}
     discards = {text: text for text in _describe_limits(vhost, target).values()}
     if "dead-letter-exchange" not in settings:
         discards |= dict.fromkeys(("rejection", "failure"), f"{target.name} drops a rejected message")
@@ -44,101 +41,22 @@ def list_discards(vhost: Vhost, target: Destination) -> dict[str, str]:
     return discards
 
 
-def _is_unused(vhost: Vhost, exchange: Destination) -> bool:
-    return exchange.name in BUILT_IN and exchange.name not in vhost.bindings
+def _find_transient_exchanges(vhost: Vhost) -> Problems:
+    for exchange in vhost.exchanges.values():
+        if not exchange.durable and exchange.name in vhost.bindings and not vhost.behaviour.requires_khepri:
+            text = f"{exchange.name} is not durable, so a restart can delete it with its bindings"
+            doubt = "the broker stores its metadata in Khepri"
+            yield Problem(Cause.TRANSIENT_EXCHANGE, exchange, text, doubt, root="durable")
 
 
-def _describe_stops(exchanges: list[str]) -> str:
-    first, *others = exchanges or ["the default exchange"]
-    if len(others) > _MOST_STOPS:
-        return f"{first} and on to {len(others)} other exchanges"
-    return f"{first} and on to {', '.join(others)}" if others else first
-
-
-def _describe_keys(keys: Keys) -> str:
-    if keys == ANY:
-        return "the publisher's key"
-    return f"the key {format_keys(keys)}" if keys else "an empty key"
-
-
-def _check_all_dead_letters(traffic: Traffic) -> Problems:
-    """Reports an overlap of patterns only if it adds something to what is known about its queue."""
-    reported: set[tuple[Queue, str]] = set()
-    for arrival in sorted(traffic.successors, key=lambda arrival: traffic.is_overlap(arrival.keys)):
-        for problem in _check_dead_letters(traffic, arrival):
-            if (arrival.queue, problem.doubt) not in reported or not traffic.is_overlap(arrival.keys):
-                reported.add((arrival.queue, problem.doubt))
-                yield problem
-
-
-def _is_delay_level(traffic: Traffic, queue: Queue, message: Message) -> bool:
-    """Recognises a cascade in which the key selects or skips the next delay. Only its last level is reported."""
-    route = traffic.route(message)
-    selects = any(traffic.has_ttl(target.queue) for target in route.arrivals)
-    skips = any(not binding.to_queue and binding.source == message.exchange for binding in route.bindings)
-    has_own_queue = any(binding.to_queue and binding.source == message.exchange for binding in route.bindings)
-    return traffic.has_ttl(queue) and selects and skips and has_own_queue
-
-
-def _check_dead_letters(traffic: Traffic, arrival: Arrival) -> Problems:
-    queue = arrival.queue
-    message = traffic.router.dead_letter(arrival)
-    # In a shared retry queue, the key is by design the name of the queue to return to.
-    if not message or (message == (DEFAULT_EXCHANGE, ANY) and traffic.has_ttl(queue)):
-        return
-    if not _is_delay_level(traffic, queue, message) and (dead_end := _find_dead_end(traffic, message)):
-        path, doubt = dead_end
-        has_own_key = "dead-letter-routing-key" in traffic.vhost.settings[queue]
-        if arrival in traffic.guesses and not has_own_key:
-            doubt = doubt or _OTHER_KEYS
-        event = "rejected or expired" if traffic.has_ttl(queue) else "rejected"
-        source = traffic.vhost.find_source(queue, "dead-letter-exchange")
-        yield Problem(source or queue, f"a message {event} in {queue.name} {path}", doubt)
-
-
-def _find_dead_end(traffic: Traffic, message: Message) -> tuple[str, str] | None:
-    """Returns the path of a message that reaches no queue, and the doubt about it."""
-    samples = (traffic.route(Message(message.exchange, key)) for key in list_samples(message.keys))
-    if all(sample.arrivals for sample in samples):
-        return None
-    vhost = traffic.vhost
-    route = traffic.route(message)
-    stops = list(dict.fromkeys(route.exchanges))
-    path = f"goes to {_describe_stops(stops)} with {_describe_keys(message.keys)}"
-    if route.arrivals:
-        return f"{path}, which reaches a queue only for some keys", _OTHER_KEYS
-    if route.is_conditional:
-        return f"{path}, where its headers or a plugin decide", "every message matches a binding"
-    if route.missing:
-        doubt = DECLARED_ELSEWHERE if any(map(vhost.may_be_external, route.missing)) else ""
-        return f"goes to {_describe_stops([*stops[:1], route.missing[0]])}, which is not declared", doubt
-    if message.exchange == DEFAULT_EXCHANGE:
-        doubt = DECLARED_ELSEWHERE if vhost.may_be_external(format_keys(message.keys)) else ""
-        return f"{path}, which is not the name of a queue", doubt
-    is_shared = any(vhost.may_be_external(name) for name in stops if name in BUILT_IN or name not in vhost.bindings)
-    return f"{path}, which matches no binding", _BOUND_ELSEWHERE if is_shared else ""
-
-
-def _check_exchange(traffic: Traffic, exchange: Exchange) -> Problems:
-    vhost = traffic.vhost
-    if alternate := vhost.settings[exchange].get("alternate-exchange"):
-        source = vhost.find_source(exchange, "alternate-exchange") or exchange
-        if not _is_unused(vhost, exchange) and (dead_end := _find_dead_end(traffic, Message(alternate, ANY))):
-            path, doubt = dead_end
-            yield Problem(source, f"a message that {exchange.name} cannot route {path}", doubt)
-    elif exchange.name not in BUILT_IN and exchange.name not in vhost.bindings and exchange.type != "fanout":
-        yield Problem(exchange, f"{exchange.name} has no binding, so it drops every message", _BOUND_ELSEWHERE)
-    if not exchange.durable and exchange.name in vhost.bindings and not vhost.behaviour.requires_khepri:
-        text = f"{exchange.name} is not durable, so a restart can delete it with its bindings"
-        yield Problem(exchange, text, "the broker stores its metadata in Khepri")
-
-
-def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
-    """The second exchange may filter, so only a binding that delivers nothing is reported."""
-    message = Message(binding.destination, traffic.router.get_keys(binding))
-    route = traffic.route(message)
-    if not route.arrivals and not route.is_conditional and (dead_end := _find_dead_end(traffic, message)):
-        yield Problem(binding, f"a message from {binding.source} {dead_end[0]}", _BOUND_ELSEWHERE)
+def _find_unchecked(traffic: Traffic) -> Problems:
+    for policy in traffic.vhost.unreadable_policies:
+        text = "its routes were not checked, because its pattern has an unsupported syntax"
+        yield Problem(Cause.NOT_CHECKED, policy, text, CHECKED_BY_HAND)
+    for exchange in traffic.router.list_incomplete_exchanges():
+        text = f"{exchange.name} has too many overlapping patterns, so some keys that match several were not followed"
+        subject = traffic.vhost.bindings[exchange.name][0] if exchange.name in BUILT_IN else exchange
+        yield Problem(Cause.NOT_CHECKED, subject, text, CHECKED_BY_HAND, root="overlaps", target=exchange.name)
 
 
 def _find_last_keepers(traffic: Traffic) -> set[Queue]:
@@ -152,39 +70,54 @@ def _is_temporary(vhost: Vhost, queue: Queue) -> bool:
     return queue.auto_delete or "expires" in settings or settings.get("overflow") == "drop-head"
 
 
-def _check_lifetime(traffic: Traffic, queue: Queue, *, is_last_keeper: bool) -> Problems:
+def _check_lifetime(vhost: Vhost, queue: Queue, *, is_last_keeper: bool) -> Problems:
     """Nobody is expected to consume a queue of dead letters continuously."""
     doubt = "" if is_last_keeper else "it always has a consumer, or its messages are disposable"
-    if source := traffic.vhost.find_source(queue, "expires"):
-        idle = traffic.vhost.settings[queue]["expires"]
-        yield Problem(
-            source, f"expires deletes {queue.name} and its messages after {idle} ms without a consumer", doubt
-        )
+    if source := vhost.find_source(queue, "expires"):
+        idle = vhost.settings[queue]["expires"]
+        text = f"expires deletes {queue.name} and its messages after {idle} ms without a consumer"
+        yield Problem(Cause.TEMPORARY_QUEUE, source, text, doubt, root="expires", target=queue.name)
     if queue.auto_delete:
-        yield Problem(queue, f"{queue.name} is deleted with its messages when its last consumer disconnects", doubt)
+        text = f"{queue.name} is deleted with its messages when its last consumer disconnects"
+        yield Problem(Cause.TEMPORARY_QUEUE, queue, text, doubt, root="auto-delete")
+    elif not queue.durable and vhost.get_type(queue) == CLASSIC:
+        text = f"{queue.name} is not durable, so a restart of the broker deletes its messages"
+        yield Problem(Cause.TRANSIENT_QUEUE, queue, text, queue.durability_doubt or INTENDED, root="durable")
 
 
-def _check_limits(traffic: Traffic, queue: Queue) -> Problems:
-    """Skips retention: that of streams, of dead letters, and of queues that ask for ``drop-head``."""
+def _check_limits(traffic: Traffic, queue: Queue, *, is_last_keeper: bool) -> Problems:
+    """Skips retention: that of streams and of dead letters, and a length at which a queue asks for ``drop-head``."""
     vhost = traffic.vhost
     settings = vhost.settings[queue]
-    if vhost.get_type(queue) == STREAM or settings.get("overflow") == "drop-head":
+    drops_head = settings.get("overflow") == "drop-head"
+    has_copies = drops_head and queue in traffic.keepers and not is_last_keeper
+    if vhost.get_type(queue) == STREAM:
         return
     for key, text in _describe_limits(vhost, queue).items():
+        source = vhost.find_source(queue, key)
         is_retention = key == "message-ttl" and queue in traffic.keepers and settings[key] >= _SHORTEST_RETENTION
-        if not is_retention and (source := vhost.find_source(queue, key)):
-            yield Problem(source, text, INTENDED)
+        if not source:
+            if vhost.is_complete:
+                yield _explain_default_limit(traffic, queue)
+        elif key.startswith("max-length"):
+            if not drops_head:
+                yield Problem(Cause.DROPPED_WHEN_FULL, source, text, INTENDED, root="length", target=queue.name)
+        elif not is_retention and not (has_copies and key == "delivery-limit"):
+            yield Problem(Cause.DROPPED_AT_LIMIT, source, text, INTENDED, root=key, target=queue.name)
+
+
+def _explain_default_limit(traffic: Traffic, queue: Queue) -> Problem:
+    limit = traffic.vhost.settings[queue]["delivery-limit"]
+    effect = f"has no dead-letter exchange, so it drops a message after {limit} redeliveries, the default limit"
+    if queue in traffic.keepers and traffic.vhost.behaviour.counts_every_requeue:
+        effect += ". Before RabbitMQ 4.3, each look at a dead letter in the management UI counts as one"
+    text = f"the quorum queue {queue.name} {effect}"
+    return Problem(Cause.DEFAULT_DELIVERY_LIMIT, queue, text, INTENDED, root="delivery-limit")
 
 
 def _describe_limits(vhost: Vhost, queue: Queue) -> dict[str, str]:
     """Returns a description of each limit at which the queue drops messages."""
-    settings = vhost.settings[queue]
-    if "dead-letter-exchange" in settings:
+    if "dead-letter-exchange" in vhost.settings[queue]:
         return {}
-    keys = ["message-ttl", "max-age"]
-    if settings.get("delivery-limit", -1) >= 0:
-        keys.append("delivery-limit")
-    if settings.get("overflow", "drop-head") == "drop-head":
-        keys += ["max-length", "max-length-bytes"]
     text = f"{queue.name} has no dead-letter exchange, so it drops messages at its"
-    return {key: f"{text} {key} of {settings[key]}" for key in keys if key in settings}
+    return {key: f"{text} {key} of {limit}" for key, limit in vhost.list_limits(queue).items()}

@@ -2,11 +2,14 @@
 
 import re
 import warnings
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
 from functools import cache
 from typing import Any
 
+from .causes import Cause
+
+MOST_NAMES = 3
 _EXACT = re.compile(r"\^(?:[\w.:/-]|\\\W)+\$")
 _LITERAL = re.compile(r"\^((?:[\w:/-]|\\\W)+)\$")
 _ONLY_PCRE = re.compile(r"\\[CEGHKNPQRVXceghkopz]|\\x\{|\[:\^?\w+:\]|\(\*[A-Z]|\(\?[<'|&R\d]|.\(\?[a-zA-Z-]+\)")
@@ -29,6 +32,9 @@ class Destination(Declared):
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Queue(Destination):
     """Its type is the argument ``x-queue-type``, or else the vhost's default."""
+
+    durability_doubt: str = ""
+    """The condition under which it is durable, although ``durable`` is false."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -91,15 +97,44 @@ class Policy(Declared):
 
 @dataclass(frozen=True)
 class Problem:
+    cause: Cause
     subject: Declared
     text: str
     doubt: str = ""
     """The condition under which this is no mistake. It is empty if the declarations alone prove the mistake."""
+    _: KW_ONLY
+    root: str = ""
+    """What it has in common with the problems that are reported with it. By default, they have the same text."""
+    target: str = ""
+    """The name of the affected object, if that is not the subject's name."""
+    scope: Hashable = None
+    """Separates the problems of different vhosts."""
+    is_strict: bool = False
+    """Whether it is certain only because the subject's declaration must list the exchanges of others."""
     depends_on_broker: bool = False
     """Whether it is reported because the broker differs, or may differ, from RabbitMQ 4.2 with its defaults."""
 
+    @property
+    def name(self) -> str:
+        if self.target:
+            return self.target
+        if isinstance(self.subject, Binding):
+            return f"{self.subject.source}->{self.subject.destination}"
+        return self.subject.name if isinstance(self.subject, Destination | Policy) else ""
+
+    @property
+    def group(self) -> Hashable:
+        return self.scope, self.cause, self.root or self.text, self.doubt, self.is_strict, self.depends_on_broker
+
 
 Problems = Iterator[Problem]
+
+
+def format_names(names: Sequence[str], total: int = 0) -> str:
+    """Lists the first names, and counts the others. Pass ``total`` if ``names`` is already shortened."""
+    listed = ", ".join(names[:MOST_NAMES])
+    omitted = (total or len(names)) - MOST_NAMES
+    return f"{listed} and {omitted} more" if omitted > 0 else listed
 
 
 @cache

@@ -1,7 +1,9 @@
 """Finds the declarations that the broker would refuse."""
 
 import re
+from dataclasses import replace
 
+from .causes import Cause
 from .comparison import OTHER_SERIES, check_with_series
 from .keys import Wildcard, parse_pattern
 from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, is_invalid_pattern
@@ -12,6 +14,7 @@ from .series import (
     TRANSIENT_QUEUES,
     VARYING_KEYS,
     describe_first_series,
+    is_before_4,
     is_modelled,
     is_newer_than_model,
 )
@@ -47,19 +50,26 @@ def find_missing_ends(vhost: Vhost) -> Problems:
     """Yields the bindings whose source or destination does not exist."""
     for binding in vhost.list_objects(Binding):
         for name, is_queue in ((binding.source, False), (binding.destination, binding.to_queue)):
-            if name and name not in (vhost.queues if is_queue else vhost.exchanges):
-                text = f"it binds the {'queue' if is_queue else 'exchange'} {name}, which is not declared"
-                if not binding.to_queue and name == binding.destination and name in vhost.queues:
-                    yield Problem(binding, f"{text}: set its destination type to queue")
-                else:
-                    yield Problem(binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "")
+            is_known = name in vhost.queues if is_queue else name in vhost.exchanges or name in vhost.existing
+            if name and not is_known:
+                yield _explain_missing_end(vhost, binding, name, is_queue=is_queue)
+
+
+def _explain_missing_end(vhost: Vhost, binding: Binding, name: str, *, is_queue: bool) -> Problem:
+    text = f"it binds the {'queue' if is_queue else 'exchange'} {name}, which is not declared"
+    if not binding.to_queue and name == binding.destination and name in vhost.queues:
+        return Problem(Cause.INVALID_BINDING, binding, f"{text}: set its destination type to queue", root="type")
+    cause = Cause.MISSING_QUEUE if is_queue else Cause.MISSING_EXCHANGE
+    return Problem(cause, binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "", root=name)
 
 
 def check_plugin(vhost: Vhost, subject: Declared, feature: str, plugin: str) -> Problems:
     """A plugin such as ``rabbitmq_shovel_management`` also enables the plugin that its name contains."""
     if plugin and not any(plugin in name for name in vhost.plugins or ()):
         doubt = "the broker has that plugin" if vhost.plugins is None else ""
-        yield Problem(subject, f"{feature} needs the plugin rabbitmq_{plugin}", doubt)
+        yield Problem(
+            Cause.MISSING_PLUGIN, subject, f"{feature} needs the plugin rabbitmq_{plugin}", doubt, root=plugin
+        )
 
 
 def format_suggestion(intended: str) -> str:
@@ -68,10 +78,10 @@ def format_suggestion(intended: str) -> str:
 
 def _check_name(target: Destination) -> Problems:
     if not 0 < len(target.name.encode()) <= _NAME_BYTES:
-        yield Problem(target, f"its name must have 1 to {_NAME_BYTES} bytes")
+        yield Problem(Cause.INVALID_NAME, target, f"its name must have 1 to {_NAME_BYTES} bytes")
     is_built_in = isinstance(target, Exchange) and BUILT_IN.get(target.name) == target.type and target.durable
     if target.name.startswith("amq.") and not is_built_in:
-        yield Problem(target, f"the name {target.name} has the reserved prefix 'amq.'")
+        yield Problem(Cause.INVALID_NAME, target, f"the name {target.name} has the reserved prefix 'amq.'")
 
 
 def _check_deprecated(vhost: Vhost, subject: Declared, feature: str, usage: str, advice: str) -> Problems:
@@ -79,7 +89,7 @@ def _check_deprecated(vhost: Vhost, subject: Declared, feature: str, usage: str,
     if permit is False or (not permit and feature in vhost.behaviour.denied_features):
         text = f"{usage} needs '{PERMIT_KEYS[feature]} = true' in rabbitmq.conf. {advice}"
         doubt = "the broker has that line" if permit is None and feature in vhost.permits else ""
-        yield Problem(subject, text, doubt, depends_on_broker=True)
+        yield Problem(Cause.DEPRECATED_FEATURE, subject, text, doubt, depends_on_broker=True)
 
 
 def _check_master_locator(vhost: Vhost, subject: Declared, name: str) -> Problems:
@@ -89,14 +99,20 @@ def _check_master_locator(vhost: Vhost, subject: Declared, name: str) -> Problem
 def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
     kind = vhost.get_type(queue)
     if kind in (QUORUM, STREAM) and (queue.auto_delete or not queue.durable):
-        yield Problem(queue, f"a {kind} queue must be durable, and cannot be auto-deleted")
+        text = f"a {kind} queue must be durable, and cannot be auto-deleted"
+        yield Problem(Cause.INVALID_QUEUE, queue, text, "" if queue.auto_delete else queue.durability_doubt)
     elif not queue.durable:
         danger = "Without that line, an existing queue of this kind stops the broker from booting"
-        yield from _check_deprecated(vhost, queue, TRANSIENT_QUEUES, "a queue that is not durable", danger)
+        for problem in _check_deprecated(vhost, queue, TRANSIENT_QUEUES, "a queue that is not durable", danger):
+            yield replace(problem, doubt=problem.doubt or queue.durability_doubt)
     yield from _check_queue_arguments(vhost, queue)
     policies = (vhost.find_policy(queue), vhost.find_policy(queue, is_operator=True))
     if all(policy and "queue-master-locator" in policy.definition for policy in policies):
-        yield Problem(queue, "the broker cannot merge the queue-master-locator of a policy and an operator policy")
+        yield Problem(
+            Cause.INVALID_POLICY,
+            queue,
+            "the broker cannot merge the queue-master-locator of a policy and an operator policy",
+        )
 
 
 def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
@@ -107,13 +123,24 @@ def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
             continue
         values = setting.argument_values or setting.values
         if not values.accepts(value):
-            yield Problem(queue, f"{name} is {value!r}, but must be {values.description}")
+            yield Problem(
+                Cause.INVALID_ARGUMENT, queue, f"{name} is {value!r}, but must be {values.description}", root=name
+            )
         elif kind in QUEUE_TYPES and kind not in setting.types:
-            yield Problem(queue, f"a {kind} queue cannot have the argument {name}", vhost.get_type_doubt(queue))
+            yield Problem(
+                Cause.INVALID_ARGUMENT,
+                queue,
+                f"a {kind} queue cannot have the argument {name}",
+                vhost.get_type_doubt(queue),
+            )
         elif name == "x-queue-master-locator":
             yield from _check_master_locator(vhost, queue, name)
     if "x-dead-letter-routing-key" in queue.arguments and "x-dead-letter-exchange" not in queue.arguments:
-        yield Problem(queue, "the argument x-dead-letter-routing-key needs the argument x-dead-letter-exchange")
+        yield Problem(
+            Cause.INVALID_ARGUMENT,
+            queue,
+            "the argument x-dead-letter-routing-key needs the argument x-dead-letter-exchange",
+        )
 
 
 def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
@@ -124,51 +151,85 @@ def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
         intended = find_intended(exchange.type, types)
         has_other_plugins = vhost.plugins is None or not set(vhost.plugins) <= set(BUNDLED)
         doubt = "a plugin adds it" if has_other_plugins and exchange.type.startswith("x-") and not intended else ""
-        yield Problem(exchange, f"there is no exchange type {exchange.type}{format_suggestion(intended)}", doubt)
+        yield Problem(
+            Cause.INVALID_EXCHANGE,
+            exchange,
+            f"there is no exchange type {exchange.type}{format_suggestion(intended)}",
+            doubt,
+        )
     if exchange.type == "x-delayed-message" and exchange.routing_type not in types:
-        yield Problem(exchange, "the argument x-delayed-type must name an exchange type")
+        yield Problem(Cause.INVALID_EXCHANGE, exchange, "the argument x-delayed-type must name an exchange type")
     if exchange.type == "x-consistent-hash" and all(name in exchange.arguments for name in HASH_ARGUMENTS):
-        yield Problem(exchange, f"it can have the argument {' or '.join(HASH_ARGUMENTS)}, but not both")
+        yield Problem(
+            Cause.INVALID_EXCHANGE, exchange, f"it can have the argument {' or '.join(HASH_ARGUMENTS)}, but not both"
+        )
     if not isinstance(exchange.arguments.get("alternate-exchange", ""), str):
-        yield Problem(exchange, "the argument alternate-exchange must be a string")
+        yield Problem(Cause.INVALID_EXCHANGE, exchange, "the argument alternate-exchange must be a string")
 
 
 def _check_binding(vhost: Vhost, binding: Binding) -> Problems:
     if not binding.source or not binding.destination:
-        yield Problem(binding, "it needs a source and a destination, and the default exchange cannot be bound")
+        yield Problem(
+            Cause.INVALID_BINDING,
+            binding,
+            "it needs a source and a destination, and the default exchange cannot be bound",
+        )
     source = vhost.exchanges.get(binding.source)
     if source and source.type == "headers" and binding.match_mode not in MATCH_MODES:
-        yield Problem(binding, f"x-match is {binding.match_mode!r}, but must be one of {', '.join(MATCH_MODES)}")
+        yield Problem(
+            Cause.INVALID_BINDING,
+            binding,
+            f"x-match is {binding.match_mode!r}, but must be one of {', '.join(MATCH_MODES)}",
+        )
     if source and source.type == "x-consistent-hash" and not re.fullmatch(r"0*[1-9]\d*", binding.key):
-        yield Problem(binding, f"the key is {binding.key!r}, but {source.name} needs a weight such as '1'")
+        yield Problem(
+            Cause.INVALID_BINDING, binding, f"the key is {binding.key!r}, but {source.name} needs a weight such as '1'"
+        )
     limit = vhost.behaviour.max_hash_wildcards
     if source and source.type == "topic" and limit and parse_pattern(binding.key).count(Wildcard.MANY) > limit:
-        yield Problem(binding, f"the key is {binding.key!r}, but can have at most {limit} '#' wildcards")
+        yield Problem(
+            Cause.INVALID_BINDING, binding, f"the key is {binding.key!r}, but can have at most {limit} '#' wildcards"
+        )
 
 
 def _check_policy(vhost: Vhost, policy: Policy) -> Problems:
     if is_invalid_pattern(policy.pattern):
-        yield Problem(policy, f"the pattern {policy.pattern} is not a regular expression")
+        yield Problem(Cause.INVALID_POLICY, policy, f"the pattern {policy.pattern} is not a regular expression")
     if policy.apply_to not in APPLY_TO:
-        yield Problem(policy, f"it applies to {policy.apply_to!r}, which is not one of {', '.join(APPLY_TO)}")
+        yield Problem(
+            Cause.INVALID_POLICY,
+            policy,
+            f"it applies to {policy.apply_to!r}, which is not one of {', '.join(APPLY_TO)}",
+        )
     if not policy.definition:
-        yield Problem(policy, "its definition is empty")
+        yield Problem(Cause.INVALID_POLICY, policy, "its definition is empty")
     yield from _check_policy_keys(vhost, policy)
     yield from _check_delayed_retry(vhost, policy)
 
 
 def _check_policy_keys(vhost: Vhost, policy: Policy) -> Problems:
     for key, value in policy.definition.items():
-        if not (setting := vhost.behaviour.policy_keys.get(key)):
+        if key.startswith("ha-"):
+            yield from _check_mirroring(vhost, policy, key)
+        elif not (setting := vhost.behaviour.policy_keys.get(key)):
             yield _explain_unknown_key(vhost, policy, key)
         elif policy.is_operator and not setting.in_operator_policies:
-            yield Problem(policy, f"an operator policy cannot set {key}")
+            yield Problem(Cause.INVALID_POLICY, policy, f"an operator policy cannot set {key}")
         elif not setting.values.accepts(value):
-            yield Problem(policy, f"{key} is {value!r}, but must be {setting.values.description}")
+            yield Problem(
+                Cause.INVALID_POLICY, policy, f"{key} is {value!r}, but must be {setting.values.description}", root=key
+            )
         elif key == "queue-master-locator":
             yield from _check_master_locator(vhost, policy, key)
         else:
             yield from check_plugin(vhost, policy, f"the key {key}", setting.plugin)
+
+
+def _check_mirroring(vhost: Vhost, policy: Policy, key: str) -> Problems:
+    if not is_before_4(vhost.series):
+        text = f"there is no policy key {key}, because RabbitMQ 4.0 removed the mirroring of classic queues"
+        doubt = "" if vhost.series else "the broker runs RabbitMQ 3"
+        yield Problem(Cause.QUEUE_MIRRORING, policy, text, doubt, root="ha-")
 
 
 def _explain_unknown_key(vhost: Vhost, policy: Policy, key: str) -> Problem:
@@ -176,12 +237,14 @@ def _explain_unknown_key(vhost: Vhost, policy: Policy, key: str) -> Problem:
     remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
     may_be_new = is_newer_than_model(vhost.series) and not intended
     may_exist = may_be_new or (key.startswith(VARYING_KEYS) and not is_modelled(vhost.series))
-    return Problem(policy, f"there is no policy key {key}{remark}", OTHER_SERIES if may_exist else "")
+    text = f"there is no policy key {key}{remark}"
+    root = describe_first_series(key, vhost.behaviour) or key
+    return Problem(Cause.INVALID_POLICY, policy, text, OTHER_SERIES if may_exist else "", root=root)
 
 
 def _check_delayed_retry(vhost: Vhost, policy: Policy) -> Problems:
     valid = vhost.behaviour.select_effective(policy.definition, QUORUM)
     if valid.get("delayed-retry-type", "disabled") != "disabled" and "delayed-retry-min" not in policy.definition:
-        yield Problem(policy, "delayed-retry-type needs delayed-retry-min in the same policy")
+        yield Problem(Cause.INVALID_POLICY, policy, "delayed-retry-type needs delayed-retry-min in the same policy")
     if "delayed-retry-max" in valid and valid["delayed-retry-max"] < valid.get("delayed-retry-min", 0):
-        yield Problem(policy, "delayed-retry-max must be at least delayed-retry-min")
+        yield Problem(Cause.INVALID_POLICY, policy, "delayed-retry-max must be at least delayed-retry-min")

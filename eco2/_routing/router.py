@@ -4,12 +4,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from .keys import ANY, KeyIndex, Keys, list_samples, parse_key, parse_pattern
+from .key_index import KeyIndex
+from .keys import ANY, Keys, list_samples, parse_key, parse_pattern
 from .objects import Binding, Exchange, Queue
 from .vhost import Vhost
 
 DEFAULT_EXCHANGE = ""
-_PREDICTABLE = ("direct", "topic", "fanout", "x-consistent-hash", "x-modulus-hash", "x-random", "x-recent-history")
+_CHOOSING = ("x-consistent-hash", "x-modulus-hash", "x-random")
+_PREDICTABLE = ("direct", "topic", "fanout", "x-recent-history", *_CHOOSING)
 """The types that deliver every message with a bound key. Those that choose one binding count as fanout exchanges."""
 
 
@@ -17,20 +19,27 @@ class Message(NamedTuple):
     exchange: str
     keys: Keys
 
+    def list_samples(self) -> list["Message"]:
+        return [Message(self.exchange, key) for key in list_samples(self.keys)]
+
 
 class Arrival(NamedTuple):
     queue: Queue
     keys: Keys
 
 
-@dataclass
+@dataclass(slots=True)
 class Route:
     arrivals: list[Arrival] = field(default_factory=list)
     exchanges: list[str] = field(default_factory=list)
     """The exchanges that the message visits, in order."""
     bindings: list[Binding] = field(default_factory=list)
-    missing: list[str] = field(default_factory=list)
-    """The exchanges and queues on its way that are not declared."""
+    missing_exchanges: list[str] = field(default_factory=list)
+    missing_queues: list[str] = field(default_factory=list)
+    chooses: bool = False
+    """Whether an exchange on its way delivers it to only one of the arrivals."""
+    is_incomplete: bool = False
+    """Whether the search has skipped bindings that match only some of its keys."""
     is_conditional: bool = False
     """Whether it may also follow other bindings, depending on unknown headers or on a plugin."""
 
@@ -51,6 +60,10 @@ class Router:
             return parse_pattern(binding.key) if source or binding.key else ANY
         return parse_key(binding.key) if source.routing_type == "direct" else ANY
 
+    def list_incomplete_exchanges(self) -> list[Exchange]:
+        """Returns the exchanges at which a route has been incomplete so far."""
+        return [self._vhost.exchanges[name] for name, index in self._bindings.items() if index.incomplete]
+
     def dead_letter(self, arrival: Arrival) -> Message | None:
         """Returns what a queue publishes for a rejected or expired message, or None if it drops the message."""
         settings = self._vhost.settings[arrival.queue]
@@ -68,7 +81,7 @@ class Router:
         seen = {message}
         for name, keys in visits:
             if name not in self._vhost.exchanges:
-                route.missing.append(name)
+                route.missing_exchanges.append(name)
                 continue
             route.exchanges.append(name)
             for onward in self._visit(route, self._vhost.exchanges[name], keys, headers):
@@ -88,7 +101,7 @@ class Router:
             elif queue := self._vhost.queues.get(binding.destination):
                 route.arrivals.append(Arrival(queue, shared))
             else:
-                route.missing.append(binding.destination)
+                route.missing_queues.append(binding.destination)
         alternate = self._vhost.settings[exchange].get("alternate-exchange")
         matches = (self._match(route, exchange, sample, headers) for sample in list_samples(keys))
         if alternate is not None and not all(matches):
@@ -99,6 +112,8 @@ class Router:
         self, route: Route, exchange: Exchange, keys: Keys, headers: Mapping[str, Any] | None
     ) -> list[tuple[Binding, Keys]]:
         found = self._bindings[exchange.name].find(keys)
+        route.is_incomplete |= keys in self._bindings[exchange.name].incomplete
+        route.chooses |= exchange.routing_type in _CHOOSING
         if exchange.routing_type in _PREDICTABLE:
             return found
         if exchange.routing_type != "headers":

@@ -3,7 +3,6 @@
 To add a series, add it to ``BEHAVIOURS``, and run tests/containers/test_routing_model.py against its broker.
 """
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -11,6 +10,7 @@ from typing import Any
 
 from .plugins import EXCHANGE_TYPES
 from .settings import ANYTHING, COUNT, EXCHANGE, POSITIVE, QUEUE_TYPES, QUORUM, SETTINGS, Setting, Values, one_of
+from .versions import Version, parse_version
 
 Series = tuple[int, int]
 
@@ -18,7 +18,6 @@ TRANSIENT_QUEUES = "transient_nonexcl_queues"
 MASTER_LOCATOR = "queue_master_locator"
 PERMIT_KEYS = {feature: f"deprecated_features.permit.{feature}" for feature in (TRANSIENT_QUEUES, MASTER_LOCATOR)}
 """The key of rabbitmq.conf that permits or denies each deprecated feature."""
-_VERSION = re.compile(r"v?([3-9])\.([0-9]{1,2})(?:\.[0-9]{1,3})?(?:[-_+].*)?")
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -34,6 +33,8 @@ class Behaviour:
     """The maximum number of ``#`` in the key of a topic binding."""
     requires_khepri: bool = False
     """Khepri, the newer metadata store, also keeps exchanges that are not durable."""
+    counts_every_requeue: bool = True
+    """Whether ``basic.nack`` counts towards a delivery limit, as ``basic.reject`` and a lost consumer do."""
 
     @cached_property
     def policy_keys(self) -> Mapping[str, Setting]:
@@ -84,21 +85,22 @@ BEHAVIOURS = (
         denied_features=(TRANSIENT_QUEUES, MASTER_LOCATOR),
         max_hash_wildcards=2,
         requires_khepri=True,
+        counts_every_requeue=False,
     ),
 )
 OLDEST = BEHAVIOURS[0]
 NEWEST = BEHAVIOURS[-1]
-VARYING_KEYS = ("ha-", "consumer-disconnected-timeout", "delayed-retry-")
+VARYING_KEYS = ("consumer-disconnected-timeout", "delayed-retry-")
 """The prefixes of policy keys that a series outside the table may have."""
 
 
-def parse_series(version: str) -> Series | None:
-    """Returns the series of a version or a tag such as ``4.2.9-management``, or None.
+def to_series(version: Version | None) -> Series | None:
+    return (version[0], version[1]) if version else None
 
-    The pack cannot import the library's parser. A unit test compares the two.
-    """
-    match = _VERSION.fullmatch(version)
-    return (int(match[1]), int(match[2])) if match else None
+
+def parse_series(version: str) -> Series | None:
+    """Returns the series of a version or a tag such as ``4.2.9-management``, or None."""
+    return to_series(parse_version(version))
 
 
 def format_series(series: Series) -> str:
@@ -113,6 +115,11 @@ def find_behaviour(series: Series | None) -> Behaviour:
 def is_modelled(series: Series | None) -> bool:
     """The oldest entry also stands for 4.0 and 4.1."""
     return series is not None and (4, 0) <= series <= NEWEST.series
+
+
+def is_before_4(series: Series | None) -> bool:
+    """RabbitMQ 3 has mirrored queues, and no default delivery limit."""
+    return series is not None and series < (4, 0)
 
 
 def is_newer_than_model(series: Series | None) -> bool:

@@ -6,7 +6,7 @@ from functools import cache
 
 from .keys import ANY, Keys, has_wildcard, parse_key
 from .objects import Binding, Queue
-from .router import DEFAULT_EXCHANGE, Arrival, Message, Router
+from .router import DEFAULT_EXCHANGE, Arrival, Message, Route, Router
 from .vhost import Vhost
 
 _MOST_OVERLAPS = 2
@@ -20,20 +20,32 @@ class Traffic:
         self.vhost = vhost
         self.router = Router(vhost)
         self.route = cache(self.router.route)
-        self.successors: dict[Arrival, list[Arrival]] = {}
-        """Where the dead letters of each arrival go."""
-        self.dead_letter_targets: dict[Queue, set[Queue]] = defaultdict(set)
-        self.guesses: set[Arrival] = set()
+        self.arrivals: set[Arrival] = set()
+        self.dead_letters: dict[Arrival, Message] = {}
+        """What each arrival becomes when it fails, if its queue has a dead-letter exchange."""
+        self.deliveries: dict[Message, list[Arrival]] = {}
+        """The arrivals that are followed from each message."""
+        self.receivers: dict[Message, dict[Queue, Keys]] = {}
+        """All queues that get each message, with keys that they get."""
+        self._sent: dict[Queue, set[Message]] = defaultdict(set)
+        self._senders: dict[tuple[Message, bool], set[Queue]] = defaultdict(set)
+        """The queues with and without a TTL that send each dead letter."""
+        self._guesses: set[Arrival] = set()
         """The arrivals whose keys depend on bindings or exchanges that someone else may declare."""
         self._used: set[Binding] = set()
-        self._deliveries: dict[Message, list[Arrival]] = {}
         self._bound_keys = {self.router.get_keys(binding) for binding in vhost.list_objects(Binding)}
         self._overlaps: dict[Queue, set[Keys]] = defaultdict(set)
         self._publish_to_bindings()
         self._publish_by_name()
+        work = self._find_work_queues()
+        self.retries = {
+            message for message in self._list_sent(has_ttl=True) if work.intersection(self.receivers[message])
+        }
+        """The messages that a delay queue returns to a work queue."""
         self.keeper_groups = self._group_keepers()
-        """For each kind of dead letter or unroutable message, the queues that receive it."""
-        self.keepers = {queue for group in self.keeper_groups for queue in group}
+        """For each kind of dead letter or unroutable message, except for retries, the queues that receive it."""
+        copies = {queue for message in self.retries for queue in self._list_other_receivers(message, has_ttl=True)}
+        self.keepers = (copies - work).union(*self.keeper_groups)
         """The queues that receive unroutable messages, or the dead letters of other queues."""
 
     def has_ttl(self, queue: Queue | None) -> bool:
@@ -42,6 +54,13 @@ class Traffic:
     def is_overlap(self, keys: Keys) -> bool:
         """Returns whether the set is no binding's own pattern, but what several patterns on a path have in common."""
         return has_wildcard(keys) and keys not in self._bound_keys
+
+    def has_guessed_key(self, arrival: Arrival) -> bool:
+        """Returns whether the key of the arrival's dead letters depends on what someone else declares."""
+        return arrival in self._guesses and "dead-letter-routing-key" not in self.vhost.settings[arrival.queue]
+
+    def list_dead_letter_targets(self, queue: Queue) -> set[Queue]:
+        return set().union(*(self.receivers[message] for message in self._sent[queue]))
 
     def _list_exchanges_in(self, setting: str) -> set[str]:
         return {settings[setting] for settings in self.vhost.settings.values() if settings.get(setting)}
@@ -71,7 +90,7 @@ class Traffic:
             self._follow([Arrival(queue, keys)], is_guess=is_guess)
 
     def _publish_by_name(self) -> None:
-        reached = {arrival.queue for arrival in self.successors}
+        reached = {arrival.queue for arrival in self.arrivals}
         for queue in sorted(self.vhost.queues.values(), key=self.has_ttl):
             if queue not in reached:
                 arrival = Arrival(queue, parse_key(queue.name))
@@ -81,15 +100,16 @@ class Traffic:
         """Records these arrivals and those of their dead letters, and returns the queues of all of them."""
         pending = list(filter(self._admit, arrivals))
         for arrival in pending:
-            if arrival in self.successors:
+            if arrival in self.arrivals:
                 continue
-            message = self.router.dead_letter(arrival)
-            targets = self._deliver(message) if message else []
-            self.successors[arrival] = list(filter(self._admit, targets))
-            self.dead_letter_targets[arrival.queue].update(target.queue for target in targets)
-            pending += self.successors[arrival]
+            self.arrivals.add(arrival)
             if is_guess:
-                self.guesses.add(arrival)
+                self._guesses.add(arrival)
+            if message := self.router.dead_letter(arrival):
+                self.dead_letters[arrival] = message
+                self._sent[arrival.queue].add(message)
+                self._senders[message, self.has_ttl(arrival.queue)].add(arrival.queue)
+                pending += self._deliver(message)
         return {arrival.queue for arrival in pending}
 
     def _admit(self, arrival: Arrival) -> bool:
@@ -102,23 +122,31 @@ class Traffic:
         return arrival.keys in admitted
 
     def _deliver(self, message: Message) -> list[Arrival]:
-        if message.exchange == DEFAULT_EXCHANGE and has_wildcard(message.keys):
-            # Only the publisher knows which queue it means.
+        """Records where a message goes. Returns its arrivals, unless it has been delivered before."""
+        if message in self.deliveries:
             return []
-        if message not in self._deliveries:
-            self._used.update(self.route(message).bindings)
-            self._deliveries[message] = self.route(message).arrivals
-        return self._deliveries[message]
+        # Only the publisher knows which queue such a message is for.
+        is_unknown = message.exchange == DEFAULT_EXCHANGE and has_wildcard(message.keys)
+        route = Route() if is_unknown else self.route(message)
+        self._used.update(route.bindings)
+        self.receivers[message] = dict(route.arrivals)
+        self.deliveries[message] = list(filter(self._admit, route.arrivals))
+        return self.deliveries[message]
+
+    def _list_sent(self, *, has_ttl: bool) -> list[Message]:
+        return [message for message, expires in self._senders if expires == has_ttl]
+
+    def _list_other_receivers(self, message: Message, *, has_ttl: bool) -> set[Queue]:
+        """Leaves out a queue that gets the dead letter only from itself."""
+        senders = self._senders[message, has_ttl]
+        return {queue for queue in self.receivers[message] if senders != {queue}}
 
     def _group_keepers(self) -> list[set[Queue]]:
-        """Leaves out the work queues to which a delay queue returns messages."""
-        work = self._find_work_queues()
-        groups = []
-        for arrival in self.successors:
-            if message := self.router.dead_letter(arrival):
-                targets = {target.queue for target in self._deliver(message)} - {arrival.queue}
-                is_delay = self.has_ttl(arrival.queue)
-                groups.append(targets - work if is_delay else targets)
+        groups = [
+            self._list_other_receivers(message, has_ttl=has_ttl)
+            for message, has_ttl in self._senders
+            if not (has_ttl and message in self.retries)
+        ]
         for name in self._list_exchanges_in("alternate-exchange"):
             groups.append({arrival.queue for arrival in self.route(Message(name, ANY)).arrivals})
         return groups
@@ -129,9 +157,9 @@ class Traffic:
         bindings = [binding for binding in self.vhost.list_objects(Binding) if binding.to_queue]
         fed |= {binding.destination for binding in self._used if not binding.to_queue}
         bound = {binding.destination for binding in bindings if binding.source not in fed}
-        targets = self.dead_letter_targets
+        targets = {queue: self.list_dead_letter_targets(queue) for queue in self.vhost.queues.values()}
         return {
             queue
             for queue in self.vhost.queues.values()
-            if queue.name in bound or any(queue in targets[other] for other in targets[queue] - {queue})
+            if queue.name in bound or any(queue in targets[other] for other in targets[queue] if other is not queue)
         }

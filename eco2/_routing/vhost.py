@@ -1,14 +1,14 @@
 """One vhost of one broker, with the effective settings of its queues and exchanges."""
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Any, TypeVar
 
-from .objects import Binding, Declared, Destination, Exchange, Policy, Queue
-from .series import Behaviour, Series, find_behaviour
+from .objects import Binding, Declared, Destination, Exchange, Policy, Queue, compile_pattern, is_invalid_pattern
+from .series import Behaviour, Series, find_behaviour, is_before_4
 from .settings import APPLY_TO, CLASSIC, EXCHANGE, QUORUM
 
 Kind = TypeVar("Kind", bound=Declared)
@@ -40,6 +40,9 @@ class Vhost:
     """Whether rabbitmq.conf permits each deprecated feature that it names. None stands for an unknown value."""
     external: Sequence[str] = ()
     """Patterns for the queues and exchanges that someone else may declare and bind."""
+    existing: Collection[str] = ()
+    """The exchanges that someone else is known to declare. Routes are not followed beyond them."""
+    has_unread_objects: bool = False
 
     @cached_property
     def behaviour(self) -> Behaviour:
@@ -71,6 +74,19 @@ class Vhost:
 
     def may_be_external(self, name: str) -> bool:
         return any(fnmatchcase(name, pattern) for pattern in self.external)
+
+    def is_unused(self, exchange: Destination) -> bool:
+        return exchange.name in BUILT_IN and exchange.name not in self.bindings
+
+    @cached_property
+    def unreadable_policies(self) -> list[Policy]:
+        """The policies whose patterns only PCRE can read."""
+        unread = (policy for policy in self.list_objects(Policy) if not compile_pattern(policy.pattern))
+        return [policy for policy in unread if not is_invalid_pattern(policy.pattern)]
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.has_unread_objects and not self.unreadable_policies
 
     def get_type(self, target: Destination) -> str:
         if isinstance(target, Exchange):
@@ -120,7 +136,18 @@ class Vhost:
         settings = _merge(policies, self.behaviour.select_effective(self._read_arguments(target), kind))
         if kind != QUORUM:
             return settings
-        return _QUORUM_DEFAULTS | settings | {key: policies[key] for key in _POLICY_FIRST if key in policies}
+        defaults = {} if is_before_4(self.series) else _QUORUM_DEFAULTS
+        return defaults | settings | {key: policies[key] for key in _POLICY_FIRST if key in policies}
+
+    def list_limits(self, queue: Queue) -> dict[str, Any]:
+        """Returns the settings at which the queue removes a message that no consumer has rejected."""
+        settings = self.settings[queue]
+        keys = ["message-ttl", "max-age"]
+        if settings.get("delivery-limit", -1) >= 0:
+            keys.append("delivery-limit")
+        if settings.get("overflow", "drop-head") == "drop-head":
+            keys += ["max-length", "max-length-bytes"]
+        return {key: settings[key] for key in keys if key in settings}
 
     def find_source(self, target: Destination, key: str) -> Declared | None:
         """Returns the object that gives a setting its effective value, or None for a default."""

@@ -3,6 +3,7 @@
 import re
 from collections import defaultdict
 
+from eco2._routing.causes import Cause
 from eco2._routing.objects import Declared, Problem, Problems, is_invalid_pattern
 from eco2._routing.plugins import BUNDLED, COMMUNITY
 from eco2._routing.refusals import DECLARED_ELSEWHERE, check_plugin, format_suggestion
@@ -10,6 +11,7 @@ from eco2._routing.settings import APPLY_TO, EXCHANGE, QUEUE_TYPES, SETTINGS, fi
 
 from ..resources import Resource, Stack, as_mapping, known_or_none
 from ..workloads import CLUSTER
+from .provider import ProviderResource
 from .specs import DEFAULTS, REFERENCE, first_text, get_field, is_hidden
 from .vhosts import Topology, is_retained, list_plugins, locate_broker
 
@@ -28,8 +30,9 @@ _CHOICES = {
 }
 
 
-def _problem(resource: Resource, text: str, doubt: str = "") -> Problem:
-    return Problem(Declared(origin=resource), text, doubt)
+def make_problem(resource: Resource, text: str, doubt: str = "", cause: Cause = Cause.INVALID_RESOURCE) -> Problem:
+    name = None if is_hidden(resource, "spec.name") else resource.get("spec.name")
+    return Problem(cause, Declared(origin=resource), text, doubt, target=str(name or resource.name))
 
 
 def check_plugin_names(broker: Resource) -> Problems:
@@ -40,10 +43,14 @@ def check_plugin_names(broker: Resource) -> Problems:
         if name not in BUNDLED:
             intended = "" if name in COMMUNITY else find_intended(name, (*BUNDLED, *COMMUNITY))
             text = f"RabbitMQ does not include the plugin {name}{format_suggestion(intended)}"
-            yield _problem(broker, text, "" if intended or is_official else "the image or a volume adds it")
+            yield make_problem(
+                broker, text, "" if intended or is_official else "the image or a volume adds it", Cause.MISSING_PLUGIN
+            )
 
 
 def check_resources(stack: Stack, topology: Topology) -> Problems:
+    if isinstance(topology.resources[0], ProviderResource):
+        return
     yield from _check_location(stack, topology)
     for resource in topology.resources:
         yield from _check_fields(resource)
@@ -51,7 +58,8 @@ def check_resources(stack: Stack, topology: Topology) -> Problems:
         if topology.broker:
             yield from _check_namespace(resource, topology.broker)
         if resource.kind in ("Shovel", "Federation"):
-            yield from check_plugin(topology.vhost, Declared(origin=resource), "it", resource.kind.lower())
+            for problem in check_plugin(topology.vhost, Declared(), "it", resource.kind.lower()):
+                yield make_problem(resource, problem.text, problem.doubt, problem.cause)
 
 
 def _check_location(stack: Stack, topology: Topology) -> Problems:
@@ -59,13 +67,13 @@ def _check_location(stack: Stack, topology: Topology) -> Problems:
         return
     contents = [resource for resource in topology.resources if resource.kind != "User"]
     if topology.broker and contents and not topology.is_created:
-        yield _problem(contents[0], "its vhost is not declared", DECLARED_ELSEWHERE)
+        yield make_problem(contents[0], "its vhost is not declared", DECLARED_ELSEWHERE, Cause.MISSING_VHOST)
     brokers = {locate_broker(broker): broker for broker in stack.resources_of_kind(CLUSTER)}
     if topology.location[:2] not in brokers:
         for (_, name), broker in brokers.items():
             if name and find_intended(str(topology.location.broker), [name]):
                 text = f"spec.{REFERENCE} differs from the name or the namespace of {broker.title}"
-                yield _problem(topology.resources[0], text, "it means a broker of another stack")
+                yield make_problem(topology.resources[0], text, "it means a broker of another stack")
 
 
 def _check_fields(resource: Resource) -> Problems:
@@ -76,30 +84,30 @@ def _check_fields(resource: Resource) -> Problems:
         if name not in defaults:
             yield from _check_unknown_field(resource, name)
         elif type(value) is not type(defaults[name]):
-            yield _problem(resource, f"spec.{name} is {value!r}, but must be {_TYPE_NAMES[type(defaults[name])]}")
+            yield make_problem(resource, f"spec.{name} is {value!r}, but must be {_TYPE_NAMES[type(defaults[name])]}")
         elif value not in (choices := _CHOICES.get((resource.kind, name), (value,))):
-            yield _problem(resource, f"spec.{name} is {value!r}, but must be one of {', '.join(choices)}")
+            yield make_problem(resource, f"spec.{name} is {value!r}, but must be one of {', '.join(choices)}")
     for name in ("name", "pattern"):
         if name in defaults and resource.get(f"spec.{name}") is None:
-            yield _problem(resource, f"spec.{name} is required")
+            yield make_problem(resource, f"spec.{name} is required")
     targets = [first_text(resource.get(f"spec.{REFERENCE}.{path}")) for path in ("name", "connectionSecret.name")]
     if None not in targets and targets.count("") != 1:
-        yield _problem(resource, f"spec.{REFERENCE} needs either a name or a connectionSecret")
+        yield make_problem(resource, f"spec.{REFERENCE} needs either a name or a connectionSecret")
 
 
 def _check_unknown_field(resource: Resource, name: str) -> Problems:
     defaults = DEFAULTS[resource.kind]
     text = f"there is no field spec.{name}"
     if intended := find_intended(name, defaults):
-        yield _problem(resource, f"{text}{format_suggestion(intended)}")
+        yield make_problem(resource, f"{text}{format_suggestion(intended)}")
     elif resource.kind not in _UNREAD_FIELDS or name in _UNREAD_FIELDS[resource.kind]:
         return
     elif name.startswith("x-") or name in SETTINGS:
-        yield _problem(
+        yield make_problem(
             resource, f"{text}: move it into spec.{'arguments' if 'arguments' in defaults else 'definition'}"
         )
     else:
-        yield _problem(resource, text, "the operator's release has it")
+        yield make_problem(resource, text, "the operator's release has it")
 
 
 def find_overridden_types(topology: Topology) -> Problems:
@@ -107,14 +115,16 @@ def find_overridden_types(topology: Topology) -> Problems:
         kind = topology.vhost.get_type(queue)
         argument = get_field(queue.origin, "arguments").get("x-queue-type", kind)
         if argument and argument != kind:
-            yield Problem(queue, f"spec.type makes it a {kind} queue, although x-queue-type is {argument}")
+            yield Problem(
+                Cause.IGNORED_ARGUMENT, queue, f"spec.type makes it a {kind} queue, although x-queue-type is {argument}"
+            )
 
 
 def _check_permissions(resource: Resource) -> Problems:
     if resource.kind == "Permission":
         for path in (f"spec.permissions.{right}" for right in ("configure", "write", "read")):
             if is_invalid_pattern(first_text(resource.get(path)) or ""):
-                yield _problem(resource, f"{path} is not a regular expression")
+                yield make_problem(resource, f"{path} is not a regular expression")
 
 
 def _check_namespace(resource: Resource, broker: Resource) -> Problems:
@@ -124,7 +134,7 @@ def _check_namespace(resource: Resource, broker: Resource) -> Problems:
     allowed = str(as_mapping(broker.get("metadata.annotations")).get(_ALLOWED_NAMESPACES, "")).split(",")
     if "*" not in allowed and namespace not in (locate_broker(broker)[0], *allowed):
         fix = f"add it to allowed_namespaces, or to the annotation {_ALLOWED_NAMESPACES}"
-        yield _problem(resource, f"{broker.title} does not accept objects from the namespace {namespace}: {fix}")
+        yield make_problem(resource, f"{broker.title} does not accept objects from the namespace {namespace}: {fix}")
 
 
 def find_duplicates(topology: Topology) -> Problems:
@@ -140,10 +150,19 @@ def find_duplicates(topology: Topology) -> Problems:
         for other in others:
             text = f"{first.title} also declares {name}"
             if kind != "Vhost" and any(get_field(first, field) != get_field(other, field) for field in DEFAULTS[kind]):
-                yield _problem(other, f"{text} with other settings, and the broker keeps only one of them")
+                yield make_problem(
+                    other, f"{text} with other settings, and the broker keeps only one of them", cause=Cause.DUPLICATE
+                )
             elif is_retained(first) and is_retained(other):
                 continue
             elif kind in ("Vhost", "Queue"):
-                yield _problem(other, f"{text}, so removing one of them deletes it with all its messages")
+                yield make_problem(
+                    other, f"{text}, so removing one of them deletes it with all its messages", cause=Cause.DUPLICATE
+                )
             else:
-                yield _problem(other, f"{text}, so removing one of them deletes it", "they are only removed together")
+                yield make_problem(
+                    other,
+                    f"{text}, so removing one of them deletes it",
+                    "they are only removed together",
+                    Cause.DUPLICATE,
+                )

@@ -31,6 +31,7 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     "User": {},
 }
 """The fields that the rules read from each kind. A value must have the type of its default."""
+DURABLE_BY_WEBHOOK = "the topology operator's webhook makes it durable, as that of release 1.20 does"
 _PLACEHOLDER = re.compile(r"unknown-[0-9a-f]{12}")
 """What `eco2 preview --base` gives a program in place of an unknown value."""
 
@@ -72,6 +73,11 @@ def get_field(resource: Resource, name: str) -> Any:
     return DEFAULTS[resource.kind][name] if value is not UNKNOWN and value in (None, "") else value
 
 
+def omits_durable(resource: Resource) -> bool:
+    """Returns whether a queue leaves its durability to the operator. Eco²'s components omit the field to mean false."""
+    return resource.kind == "Queue" and resource.get("spec.durable") is None and not resource.is_eco2
+
+
 def read_object(resource: Resource) -> Declared | None:
     """Returns None if a value that matters for routing is hidden, or has the wrong type."""
     spec = {name: _read_field(resource, name) for name in DEFAULTS[resource.kind] if name != "vhost"}
@@ -102,7 +108,8 @@ def _read_destination(resource: Resource, spec: Mapping[str, Any]) -> Queue | Ex
     common = {"origin": resource, "name": spec["name"], "durable": spec["durable"], "auto_delete": spec["autoDelete"]}
     if resource.kind == "Exchange":
         return Exchange(type=spec["type"], arguments=spec["arguments"], **common)
-    return Queue(arguments=spec["arguments"] | ({"x-queue-type": spec["type"]} if spec["type"] else {}), **common)
+    arguments = spec["arguments"] | ({"x-queue-type": spec["type"]} if spec["type"] else {})
+    return Queue(arguments=arguments, durability_doubt=DURABLE_BY_WEBHOOK if omits_durable(resource) else "", **common)
 
 
 def _read_binding(resource: Resource, spec: Mapping[str, Any]) -> Binding:

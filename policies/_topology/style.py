@@ -18,7 +18,8 @@ DELAY = "retry."
 def list_styled(stack: Stack) -> Iterator[Topology]:
     """Yields the vhosts that follow the style, unless their routes are unknown, which forbid-message-loss reports."""
     for topology in read_topologies(stack).values():
-        is_known = not any(resource.has_queue_style for resource in topology.unread)
+        unread = (*topology.unread, *(policy.origin for policy in topology.vhost.unreadable_policies))
+        is_known = not any(resource.has_queue_style for resource in unread)
         if is_known and any(resource.has_queue_style for resource in topology.resources):
             if None in topology.location:
                 UNKNOWN.record_use()
@@ -56,7 +57,7 @@ def list_keepers(topology: Topology, queue: Queue) -> list[Queue]:
     """Returns the queues that keep a queue's dead letters. A route through an alternate exchange does not count."""
     if is_delay(get_definition(topology, queue)) or _misses_all_bindings(topology, queue):
         return []
-    targets = sorted(topology.traffic.dead_letter_targets[queue], key=lambda target: target.name)
+    targets = sorted(topology.traffic.list_dead_letter_targets(queue), key=lambda target: target.name)
     return [target for target in targets if not has_copies(get_definition(topology, target))]
 
 

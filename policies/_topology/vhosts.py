@@ -1,20 +1,21 @@
 """Groups a stack's custom resources by broker and vhost."""
 
-import glob
 import re
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
-from eco2._routing.objects import Declared, Exchange, Policy, compile_pattern, is_invalid_pattern
-from eco2._routing.series import PERMIT_KEYS, Series, parse_series
+from eco2._routing.objects import Declared
+from eco2._routing.series import PERMIT_KEYS, Series, to_series
 from eco2._routing.settings import CLASSIC
 from eco2._routing.traffic import Traffic
+from eco2._routing.versions import image_version
 from eco2._routing.vhost import Vhost
 
 from ..resources import Resource, Stack, as_mapping, as_sequence, known_or_none
 from ..workloads import CLUSTER
+from .provider import list_provider_resources
 from .specs import DEFAULTS, Location, first_text, is_hidden, locate, read_object
 
 PLUGINS = "spec.rabbitmq.additionalPlugins"
@@ -49,6 +50,8 @@ class Topology:
             series=read_series(self.broker) if self.broker else None,
             permits=self._read_permits(),
             external=self._list_implied_names() if self._is_owned() else ["*"],
+            existing={name for resource in self.resources for name in _list_existing_exchanges(resource)},
+            has_unread_objects=bool(self.unread) or self.may_have_more,
         )
 
     @cached_property
@@ -57,17 +60,8 @@ class Topology:
 
     @cached_property
     def unread(self) -> list[Resource]:
-        """The resources that the model lacks, because of a hidden value or a pattern that only PCRE can read."""
-        return [
-            resource
-            for resource, item in zip(self.resources, self._objects, strict=True)
-            if item is None
-            or (isinstance(item, Policy) and not compile_pattern(item.pattern) and not is_invalid_pattern(item.pattern))
-        ]
-
-    @property
-    def is_complete(self) -> bool:
-        return not self.unread and not self.may_have_more
+        """The resources that the model lacks, because a value is hidden or has the wrong type."""
+        return [resource for resource, item in zip(self.resources, self._objects, strict=True) if item is None]
 
     @cached_property
     def declaration(self) -> Resource | None:
@@ -109,16 +103,13 @@ class Topology:
         return self.declaration is not None and self.location.vhost != "/" and not is_retained(self.declaration)
 
     def _list_implied_names(self) -> list[str]:
-        """Returns patterns for what shovels and super streams declare, and for a ``Vhost``'s existing exchanges."""
+        """Returns patterns for what shovels and super streams declare."""
         names = []
         for resource in self.resources:
             if resource.kind == "Shovel":
                 names += [first_text(resource.get(f"spec.{field}")) for field in ("srcQueue", "destQueue")]
             elif resource.kind == "SuperStream":
                 names += [f"{first_text(resource.get(path))}*" for path in ("metadata.name", "spec.name")]
-        existing = {name for resource in self.resources for name in _list_existing_exchanges(resource)}
-        declared = {item.name for item in self._objects if isinstance(item, Exchange)}
-        names += map(glob.escape, existing - declared)
         return list(filter(None, names))
 
     def _find_default_queue_type(self) -> str | None:
@@ -151,7 +142,7 @@ def read_series(broker: Resource) -> Series | None:
         if "image" in fields and first_text(fields.get("name")) == "rabbitmq":
             return None
     image = first_text(broker.get("spec.image")) or ""
-    return parse_series(image.partition("@")[0].rpartition("/")[2].partition(":")[2])
+    return to_series(image_version(image))
 
 
 def locate_broker(broker: Resource) -> tuple[str | None, str | None]:
@@ -162,7 +153,7 @@ def locate_broker(broker: Resource) -> tuple[str | None, str | None]:
 def read_topologies(stack: Stack) -> Mapping[Location, Topology]:
     """Returns the stack's vhosts. All rules share the result."""
     groups = defaultdict(list)
-    for resource in stack.resources_of_kind(*DEFAULTS):
+    for resource in (*stack.resources_of_kind(*DEFAULTS), *list_provider_resources(stack)):
         groups[locate(resource)].append(resource)
     brokers = {locate_broker(broker): broker for broker in stack.resources_of_kind(CLUSTER) if broker.is_declared}
     for patch in stack.find_patches(CLUSTER):

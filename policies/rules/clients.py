@@ -67,7 +67,7 @@ def list_service_topologies(stack: Stack, service: Resource) -> list[Topology]:
     # A name and a connection Secret can refer to the same broker, so only the vhost's name is compared.
     wanted = Location(None, None, locate(permission).vhost if permission else None)
     found = [topology for location, topology in topologies.items() if wanted.may_equal(location)]
-    if not all(topology.is_complete for topology in found):
+    if not all(topology.vhost.is_complete for topology in found):
         UNKNOWN.record_use()
     return found
 

@@ -9,6 +9,7 @@ from eco2._routing.objects import Binding, Exchange
 from eco2._routing.router import Message
 from eco2._routing.settings import CLASSIC
 
+from .._topology.specs import omits_durable
 from .._topology.style import (
     ARCHIVE,
     DEAD,
@@ -32,8 +33,12 @@ EXACT = re.compile(r"\^((?:[A-Za-z0-9_]|\\[^A-Za-z0-9])+)\$")
 """A pattern for one name: anchored, and every character that could mean something else is escaped."""
 MILLISECONDS_A_DAY = 86_400_000
 _TRANSIENT = "it is not durable, so a restart of the broker deletes its messages"
+_DURABILITY_OMITTED = (
+    "spec.durable is not set, so the topology operator's release decides whether a restart deletes the queue. "
+    "Set it to true. An existing queue is unaffected if it is durable, as with the webhook of release 1.20"
+)
 
-TOPOLOGY = "Change the definitions that you pass to Topology, or create them with work_queues()"
+TOPOLOGY = "Change the declaration of the queue, exchange or policy. Eco²'s own are in app/topology.py"
 
 
 def queue_name(queue: Resource) -> str:
@@ -78,8 +83,12 @@ def require_quorum_queues(queue: Resource) -> Violations:
     """Every permanent queue is durable. The style requires quorum queues; other classic queues get an advisory."""
     if queue.has_queue_style:
         yield from queue.must_be("spec.type", "quorum")
-    if queue.has_queue_style or not queue.get("spec.autoDelete"):
-        # The operator's default is a transient queue, but in a Vhost someone has asked for one.
+    elif queue.get("spec.autoDelete"):
+        return
+    if omits_durable(queue):
+        yield replace(queue.make_violation("spec.durable", "true"), text=_DURABILITY_OMITTED)
+    else:
+        # A Vhost's queue is transient only if someone has asked for that.
         is_chosen = queue.is_in_vhost_component and not queue.has_queue_style
         for violation in queue.must_be("spec.durable", True):
             yield replace(violation, text=_TRANSIENT, is_notice=True) if is_chosen else violation

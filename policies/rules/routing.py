@@ -1,44 +1,59 @@
 """Rules for every RabbitMQ topology. They report what the broker would do, whatever the names are."""
 
-from eco2._routing.objects import Problems
+from collections.abc import Iterable
+
+from eco2._routing.causes import Cause
+from eco2._routing.findings import group_problems
+from eco2._routing.objects import Problem
 
 from .._topology import checks
-from ..resources import Stack, Violation
-from ..rule import Violations, rule
+from .._topology.provider import ProviderResource
+from ..resources import Resource, Stack, Violation
+from ..rule import EXEMPT, Violations, rule
 
 
-def _to_violations(problems: Problems) -> Violations:
-    for problem in problems:
-        text = checks.format_problem(problem)
-        violation = Violation(problem.subject.origin, "", None, "", text=text, is_notice=bool(problem.doubt))
-        yield violation.since_edition(4) if problem.depends_on_broker else violation
+def _to_violations(problems: Iterable[Problem], exempt: dict[str, str]) -> Violations:
+    """Applies the exemptions before it groups the problems, so that an exempt resource hides no other."""
+    for finding in group_problems(problem for problem in problems if _is_reported(problem, exempt)):
+        example = finding.problems[0]
+        text = checks.format_finding(finding)
+        violation = Violation(finding.subject.origin, "", None, "", text=text, is_notice=not finding.is_certain)
+        yield violation.since_edition(4) if example.depends_on_broker or example.is_strict else violation
 
 
-@rule(remedy="Correct it, or the object never becomes ready", first_edition=3)
-def require_valid_topology(stack: Stack) -> Violations:
+def _is_reported(problem: Problem, exempt: dict[str, str]) -> bool:
+    resource: Resource = problem.subject.origin
+    if problem.cause is Cause.TRANSIENT_QUEUE and not isinstance(resource, ProviderResource):
+        # The rule require-quorum-queues reports it.
+        return False
+    return resource.is_declared and not any(map(resource.has_title, exempt))
+
+
+@rule(remedy="Correct it, or the object never becomes ready", first_edition=3, exempt=EXEMPT)
+def require_valid_topology(stack: Stack, exempt: dict[str, str]) -> Violations:
     """RabbitMQ and its operators accept every plugin, queue, exchange, binding and policy."""
-    return _to_violations(checks.find_refusals(stack))
+    return _to_violations(checks.find_refusals(stack), exempt)
 
 
-@rule(remedy="Declare it once, or give each its own spec.name", first_edition=3)
-def forbid_duplicate_declarations(stack: Stack) -> Violations:
+@rule(remedy="Declare it once, or give each its own spec.name", first_edition=3, exempt=EXEMPT)
+def forbid_duplicate_declarations(stack: Stack, exempt: dict[str, str]) -> Violations:
     """Only one resource declares each vhost, queue, exchange and policy of a broker."""
-    return _to_violations(checks.find_duplicates(stack))
+    return _to_violations(checks.find_duplicates(stack), exempt)
 
 
-@rule(remedy="Correct or remove the setting", first_edition=3)
-def forbid_ignored_settings(stack: Stack) -> Violations:
+@rule(remedy="Correct or remove the setting", first_edition=3, exempt=EXEMPT)
+def forbid_ignored_settings(stack: Stack, exempt: dict[str, str]) -> Violations:
     """The broker applies every policy, argument and wildcard that it accepts."""
-    return _to_violations(checks.find_ignored(stack))
+    return _to_violations(checks.find_ignored(stack), exempt)
 
 
-@rule(remedy="Route these messages to a queue that keeps them", first_edition=3)
-def forbid_message_loss(stack: Stack) -> Violations:
+@rule(remedy="Route these messages to a queue that keeps them", first_edition=3, exempt=EXEMPT)
+def forbid_message_loss(stack: Stack, exempt: dict[str, str]) -> Violations:
     """Dead-letter and alternate exchanges lead to queues, which the broker does not delete."""
-    return _to_violations(checks.find_losses(stack))
+    return _to_violations(checks.find_losses(stack), exempt)
 
 
-@rule(remedy="End the route in a queue without a dead-letter exchange", first_edition=3)
-def forbid_message_loops(stack: Stack) -> Violations:
-    """A dead letter returns to its queue only after a rejection and a delay."""
-    return _to_violations(checks.find_loops(stack))
+@rule(remedy="End the route in a queue without a dead-letter exchange", first_edition=3, exempt=EXEMPT)
+def forbid_message_loops(stack: Stack, exempt: dict[str, str]) -> Violations:
+    """A dead letter returns only to its own queue, and only after a rejection and a delay."""
+    return _to_violations(checks.find_loops(stack), exempt)

@@ -8,6 +8,8 @@ from .queues import pattern_matches
 
 STRANGER = "nobody.has.this-name_0"
 """A name that only a wildcard pattern would match."""
+_WILDCARD = re.compile(r"(?<!\\)\.[*+]")
+_LEADING_WILDCARD = re.compile(r"^[(^]*\.[*+]")
 
 
 @rule(
@@ -24,11 +26,14 @@ def forbid_powerful_users(user: Resource, tags: list[str]) -> Violations:
 
 @rule("Permission", remedy="List the names in the pattern, or in consumes and publishes of the user's Service")
 def forbid_wildcard_permissions(permission: Resource) -> Violations:
-    """Users have rights to named queues and exchanges only."""
+    """Users have rights to named queues and exchanges only. Outside the style, a prefix is enough."""
+    is_own = permission.is_eco2 and not permission.is_in_vhost_component and permission.get("spec.vhost") == "eco2"
+    needs_names = is_own or permission.is_in_celery_app or permission.has_queue_style
     for operation in ("configure", "write", "read"):
         path = f"spec.permissions.{operation}"
         pattern = permission.get(path, "")
-        if re.search(r"(?<!\\)\.[*+]", str(pattern)) or (pattern and pattern_matches(pattern, STRANGER)):
+        has_wildcard = (_WILDCARD if needs_names else _LEADING_WILDCARD).search(str(pattern))
+        if has_wildcard or (pattern and pattern_matches(pattern, STRANGER)):
             yield permission.make_violation(path, "the names that the service uses, anchored by ^( and )$")
         elif pattern and not str(pattern).startswith("^"):
             yield permission.make_violation(path, "a pattern that begins with ^")

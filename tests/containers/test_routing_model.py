@@ -1,4 +1,7 @@
-"""Compares the policies' routing model with a real broker: what it refuses, what it applies, and where messages go."""
+"""Compares the policies' routing model with a real broker: what it refuses, what it applies, and where messages go.
+
+If a message vanishes, a rule must have announced it, or it must be one of the documented intended drops.
+"""
 
 import time
 import uuid
@@ -7,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -18,16 +22,16 @@ import pytest
 from eco2._routing.keys import format_keys, parse_key
 from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
 from eco2._routing.refusals import find_missing_ends, find_refusals
-from eco2._routing.router import Arrival, Message, Router
+from eco2._routing.router import Arrival, Message
 from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, parse_series
-from eco2._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM, STREAM
+from eco2._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM
 from eco2._routing.vhost import Vhost
 from lab.clients.apis import open_management_client
 from tests.common.clients import wait_for
 from tests.containers.application import Application
+from tests.containers.journeys import Journey, keeps_messages
 from tests.containers.random_topologies import (
     EXCHANGES,
-    SHORT_TTL,
     generate_headers,
     generate_key,
     generate_objects,
@@ -36,7 +40,8 @@ from tests.containers.random_topologies import (
 
 THREADS = 8
 BATCH = 50
-MESSAGES = 8
+HIGHEST_LIMITS = (20, 20, 2, 2, 2, 2, 2, 2)
+"""For each message, the highest delivery limit that it exceeds. The default limit of 20 takes longer."""
 ARRIVAL_SECONDS = 30
 COMPOSE_PERMITS = {TRANSIENT_QUEUES: True}
 
@@ -125,42 +130,29 @@ class Delivery(NamedTuple):
 class Experiment:
     """Sends one message, and fails it in each queue that it reaches. Streams are not read."""
 
-    def __init__(self, channel: amqp.Channel, model: Vhost, headers: dict[str, Any]) -> None:
+    def __init__(self, channel: amqp.Channel, journey: Journey, highest_limit: int) -> None:
         self._channel = channel
-        self._model = model
-        self._router = Router(model)
-        self._headers = headers
+        self._journey = journey
+        self._model = journey.model
+        self._highest_limit = highest_limit
 
-    def run(self, exchange: str, key: str) -> None:
-        self._channel.basic_publish_confirm(amqp.Message("", application_headers=self._headers), exchange, key)
-        for delivery in self._receive(self._predict(Message(exchange, parse_key(key)))):
+    def run(self) -> None:
+        exchange, key = self._journey.message
+        message = amqp.Message("", application_headers=self._journey.headers)
+        self._channel.basic_publish_confirm(message, exchange, format_keys(key))
+        for delivery in self._receive(self._journey.publish()):
             self._fail(delivery)
 
     def _fail(self, delivery: Delivery) -> None:
-        """Exceeds the delivery limit if it is low and the message is new. Otherwise, rejects the message."""
+        """Exceeds the delivery limit if it is low enough and the message is new. Otherwise, rejects the message."""
         arrival, message = delivery
         limit = self._model.settings[arrival.queue].get("delivery-limit", -1)
-        exceeds_limit = 0 <= limit <= 2 and "x-death" not in message.headers
+        exceeds_limit = 0 <= limit <= self._highest_limit and "x-death" not in message.headers
         for _ in range(limit if exceeds_limit else 0):
             self._channel.basic_reject(message.delivery_tag, requeue=True)
             [(_, message)] = self._receive([arrival])
         self._channel.basic_reject(message.delivery_tag, requeue=exceeds_limit)
-        self._receive(self._predict(self._router.dead_letter(arrival), (arrival.queue,) if exceeds_limit else ()))
-
-    def _predict(self, message: Message | None, left: tuple[Queue, ...] = ()) -> list[Arrival]:
-        """Returns where a message stays. It never returns to a queue that it has ``left`` since its last rejection."""
-        found = []
-        for arrival in self._router.route(message, self._headers).arrivals if message else ():
-            if arrival.queue in left or self._model.get_type(arrival.queue) == STREAM:
-                continue
-            if self._keeps_messages(arrival.queue):
-                found.append(arrival)
-            else:
-                found += self._predict(self._router.dead_letter(arrival), (*left, arrival.queue))
-        return found
-
-    def _keeps_messages(self, queue: Queue) -> bool:
-        return self._model.get_type(queue) != STREAM and self._model.settings[queue].get("message-ttl") != SHORT_TTL
+        self._receive(self._journey.fail(arrival, "delivery limit" if exceeds_limit else "rejected"))
 
     def _receive(self, expected: list[Arrival]) -> list[Delivery]:
         """Takes all messages without acknowledging them. An unexpected one that is late fails the next call."""
@@ -173,7 +165,7 @@ class Experiment:
         return found
 
     def _drain(self) -> Iterator[Delivery]:
-        for queue in filter(self._keeps_messages, self._model.queues.values()):
+        for queue in filter(partial(keeps_messages, self._model), self._model.queues.values()):
             while message := self._channel.basic_get(queue.name):
                 yield Delivery(Arrival(queue, parse_key(message.delivery_info["routing_key"])), message)
 
@@ -190,9 +182,10 @@ def compare_topology(application: Application, seed: int) -> None:
         mirror.compare_policies()
         exchanges = ["", *(name for name in (*EXCHANGES, *EXCHANGES, "amq.topic") if name in mirror.model.exchanges)]
         with application.amqp().clone(virtual_host=mirror.vhost) as connection:
-            for _ in range(MESSAGES):
-                experiment = Experiment(connection.default_channel, mirror.model, generate_headers(random))
-                experiment.run(random.choice(exchanges), generate_key(random))
+            for highest_limit in HIGHEST_LIMITS:
+                headers = generate_headers(random)
+                message = Message(random.choice(exchanges), parse_key(generate_key(random)))
+                Experiment(connection.default_channel, Journey(mirror.model, message, headers), highest_limit).run()
 
 
 def compare_topologies(application: Application, seeds: range) -> None:
@@ -205,6 +198,23 @@ def compare_topologies(application: Application, seeds: range) -> None:
 
 def test_model_agrees_with_broker(application: Application) -> None:
     compare_topologies(application, range(30))
+
+
+def test_looking_at_a_message_counts_as_the_model_says(application: Application) -> None:
+    http = application.broker.http
+    with open_mirror(http, QUORUM) as mirror:
+        mirror.declare(Queue(name="parked"))
+        with application.amqp().clone(virtual_host=mirror.vhost) as connection:
+            connection.default_channel.basic_publish_confirm(amqp.Message(""), "", "parked")
+
+        def look() -> list[Any]:
+            request = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
+            return http.post(f"/api/queues/{mirror.vhost}/parked/get", json=request).raise_for_status().json()
+
+        counts = mirror.model.behaviour.counts_every_requeue
+        for _ in range(21 if counts else 25):
+            wait_for("the message is in the queue", look, ARRIVAL_SECONDS)
+        assert not (counts and look())
 
 
 def compare_series_cases(http: httpx.Client, permits: Mapping[str, bool]) -> None:

@@ -82,3 +82,11 @@ def test_misspelt_rule_and_setting_fail_the_preview(failed_preview: Preview) -> 
     output = failed_preview({"all": "advisory", "require-probe": "disabled", "cover-workloads": {"close": []}})
     assert "Unknown rule 'require-probe'" in output
     assert "Unknown setting 'close' of cover-workloads" in output
+
+
+@pytest.mark.long
+def test_routing_file_runs_only_its_rules_and_those_with_an_exemption(failed_preview: Preview) -> None:
+    routing = json.loads((ROOT / "policies" / "routing.json").read_text())
+    output = failed_preview(routing | {"forbid-privileges": {"exempt": {"Deployment tools/exempt": "For devices."}}})
+    found = re.findall(r"\[(mandatory|advisory)\] +([\w-]+) +\(\S+ (\S+)\)", output)
+    assert found == [("mandatory", "forbid-privileges", "privileged")], output

@@ -7,8 +7,8 @@ from eco2._engine.events import Events, Message, Step
 
 
 def add_advisories(report: Report, events: Events, changed: list[Step]) -> None:
-    """Adds one line for each rule. The report must already have the changes."""
-    by_rule: dict[str, list[str]] = {}
+    """Adds one line for each cause. The report must already have the changes."""
+    by_cause: dict[tuple[str, str], list[str]] = {}
     undecided = set()
     for finding in dict.fromkeys([*events.advisories, *filter(failures.is_undecided, events.violations)]):
         if any(_is_introduced_by(finding, step, report) for step in changed):
@@ -16,11 +16,17 @@ def add_advisories(report: Report, events: Events, changed: list[Step]) -> None:
             if failures.is_undecided(finding):
                 undecided.add(rule)
             else:
-                by_rule.setdefault(rule, []).append(finding.text.splitlines()[0])
-    for first, *others in map(sorted, by_rule.values()):
+                cause = extract_cause(finding.text.partition(": ")[2])
+                by_cause.setdefault((rule, cause), []).append(finding.text.splitlines()[0])
+    for first, *others in map(sorted, by_cause.values()):
         report.add(Section.ADVISORIES, first + (f" ({len(others)} more like this)" if others else ""))
     if undecided:
         report.add(Section.ADVISORIES, f"{', '.join(sorted(undecided))}: undecided, because a value is unknown")
+
+
+def extract_cause(message: str) -> str:
+    """Returns a message without its resource and value. Eco²'s policies write ``resource: path is value, wanted …``."""
+    return message.split(": ", 1)[-1].rpartition(", wanted ")[2]
 
 
 def _is_introduced_by(finding: Message, step: Step, report: Report) -> bool:

@@ -3,9 +3,10 @@
 import io
 import re
 import textwrap
-from collections import Counter
-from typing import TextIO
+from collections import Counter, defaultdict
+from typing import NamedTuple, TextIO
 
+from eco2._cli.preview.advisories import extract_cause
 from eco2._cli.preview.differences import get_value_at_path
 from eco2._engine.events import Events, Step, is_default_provider
 
@@ -43,15 +44,14 @@ _WIDTH = 120
 
 
 class AdvisoryFilter(io.StringIO):
-    """Passes Pulumi's output on, with only the first advisory of each rule. Pulumi sorts them by rule."""
+    """Passes Pulumi's output on, with only the first advisory of each cause."""
 
     def __init__(self, target: TextIO) -> None:
         super().__init__()
         self._target = target
         self._unfinished_line = ""
-        self._rule = ""
-        self._repetitions: list[list[str]] = []
-        """The lines of each further advisory of the current rule."""
+        self._advisories: list[list[str]] = []
+        """The lines of each advisory that has not been written yet."""
 
     def isatty(self) -> bool:
         return self._target.isatty()
@@ -65,37 +65,48 @@ class AdvisoryFilter(io.StringIO):
 
     def close(self) -> None:
         if not self.closed:
-            self._summarize_repetitions()
+            self._write_advisories()
             self._target.write(self._unfinished_line)
         super().close()
 
     def _add_line(self, line: str) -> None:
         plain = _COLOR.sub("", line)
-        advisory = _ADVISORY.match(plain)
-        if advisory and advisory["rule"] == self._rule:
-            self._repetitions.append([plain[advisory.end() :]])
-        elif not plain.startswith(_MESSAGE_INDENT):
-            self._summarize_repetitions()
-            self._rule = advisory["rule"] if advisory else ""
-            self._target.write(f"{line}\n")
-        elif self._repetitions:
-            self._repetitions[-1].append(plain)
+        if _ADVISORY.match(plain):
+            self._advisories.append([line])
+        elif self._advisories and plain.startswith(_MESSAGE_INDENT):
+            self._advisories[-1].append(line)
         else:
+            self._write_advisories()
             self._target.write(f"{line}\n")
 
-    def _summarize_repetitions(self) -> None:
-        if self._repetitions:
-            names = ", ".join(dict.fromkeys(map(_name_resource, self._repetitions)))
-            text = f"{len(self._repetitions)} more like this: {names}"
-            lines = textwrap.wrap(text, _WIDTH - len(_MESSAGE_INDENT), break_on_hyphens=False)
-            self._target.writelines(f"{_MESSAGE_INDENT}{line}\n" for line in lines)
-        self._repetitions = []
+    def _write_advisories(self) -> None:
+        by_cause = defaultdict(list)
+        for advisory in map(_parse_advisory, self._advisories):
+            by_cause[advisory.rule, advisory.cause].append(advisory)
+        for first, *others in by_cause.values():
+            self._target.writelines(f"{line}\n" for line in first.lines)
+            if others:
+                names = ", ".join(dict.fromkeys(other.resource for other in others))
+                text = f"{len(others)} more like this: {names}"
+                lines = textwrap.wrap(text, _WIDTH - len(_MESSAGE_INDENT), break_on_hyphens=False)
+                self._target.writelines(f"{_MESSAGE_INDENT}{line}\n" for line in lines)
+        self._advisories = []
 
 
-def _name_resource(advisory: list[str]) -> str:
+class _Advisory(NamedTuple):
+    lines: list[str]
+    rule: str
+    cause: str
+    resource: str
+
+
+def _parse_advisory(lines: list[str]) -> _Advisory:
     """Eco²'s findings start with their resource. For other packs, Pulumi names it after the rule."""
-    names = (line.partition(": ")[0] for line in advisory[1:] if ", wanted " in line)
-    return next(names, advisory[0]).strip(" ()") or "the stack"
+    heading, *body = (_COLOR.sub("", line) for line in lines)
+    _, rule, resource = _ADVISORY.split(heading, maxsplit=1)
+    names = (line.partition(": ")[0] for line in body if ", wanted " in line)
+    cause = "\n".join(map(extract_cause, body))
+    return _Advisory(lines, rule, cause, next(names, resource).strip(" ()") or "the stack")
 
 
 def describe_plan(events: Events, stack: str) -> str:

@@ -5,10 +5,20 @@ from functools import partial
 
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events, Json, Step
+from eco2._routing.findings import group_problems
 from eco2._routing.losses import list_discards
 from eco2._routing.objects import Problem
 from policies._topology import checks
-from policies._topology.specs import DEFAULTS, REFERENCE, get_field, is_hidden, locate
+from policies._topology.provider import PACKAGE
+from policies._topology.specs import (
+    DEFAULTS,
+    DURABLE_BY_WEBHOOK,
+    REFERENCE,
+    get_field,
+    is_hidden,
+    locate,
+    omits_durable,
+)
 from policies._topology.vhosts import read_topologies
 from policies.decoding import unwrap_properties
 from policies.resources import Properties, Resource, Stack
@@ -17,18 +27,19 @@ _MUTABLE = ("pattern", "priority", "definition", "applyTo", "defaultQueueType")
 """The operator can update these. It cannot update any other field that the routing model reads."""
 _ROUTING_KINDS = ("Queue", "Exchange", "Binding", "Vhost")
 _LOSS = "open a way to lose messages"
+_LOOP = "let messages loop"
 _CHECKS = {
     "declare something that RabbitMQ would refuse": checks.find_refusals,
     "declare a RabbitMQ object twice": checks.find_duplicates,
     "declare something that RabbitMQ would ignore": checks.find_ignored,
-    "let messages loop": checks.find_loops,
+    _LOOP: checks.find_loops,
     _LOSS: checks.find_losses,
 }
 
 
 def add_changes(report: Report, events: Events) -> None:
     """Adds the updates that the operator cannot apply, and new routing problems. Call it after ``add_failures``."""
-    steps = [step for step in events.steps.values() if step.kind.startswith("rabbitmq.com/")]
+    steps = [step for step in events.steps.values() if step.type.startswith(("kubernetes:rabbitmq.com/", PACKAGE))]
     # A failed preview may lack resources, which would look like missing queues.
     is_complete = not events.errors and Section.REFUSED not in report.entries
     if is_complete and any(step.operation != "same" for step in steps):
@@ -43,7 +54,10 @@ def add_changes(report: Report, events: Events) -> None:
 
 
 def _to_resource(step: Step, inputs: Json) -> Resource:
-    return Resource(step.type, step.urn.rpartition("::")[2], step.urn, Properties(partial(unwrap_properties, inputs)))
+    properties = Properties(partial(unwrap_properties, inputs))
+    resource = Resource(step.type, step.urn.rpartition("::")[2], step.urn, properties)
+    resource.provider = (step.provider or step.old_provider).rpartition("::")[0]
+    return resource
 
 
 def _add_lines(report: Report, title: str, lines: Iterable[str]) -> None:
@@ -55,11 +69,10 @@ def _add_problems(report: Report, old: Stack, new: Stack) -> None:
     for title, check in _CHECKS.items():
         known = set(map(_identify, check(old)))
         added = [problem for problem in check(new) if _identify(problem) not in known]
-        lines = (
-            f"{problem.subject.origin.title}: {checks.format_problem(problem)}"
-            for problem in added
-            if title == _LOSS or problem.depends_on_broker or not problem.doubt
+        findings = group_problems(
+            problem for problem in added if title in (_LOSS, _LOOP) or problem.depends_on_broker or not problem.doubt
         )
+        lines = (f"{finding.subject.origin.title}: {checks.format_finding(finding)}" for finding in findings)
         _add_lines(report, title, lines)
 
 
@@ -94,6 +107,10 @@ def _add_impossible_update(report: Report, step: Step) -> None:
     ]
     if locate(old)[:2] != locate(new)[:2]:
         fields.append(REFERENCE)
+    if "durable" in fields and (omits_durable(old) or omits_durable(new)):
+        fields.remove("durable")
+        reason = f"A queue's durability cannot change. An omitted spec.durable is true only if {DURABLE_BY_WEBHOOK}."
+        report.add(Section.SAFEGUARDS, step.title, [reason])
     paths = [f"spec.{name}" for name in fields]
     if changed := [path for path in paths if not is_hidden(old, path) and not is_hidden(new, path)]:
         reason = (

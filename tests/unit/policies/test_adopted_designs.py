@@ -89,6 +89,13 @@ DESIGNS = {
         queue("jobs", x_dead_letter_exchange="dead"),
     ],
 }
+ADVISORIES = {
+    "binary delays": ["reaches a queue only for some keys"],
+    "consumer group": ["an exchange ignores the argument x-queue-type", "at its max-length of 100"],
+    "delay by header": ["reaches a queue only for some keys", "expires deletes mail", "after 20 redeliveries"],
+    "partitions": ["after 20 redeliveries"],
+    "transient queue": ["it is not durable"],
+}
 
 
 def adopt(folder: Path, *parts: Resource) -> list[str]:
@@ -107,10 +114,12 @@ def adopt(folder: Path, *parts: Resource) -> list[str]:
 
 
 @pytest.mark.parametrize("design", DESIGNS)
-def test_sound_design_passes_with_few_advisories(tmp_path: Path, design: str) -> None:
+def test_sound_design_gets_exactly_its_advisories(tmp_path: Path, design: str) -> None:
     found = adopt(tmp_path, *DESIGNS[design])
     assert [line for line in found if line.startswith("blocked")] == []
-    assert len(found) <= 2, found
+    expected = ADVISORIES.get(design, [])
+    assert len(found) == len(expected), found
+    assert all(says in line for says, line in zip(expected, found, strict=True)), found
 
 
 @pytest.mark.parametrize(
@@ -135,7 +144,7 @@ def test_mistake_blocks_once(tmp_path: Path, design: str, edit: Resource, says: 
 
 def test_delay_levels_do_not_multiply_the_work() -> None:
     [topology] = read_topologies(Stack(tuple(binary_delays(12)))).values()
-    assert len(topology.traffic.successors) < 100
+    assert len(topology.traffic.arrivals) < 100
 
 
 def test_message_counts_the_exchanges_of_a_wide_route() -> None:

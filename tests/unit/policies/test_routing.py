@@ -1,5 +1,6 @@
 """Tests the verdicts on other people's topologies: mistakes block, sound designs pass, and doubts are advisories."""
 
+import re
 from itertools import product
 from random import Random
 from typing import Any
@@ -7,7 +8,8 @@ from typing import Any
 import pytest
 from pulumi.runtime import rpc
 
-from eco2._routing.keys import KeyIndex, intersect, parse_pattern
+from eco2._routing.key_index import KeyIndex
+from eco2._routing.keys import Keys, format_keys, parse_pattern
 from policies._topology.vhosts import EXISTING_EXCHANGES
 from policies.resources import UNKNOWN, Resource
 from policies.rules.editions import CURRENT_EDITION
@@ -105,7 +107,9 @@ SOUND = {
     "same vhost on two brokers": shop(*map(on_second_broker, shop())),
     "direct key": shop(exchange("events", "direct"), binding("events", "orders", "created")),
     "policy for a prefix": shop(orders(pattern="^orders"), queue("orders.eu")),
-    "dead-letter queue without an archive": shop(queue("dlq.Orders"), binding("dead", "dlq.Orders")),
+    "dead-letter queue without an archive": shop(
+        queue("dlq.Orders", x_delivery_limit=-1), binding("dead", "dlq.Orders")
+    ),
     "default queue type": shop(plain("Vhost", "shop", name="shop", defaultQueueType="quorum"), queue("orders", "")),
     "retry queue of the consumer": shop(
         exchange("later", "topic"),
@@ -121,19 +125,21 @@ SOUND = {
     "override for dead letters": shop(orders(pattern=".*"), policy("parked", priority=1, message_ttl=86_400_000)),
     "stream beside a wide policy": shop(orders(pattern="^orders"), queue("orders.log", "stream", x_max_age="7D")),
     "retained vhost": shop(*(plain("Vhost", name, name="/", deletionPolicy="retain") for name in "ab")),
+    "retry without a delivery limit": shop(WAIT, orders(delivery_limit=-1)),
+    "key of a fanout exchange": shop(binding("dead", "parked", "failed")),
     "unknown number": shop(orders(message_ttl=rpc.UNKNOWN)),
 }
 UNDECIDED = {
-    "the consumer limits them": shop(WAIT),
+    "beyond the delivery-limit of 20 in orders goes to parked and back": shop(WAIT),
     "publishers use only keys that do match": shop(TOPIC, binding("dead", "parked", "order.paid")),
     "another stack or a client declares it": shop(without=["shop", "events"]),
     "its headers or a plugin decide": shop(exchange("dead", "headers"), binding("dead", "parked", kind="order")),
     "the broker has that plugin": shop(exchange("events", "x-delayed-message", x_delayed_type="topic")),
     "no consumer rejects messages there": shop(orders(pattern=".*")),
-    "drops messages at its message-ttl": shop(policy("orders", message_ttl=1000)),
+    "drops messages at its message-ttl": shop(queue("mail", x_message_ttl=1000, x_delivery_limit=-1)),
     "a classic queue is lost": shop(queue("orders", "classic", x_max_priority=5)),
     "no field spec.internal": shop(changed(exchange("dead", "fanout"), "spec.internal", True)),
-    "expires deletes tap": shop(queue("tap", x_expires=60_000), binding("dead", "tap")),
+    "expires deletes tap": shop(queue("tap", x_delivery_limit=-1, x_expires=60_000), binding("dead", "tap")),
     "a value is unknown": shop(orders(dead_letter_exchange=rpc.UNKNOWN)),
     "unsupported syntax": shop(orders(pattern=r"^\Qorders\E$")),
 }
@@ -192,12 +198,51 @@ def test_vhost_components_may_share_a_vhost_and_bind_existing_exchanges() -> Non
     resources = shop(plain("Vhost", "b", name="shop"), marked, without=["events"])
     parts = [within("eco2:rabbitmq:Vhost", part) for part in resources]
     assert not messages(DUPLICATE, BROKER, *parts)
-    [message] = messages(INVALID, BROKER, *parts)
-    assert "Undecided" in message
+    assert not messages(INVALID, BROKER, *parts)
 
 
 def test_exemption_accepts_a_loss() -> None:
     assert not analyze(shop(policy("parked", expires=1)), {LOSS: {"exempt": {"Policy shop/parked": "Test data."}}})
+
+
+def test_exemption_under_all_disabled_hides_neither_its_rule_nor_its_cause() -> None:
+    resources = shop(*(queue(name, x_dead_letter_exchange="gone") for name in "abc"))
+    exemption = {LOSS: {"exempt": {"Queue shop/a": "Test data."}}}
+    for edition, level in ((3, "advisory"), (4, "blocked")):
+        [line] = analyze(resources, exemption | {"enforce-edition": {"edition": edition}}, file="routing")
+        assert line.startswith(f"{level} {LOSS}: Queue shop/b: ")
+        assert "The same applies to c. " in line
+
+
+def test_same_mistake_in_two_vhosts_is_reported_twice() -> None:
+    resources = shop(queue("mail", x_dead_letter_exchange="gone"))
+    assert len(analyze([*resources, *map(on_second_broker, resources)])) == 2
+
+
+def test_vhost_component_must_list_the_exchanges_of_others_from_edition_4() -> None:
+    unlisted = within("eco2:rabbitmq:Vhost", queue("mail", x_dead_letter_exchange="theirs"))
+    for edition, level in ((3, "advisory"), (4, "blocked")):
+        [line] = analyze([unlisted], {"enforce-edition": {"edition": edition}})
+        assert line.startswith(f"{level} {LOSS}")
+        assert "existing=True" in line
+    assert not analyze([changed(unlisted, "metadata.annotations", {EXISTING_EXCHANGES: "theirs"})])
+
+
+def test_omitted_durable_gets_no_advice_to_delete_the_queue() -> None:
+    blocked, advisory = analyze(shop(changed(queue("orders"), "spec.durable", ...)))
+    assert "Set it to true" in blocked
+    assert "delete the queue" not in blocked
+    assert "this is fine if the topology operator's webhook" in advisory
+
+
+@pytest.mark.parametrize(
+    ("pattern", "passes"),
+    [(r"^orders\..*", True), (r"^(a|amq\.gen-.+)$", True), (".*", False), ("^(a|.*)$", False), ("^.*s", False)],
+)
+def test_permission_for_a_prefix_passes_only_outside_the_style(pattern: str, passes: bool) -> None:
+    permission = plain("Permission", "app", user="app", permissions={"read": pattern})
+    assert (analyze([permission]) == []) == passes
+    assert "forbid-wildcard-permissions" in str(analyze([permission], {"enforce-queue-style": {"vhosts": ["shop"]}}))
 
 
 def test_secret_value_is_not_repeated() -> None:
@@ -230,9 +275,14 @@ def test_no_value_crashes_a_rule(value: Any) -> None:
 
 def test_index_finds_exactly_the_keys_that_two_patterns_share() -> None:
     random = Random(1)
-    keys = [key for length in range(6) for key in product("ab", repeat=length)]
+    keys = ["".join(key) for length in range(6) for key in product("ab", repeat=length)]
+
+    def expand(pattern: Keys) -> set[str]:
+        expression = format_keys(pattern).translate(str.maketrans({".": "", "*": ".", "#": ".*"}))
+        return set(filter(re.compile(expression).fullmatch, keys))
+
     for _ in range(300):
-        first, second = (parse_pattern(".".join(random.choices("ab*#", k=random.randrange(5)))) for _ in range(2))
-        shared = [found for _, found in KeyIndex([(first, None)]).find(second)]
-        expected = {key for key in keys if intersect(first, key) and intersect(second, key)}
-        assert {key for key in keys for pattern in shared if intersect(pattern, key)} == expected, (first, second)
+        wanted, *patterns = (parse_pattern(".".join(random.choices("ab*#", k=random.randrange(5)))) for _ in range(6))
+        found = KeyIndex((pattern, pattern) for pattern in patterns).find(wanted)
+        expected = {(pattern, key) for pattern in patterns for key in expand(pattern) & expand(wanted)}
+        assert {(pattern, key) for pattern, shared in found for key in expand(shared)} == expected, wanted

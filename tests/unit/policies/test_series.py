@@ -10,7 +10,7 @@ from pulumi.runtime import rpc
 
 from eco2._routing.series import NEWEST
 from infra import Exchange, Queue, RabbitMQ, Vhost
-from infra.library.rabbitmq._versions import NEWEST_IMAGE, image_version
+from infra.library.rabbitmq._versions import NEWEST_IMAGE
 from policies._topology.vhosts import read_series
 from policies.resources import Resource
 from tests.unit.conftest import ROOT, record
@@ -96,7 +96,7 @@ def test_newer_series_gets_only_advisories() -> None:
 
 @pytest.mark.parametrize(
     ("tag", "edition", "level"),
-    [("3.13", 4, "advisory"), ("4.1", 3, "blocked"), ("4.3", 3, "advisory"), ("4.3", 4, "blocked")],
+    [("latest", 4, "advisory"), ("4.1", 3, "blocked"), ("4.3", 3, "advisory"), ("4.3", 4, "blocked")],
 )
 def test_mirroring_blocks_on_rabbitmq_4(tag: str, edition: int, level: str) -> None:
     assert list_levels(broker(f"rabbitmq:{tag}"), policy("parked", ha_mode="all"), edition=edition) == [level]
@@ -118,6 +118,16 @@ def test_configuration_decides_about_transient_queues(tag: str, config: Any, lev
     configured = broker(f"rabbitmq:{tag}", config)
     assert list_levels(configured, TRANSIENT) == levels
     assert "blocked" not in list_levels(configured, TRANSIENT, edition=3)
+
+
+def test_rabbitmq_3_has_mirroring_and_no_default_delivery_limit() -> None:
+    edits = (policy("parked", ha_mode="all", ha_sync_mode="automatic"), queue("plain"))
+    assert not judge(broker("rabbitmq:3.13"), *edits)
+    assert list_levels(NEW, *edits) == ["blocked", "advisory"]
+
+
+def test_value_that_each_series_refuses_differently_blocks_once() -> None:
+    assert list_levels(queue("orders", "classic", x_queue_version=3), edition=3) == ["blocked"]
 
 
 def test_permit_in_advanced_config_is_undecided() -> None:
@@ -170,19 +180,9 @@ def test_library_accepts_the_features_of_the_new_series(tmp_path: Path) -> None:
     assert not judge(NEW, *as_stack(record(program)).resources)
 
 
-@pytest.mark.parametrize("name", ["rabbitmq", "localhost:4000/eco2/rabbitmq-next"])
-@pytest.mark.parametrize(
-    "tag",
-    ["", ":4", ":4.3-0a1b", ":v4.2.5_1", ":4.10.1", ":1.4", ":4.3.7.1", ":management", ":4.3@sha256:42", "@a:4.3"],
-)
-def test_pack_reads_the_same_series_as_the_library(name: str, tag: str) -> None:
-    version = image_version(name + tag)
-    assert read_series(broker(name + tag)) == (version and version[:2])
-
-
 def test_model_knows_the_series_of_new_stacks() -> None:
     assert read_series(broker(NEWEST_IMAGE)) == NEWEST.series
 
 
 def test_model_needs_only_the_standard_library() -> None:
-    subprocess.run([sys.executable, "-S", "-c", "from eco2._routing import loops, losses"], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-S", "-c", "from eco2._routing import findings"], cwd=ROOT, check=True)

@@ -8,7 +8,7 @@ from pulumi.runtime.proto import analyzer_pb2 as protocol
 from policies.pack import Analyzer
 from policies.registry import RULES
 from policies.resources import Resource
-from policies.stack_settings import load_settings
+from policies.stack_settings import ALL, LEVEL, load_settings
 from tests.unit.policies.conftest import make_resource
 
 LEVELS = {protocol.MANDATORY: "blocked", protocol.ADVISORY: "advisory"}
@@ -60,7 +60,7 @@ def shop(*edits: Resource, without: Iterable[str] = ()) -> tuple[Resource, ...]:
         exchange("events", "topic"),
         exchange("dead", "fanout"),
         queue("orders"),
-        queue("parked"),
+        queue("parked", x_delivery_limit=-1),
         binding("events", "orders", "order.*"),
         binding("dead", "parked"),
         policy("orders", dead_letter_exchange="dead"),
@@ -73,8 +73,12 @@ def analyze(resources: Iterable[Resource], settings: dict[str, Any] | None = Non
     """Runs the whole pack, and returns each diagnostic as ``LEVEL RULE: MESSAGE``."""
     analyzer = Analyzer(RULES)
     configuration = protocol.ConfigureAnalyzerRequest()
-    for name, values in {**(load_settings(file) if file else {}), **(settings or {})}.items():
-        configuration.policyConfig[name].enforcementLevel = protocol.MANDATORY
+    choices = {**(load_settings(file) if file else {}), **(settings or {})}
+    # As in the engine, the level of "all" applies to each rule that has none.
+    default = choices.get(ALL, {}).get(LEVEL)
+    for name, values in ({rule.name: {} for rule in RULES if default} | choices).items():
+        level = values.get(LEVEL, default or "mandatory")
+        configuration.policyConfig[name].enforcementLevel = protocol.EnforcementLevel.Value(level.upper())
         configuration.policyConfig[name].properties.update(values)
     analyzer.Configure(configuration, None)
     stack = protocol.AnalyzeStackRequest()

@@ -27,6 +27,15 @@ def test_only_repeated_advisories_are_shortened_however_the_output_is_split(size
     assert target.getvalue() == f"{start}          2 more like this: Job y, Job z\n{end}"
 
 
+def test_advisories_of_one_rule_with_different_causes_are_all_shown() -> None:
+    causes = ("x drops messages at its max-length", "x is not durable", "a is b, wanted c", "d is e, wanted f")
+    text = "".join(finding("advisory", "loss", "x").replace("a is b, wanted c", cause) for cause in causes)
+    target = io.StringIO()
+    with AdvisoryFilter(target) as output:
+        output.write(text)
+    assert target.getvalue() == text
+
+
 def test_overview_counts_brokers_and_omits_empty_topics() -> None:
     steps = [
         step("create", "rabbitmq.com/v1beta1:RabbitmqCluster", new={"spec": {"replicas": 3}}),

@@ -32,14 +32,26 @@ def compare(before: tuple[Resource, ...], after: tuple[Resource, ...], *errors: 
         (policy("parked", expires=1000), "expires deletes parked"),
         (policy("parked", message_ttl=86_400_000), "drops messages at its message-ttl"),
         (queue("new", x_dead_letter_exchange="gone"), "goes to gone, which is not declared"),
+        (queue("new"), "drops a message after 20 redeliveries"),
     ],
 )
 def test_new_way_to_lose_messages_needs_a_review(edit: Resource, says: str) -> None:
     text = compare(shop(), shop(edit))
     assert text.startswith("Review carefully")
     assert says in text
-    assert compare(shop(edit), shop(edit, queue("unrelated"))).startswith("No changes")
+    assert compare(shop(edit), shop(edit, queue("unrelated", "classic"))).startswith("No changes")
     assert compare(shop(edit), shop()).startswith("No changes")
+
+
+def test_subscriber_that_gets_copies_of_retries_needs_a_review() -> None:
+    before = shop(policy("parked", message_ttl=5000, dead_letter_exchange="events"))
+    text = compare(before, (*before, queue("bills", "classic"), binding("events", "bills", "order.paid")))
+    assert text.startswith("Review carefully")
+    assert "a copy goes to bills" in text
+
+
+def test_setting_an_omitted_durable_is_not_refused() -> None:
+    assert compare(shop(changed(queue("orders"), "spec.durable", ...)), shop()).startswith("Review carefully")
 
 
 def test_removed_alternate_exchange_needs_a_review() -> None:
@@ -80,7 +92,7 @@ def test_upgrade_names_what_the_new_series_would_refuse(old: str, new: str, is_u
     assert text.startswith("Review carefully")
     assert "Binding shop/events-orders: on RabbitMQ 4.3, the key is" in text
     assert ("Undecided" in text) == is_undecided
-    assert compare(after, (*after, queue("unrelated"))).startswith("No changes")
+    assert compare(after, (*after, queue("unrelated", "classic"))).startswith("No changes")
 
 
 def test_upgrade_of_a_sound_topology_adds_nothing() -> None:

@@ -1,0 +1,142 @@
+"""Finds the dead letters and forwarded messages that reach no queue."""
+
+from typing import NamedTuple
+
+from .causes import Cause
+from .keys import ANY, Keys, format_keys
+from .objects import Binding, Declared, Exchange, Problem, Problems, Queue
+from .refusals import DECLARED_ELSEWHERE
+from .router import DEFAULT_EXCHANGE, Arrival, Message, Route
+from .traffic import Traffic
+from .vhost import BUILT_IN, Vhost
+
+_BOUND_ELSEWHERE = "another stack or a client adds a binding"
+_OTHER_KEYS = "publishers use only keys that do match"
+_MOST_STOPS = 3
+
+
+class _DeadEnd(NamedTuple):
+    cause: Cause
+    root: str
+    """The exchange or queue that is missing, or that lacks a binding."""
+    path: str
+    doubt: str
+
+    def to_problem(self, subject: Declared, message: str, target: str = "", doubt: str = "") -> Problem:
+        text = f"{message} {self.path}"
+        return Problem(self.cause, subject, text, self.doubt or doubt, root=self.root, target=target)
+
+
+def list_dead_ends(traffic: Traffic) -> list[Problem]:
+    vhost = traffic.vhost
+    problems = list(_check_all_dead_letters(traffic))
+    for exchange in vhost.exchanges.values():
+        problems += _check_alternate(traffic, exchange)
+    for binding in vhost.list_objects(Binding):
+        if not binding.to_queue and binding.destination in vhost.exchanges:
+            problems += _check_forwarding(traffic, binding)
+    reported = {problem.root for problem in problems}
+    return [*problems, *(problem for problem in _find_unbound(vhost) if problem.name not in reported)]
+
+
+def _check_all_dead_letters(traffic: Traffic) -> Problems:
+    """Reports an overlap of patterns only if it adds something to what is known about its queue."""
+    reported: set[tuple[Queue, str]] = set()
+    for arrival in sorted(traffic.dead_letters, key=lambda arrival: traffic.is_overlap(arrival.keys)):
+        for problem in _check_dead_letters(traffic, arrival):
+            if (arrival.queue, problem.doubt) not in reported or not traffic.is_overlap(arrival.keys):
+                reported.add((arrival.queue, problem.doubt))
+                yield problem
+
+
+def _check_dead_letters(traffic: Traffic, arrival: Arrival) -> Problems:
+    queue = arrival.queue
+    message = traffic.dead_letters[arrival]
+    # In a shared retry queue, the key is by design the name of the queue to return to.
+    if message == (DEFAULT_EXCHANGE, ANY) and traffic.has_ttl(queue):
+        return
+    if (dead_end := _find_dead_end(traffic, message)) and not _is_delay_level(traffic, queue, message):
+        event = "rejected or expired" if traffic.has_ttl(queue) else "rejected"
+        source = traffic.vhost.find_source(queue, "dead-letter-exchange") or queue
+        doubt = _OTHER_KEYS if traffic.has_guessed_key(arrival) else ""
+        yield dead_end.to_problem(source, f"a message {event} in {queue.name}", queue.name, doubt)
+
+
+def _is_delay_level(traffic: Traffic, queue: Queue, message: Message) -> bool:
+    """Recognises a cascade in which the key selects or skips the next delay. Only its last level is reported."""
+    bindings = traffic.vhost.bindings.get(message.exchange, [])
+    if not traffic.has_ttl(queue) or len(bindings) != 2:
+        return False
+    skip, select = sorted(bindings, key=lambda binding: binding.to_queue)
+    delay = traffic.vhost.queues.get(select.destination)
+    if skip.to_queue or not select.to_queue or not delay or not traffic.has_ttl(delay):
+        return False
+    rejoins = traffic.vhost.settings[delay].get("dead-letter-exchange") == skip.destination
+    return rejoins and delay is not queue and delay in traffic.receivers[message]
+
+
+def _check_alternate(traffic: Traffic, exchange: Exchange) -> Problems:
+    vhost = traffic.vhost
+    alternate = vhost.settings[exchange].get("alternate-exchange")
+    if alternate and not vhost.is_unused(exchange) and (dead_end := _find_dead_end(traffic, Message(alternate, ANY))):
+        source = vhost.find_source(exchange, "alternate-exchange") or exchange
+        yield dead_end.to_problem(source, f"a message that {exchange.name} cannot route", exchange.name)
+
+
+def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
+    """The second exchange may filter, so only a binding that delivers nothing is reported."""
+    message = Message(binding.destination, traffic.router.get_keys(binding))
+    route = traffic.route(message)
+    if not route.arrivals and not route.is_conditional and (dead_end := _find_dead_end(traffic, message)):
+        yield dead_end.to_problem(binding, f"a message from {binding.source}", doubt=_BOUND_ELSEWHERE)
+
+
+def _find_unbound(vhost: Vhost) -> Problems:
+    for name, exchange in vhost.exchanges.items():
+        has_route = name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange")
+        if not has_route and name not in BUILT_IN and exchange.type != "fanout":
+            text = f"{name} has no binding, so it drops every message"
+            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+
+
+def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
+    if all(traffic.route(sample).arrivals for sample in message.list_samples()):
+        return None
+    route = traffic.route(message)
+    if any(name in traffic.vhost.existing for name in route.missing_exchanges):
+        return None
+    return _explain_dead_end(traffic.vhost, message, route)
+
+
+def _explain_dead_end(vhost: Vhost, message: Message, route: Route) -> _DeadEnd:
+    stops = list(dict.fromkeys(route.exchanges))
+    root = message.exchange or "amq.default"
+    path = f"goes to {_describe_stops(stops)} with {_describe_keys(message.keys)}"
+    if route.arrivals or route.is_incomplete:
+        return _DeadEnd(Cause.NO_ROUTE, root, f"{path}, which reaches a queue only for some keys", _OTHER_KEYS)
+    if route.is_conditional:
+        path += ", where its headers or a plugin decide"
+        return _DeadEnd(Cause.NO_ROUTE, root, path, "every message matches a binding")
+    if missing := [*route.missing_exchanges, *route.missing_queues]:
+        cause = Cause.MISSING_EXCHANGE if route.missing_exchanges else Cause.MISSING_QUEUE
+        path = f"goes to {_describe_stops([*stops[:1], missing[0]])}, which is not declared"
+        return _DeadEnd(cause, missing[0], path, DECLARED_ELSEWHERE if any(map(vhost.may_be_external, missing)) else "")
+    if message.exchange == DEFAULT_EXCHANGE:
+        name = format_keys(message.keys)
+        doubt = DECLARED_ELSEWHERE if vhost.may_be_external(name) else ""
+        return _DeadEnd(Cause.MISSING_QUEUE, name, f"{path}, which is not the name of a queue", doubt)
+    is_shared = any(vhost.may_be_external(name) for name in stops if name in BUILT_IN or name not in vhost.bindings)
+    return _DeadEnd(Cause.NO_ROUTE, root, f"{path}, which matches no binding", _BOUND_ELSEWHERE if is_shared else "")
+
+
+def _describe_stops(exchanges: list[str]) -> str:
+    first, *others = exchanges or ["the default exchange"]
+    if len(others) > _MOST_STOPS:
+        return f"{first} and on to {len(others)} other exchanges"
+    return f"{first} and on to {', '.join(others)}" if others else first
+
+
+def _describe_keys(keys: Keys) -> str:
+    if keys == ANY:
+        return "the publisher's key"
+    return f"the key {format_keys(keys)}" if keys else "an empty key"

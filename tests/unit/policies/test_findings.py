@@ -1,0 +1,141 @@
+"""Tests the model's findings: each cause is reported once, and no message vanishes unannounced."""
+
+from dataclasses import replace
+from random import Random
+from typing import Any
+
+import pytest
+
+from eco2._routing.findings import group_problems, list_problems
+from eco2._routing.keys import parse_key
+from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
+from eco2._routing.refusals import find_missing_ends, find_refusals
+from eco2._routing.router import Message
+from eco2._routing.traffic import Traffic
+from eco2._routing.vhost import Vhost
+from tests.containers.journeys import Journey
+from tests.containers.random_topologies import EXCHANGES, generate_headers, generate_key, generate_objects
+
+EVENTS = Exchange(name="events", type="topic")
+
+
+def queue(name: str, source: str = "", key: str = "", **settings: Any) -> list[Declared]:
+    arguments = {f"x-{setting.replace('_', '-')}": value for setting, value in settings.items()}
+    bindings = [Binding(source=source, destination=name, key=key)] if source else []
+    return [Queue(name=name, arguments=arguments), *bindings]
+
+
+def delay(name: str, exchange: str = "events", key: str = "paid") -> list[Declared]:
+    return queue(name, message_ttl=5000, dead_letter_exchange=exchange, dead_letter_routing_key=key)
+
+
+def subscriber(name: str) -> list[Declared]:
+    return queue(name, "events", "paid", dead_letter_exchange="", dead_letter_routing_key=f"{name}.retry")
+
+
+def check(*objects: Declared) -> list[str]:
+    findings = group_problems(list_problems(Vhost(objects=objects, series=(4, 2), plugins=["random_exchange"])))
+    return [f"{'certain' if found.is_certain else 'advisory'} {found.cause.id}: {found.text}" for found in findings]
+
+
+BILLS = [EVENTS, *queue("bills", "events", "paid")]
+MAIL = queue("mail", "events", "paid")
+DLX = [Exchange(name="mail.dlx"), *queue("mail.dlq", "mail.dlx", "mail")]
+SHARED_RETRY = queue("wait", "amq.fanout", message_ttl=5000, dead_letter_exchange="events")
+COPIED = "advisory copied-retry: a retry of mail returns through"
+FINDINGS = {
+    "advisory default-delivery-limit: the quorum queue jobs": queue("jobs", queue_type="quorum"),
+    "each look at a dead letter": [
+        *queue("jobs", dead_letter_exchange="amq.fanout"),
+        *queue("failed", "amq.fanout", queue_type="quorum"),
+    ],
+    "advisory dropped-at-limit": queue("jobs", message_ttl=1000, max_length=5, overflow="drop-head"),
+    "advisory transient-queue": [Queue(name="jobs", durable=False)],
+    f"{COPIED} mail.retry and events, and a copy goes to bills": [*BILLS, *subscriber("mail"), *delay("mail.retry")],
+    f"{COPIED} mail.later": [*BILLS, *MAIL, *delay("mail.later")],
+    f"{COPIED} retry-mail": [*BILLS, *MAIL, *delay("retry-mail")],
+    f"{COPIED} wait": [*BILLS, *queue("mail", "events", "*", dead_letter_exchange="amq.fanout"), *SHARED_RETRY],
+    "advisory unused-dead-letter-route: mail.dlx leads to mail.dlq": [*DLX, *queue("mail")],
+    "advisory unused-dead-letter-route: billsDLQ is bound": [
+        *DLX,
+        *queue("mail", dead_letter_exchange="mail.dlx"),
+        *queue("billsDLQ", "mail.dlx", "bills"),
+    ],
+    "certain missing-exchange": [*DLX, *queue("mail", dead_letter_exchange="mail.dxl")],
+    "certain missing-queue": [DLX[0], DLX[2], *queue("mail", dead_letter_exchange="mail.dlx")],
+    "advisory rejection-loop": [
+        *queue("a", dead_letter_exchange="", dead_letter_routing_key="b"),
+        *queue("b", dead_letter_exchange="", dead_letter_routing_key="a"),
+    ],
+    "matches no binding. The same applies to b, c, d and 3 more": [
+        Exchange(name="dlx"),
+        *(part for name in "abcdefg" for part in queue(name, dead_letter_exchange="dlx")),
+    ],
+    "a copy goes to s1, s2, s3 and 46 more. The same applies to s1, s2, s3 and 46 more": [
+        EVENTS,
+        *(part for number in range(50) for part in (*subscriber(f"s{number}"), *delay(f"s{number}.retry"))),
+    ],
+    "ignores the whole policy all. The same applies to b": [
+        *queue("a"),
+        *queue("b"),
+        Policy(name="all", pattern="", apply_to="queues", definition={"delivery-limit": 5}),
+    ],
+}
+SOUND = {
+    "retry by name": [*BILLS, *subscriber("mail"), *delay("mail.retry", "", "mail")],
+    "scheduled broadcast": [*BILLS, *MAIL, *delay("in-a-minute")],
+    "shared retry queue with separate keys": [*BILLS, *queue("mail", "events", "sent"), *SHARED_RETRY],
+    "retry to one of several queues": [replace(EVENTS, type="x-random"), *BILLS[1:], *MAIL, *delay("retry")],
+    "length with drop-head": queue("latest", max_length=5, overflow="drop-head"),
+    "name that only contains dead": [Exchange(name="deadlines"), *queue("deadlines", "deadlines")],
+}
+
+
+@pytest.mark.parametrize("says", FINDINGS)
+def test_one_cause_is_one_finding(says: str) -> None:
+    found = check(*FINDINGS[says])
+    assert [says in line for line in found] == [True], found
+
+
+@pytest.mark.parametrize("design", SOUND)
+def test_sound_design_has_no_finding(design: str) -> None:
+    assert check(*SOUND[design]) == []
+
+
+def test_different_missing_names_are_separate_findings() -> None:
+    assert len(check(*(Binding(source="amq.topic", destination=name) for name in "abc"))) == 3
+
+
+def test_temporary_subscriber_is_not_taken_for_a_dead_letter_queue() -> None:
+    found = check(EVENTS, *subscriber("mail"), *delay("mail.retry"), *queue("tap", "events", "#", expires=1000))
+    assert {line.split()[0] for line in found} == {"advisory"}
+
+
+def test_search_of_overlaps_is_bounded_and_says_so() -> None:
+    keys = [pattern.format(number) for number in range(70) for pattern in ("a{}.#", "*.b{}.*", "#.c{}")]
+    work = [part for key in keys for part in queue(key, "events", key, dead_letter_exchange="amq.fanout")]
+    objects = [EVENTS, *SHARED_RETRY, *work, *queue("lost", "amq.direct", "x", dead_letter_exchange="amq.fanout")]
+    assert sum(map(len, Traffic(Vhost(objects=objects)).receivers.values())) < len(keys) ** 2 / 8
+    causes = [line.partition(":")[0] for line in check(*objects)]
+    assert causes == ["certain no-route", "advisory not-checked", "advisory copied-retry"]
+
+
+def follow_random_messages(seed: int) -> None:
+    random = Random(seed)
+    model = Vhost(objects=generate_objects(random), series=(4, 3))
+    for find_problems in (find_refusals, find_missing_ends):
+        refused = {problem.subject for problem in find_problems(model)}
+        model = replace(model, objects=[item for item in model.objects if item not in refused])
+    for exchange in ("", *EXCHANGES) * 4:
+        journey = Journey(model, Message(exchange, parse_key(generate_key(random))), generate_headers(random))
+        for arrival in journey.publish():
+            journey.fail(arrival, "rejected")
+            if "delivery-limit" in model.list_limits(arrival.queue):
+                journey.fail(arrival, "delivery limit")
+
+
+@pytest.mark.parametrize("count", [100, pytest.param(10_000, marks=pytest.mark.long)])
+def test_rules_announce_every_drop_that_the_router_predicts(count: int) -> None:
+    """``Journey`` asserts this. tests/containers/test_routing_model.py does the same with a broker."""
+    for seed in range(count):
+        follow_random_messages(seed)
