@@ -66,7 +66,67 @@ For a delay on RabbitMQ 4.2 or in a classic queue, set `retry_after`, and republ
 
 If you lower `retry_after`, new retries wait behind the older ones, which keep their delay.
 
-A replayed dead letter keeps its headers, and so its counter.
+## Dead letters
+
+[`eco2 dead-letters`](../commands.md#eco2-dead-letters) reads `dlq.NAME` through a port-forward, as the broker's default
+user. It refuses if a policy limits that queue's deliveries, because reading could then delete messages.
+
+- `retry` sends a message only to the queue in which it failed, or to the one in `--to`.
+- The copy keeps its body, routing key, properties and headers, including your retry counter. It loses `user_id` and the
+  broker's failure counts. RabbitMQ removes `expiration` from a dead letter.
+- A dead letter is deleted after the broker has confirmed its copy. If you interrupt the command, run it again. Its last
+  messages may then arrive twice.
+- A dead letter stays if its queue is full, or if `to.NAME` does not lead to that queue alone. The exit code is then 2.
+
+## Changes by hand
+
+`pulumi up` does not notice changes on the broker. `eco2 doctor` compares the broker with the deployed objects:
+
+| Difference | Result | Fix |
+|---|---|---|
+| A missing object, or a changed policy or permission | Failure | Restart the topology operator. |
+| A queue or exchange with another type, durability or declared argument | Failure | Add one with another name. |
+| An undeclared policy that outranks yours | Warning | Lower its priority, or narrow its pattern. |
+| An undeclared binding to your queue or exchange | Warning | Declare or remove it. |
+
+## Sharing and moving objects
+
+The `Vhost` components of a program can declare the same exchange, queue, binding or policy. The first declaration
+supplies its settings and resource options. The object is deleted when no component declares it any more.
+
+To move a queue with its messages, remove it from one component or definitions file, and add it to another component of
+the same vhost **in the same update**. Keep its type and arguments, and move its bindings too.
+
+- If another stack declares an exchange, or the vhost's name is an Output, declare the exchange once. Elsewhere, pass
+    `existing=True`.
+- Two brokers in one namespace can have the same vhost and queue. The newer Kubernetes object gets its broker's name as
+    a suffix.
+- If a warning says that an object is declared for two brokers, read its `rabbitmqClusterReference`. Remove the other
+    broker's declaration, update the stack, and add the declaration again.
+
+An update stops before it deletes an object that a `Vhost` still uses. That happens if you remove a plain custom
+resource or a `Topology` for the same object, or if only `existing=True` is left of an exchange. Restore the
+declaration, or run the command in the error, which removes the resource and its dependents from the state. Their
+Kubernetes objects stay, and the next update explains how to adopt those that you still declare.
+
+## Undoing an adoption
+
+1. Pass `opts=pulumi.ResourceOptions(retain_on_delete=True)` to the component, and run `pulumi up`. If the stack has
+    `eco2:protectData`, turn that off for this update.
+2. Remove the component, restore the setting, and run `pulumi up` again.
+
+The Kubernetes objects stay, and the operator keeps applying them. **Deleting one deletes it on the broker too.**
+
+## Rotating a password
+
+Delete the Secret `COMPONENT.CLIENT.password` in the broker's namespace, and update the stack with a refresh:
+
+```console
+$ kubectl -n mq delete secret shop.invoicer.password
+$ pulumi up --refresh
+```
+
+The update recreates the user, which closes its connections, and replaces the pods that use the client's `env`.
 
 ## Deleting a vhost
 

@@ -73,7 +73,7 @@ def _require_unlimited_deliveries(server: BrokerPod, vhost: str, queues: Sequenc
         if dict(listing[name].get("effective_policy_definition") or ()).get("delivery-limit", 0) >= 0:
             raise CliError(
                 f"Reading {name} could delete messages, because the broker does not report a delivery-limit of -1 for "
-                "it. Exclude it from any operator policy with a delivery-limit, and check its own with `eco2 doctor`."
+                "it. Remove that limit from operator policies and dead_letter_policy, and run `eco2 doctor`."
             )
 
 

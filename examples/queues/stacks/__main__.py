@@ -6,8 +6,7 @@ from plain_kubernetes import declare_closed_namespace, declare_deployment
 
 # Each stack has its own namespaces, so that staging can run beside production.
 suffix = "" if pulumi.get_stack() == "dev" else f"-{pulumi.get_stack()}"
-# The shovel plugin replays dead letters.
-broker = RabbitMQ("mq", namespace=f"mq{suffix}", cluster=cluster_from_config(), plugins=["rabbitmq_shovel"])
+broker = RabbitMQ("mq", namespace=f"mq{suffix}", cluster=cluster_from_config())
 shop = Vhost(
     "shop",
     broker=broker,

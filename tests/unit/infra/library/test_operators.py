@@ -63,7 +63,7 @@ def test_manifest_environment_is_preserved(dev: Recording) -> None:
 def test_sync_period_matches_runbook(dev: Recording) -> None:
     """By default, the operator reconciles only every ten hours."""
     period = env(dev, "messaging-topology-operator")["SYNC_PERIOD"]
-    assert f"within {period.removesuffix('m')} minutes" in RUNBOOKS.read_text()
+    assert f"about every {period.removesuffix('m')} minutes" in RUNBOOKS.read_text()
 
 
 def test_operator_image_can_be_overridden(dev: Recording, variant: Recording) -> None:
