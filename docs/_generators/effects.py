@@ -9,10 +9,11 @@ class Effect(StrEnum):
     RESTART = "restart"
     REFUSED = "refused"
     HIDES_DATA = "**hides data**"
+    DELETES_EXCHANGE = "**deletes the exchange**"
     LOSES_DATA = "**loses data**"
 
 
-IN_PLACE, RESTART, REFUSED, HIDES_DATA, LOSES_DATA = Effect
+IN_PLACE, RESTART, REFUSED, HIDES_DATA, DELETES_EXCHANGE, LOSES_DATA = Effect
 Effects = Mapping[str, Effect]
 """The effects of one argument by the kind of change. An empty key stands for any change."""
 
@@ -43,9 +44,10 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
     },
     "Vhost": {
         "name": _NAME,
+        "exchanges": {"added": IN_PLACE, "removed": DELETES_EXCHANGE},
         "queues": {"added": IN_PLACE, "removed": LOSES_DATA},
         **_always(REFUSED, "broker vhost"),
-        **_always(IN_PLACE, "exchanges bindings policies create_vhost default_queue_type tags alert_backlog"),
+        **_always(IN_PLACE, "bindings policies create_vhost default_queue_type tags alert_backlog"),
     },
     "Queue": {
         "retry_after": {"removed": LOSES_DATA, "otherwise": IN_PLACE},
@@ -55,7 +57,11 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
         **_always(REFUSED, "type arguments durable auto_delete"),
         **_always(IN_PLACE, "bindings delivery_limit redelivery_delay dead_letter_policy"),
     },
-    "Exchange": {**_always(REFUSED, "type arguments durable auto_delete"), **_always(IN_PLACE, "name existing")},
+    "Exchange": {
+        "existing": {"set on its only declaration": REFUSED, "otherwise": IN_PLACE},
+        **_always(DELETES_EXCHANGE, "name"),
+        **_always(REFUSED, "type arguments durable auto_delete"),
+    },
     "PostgreSQL": {
         "name": _NAME,
         "cluster": _VERSIONED_CLUSTER,

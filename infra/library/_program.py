@@ -32,6 +32,10 @@ class Program:
     """The errors and warnings that have been logged. An Output passes its error on to all of its consumers."""
     deployed_urns: list[str] | None = None
     """The resources in the stack's state, once a renamed component has asked for them."""
+    addresses: set[tuple[str, object, object]] = field(default_factory=set)
+    """The kind, namespace and name of each Kubernetes object that the live checks have seen."""
+    topology_registry: object = None
+    """What the ``Vhost`` components have declared."""
 
 
 _current: ContextVar[Program] = ContextVar("program")

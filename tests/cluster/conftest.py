@@ -59,6 +59,7 @@ LAST = (
     "test_load_balancers.py",
     "test_several_stacks.py",
     "test_adoption.py",
+    "test_vhost_changes.py",
     "test_own_cluster.py",
     "test_private_prod.py",
     "test_new_operators.py",

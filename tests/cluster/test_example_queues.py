@@ -81,13 +81,13 @@ def test_message_is_retried_dead_lettered_and_replayed(shop: Shop, management: h
     run_documented(shop, "order.paid 43")
     wait_for_log(shop, "giving up")
     assert re.findall(r"retry (\d)", run_documented(shop, " logs ")) == ["1", "2", "3"]
-    assert "43" in run_documented(shop, " peek ")
+    assert "order.paid" in run_documented(shop, "eco2 dead-letters list")
+    assert "43" in run_documented(shop, "eco2 dead-letters show --queue invoices")
     wait_for("doctor's warning", lambda: "dlq.invoices (1)" in shop.run_shell("eco2 doctor"))
 
     run_documented(shop, "rm /tmp/outage")
-    run_documented(shop, "shovel replay")
+    assert "Sent again: 1." in run_documented(shop, "eco2 dead-letters retry --queue invoices --yes")
     wait_for_log(shop, "order.paid: wrote the invoice for order 43")
-    wait_for("the shovel to delete itself", lambda: not management.get("/api/parameters/shovel").json())
     assert Broker(management, "shop").messages("dlq.invoices") == []
 
 

@@ -60,7 +60,7 @@ EXEMPT = {
     r"uv tool install ": "its URL is the reader's own; tests install from a wheel and from a local URL",
     r"kubectl -n events ": "only a stack with Kafka has these; test_kafka.py runs them",
     r"kubectl -n shop ": "it needs an example's stack; test_example*.py run these, but forward another port",
-    r"kubectl -n (billing|mq) |pulumi stack output diagram$": "test_example_queues.py runs these on its own stack",
+    r"kubectl -n (billing|mq) |pulumi stack output diagram$": "test_example_queues.py or test_vhost_changes.py runs it",
     r"eco2 setup --stack dev --app-image IMAGE$": "it is interactive, and needs the image of the reader's own app",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",
     r"kubectl -n cnpg-system |kubectl -n postgres \w+ \w+\.postgresql\.cnpg\.io": (

@@ -39,6 +39,10 @@ SHARED = eco2.SharedVolume(["/media"])
 RENAMED = {"name": "renamed", "opts": pulumi.ResourceOptions(aliases=[pulumi.Alias(name="shop")])}
 KAFKA = {"eventBus": "kafka", "kafkaConnectImage": "registry.example/connect:1", "kafkaReplicas": 3}
 TLS = {"tls_secret": "tls", "tls_ca": os.environ.get("CA", "")}
+DELETION = "would delete the exchange 'events'"
+"""This refusal ends the program, so test_shared_objects.py tests it alone."""
+VHOST_NAMESPACE = contextvars.ContextVar("namespace", default="mq")
+"""Each case has its own, because the cases would otherwise share their queues."""
 
 
 @dataclass(frozen=True)
@@ -109,11 +113,12 @@ def vhost_cases() -> Iterator[Case]:
     row = partial(case, "Vhost")
     yield Case("Vhost", "name", "with an alias", RENAMED)
     yield row("name", "renamed", "without")
-    yield row("broker", "other", refusal="from mq.mq.svc to other.mq.svc")
+    yield row("broker", "other", refusal=".svc to other.")
     yield row("vhost", "other", refusal="from shop to other")
     yield row("queues", lambda: [eco2.Queue(name="orders"), eco2.Queue(name="mails")], "added")
     yield row("queues", [], "removed")
-    yield row("exchanges", lambda: [eco2.Exchange(name="events")])
+    yield row("exchanges", lambda: [eco2.Exchange(name="events")], "added")
+    yield row("exchanges", [], "removed", exchanges=lambda: [eco2.Exchange(name="events")])
     yield row("bindings", lambda: [eco2.Binding(exchange="amq.topic", queue="orders", routing_key="#")])
     yield row("policies", lambda: [eco2.Policy(name="ttl", pattern="^tmp", definition={"message-ttl": 1})])
     yield from any_change("Vhost", create_vhost=False, default_queue_type="quorum", tags=["eu"], alert_backlog=5)
@@ -128,7 +133,9 @@ def queue_and_exchange_cases() -> Iterator[Case]:
     yield row("defaults", False, "turned off")
     yield from any_change("Queue", name="other", bindings={"amq.topic": ["#"]}, delivery_limit=3)
     yield from any_change("Queue", redelivery_delay="5s", dead_letter_policy={"message-ttl": 86_400_000})
-    yield from any_change("Exchange", name="other", existing=True)
+    yield case("Exchange", "name", "other")
+    yield case("Exchange", "existing", False, "otherwise", existing=True)
+    yield case("Exchange", "existing", True, "set on its only declaration", DELETION)
     for owner, kind in (("Queue", "classic"), ("Exchange", "topic")):
         yield case(owner, "type", kind, refusal=f"to {kind}")
         yield case(owner, "arguments", {"x-note": "a"}, refusal="The arguments of")
@@ -254,7 +261,7 @@ def app(name: str = "shop", broker: str = "mq", cluster: eco2.Cluster = CLUSTER,
 
 
 def vhost(name: str = "shop", broker: str = "mq", **arguments: Any) -> None:
-    existing = eco2.RabbitMQ.existing(broker, namespace="mq", cluster=CLUSTER)
+    existing = eco2.RabbitMQ.existing(broker, namespace=VHOST_NAMESPACE.get(), cluster=CLUSTER)
     eco2.Vhost(name, broker=existing, **{"queues": [eco2.Queue(name="orders")], **arguments})
 
 
@@ -299,6 +306,7 @@ DECLARE: dict[str, Callable[..., object]] = {
 def declare(number: int, is_changed: bool) -> None:
     """Declares a case below a root of its own, which puts its number into every URN."""
     example = CASES[number]
+    VHOST_NAMESPACE.set(f"mq{number}")
     set_root_resource(pulumi.ComponentResource(f"case:{number}:Case", "case"))
     given = {**example.before, **(example.after if is_changed else {})}
     arguments = {key: value() if callable(value) else value for key, value in given.items()}

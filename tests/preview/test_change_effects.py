@@ -12,7 +12,7 @@ from infra.library._changes import get_value_at_path
 from infra.library._data import holds_data
 from tests.certificates import Authority
 from tests.common.releases import Release
-from tests.preview.change_cases import CASES, Case
+from tests.preview.change_cases import CASES, DELETION, Case
 from tests.preview.offline_stack import EFFECTS, ONLY_WARN, UP, Json, OfflineStack, offline_stack
 from tests.unit.conftest import ROOT
 
@@ -76,6 +76,8 @@ def observed(steps: list[Json]) -> Effect:
         return Effect.LOSES_DATA
     if any(map(hides_data, steps)):
         return Effect.HIDES_DATA
+    if any(step["op"] in ("delete", "replace") and step["type"].endswith(":Exchange") for step in steps):
+        return Effect.DELETES_EXCHANGE
     return Effect.RESTART if any(map(restarts, steps)) else Effect.IN_PLACE
 
 
@@ -113,7 +115,8 @@ def test_allowed_changes_have_their_documented_effects(stack: OfflineStack) -> N
 def test_impossible_changes_stop_in_the_preview(
     stack: OfflineStack, release: Release | None, owners: list[str]
 ) -> None:
-    cases = {number: case for number, case in enumerate(CASES) if case.refusal and case.owner in owners}
+    refused = {number: case for number, case in enumerate(CASES) if case.refusal not in ("", DELETION)}
+    cases = {number: case for number, case in refused.items() if case.owner in owners}
     program = f"{NUMBER_HOOKS if release else ''}main({list(cases)}, is_changed=False)"
     stack.run(UP, program, root=release.root if release else ROOT)
 

@@ -4,6 +4,7 @@ import re
 from dataclasses import replace
 
 from eco2._cli.preview import access, advisories, data, differences, disruptions, restarts, safeguards, workers
+from eco2._cli.preview.broker_objects import find_needed_removals
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
@@ -28,7 +29,11 @@ def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) 
     report.hide_secrets([events.outputs, *([step.old, step.new] for step in changed)])
     for step in steps:
         _add_options(report, step)
+    needed = find_needed_removals(steps)
     for step in changed:
+        if step.urn in needed:
+            report.add(Section.DATA_LOSS, f"{step.operation} {step.title}", [needed[step.urn]])
+            continue
         # The module `providers` compares the providers of an offline preview.
         is_compared = has_stand_ins and step.type.startswith(_PROVIDER) and step.old and step.new
         if not (is_compared or (is_default_provider(step.urn) and step.operation in ("create", "delete"))):

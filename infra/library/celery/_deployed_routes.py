@@ -1,7 +1,5 @@
 """Keeps plain HTTP on a route that already accepts it, because TLS may end in front of its proxy."""
 
-import asyncio
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
 
@@ -12,7 +10,7 @@ from google.protobuf.json_format import MessageToDict
 from .._changes import get_value_at_path
 from .._errors import SettingsError
 from .._program import has_engine
-from .._state import create_state_reader
+from .._state import read_state
 from ..kubernetes._api import ClusterReadError
 from ..kubernetes._hooks import Inputs, create_before_update_hook
 from ..kubernetes._live import LiveCluster
@@ -59,9 +57,8 @@ async def _read_route(kind: str, name: str, namespace: str, provider: pulumi.Pro
         with suppress(ClusterReadError):
             live = await cluster.get(_TYPES[kind], name, namespace)
             return [live] if live else []
-    # The event loop's own threads can all be busy with registrations.
-    with suppress(grpc.RpcError), ThreadPoolExecutor(1) as thread:
-        state = await asyncio.wrap_future(thread.submit(create_state_reader()))
+    with suppress(grpc.RpcError):
+        state = await read_state()
         routes = (MessageToDict(found["outputs"]) for found in state.values() if found["type"].endswith(f":{kind}"))
         return [route for route in routes if _get_location(route) == (namespace, name)]
     return []

@@ -12,8 +12,9 @@ from weakref import WeakKeyDictionary
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._program import has_engine
+from .._program import current_program, has_engine
 from .._versions import warn_if_pulumi_is_old
+from ._broker_refusals import WATCHED_TYPES, warn_of_refusals
 from ._hooks import unwrap_secrets
 from ._live import LiveCluster
 from ._ownership import (
@@ -67,7 +68,14 @@ class _ProviderHooks:
         self.rollout = pulumi.ResourceHook(f"eco2-rollout{suffix}", self._check_object_after_update)
         self.scheduling = pulumi.ResourceHook(f"eco2-scheduling{suffix}", self._watch_scheduling)
         self.unready_pods = pulumi.ResourceHook(f"eco2-unready-pods{suffix}", self._check_pods_before_update)
+        start = pulumi.ResourceHook(f"eco2-broker-refusal{suffix}", self._watch_refusals)
+        stop = pulumi.ResourceHook(f"eco2-broker-acceptance{suffix}", self._stop_watching)
+        self.refusals = pulumi.ResourceHookBinding(
+            before_create=[start], before_update=[start], after_create=[stop], after_update=[stop]
+        )
         self._watches: dict[str, asyncio.Task[None]] = {}
+        self._shown_refusals: set[str] = set()
+        self._secrets = current_program().secrets
 
     async def _wait_for_cluster(self) -> list[pulumi.Resource]:
         await self._cluster
@@ -91,9 +99,17 @@ class _ProviderHooks:
         if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
             self._watches[step.urn] = asyncio.create_task(warn_if_unschedulable(cluster, new))
 
-    async def _check_object_after_update(self, step: pulumi.ResourceHookArgs) -> None:
+    async def _watch_refusals(self, step: pulumi.ResourceHookArgs) -> None:
+        if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
+            watch = warn_of_refusals(cluster, new, self._shown_refusals, self._secrets)
+            self._watches[step.urn] = asyncio.create_task(watch)
+
+    async def _stop_watching(self, step: pulumi.ResourceHookArgs) -> None:
         if watch := self._watches.pop(step.urn, None):
             watch.cancel()
+
+    async def _check_object_after_update(self, step: pulumi.ResourceHookArgs) -> None:
+        await self._stop_watching(step)
         if (cluster := await self._cluster) and (new := await _parse_declared_object(step.new_inputs)):
             await wait_for_rollout(cluster, new)
 
@@ -103,14 +119,18 @@ _hooks: WeakKeyDictionary[pulumi.Resource, dict[pulumi.ProviderResource | None, 
 
 
 def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
-    if not _creates_object(resource) or not (hooks := _get_provider_hooks(resource)):
+    if not _creates_object(resource):
+        return None
+    kind = resource.type_.rpartition(":")[2]
+    given = resource.props.get("metadata")
+    metadata = vars(given) if isinstance(given, ObjectMetaArgs) else given if isinstance(given, dict) else {}
+    current_program().addresses.add((kind, metadata.get("namespace"), metadata.get("name")))
+    if not (hooks := _get_provider_hooks(resource)):
         return None
     # Nested components each pass on this transformation.
     if resource.opts.hooks and {hooks.owner, hooks.existing} & set(resource.opts.hooks.before_create or ()):
         return None
     props = resource.props
-    given = resource.props.get("metadata")
-    metadata = vars(given) if isinstance(given, ObjectMetaArgs) else given if isinstance(given, dict) else {}
     if resource.type_ == _NAMESPACE:
         hooks.declared_namespaces.add(metadata.get("name", ""))
     is_shared = bool(get_annotation(metadata, SHARED))
@@ -126,7 +146,7 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
         before_update = hooks.release
     elif is_deployment and is_ours:
         before_update = hooks.scheduling
-    elif resource.type_.rpartition(":")[2] in STATEFUL_KINDS:
+    elif kind in STATEFUL_KINDS:
         before_update = hooks.unready_pods
     binding = pulumi.ResourceHookBinding(
         before_create=[hooks.owner if in_preview else hooks.existing],
@@ -134,6 +154,8 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
         after_update=[hooks.rollout] if resource.type_ in _WORKLOADS and (is_ours or is_shared) else None,
     )
     opts = pulumi.ResourceOptions.merge(resource.opts, pulumi.ResourceOptions(hooks=binding, depends_on=hooks.is_ready))
+    if resource.type_ in WATCHED_TYPES:
+        opts = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(hooks=hooks.refusals))
     return pulumi.ResourceTransformationResult(props, opts)
 
 

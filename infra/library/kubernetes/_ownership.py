@@ -11,9 +11,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+import grpc
 import pulumi
 
+from .._program import has_engine
 from .._rollback import UNRECORDED_VARIABLE
+from .._state import decode_outputs, read_state
 from ..checks import SettingsError
 from ._api import ClusterReadError
 from ._live import UPSERT_VARIABLE, LiveCluster, Object
@@ -70,6 +73,10 @@ class Declared:
         return str(self.metadata.get("namespace", ""))
 
     @property
+    def address(self) -> tuple[str, str, str]:
+        return self.kind, self.namespace, self.name
+
+    @property
     def may_hold_data(self) -> bool:
         """Any custom resource may, because its operator can delete data with it."""
         group = self.api_version.rpartition("/")[0]
@@ -83,9 +90,12 @@ class Declared:
     def __str__(self) -> str:
         return f"{self.kind} {'/'.join(filter(None, (self.namespace, self.name)))}"
 
-    async def fetch_live_metadata(self, cluster: LiveCluster) -> Object | None:
+    async def fetch_live(self, cluster: LiveCluster) -> Object | None:
         group, _, version = self.api_version.rpartition("/")
-        live = await cluster.get(f"{self.kind}.{version}.{group}", self.name, self.namespace)
+        return await cluster.get(f"{self.kind}.{version}.{group}", self.name, self.namespace)
+
+    async def fetch_live_metadata(self, cluster: LiveCluster) -> Object | None:
+        live = await self.fetch_live(cluster)
         return live["metadata"] if live else None
 
 
@@ -189,11 +199,25 @@ async def _check_exclusive(cluster: LiveCluster, declared: Declared, live: Objec
         return
     if owner != current_stack_name():
         raise _conflict_error(declared, f"the stack {owner}" if owner else _describe_owner(live))
-    raise SettingsError(
-        f"{declared} already exists, and a stack named {owner} owns it. If you have renamed or moved a resource, give "
-        "it an alias, or the update would delete the object. If the object is left from an interrupted update of this "
-        f"stack, or was retained, adopt it with {_ADOPT}. If it belongs to a stack of the same name in another "
-        f"backend or organization, do not adopt it: choose other names or namespaces. {_GUIDE}"
+    advice = await _advise_on_own_object(declared, live)
+    raise SettingsError(f"{declared} already exists, and a stack named {owner} owns it. {advice} {_GUIDE}")
+
+
+async def _advise_on_own_object(declared: Declared, live: Object) -> str:
+    """Recommends adoption only if the state lacks the object. Pulumi would delete it with its former resource."""
+    alias = "If you have renamed or moved a resource, give it an alias, or the update would delete the object."
+    try:
+        state = await read_state() if has_engine() else {}
+    except grpc.RpcError as error:
+        return f"{alias} Cannot read the state to check that: {error.details()}."
+    for urn, resource in state.items():
+        is_same_kind = resource["type"].startswith("kubernetes:") and resource["type"].endswith(f":{declared.kind}")
+        if is_same_kind and decode_outputs(resource).get("metadata", {}).get("uid") == live["uid"]:
+            return f"This stack has it as {urn}. {alias} If the program declares it twice, remove the new declaration."
+    return (
+        f"If the object is left from an interrupted update of this stack, or was retained, adopt it with {_ADOPT}, in "
+        "an update that renames and moves nothing. If it belongs to a stack of the same name in another backend or "
+        "organization, do not adopt it: choose other names or namespaces."
     )
 
 

@@ -12,6 +12,7 @@ from ..kubernetes._releases import WEBHOOK_PORT, MetricsEndpoint, OperatorReleas
 
 _CALLS_BROKERS_AFTER = (2, 16)
 _NEEDS_PASSWORDS_FROM = (1, 20)
+_DURABLE_BY_DEFAULT_FROM = (1, 20)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,6 +48,16 @@ def load_releases(operators: Operators) -> OperatorReleases:
 def needs_passwords(topology_version: Version) -> bool:
     """From 1.20 on, the operator neither generates a password for an imported username nor copies the Secret."""
     return topology_version >= _NEEDS_PASSWORDS_FROM
+
+
+def list_explicit_defaults(kind: str, spec: Mapping[str, Any], topology_version: Version) -> dict[str, Any]:
+    """Returns the empty fields that the topology operator treats differently from omitted ones."""
+    if kind == "Queue" and "durable" not in spec and topology_version >= _DURABLE_BY_DEFAULT_FROM:
+        return {"durable": False}
+    if kind == "Binding" and "arguments" not in spec and {"+", "%"} & set(spec.get("routingKey", "")):
+        # With arguments, the operator looks a binding up to delete it. Otherwise it fails to escape these characters.
+        return {"arguments": {}}
+    return {}
 
 
 class ClusterReference(dict[str, pulumi.Input[str]]):

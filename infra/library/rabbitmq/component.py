@@ -27,6 +27,7 @@ from ..monitoring.brokers import watch_brokers
 from . import flows
 from ._names import to_label_value, unique_name
 from ._operators import ClusterReference, load_releases
+from ._ready import Ready
 from .cluster import (
     _NEEDED_PLUGINS,
     AMQP_PORT,
@@ -325,19 +326,8 @@ class _ExistingRabbitMQ(RabbitMQ):
         pulumi.ComponentResource.__init__(self, _TYPE, resource_name, None, opts)
         self._is_on_any_cluster = provider_of(self) is None
         if opts and (opts.depends_on or opts.parent):
-            _Ready(resource_name, self)
+            Ready(resource_name, self)
         self._export_outputs()
-
-
-class _Ready(pulumi.Resource):
-    """Makes the clients of an existing broker wait for the broker's own dependencies.
-
-    Pulumi replaces a dependency on a component with dependencies on its children, so the broker needs a child that is
-    no component.
-    """
-
-    def __init__(self, name: str, broker: RabbitMQ) -> None:
-        super().__init__("eco2:rabbitmq:Ready", name, custom=False, opts=pulumi.ResourceOptions(parent=broker))
 
 
 def _name_reference(name: pulumi.Input[str], namespace: pulumi.Input[str]) -> str:

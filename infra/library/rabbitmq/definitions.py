@@ -32,8 +32,8 @@ class Exchange:
     auto_delete: bool = False
     """Whether RabbitMQ deletes the exchange with its last binding."""
     existing: bool = False
-    """Refers to an exchange that someone else declares, so that bindings and clients can name it. Setting this on an
-    exchange that the program has declared deletes that exchange.
+    """Refers to an exchange that someone else declares, so that bindings and clients can name it. In a ``Topology``,
+    setting this on a deployed exchange deletes it.
     """
 
 

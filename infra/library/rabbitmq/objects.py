@@ -29,7 +29,7 @@ class RabbitmqObject(CustomResource):
         name: pulumi.Input[str],
         namespace: pulumi.Input[str],
         labels: Mapping[str, pulumi.Input[str]],
-        spec: Mapping[str, Any],
+        spec: pulumi.Input[Mapping[str, Any]],
         opts: pulumi.ResourceOptions,
         conditions: tuple[str, ...] = ("Ready",),
         annotations: InputMap[str] | None = None,

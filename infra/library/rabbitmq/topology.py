@@ -3,22 +3,24 @@
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import pulumi
 
-from .._changes import Change, describe_object, with_fixed_location
+from .._changes import Change, describe_object, get_value_at_path, with_fixed_location
 from .._children import name_child
-from .._inputs import derive, is_plain, validated
+from .._inputs import InputMap, derive, is_plain, merge_maps, validated
 from ..checks import SettingsError
 from ..kubernetes._hooks import Inputs, create_before_update_hook
 from ..kubernetes.labels import _input_labels
 from . import definitions as own
 from ._checks import check_definitions, warn_about_ignored_limits
+from ._identity import EXISTING_EXCHANGES
+from ._model import list_policy_targets
 from ._names import is_object_name, to_label_value, unique_name
-from ._policies import PolicyIndex
 from ._protocols import Binding, Definitions, Exchange, Policy, Queue, complete, complete_definitions
+from ._routes import Routes
 from .objects import RabbitmqObject
 
 _FIXED_FIELDS = {"type": "type", "arguments": "arguments", "durable": "durability", "autoDelete": "auto_delete"}
@@ -39,6 +41,17 @@ class TopologyArgs:
     """Includes the vhost and a digest in each object's name. Without that, a program or namespace can hold only one
     topology. You cannot change this later.
     """
+
+
+@dataclass(frozen=True, kw_only=True)
+class _ObjectPlan:
+    resource_name: str
+    kind: str
+    name: pulumi.Input[str]
+    spec: Mapping[str, Any]
+    extra_fields: InputMap[Any] = field(default_factory=dict)
+    """Further fields of the spec."""
+    opts: pulumi.ResourceOptions
 
 
 class Topology(pulumi.ComponentResource):
@@ -78,27 +91,31 @@ class Topology(pulumi.ComponentResource):
         queues = {
             queue.name: self._declare_in_vhost("Queue", queue.name, queue_spec(queue)) for queue in definitions.queues
         }
-        self._declare_policies(definitions, exchanges, queues)
+        routes = Routes(definitions, exchanges, queues)
         for binding in definitions.bindings:
             ends = (exchanges.get(binding.exchange), queues.get(binding.queue), exchanges.get(binding.to_exchange))
             after = [end for end in ends if end] or self._vhosts
             parts = _identify_binding(binding)
-            self._declare_object("Binding", parts, binding_name(binding), binding_spec(binding), after)
+            resource = self._declare_object("Binding", parts, binding_name(binding), binding_spec(binding), after)
+            routes.add_binding(binding, resource)
+        self._declare_policies(definitions, exchanges, queues, routes)
 
     def _declare_policies(
         self,
         definitions: own.Definitions,
         exchanges: Mapping[str, RabbitmqObject],
         queues: Mapping[str, RabbitmqObject],
+        routes: Routes,
     ) -> None:
-        """A policy waits for its targets. RabbitMQ may not apply it to one that is created at the same moment."""
-        index = PolicyIndex(definitions.policies)
-        after = {policy.name: list(self._vhosts) for policy in definitions.policies}
-        for items, declared in ((definitions.exchanges, exchanges), (definitions.queues, queues)):
-            for item in items:
-                if item.name in declared:
-                    for policy in index.list_candidates(item):
-                        after[policy.name].append(declared[item.name])
+        """A policy waits for its targets, because RabbitMQ may not apply it to one that is created at the same moment.
+
+        It also waits for its routes, because a running queue or exchange uses them at once.
+        """
+        after = {policy.name: [*self._vhosts, *routes.list_needed_by(policy)] for policy in definitions.policies}
+        for policy, target in list_policy_targets(definitions):
+            declared = queues if isinstance(target, own.Queue) else exchanges
+            if target.name in declared:
+                after[policy.name].append(declared[target.name])
         for policy in definitions.policies:
             self._declare_object("Policy", (policy.name,), policy_name(policy), policy_spec(policy), after[policy.name])
 
@@ -132,15 +149,23 @@ class Topology(pulumi.ComponentResource):
         )
         prefix = f"{self._prefix}{kind.lower()}-"
         resource_name, opts = name_child(derive("{}{}".format, prefix, name), prefix + fallback, opts)
+        return self._create_object(_ObjectPlan(resource_name=resource_name, kind=kind, name=name, spec=spec, opts=opts))
+
+    def _create_object(self, plan: _ObjectPlan) -> RabbitmqObject:
+        args = self._args
+        vhost = args.definitions.vhost
+        location: dict[str, Any] = {"rabbitmqClusterReference": args.cluster}
+        if plan.kind != "Vhost":
+            location["vhost"] = vhost
         return RabbitmqObject(
-            resource_name,
-            kind,
-            name=name,
+            plan.resource_name,
+            plan.kind,
+            name=plan.name,
             namespace=args.namespace,
-            labels=_input_labels(derive(to_label_value, vhost), kind.lower()),
-            annotations=self._annotate_existing(spec),
-            spec={**spec, **({} if kind == "Vhost" else {"vhost": vhost}), "rabbitmqClusterReference": args.cluster},
-            opts=opts,
+            labels=_input_labels(derive(to_label_value, vhost), plan.kind.lower()),
+            annotations=self._annotate_existing(plan.spec),
+            spec=merge_maps(plan.spec, plan.extra_fields, location),
+            opts=plan.opts,
         )
 
     def _annotate_existing(self, spec: Mapping[str, Any]) -> dict[str, str]:
@@ -148,7 +173,7 @@ class Topology(pulumi.ComponentResource):
         settings = spec.get("arguments", spec.get("definition"))
         used = [spec.get("source"), spec.get("destination"), *(settings.values() if settings else ())]
         names = [name for name in self._existing if name in used]
-        return {"eco2.dev/existing-exchanges": "\n".join(names)} if names else {}
+        return {EXISTING_EXCHANGES: "\n".join(names)} if names else {}
 
     def _reserve_name(self, kind: str, name: str, parts: tuple[str, ...]) -> None:
         """Rejects two objects with the same name. Neither is renamed, because a deployed stack may already have it."""
@@ -174,7 +199,9 @@ def _check_update(old: Inputs, new: Inputs) -> None:
     subject = "a queue" if new["kind"] == "Queue" else "an exchange"
     remedy = f"Add {subject} with another name: see docs/how-to/queues.md#change-a-queue."
     for key, label in _FIXED_FIELDS.items():
-        change.require_unchanged(label, f"spec.{key}", f"RabbitMQ cannot redeclare {subject}", remedy)
+        path = f"spec.{key}"
+        if get_value_at_path(old, path) or get_value_at_path(new, path):
+            change.require_unchanged(label, path, f"RabbitMQ cannot redeclare {subject}", remedy)
 
 
 def _identify_binding(binding: own.Binding) -> tuple[str, ...]:

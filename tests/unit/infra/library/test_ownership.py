@@ -3,9 +3,11 @@
 import asyncio
 import base64
 from dataclasses import dataclass
+from unittest.mock import AsyncMock
 
 import pulumi
 import pytest
+from google.protobuf.struct_pb2 import Struct
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from infra.library._rollback import UNRECORDED_VARIABLE
@@ -26,7 +28,7 @@ class ClusterWithObject(LiveCluster):
     upserts: bool = True
 
     async def get(self, resource, name, namespace=""):
-        return {"metadata": {"name": name, "annotations": self.annotations}}
+        return {"metadata": {"name": name, "uid": "1", "annotations": self.annotations}}
 
 
 class UnreadableCluster(LiveCluster):
@@ -97,6 +99,18 @@ def test_operator_update_cannot_undo_an_upgrade_by_another_stack(installed, old,
 def test_adoption_skips_objects_of_other_stacks(monkeypatch, owner, expected):
     monkeypatch.setenv(UPSERT_VARIABLE, "true")
     assert expected in outcome(check_creation(ClusterWithObject(annotations={OWNER: owner}), JOB, Creations()))
+
+
+@pytest.mark.parametrize(("uid", "recommends_adoption"), [("1", False), ("2", True)])
+def test_adoption_is_recommended_only_for_an_object_that_the_state_lacks(monkeypatch, uid, recommends_adoption):
+    state = Struct()
+    state["urn:old"] = {"type": "kubernetes:core/v1:Secret", "outputs": {"metadata": {"uid": uid}}}
+    monkeypatch.setattr(_ownership, "has_engine", lambda: True)
+    monkeypatch.setattr(_ownership, "read_state", AsyncMock(return_value=state))
+    secret = Declared("v1", "Secret", {"name": "key", "namespace": "shop"})
+    error = outcome(check_creation(ClusterWithObject(annotations={OWNER: "shop/dev"}), secret, Creations()))
+    assert (UPSERT_VARIABLE in error) == recommends_adoption
+    assert ("urn:old" in error) != recommends_adoption
 
 
 def test_preview_allows_replacing_an_own_object(monkeypatch):

@@ -1,0 +1,95 @@
+"""The topology objects in the stack's state."""
+
+import re
+from collections import defaultdict
+from dataclasses import dataclass, field
+
+import grpc
+import pulumi
+
+from .._program import has_engine
+from .._state import decode_outputs, read_state
+from ..kubernetes._api import ClusterReadError
+from ..kubernetes._live import LiveCluster, Object
+from ..kubernetes._ownership import Declared, get_annotation
+from ..kubernetes._shared import SHARED
+from ._identity import TYPES, Identity, identify
+
+RELEASED = ".released"
+"""Ends the name of a retained resource that the next update drops. A program cannot read options from the state."""
+
+
+@dataclass(frozen=True, eq=False)
+class DeployedObject:
+    urn: str
+    identity: Identity
+    manifest: Object
+
+    @property
+    def resource_name(self) -> str:
+        return self.urn.split("::", 3)[3]
+
+    @property
+    def is_from_vhost(self) -> bool:
+        return "eco2:rabbitmq:Vhost$eco2:topology:Topology$" in self.urn
+
+    @property
+    def declared(self) -> Declared:
+        return Declared(self.manifest["apiVersion"], self.manifest["kind"], self.manifest["metadata"])
+
+    @property
+    def uid(self) -> str | None:
+        """None in a state that was made without a cluster."""
+        return self.declared.metadata.get("uid")
+
+
+@dataclass
+class DeployedTopology:
+    by_identity: defaultdict[Identity, list[DeployedObject]] = field(default_factory=lambda: defaultdict(list))
+    by_address: defaultdict[tuple[str, str, str], list[DeployedObject]] = field(
+        default_factory=lambda: defaultdict(list)
+    )
+    """The objects of ``Vhost`` components, by kind, namespace and name."""
+    providers: set[str] = field(default_factory=set)
+    error: str = ""
+    """Why the state could not be read."""
+
+    @classmethod
+    async def read(cls) -> "DeployedTopology":
+        try:
+            state = await read_state() if has_engine() else {}
+        except grpc.RpcError as error:
+            return cls(error=str(error.details()))
+        deployed = cls()
+        for urn in sorted(state):
+            if state[urn]["type"] == "pulumi:providers:kubernetes":
+                # Each version of the plugin has a default provider of its own.
+                deployed.providers.add(re.sub(r"(?<=::default)_\d[^:]*$", "", urn))
+            elif state[urn]["type"] in TYPES and not urn.endswith(RELEASED):
+                deployed._add(urn, decode_outputs(state[urn]))
+        return deployed
+
+    def _add(self, urn: str, manifest: Object) -> None:
+        """Skips shared objects, which no stack deletes."""
+        if (identity := identify(manifest)) and not get_annotation(manifest["metadata"], SHARED):
+            found = DeployedObject(urn, identity, manifest)
+            self.by_identity[identity].append(found)
+            if found.is_from_vhost:
+                self.by_address[found.declared.address].append(found)
+
+    def are_same_object(self, first: DeployedObject, second: DeployedObject) -> bool:
+        """Compares two objects with one address, which could be on different clusters."""
+        return first.uid == second.uid if first.uid else len(self.providers) == 1
+
+    async def is_on_cluster(self, found: DeployedObject, cluster: LiveCluster | None) -> bool:
+        """The state does not tell a program which provider a resource has."""
+        if not found.uid and len(self.providers) == 1:
+            return True
+        try:
+            if found.uid and cluster:
+                return (await found.declared.fetch_live_metadata(cluster) or {}).get("uid") == found.uid
+            reason = "the cluster is not known yet"
+        except ClusterReadError as error:
+            reason = str(error)
+        pulumi.log.warn(f"Cannot tell which cluster {found.declared} is on: {reason}. Check that it is not deleted.")
+        return False

@@ -1,0 +1,93 @@
+"""Tests how Vhosts share, name and order objects. tests/preview/test_shared_objects.py adds a real state."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pulumi
+import pytest
+
+from infra import Binding, Cluster, Exchange, Queue, RabbitMQ
+from infra.library.checks import SettingsError
+from infra.library.kubernetes._broker_refusals import explain_refusal
+from infra.library.rabbitmq._deployed import DeployedTopology
+from tests.unit.conftest import record
+from tests.unit.infra.library.test_vhost import shop, specs
+
+MAILS = Queue(name="mails", defaults=False)
+
+
+@pytest.fixture
+def warnings(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    logged: list[str] = []
+    monkeypatch.setattr(pulumi.log, "warn", logged.append)
+    return logged
+
+
+def share_events(kind: str = "topic") -> None:
+    shop()
+    mail = shop(MAILS, name="mail", vhost="shop", exchanges=[Exchange(name="events", type=kind)])
+    mail.client("sender", namespace="mail", pods={}, publishes=["events"])
+
+
+@pytest.mark.parametrize(("kind", "warns"), [("topic", False), ("fanout", True)])
+def test_shared_exchange_has_one_resource_that_all_clients_wait_for(warnings, kind, warns) -> None:
+    stack = record(lambda: share_events(kind))
+    [events] = (exchange for exchange in stack.of_kind("Exchange") if exchange.spec["name"] == "events")
+    assert events.spec["type"] == "topic"
+    assert events in stack.dependencies_of(stack.one("Secret", "mail.sender"))
+    assert ("different settings" in str(warnings)) == warns
+
+
+def test_unreadable_state_stops_only_a_program_that_shares_objects(monkeypatch, warnings) -> None:
+    monkeypatch.setattr(DeployedTopology, "read", AsyncMock(return_value=DeployedTopology(error="timeout")))
+    record(shop)
+    assert "Cannot read the stack's state" in str(warnings)
+    with pytest.raises(SettingsError, match="timeout"):
+        record(share_events)
+
+
+def test_two_brokers_in_one_namespace_get_separate_objects() -> None:
+    def program() -> None:
+        for name in ("old", "new"):
+            shop(MAILS, name=name, vhost="shop", broker=RabbitMQ.existing(name, namespace="mq"))
+
+    assert len({queue.metadata["name"] for queue in record(program).of_kind("Queue")}) == 2
+
+
+def test_policy_waits_for_the_whole_route_of_its_dead_letters() -> None:
+    orders = Queue(name="orders", policy={"dead-letter-exchange": "dead", "dead-letter-routing-key": "orders"})
+    exchanges = [Exchange(name="dead"), Exchange(name="archive", type="fanout")]
+    bindings = [
+        Binding(exchange="dead", to_exchange="archive", routing_key="orders"),
+        Binding(exchange="dead", queue="mails", routing_key="other"),
+        Binding(exchange="archive", queue="mails"),
+    ]
+    stack = record(lambda: shop(orders, MAILS, exchanges=exchanges, bindings=bindings))
+    [policy] = stack.of_kind("Policy")
+    needed = [item.spec for item in stack.dependencies_of(policy) if item.type.endswith(":Binding")]
+    assert {(spec["source"], spec["destination"]) for spec in needed} == {("dead", "archive"), ("archive", "mails")}
+
+
+@pytest.mark.parametrize(("version", "durable"), [("1.16.0", None), ("1.20.1", False)])
+def test_transient_queue_is_explicit_for_the_operator_that_defaults_to_durable(version, durable) -> None:
+    cluster = Cluster(operators=replace(Cluster().operators, topology_version=version))
+    queue = replace(MAILS, type="classic", durable=False)
+    stack = record(lambda: shop(queue, broker=RabbitMQ.existing("mq", namespace="mq", cluster=cluster)))
+    assert specs(stack, "Queue")["mails"].get("durable") is durable
+
+
+def test_binding_gets_empty_arguments_if_the_operator_cannot_escape_its_key() -> None:
+    stack = record(lambda: shop(replace(MAILS, bindings={"events": ["c++", "5%", "c#"]})))
+    arguments = {item.spec["routingKey"]: item.spec.get("arguments") for item in stack.of_kind("Binding")}
+    assert arguments == {"c++": {}, "5%": {}, "c#": None}
+
+
+@pytest.mark.parametrize(("message", "has_command"), [("401 Unauthorized", True), ("inequivalent arg", False)])
+def test_refusal_quotes_the_broker(message, has_command) -> None:
+    live = {"metadata": {"namespace": "mq"}, "spec": {"vhost": "a b", "rabbitmqClusterReference": {"name": "mq"}}}
+    assert explain_refusal(live) == ""
+    reason = explain_refusal(
+        live | {"status": {"conditions": [{"type": "Ready", "status": "False", "message": message}]}}
+    )
+    assert message in reason
+    assert ("set_permissions -p 'a b'" in reason) == has_command
