@@ -100,9 +100,10 @@ def _find_unbound(vhost: Vhost) -> Problems:
 
 
 def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
-    if all(traffic.route(sample).arrivals for sample in message.list_samples()):
-        return None
     route = traffic.route(message)
+    parts = (Message(message.exchange, keys) for keys in (message.keys, *route.diverted))
+    if all(traffic.route(sample).arrivals for part in parts for sample in part.list_samples()):
+        return None
     if any(name in traffic.vhost.existing for name in route.missing_exchanges):
         return None
     return _explain_dead_end(traffic.vhost, message, route)

@@ -51,10 +51,6 @@ def list_problems(vhost: Vhost) -> list[Problem]:
     return [*find_refusals(vhost), *doubt_if_incomplete(vhost, compared)]
 
 
-def list_findings(vhost: Vhost) -> list[Finding]:
-    return group_problems(list_problems(vhost))
-
-
 def doubt_if_incomplete(vhost: Vhost, problems: Iterable[Problem]) -> Problems:
     """A check that compares objects proves nothing if some of them are missing."""
     for problem in problems:

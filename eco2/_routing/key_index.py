@@ -64,10 +64,10 @@ class _Patterns:
     def __init__(self, patterns: list[Keys]) -> None:
         self._patterns = patterns
         self._all = (1 << len(patterns)) - 1
-        self._by_position: Counter[int] = Counter()
-        self._by_placed_word: Counter[tuple[int, str]] = Counter()
-        self._by_word: Counter[str] = Counter()
-        self._by_rarest_word: Counter[str | None] = Counter()
+        self._by_position: dict[int, int] = defaultdict(int)
+        self._by_placed_word: dict[tuple[int, str], int] = defaultdict(int)
+        self._by_word: dict[str, int] = defaultdict(int)
+        self._by_rarest_word: dict[str | None, int] = defaultdict(int)
         frequency = Counter(word for pattern in patterns for word in _list_words(pattern))
         for number, pattern in enumerate(patterns):
             bit = 1 << number

@@ -97,8 +97,7 @@ def _check_limits(traffic: Traffic, queue: Queue, *, is_last_keeper: bool) -> Pr
         source = vhost.find_source(queue, key)
         is_retention = key == "message-ttl" and queue in traffic.keepers and settings[key] >= _SHORTEST_RETENTION
         if not source:
-            if vhost.is_complete:
-                yield _explain_default_limit(traffic, queue)
+            yield from _check_default_limit(traffic, queue)
         elif key.startswith("max-length"):
             if not drops_head:
                 yield Problem(Cause.DROPPED_WHEN_FULL, source, text, INTENDED, root="length", target=queue.name)
@@ -106,13 +105,17 @@ def _check_limits(traffic: Traffic, queue: Queue, *, is_last_keeper: bool) -> Pr
             yield Problem(Cause.DROPPED_AT_LIMIT, source, text, INTENDED, root=key, target=queue.name)
 
 
-def _explain_default_limit(traffic: Traffic, queue: Queue) -> Problem:
+def _check_default_limit(traffic: Traffic, queue: Queue) -> Problems:
+    """Skips a queue whose policy is unread, or has a dead-letter exchange but is ignored. Other checks report those."""
+    policies = traffic.vhost.list_matching_policies(queue)
+    if not traffic.vhost.is_complete or (policies and "dead-letter-exchange" in policies[0].definition):
+        return
     limit = traffic.vhost.settings[queue]["delivery-limit"]
     effect = f"has no dead-letter exchange, so it drops a message after {limit} redeliveries, the default limit"
     if queue in traffic.keepers and traffic.vhost.behaviour.counts_every_requeue:
         effect += ". Before RabbitMQ 4.3, each look at a dead letter in the management UI counts as one"
     text = f"the quorum queue {queue.name} {effect}"
-    return Problem(Cause.DEFAULT_DELIVERY_LIMIT, queue, text, INTENDED, root="delivery-limit")
+    yield Problem(Cause.DEFAULT_DELIVERY_LIMIT, queue, text, INTENDED, root="delivery-limit")
 
 
 def _describe_limits(vhost: Vhost, queue: Queue) -> dict[str, str]:

@@ -1,5 +1,6 @@
 """Finds retries that also reach queues whose consumers have already processed the message."""
 
+from collections import defaultdict
 from collections.abc import Collection
 from functools import cache, partial
 from itertools import islice
@@ -11,36 +12,41 @@ from .traffic import Traffic
 
 
 def find_copied_retries(traffic: Traffic) -> Problems:
-    find_returns = cache(partial(_find_returns, traffic))
-    for (queue, _), message in traffic.dead_letters.items():
-        returns = find_returns(message)
-        if len(returns) > 1 and queue in returns and _is_delay_of(traffic, returns[queue].queue, queue):
-            delay = returns[queue]
-            # Other keys of the set may be meant for other queues.
-            keys = traffic.receivers[traffic.dead_letters[delay]][queue]
-            is_whole = keys == traffic.dead_letters[delay].keys
-            receivers = returns if is_whole else _list_receivers(traffic, delay, Arrival(queue, keys))
-            yield from _report(traffic, queue, delay, receivers)
+    yield from _find_in_rejections(traffic)
     fed = {queue for message in set(traffic.dead_letters.values()) for queue in traffic.receivers[message]}
     for delay in traffic.dead_letters:
         if traffic.has_ttl(delay.queue) and delay.queue not in fed:
             yield from _check_published_retries(traffic, delay)
 
 
-def _find_returns(traffic: Traffic, message: Message) -> dict[Queue, Arrival]:
-    """Returns the subscribers that get a dead letter after a delay, each with the delay queue."""
-    delays = {
-        traffic.dead_letters[delay]: delay
-        for delay in traffic.deliveries[message]
-        if delay in traffic.dead_letters and traffic.has_ttl(delay.queue)
-    }
-    returns: dict[Queue, Arrival] = {}
-    for onward, delay in delays.items():
-        if onward in traffic.retries and not (traffic.route(message).chooses or traffic.route(onward).chooses):
-            returns |= dict.fromkeys(traffic.receivers[onward], delay)
-    for delay in delays.values():
-        returns.pop(delay.queue, None)
-    return returns
+def _find_in_rejections(traffic: Traffic) -> Problems:
+    senders = defaultdict(list)
+    for (queue, _), message in traffic.dead_letters.items():
+        senders[message].append(queue)
+    merge_receivers = cache(partial(_merge_receivers, traffic))
+    for message, queues in senders.items():
+        delays = _find_delays(traffic, message)
+        returns = merge_receivers(tuple(delays))
+        for queue in queues:
+            if (retry := returns.get(queue)) and _is_delay_of(traffic, delays[retry].queue, queue):
+                own = Arrival(queue, traffic.receivers[retry][queue])
+                # If the queue gets only some of the keys back, the others are meant for other queues.
+                receivers = returns if own.keys == retry.keys else _list_receivers(traffic, delays[retry], own)
+                yield from _report(traffic, queue, delays[retry], receivers)
+
+
+def _find_delays(traffic: Traffic, message: Message) -> dict[Message, Arrival]:
+    """Returns the retries that a dead letter becomes, each with its delay queue."""
+    delays = {}
+    for delay in () if traffic.route(message).chooses else traffic.deliveries[message]:
+        retry = traffic.dead_letters.get(delay)
+        if retry and retry in traffic.retries and traffic.has_ttl(delay.queue) and not traffic.route(retry).chooses:
+            delays[retry] = delay
+    return delays
+
+
+def _merge_receivers(traffic: Traffic, retries: tuple[Message, ...]) -> dict[Queue, Message]:
+    return {queue: retry for retry in retries for queue in traffic.receivers[retry]}
 
 
 def _is_delay_of(traffic: Traffic, delay: Queue, work: Queue) -> bool:
@@ -70,6 +76,8 @@ def _list_receivers(traffic: Traffic, delay: Arrival, retry: Arrival) -> Collect
 
 
 def _report(traffic: Traffic, owner: Queue, delay: Arrival, receivers: Collection[Queue]) -> Problems:
+    if owner not in receivers:
+        return
     if others := list(islice((queue.name for queue in receivers if queue is not owner), MOST_NAMES)):
         exchange = traffic.dead_letters[delay].exchange or "the default exchange"
         names = format_names(others, total=len(receivers) - 1)

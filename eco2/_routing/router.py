@@ -36,6 +36,8 @@ class Route:
     bindings: list[Binding] = field(default_factory=list)
     missing_exchanges: list[str] = field(default_factory=list)
     missing_queues: list[str] = field(default_factory=list)
+    diverted: list[Keys] = field(default_factory=list)
+    """The keys that miss an alternate exchange, because they match a binding to another exchange."""
     chooses: bool = False
     """Whether an exchange on its way delivers it to only one of the arrivals."""
     is_incomplete: bool = False
@@ -105,6 +107,7 @@ class Router:
         alternate = self._vhost.settings[exchange].get("alternate-exchange")
         matches = (self._match(route, exchange, sample, headers) for sample in list_samples(keys))
         if alternate is not None and not all(matches):
+            route.diverted += [message.keys for message in onward]
             onward.append(Message(alternate, keys))
         return onward
 

@@ -1,7 +1,7 @@
 """Infers from the bindings which routing keys reach each queue, and follows their dead letters."""
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cache
 
 from .keys import ANY, Keys, has_wildcard, parse_key
@@ -59,8 +59,9 @@ class Traffic:
         """Returns whether the key of the arrival's dead letters depends on what someone else declares."""
         return arrival in self._guesses and "dead-letter-routing-key" not in self.vhost.settings[arrival.queue]
 
-    def list_dead_letter_targets(self, queue: Queue) -> set[Queue]:
-        return set().union(*(self.receivers[message] for message in self._sent[queue]))
+    def list_dead_letter_targets(self, queue: Queue) -> Collection[Queue]:
+        groups = [self.receivers[message] for message in self._sent[queue]]
+        return groups[0] if len(groups) == 1 else {target for group in groups for target in group}
 
     def _list_exchanges_in(self, setting: str) -> set[str]:
         return {settings[setting] for settings in self.vhost.settings.values() if settings.get(setting)}
@@ -157,9 +158,14 @@ class Traffic:
         bindings = [binding for binding in self.vhost.list_objects(Binding) if binding.to_queue]
         fed |= {binding.destination for binding in self._used if not binding.to_queue}
         bound = {binding.destination for binding in bindings if binding.source not in fed}
+        return {queue for queue in self.vhost.queues.values() if queue.name in bound} | self._find_pairs()
+
+    def _find_pairs(self) -> set[Queue]:
+        """Returns the queues that exchange dead letters with another, searching from the one with fewer targets."""
         targets = {queue: self.list_dead_letter_targets(queue) for queue in self.vhost.queues.values()}
-        return {
-            queue
-            for queue in self.vhost.queues.values()
-            if queue.name in bound or any(queue in targets[other] for other in targets[queue] if other is not queue)
-        }
+        paired: set[Queue] = set()
+        for queue in sorted(targets, key=lambda queue: len(targets[queue])):
+            partners = (other for other in targets[queue] if other is not queue and queue in targets[other])
+            if queue not in paired and (partner := next(partners, None)):
+                paired |= {queue, partner}
+        return paired

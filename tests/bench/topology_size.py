@@ -13,7 +13,7 @@ from tests.unit.policies.topologies import analyze, binding, exchange, plain, po
 
 HIGHEST_RATIO = 15
 MOST_SECONDS = 1
-"""For 100 queues."""
+"""For 100 queues in the model. The pack also decodes each resource, and runs all other rules."""
 MOST_MEBIBYTES = 300
 RUNS = 2
 
@@ -91,7 +91,9 @@ def main() -> None:
         large, memory = measure(check, shape, 1000)
         figures = f"{small:.2f} s for 100 queues, {large:.2f} s and {memory:.0f} MiB for 1,000"
         sys.stdout.write(f"{check.__name__}, {shape.__name__}: {figures}: {large / small:.1f} times\n")
-        has_failed |= small > MOST_SECONDS or large > HIGHEST_RATIO * small or memory > MOST_MEBIBYTES
+        has_failed |= (
+            (check is model and small > MOST_SECONDS) or large > HIGHEST_RATIO * small or memory > MOST_MEBIBYTES
+        )
     if has_failed:
         sys.exit(f"The limits are {MOST_SECONDS} s for 100 queues, {HIGHEST_RATIO} times, and {MOST_MEBIBYTES} MiB.")
 

@@ -14,9 +14,10 @@ from tests.containers.random_topologies import SHORT_TTL
 ANNOUNCEMENTS = {
     "rejected": (),
     "expired": (Cause.DROPPED_AT_LIMIT,),
-    "delivery limit": (Cause.DROPPED_AT_LIMIT, Cause.DEFAULT_DELIVERY_LIMIT),
+    "delivery limit": (Cause.DROPPED_AT_LIMIT, Cause.DEFAULT_DELIVERY_LIMIT, Cause.UNSUPPORTED_POLICY),
     "no route": (Cause.NO_ROUTE, Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE),
-    "cycle": (Cause.EXPIRY_CYCLE, Cause.LIMIT_CYCLE, Cause.REJECTION_LOOP),
+    # The rules do not follow a route that depends on headers, and say that it may reach no queue.
+    "cycle": (Cause.EXPIRY_CYCLE, Cause.LIMIT_CYCLE, Cause.REJECTION_LOOP, Cause.NO_ROUTE),
 }
 """The causes that announce each way in which the broker drops a message."""
 

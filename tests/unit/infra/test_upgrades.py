@@ -243,6 +243,7 @@ class TestEachRelease:
     def test_released_policy_settings_are_still_valid(self, release: Release, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(stack_settings, "FOLDER", release.root / "policies")
         known = {(rule.name, key) for rule in RULES for key in (stack_settings.LEVEL, *rule.settings)}
+        known.add((stack_settings.ALL, stack_settings.LEVEL))
         for stack in stack_settings.list_stack_names():
             assert {
                 (rule, key) for rule, choice in stack_settings.load_settings(stack).items() for key in choice

@@ -84,7 +84,11 @@ FINDINGS = {
 SOUND = {
     "retry by name": [*BILLS, *subscriber("mail"), *delay("mail.retry", "", "mail")],
     "scheduled broadcast": [*BILLS, *MAIL, *delay("in-a-minute")],
-    "shared retry queue with separate keys": [*BILLS, *queue("mail", "events", "sent"), *SHARED_RETRY],
+    "shared retry queue with separate keys": [
+        *BILLS,
+        *queue("mail", "events", "sent", dead_letter_exchange="amq.fanout"),
+        *SHARED_RETRY,
+    ],
     "retry to one of several queues": [replace(EVENTS, type="x-random"), *BILLS[1:], *MAIL, *delay("retry")],
     "length with drop-head": queue("latest", max_length=5, overflow="drop-head"),
     "name that only contains dead": [Exchange(name="deadlines"), *queue("deadlines", "deadlines")],
