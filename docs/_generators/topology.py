@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from app import topology
-from infra.library.rabbitmq._diagram import draw_topology
+from infra.library.rabbitmq._model import draw_topology
 from infra.library.rabbitmq._protocols import complete_definitions
 
 _ROOT = Path(__file__).parents[2]

@@ -15,6 +15,7 @@ from eco2._base.paths import Checkout
 from eco2._base.processes import terminate_all
 
 GROUPS = {
+    "Check any RabbitMQ topology": ("check",),
     "Run the application in containers": ("run", "scan", "stop", "logs", "compose", "accuracy"),
     "Deploy to your own cluster": (
         "init",

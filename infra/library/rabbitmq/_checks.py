@@ -6,7 +6,7 @@ from .._errors import SettingsError, warn_once
 from .._inputs import when_known
 from ..checks import one_of
 from . import _protocols
-from ._policies import POLICY_TARGETS, QUEUE_TARGETS, find_policy
+from ._model import POLICY_TARGETS, QUEUE_TARGETS, find_policy
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 
 RESERVED = "amq."

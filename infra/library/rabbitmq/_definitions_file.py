@@ -1,37 +1,32 @@
-"""Reads one vhost from a file in the format of RabbitMQ's definitions export.
-
-Only exchanges, queues, bindings, policies and the vhost's metadata are read. Everything else is just counted, because
-users and runtime parameters contain passwords.
-"""
+"""Converts one vhost of a definitions file to what the topology operator can declare, and describes the rest."""
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from eco2._routing import objects
+from eco2._routing.adoption import list_adoption_warnings
+from eco2._routing.definitions_checks import list_omitted_exchanges
+from eco2._routing.definitions_file import FIELDS, DefinitionsFile, VhostContents, is_definitions
+from eco2._routing.files import InputError, read_file
+from eco2._routing.json_file import parse_json
+
 from .._errors import SettingsError
-from ..checks import one_of
 from . import _checks
-from ._json_file import Entry, errors_at, read_json_object
 from ._names import list_some
-from ._policies import QUEUE_TARGETS
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 
-_FIELDS = {
-    "exchanges": {"vhost", "name", "type", "durable", "auto_delete", "arguments", "internal"},
-    "queues": {"vhost", "name", "type", "durable", "auto_delete", "arguments"},
-    "bindings": {"vhost", "source", "destination", "destination_type", "routing_key", "arguments"},
-    "policies": {"vhost", "name", "pattern", "apply-to", "priority", "definition"},
-}
-_VERSION_KEYS = {"rabbit_version", "rabbitmq_version"}
 _UNREAD_METADATA = ("description", "limits", "protected_from_deletion")
+_Declared = TypeVar("_Declared", bound=objects.Declared)
 _Named = TypeVar("_Named", Exchange, Queue, Policy)
 
 
 @dataclass(frozen=True)
-class DefinitionsFile:
+class ImportedFile:
     definitions: Definitions
     vhost_spec: dict[str, Any]
     """The vhost's metadata, as fields of the operator's Vhost object."""
@@ -39,200 +34,181 @@ class DefinitionsFile:
     """Descriptions of what the file has, and the definitions do not."""
     vhost_hint: str
     """A sentence that suggests another vhost, if the chosen one is probably a mistake."""
+    warnings: list[str]
+    """The problems that the policy pack cannot see in the definitions."""
 
 
-def read_definitions(path: Path, vhost: str, *, supports_mirroring: bool = True) -> DefinitionsFile:
+def read_definitions(path: Path, vhost: str, *, supports_mirroring: bool = True) -> ImportedFile:
     """Raises ``SettingsError`` with one line. RabbitMQ 4 does not support mirroring, and refuses its policy keys."""
-    with errors_at(path):
-        return _Reader(read_json_object(path), vhost, supports_mirroring).read()
+    with _errors_at(path):
+        root = parse_json(read_file(path), str(path))
+        if not is_definitions(root):
+            raise SettingsError(f"the file has none of RabbitMQ's lists {', '.join(FIELDS)}.")
+        file = DefinitionsFile(root)
+        if file.vhost_names and vhost not in file.vhost_names:
+            raise SettingsError(f"the file has no vhost {vhost!r}. Set vhost to one of {list_some(file.vhost_names)}.")
+        return _Converter(VhostContents(file, vhost), supports_mirroring).convert()
 
 
-class _Reader:
-    def __init__(self, file: Entry, vhost: str, supports_mirroring: bool) -> None:
-        if not file.fields.keys() & {*_FIELDS, *_VERSION_KEYS, "vhosts", "users"}:
-            raise SettingsError(f"the file has none of RabbitMQ's lists {', '.join(_FIELDS)}.")
-        self._file = file
-        self._vhost = vhost
+@contextmanager
+def _errors_at(place: object) -> Iterator[None]:
+    """Puts the place in front of an error's message."""
+    try:
+        yield
+    except (InputError, SettingsError) as error:
+        raise SettingsError(f"{place}: {error}") from None
+
+
+class _Converter:
+    def __init__(self, contents: VhostContents, supports_mirroring: bool) -> None:
+        self._contents = contents
+        self._file = contents.file
         self._supports_mirroring = supports_mirroring
         self._omitted: defaultdict[str, set[str]] = defaultdict(set)
-        self._vhosts = self._list_vhosts()
-        if self._vhosts and vhost not in self._vhosts:
-            raise SettingsError(f"the file has no vhost {vhost!r}. Set vhost to one of {list_some(self._vhosts)}.")
-        self._vhost_spec = self._read_vhost_spec()
 
-    def read(self) -> DefinitionsFile:
-        exchanges = self._read_named("exchanges", self._read_exchange, _checks.check_exchange)
-        queues = self._read_named("queues", self._read_queue, _checks.check_queue)
-        policies = self._read_named("policies", self._read_policy, _checks.check_policy)
+    def convert(self) -> ImportedFile:
+        contents = self._contents
+        exchanges = _convert_named(contents.exchanges, self._convert_exchange, _checks.check_exchange)
+        queues = _convert_named(contents.queues, self._convert_queue, _checks.check_queue)
+        policies = _convert_named(contents.policies, self._convert_policy, _checks.check_policy)
+        sources = list_omitted_exchanges(contents) & {binding.source for binding in contents.bindings}
+        # Their bindings stay undeclared, because they could not be created on a new broker.
+        maybe_internal = [Exchange(name=name, existing=True) for name in sorted(sources)]
         definitions = Definitions(
-            vhost=self._vhost,
-            exchanges=list(exchanges.values()),
+            vhost=contents.name,
+            exchanges=[*exchanges.values(), *maybe_internal],
             queues=list(queues.values()),
-            bindings=self._read_bindings({*exchanges, *_checks.BUILT_IN_EXCHANGES}, set(queues)),
+            bindings=self._convert_bindings({*exchanges, *_checks.BUILT_IN_EXCHANGES}, set(queues)),
             policies=list(policies.values()),
         )
-        self._omitted["other vhosts"] = self._vhosts - {self._vhost}
-        counted = [f"{kind} ({count})" for kind, count in Counter(self._list_unread_kinds()).items()]
-        named = [f"{kind} ({list_some(names)})" for kind, names in self._omitted.items() if names]
-        return DefinitionsFile(definitions, self._vhost_spec, counted + named, self._suggest_vhost(definitions))
+        return ImportedFile(
+            definitions=definitions,
+            vhost_spec=self._build_vhost_spec(),
+            omissions=self._describe_omissions(),
+            vhost_hint=self._suggest_vhost(),
+            warnings=list_adoption_warnings(contents),
+        )
 
-    # The vhost.
-
-    def _list_vhosts(self) -> set[str]:
-        """Returns no names for the export of a single vhost, which can be loaded under any name."""
-        listed = {entry.get("name", str) for entry in self._file.list_entries("vhosts")}
-        routing = self._list_vhosts_of("exchanges", "queues", "bindings")
-        # Some releases keep the vhost's name in the policies of such an export.
-        if not listed and routing == {""}:
-            return set()
-        return (listed | routing | self._list_vhosts_of("policies")) - {""}
-
-    def _list_vhosts_of(self, *sections: str) -> set[str]:
-        return {entry.get("vhost", str, "") for section in sections for entry in self._file.list_entries(section)}
-
-    def _suggest_vhost(self, definitions: Definitions) -> str:
+    def _suggest_vhost(self) -> str:
         """The default, ``/``, is rarely meant if the topology is in another vhost."""
-        if self._vhost != "/":
+        if self._contents.name != "/":
             return ""
-        if (original := self._file.get("original_vhost_name", str, "/")) != "/":
+        if (original := self._file.original_vhost) != "/":
             return f"The file is an export of the vhost {original!r}, but is loaded into '/': set vhost to adopt it."
-        others = self._list_vhosts_of("exchanges", "queues") - {"", "/"}
-        if others and not definitions.queues and not definitions.exchanges:
+        others = self._file.list_vhosts_of("exchanges", "queues") - {"", "/"}
+        if others and not self._contents.queues and not self._contents.exchanges:
             return f"The file has no queue or exchange in '/': set vhost to one of {list_some(others)}."
         return ""
 
-    def _is_in_vhost(self, entry: Entry) -> bool:
-        return not self._vhosts or entry.get("vhost", str, "") in ("", self._vhost)
-
-    def _read_vhost_spec(self) -> dict[str, Any]:
-        listed = (entry for entry in self._file.list_entries("vhosts") if entry.get("name", str) == self._vhost)
-        entry = next(listed, self._file)
-        metadata = entry.fields | entry.get("metadata", dict, {})
+    def _build_vhost_spec(self) -> dict[str, Any]:
         spec: dict[str, Any] = {}
-        if (default := _normalize_queue_type(metadata.get("default_queue_type"))) in QUEUE_TARGETS:
+        if default := self._contents.default_queue_type:
             spec["defaultQueueType"] = default
-        if tags := metadata.get("tags"):
+        if tags := self._contents.metadata.get("tags"):
             spec["tags"] = list(map(str, tags)) if isinstance(tags, list) else str(tags).split(",")
-        if self._vhost != "/":
-            self._omitted["vhost settings"] = {key for key in _UNREAD_METADATA if metadata.get(key)}
         return spec
+
+    def _describe_omissions(self) -> list[str]:
+        contents = self._contents
+        omitted = dict(self._omitted)
+        if contents.name != "/":
+            omitted["vhost settings"] = {key for key in _UNREAD_METADATA if contents.metadata.get(key)}
+        for section, known in FIELDS.items():
+            fields = {field for entry in contents.list_entries(section) for field in entry.fields}
+            omitted[f"unknown fields of {section}"] = fields - known
+        generated = contents.generated_names - _checks.BUILT_IN_EXCHANGES
+        omitted["queues and exchanges that only RabbitMQ may declare"] = generated
+        omitted["other vhosts"] = self._file.vhost_names - {contents.name}
+        counted = [f"{kind} ({count})" for kind, count in Counter(self._list_unread_kinds()).items()]
+        return counted + [f"{kind} ({list_some(names)})" for kind, names in omitted.items() if names]
 
     def _list_unread_kinds(self) -> Iterator[str]:
         """Yields one word for each entry of the other lists, such as ``users`` or ``shovel parameters``."""
-        for section, entries in self._file.fields.items():
-            if section in (*_FIELDS, "vhosts", "tags") or not isinstance(entries, list):
+        for section, entries in self._file.root.fields.items():
+            if section in (*FIELDS, "vhosts", "tags") or not isinstance(entries, list):
                 continue
             for fields in entries:
                 component = fields.get("component") if isinstance(fields, dict) else None
                 yield f"{component} {section}" if isinstance(component, str) else section
 
-    # Its contents.
-
-    def _list_entries(self, section: str) -> Iterator[Entry]:
-        for entry in filter(self._is_in_vhost, self._file.list_entries(section)):
-            self._omitted[f"unknown fields of {section}"] |= entry.fields.keys() - _FIELDS[section]
-            yield entry
-
-    def _read_named(
-        self, section: str, read: Callable[[Entry], _Named | None], check: Callable[[_Named], None]
-    ) -> dict[str, _Named]:
-        found: dict[str, _Named] = {}
-        for entry in self._list_entries(section):
-            if item := read(entry):
-                with errors_at(entry.place):
-                    check(item)
-                    if found.setdefault(item.name, item) != item:
-                        raise SettingsError(f"An earlier entry defines {item.name!r} differently: remove one.")
-        return found
-
-    def _read_exchange(self, entry: Entry) -> Exchange | None:
-        name = entry.get("name", str)
-        if not name or name in _checks.BUILT_IN_EXCHANGES or self._omit_if_generated(entry):
-            return None
-        if entry.get("internal", bool, False):
+    def _convert_exchange(self, exchange: objects.Exchange) -> Exchange:
+        name = exchange.name
+        if name in self._contents.internal_exchanges:
             self._omitted["internal exchanges, which the operator cannot declare and which must exist"].add(name)
             return Exchange(name=name, existing=True)
         return Exchange(
             name=name,
-            type=entry.get("type", str),
-            arguments=entry.get("arguments", dict, {}),
-            durable=entry.get("durable", bool, True),
-            auto_delete=entry.get("auto_delete", bool, False),
+            type=exchange.type,
+            arguments=exchange.arguments,
+            durable=exchange.durable,
+            auto_delete=exchange.auto_delete,
         )
 
-    def _read_queue(self, entry: Entry) -> Queue | None:
-        if self._omit_if_generated(entry):
-            return None
-        arguments = dict(entry.get("arguments", dict, {}))
-        durable = entry.get("durable", bool, True)
-        auto_delete = entry.get("auto_delete", bool, False)
-        default = self._vhost_spec.get("defaultQueueType") if durable and not auto_delete else None
-        types = (arguments.pop("x-queue-type", None), entry.fields.get("type"), default, "classic")
+    def _convert_queue(self, queue: objects.Queue) -> Queue:
         return Queue(
-            name=entry.get("name", str),
-            type=next(filter(None, map(_normalize_queue_type, types))),
-            arguments=arguments,
-            durable=durable,
-            auto_delete=auto_delete,
+            name=queue.name,
+            type=self._contents.get_stated_type(queue),
+            arguments={name: value for name, value in queue.arguments.items() if name != "x-queue-type"},
+            durable=queue.durable,
+            auto_delete=queue.auto_delete,
             defaults=False,
         )
 
-    def _omit_if_generated(self, entry: Entry) -> bool:
-        """Recognises server-named queues, and what the federation plugin declares for itself."""
-        name = entry.get("name", str)
-        is_generated = name.startswith(_checks.RESERVED) or "x-internal-purpose" in entry.get("arguments", dict, {})
-        if is_generated:
-            self._omitted["queues and exchanges that only RabbitMQ may declare"].add(name)
-        return is_generated
-
-    def _read_policy(self, entry: Entry) -> Policy | None:
-        name = entry.get("name", str)
-        definition = entry.get("definition", dict)
+    def _convert_policy(self, policy: objects.Policy) -> Policy | None:
+        definition = policy.definition
         if not self._supports_mirroring and any(key.startswith("ha-") for key in definition):
-            self._omitted["the ha-* keys of policies, because RabbitMQ 4 does not mirror queues"].add(name)
+            self._omitted["the ha-* keys of policies, because RabbitMQ 4 does not mirror queues"].add(policy.name)
             definition = {key: value for key, value in definition.items() if not key.startswith("ha-")}
             if not definition:
                 return None
         return Policy(
-            name=name,
-            pattern=entry.get("pattern", str),
-            apply_to=entry.get("apply-to", str, "all"),
+            name=policy.name,
+            pattern=policy.pattern,
+            apply_to=policy.apply_to,
             definition=definition,
-            priority=entry.get("priority", int, 0),
+            priority=policy.priority,
         )
 
-    def _read_bindings(self, exchanges: set[str], queues: set[str]) -> list[Binding]:
-        is_export = bool(self._file.fields.keys() & _VERSION_KEYS)
+    def _convert_bindings(self, exchanges: set[str], queues: set[str]) -> list[Binding]:
         found = {}
-        for entry in self._list_entries("bindings"):
-            binding = _read_binding(entry)
-            if not binding.exchange and binding.routing_key == binding.queue:
-                continue  # Every queue has this binding.
-            may_lack_an_end = is_export or binding.queue.startswith(_checks.RESERVED)
-            if may_lack_an_end and _checks.find_missing_end(binding, exchanges, queues):
+        mistakes: dict[str, str] = {}
+        for item in self._contents.bindings:
+            binding = _convert_binding(item)
+            place = item.origin.place
+            if not (missing := _checks.find_missing_end(binding, exchanges, queues)):
+                with _errors_at(place):
+                    _checks.check_binding(binding, exchanges, queues)
+                found[json.dumps(vars(binding), sort_keys=True)] = binding
+            elif self._file.may_be_export or binding.queue.startswith(_checks.RESERVED):
                 # RabbitMQ exports the bindings of exclusive queues and internal exchanges, but not those themselves.
-                route = f"{entry.place}: {binding.exchange} to {binding.queue or binding.to_exchange}"
+                route = f"{place}: {item.source} to {item.destination}"
                 self._omitted["bindings whose source or destination is not declared"].add(route)
-                continue
-            with errors_at(entry.place):
-                _checks.check_binding(binding, exchanges, queues)
-            found[json.dumps(vars(binding), sort_keys=True)] = binding
+            else:
+                mistakes.setdefault(missing, place)
+        if mistakes:
+            listed = ", ".join(f"{missing} ({place})" for missing, place in mistakes.items())
+            raise SettingsError(f"Bindings name what the file does not declare: {listed}. Correct or declare each.")
         return list(found.values())
 
 
-def _read_binding(entry: Entry) -> Binding:
-    destination = entry.get("destination", str)
-    kind = entry.get("destination_type", str, "queue")
-    one_of("queue", "exchange")(f"{entry.place}.destination_type", kind)
+def _convert_named(
+    items: Iterable[_Declared], convert: Callable[[_Declared], _Named | None], check: Callable[[_Named], None]
+) -> dict[str, _Named]:
+    found: dict[str, _Named] = {}
+    for declared in items:
+        if item := convert(declared):
+            with _errors_at(declared.origin.place):
+                check(item)
+                if found.setdefault(item.name, item) != item:
+                    raise SettingsError(f"An earlier entry defines {item.name!r} differently: remove one.")
+    return found
+
+
+def _convert_binding(binding: objects.Binding) -> Binding:
     return Binding(
-        exchange=entry.get("source", str),
-        queue=destination if kind == "queue" else "",
-        to_exchange=destination if kind == "exchange" else "",
-        routing_key=entry.get("routing_key", str, ""),
-        arguments=entry.get("arguments", dict, {}),
+        exchange=binding.source,
+        queue=binding.destination if binding.to_queue else "",
+        to_exchange="" if binding.to_queue else binding.destination,
+        routing_key=binding.key,
+        arguments=binding.arguments,
     )
-
-
-def _normalize_queue_type(value: object) -> str:
-    """Some releases export the Erlang module, such as ``rabbit_quorum_queue``, or the word ``undefined``."""
-    return "" if value in (None, "undefined") else str(value).removeprefix("rabbit_").removesuffix("_queue")

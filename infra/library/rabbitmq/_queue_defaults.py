@@ -4,9 +4,8 @@ Each queue gets fanout exchanges of its own. A message therefore keeps its routi
 reaches no other queue a second time, and needs no permission for the default exchange, which leads to every queue.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from itertools import product
 
 import pulumi
 
@@ -15,9 +14,9 @@ from eco2._routing.series import NEWEST
 from .._errors import SettingsError, warn_once
 from .._inputs import derive, when_known
 from .._value_checks import check_integer, check_strings, check_type, parse_duration
-from ._checks import check_queue
+from ._checks import check_policy, check_queue
 from ._dead_letters import QUORUM_LIMITS, RETENTION, SIZE_LIMIT, dead_letter_queue
-from ._policies import QUEUE_TARGETS, find_policy
+from ._model import QUEUE_TARGETS, find_policy, list_policy_targets
 from ._redelivery import build_redelivery_keys, check_redelivery_delay, to_milliseconds
 from ._versions import Version
 from .definitions import Binding, Definitions, Exchange, Policy, Queue, exactly
@@ -62,7 +61,9 @@ def check_short_form(given: Definitions, version: Version | None) -> None:
         check_redelivery_delay(queue, version)
         _check_own_policies(queue)
         _check_topic_keys(queue, topics)
-        _check_competing_policies(queue, given.policies, version)
+    for policy in given.policies:
+        check_policy(policy)
+    _check_competing_policies(given, version)
 
 
 def _check_queue_options(queue: Queue) -> None:
@@ -101,13 +102,14 @@ def _check_topic_keys(queue: Queue, topics: set[str]) -> None:
             )
 
 
-def _check_competing_policies(queue: Queue, policies: Sequence[Policy], version: Version | None) -> None:
+def _check_competing_policies(given: Definitions, version: Version | None) -> None:
     """RabbitMQ does not merge policies, so a second one either removes the queue's limits or has no effect."""
     remedy = (
         "Move its keys to Queue(policy=...) or Queue(dead_letter_policy=...), narrow its pattern, or pass "
         "Queue(defaults=False)."
     )
-    for limited, other in product(_list_limited_queues(queue, version), policies):
+    queues = [limited for queue in given.queues for limited in _list_limited_queues(queue, version)]
+    for other, limited in list_policy_targets(Definitions(vhost=given.vhost, queues=queues, policies=given.policies)):
         if not find_policy([other], limited):
             continue
         if other.priority >= _PRIORITY:

@@ -1,15 +1,12 @@
 """Checks which RabbitMQ versions are supported, and which upgrades are safe. See docs/how-to/upgrade.md.
 
-``python infra/library/rabbitmq/_versions.py OLD NEW`` prints why data from OLD cannot be used with NEW, or nothing.
-`make run` calls it that way, so it may import only the standard library.
+`make run` uses this module, so it may import only the standard library.
 """
 
-import re
-import sys
 from datetime import date
 
-Version = tuple[int, ...]
-"""The series, such as (4, 2), and the patch release where it is known."""
+from eco2._routing.versions import Version as Version
+from eco2._routing.versions import image_version as image_version
 
 NEWEST_IMAGE = "rabbitmq:4.3.7-management"
 """The image that `eco2 setup` gives a stack that has not been deployed."""
@@ -27,19 +24,6 @@ _RULED_OUT = {(4, 2, 6): "4.2.7", (4, 3, 0): "4.3.1"}
 
 _BEFORE_ERLANG_CHANGE = (4, 3, 7)
 """The release through which a rolling upgrade to a later series should go, because that series has a newer Erlang."""
-
-_VERSION = re.compile(r"v?([3-9])\.([0-9]{1,2})(?:\.([0-9]{1,3}))?(?:[-_+].*)?")
-
-
-def parse_version(text: str) -> Version | None:
-    """Returns the version at the start of a tag such as ``4.2.9-management``, or None."""
-    match = _VERSION.fullmatch(text)
-    return tuple(int(number) for number in match.groups() if number) if match else None
-
-
-def image_version(image: str) -> Version | None:
-    """Returns the version in the image's tag, or None if it has no tag or the tag has no version."""
-    return parse_version(image.partition("@")[0].rpartition("/")[2].partition(":")[2])
 
 
 def find_upgrade_problem(old: Version | None, new: Version | None) -> str:
@@ -81,7 +65,3 @@ def find_rolling_upgrade_risk(old: Version | None, new: Version | None) -> str:
 
 def _format_version(version: Version) -> str:
     return ".".join(map(str, version))
-
-
-if __name__ == "__main__":
-    sys.stdout.write(find_upgrade_problem(parse_version(sys.argv[1]), parse_version(sys.argv[2])))

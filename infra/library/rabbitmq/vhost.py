@@ -18,10 +18,9 @@ from ..monitoring._component import ComponentMonitoring
 from ..monitoring._queues import WatchedQueues
 from ._clients import ClientPlan
 from ._clients import VhostClient as VhostClient
-from ._definitions_file import DefinitionsFile, read_definitions
-from ._diagram import draw_topology
+from ._definitions_file import ImportedFile, read_definitions
+from ._model import QUEUE_TARGETS, draw_topology
 from ._permissions import ClientAccess
-from ._policies import QUEUE_TARGETS
 from ._queue_defaults import check_short_form, expand_queues, retry_queue
 from ._shared_topology import SharedTopology
 from ._versions import Version, image_version
@@ -257,7 +256,9 @@ def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str,
     return {key: value for key, value in spec.items() if value}
 
 
-def _warn_about_file(name: str, path: str | Path, file: DefinitionsFile) -> None:
+def _warn_about_file(name: str, path: str | Path, file: ImportedFile) -> None:
+    for warning in file.warnings:
+        warn_once(f"{path}: {warning}")
     if file.omissions:
         warn_once(f"{name} leaves out these parts of {path}: {'; '.join(file.omissions)}. {file.vhost_hint}".rstrip())
     elif file.vhost_hint:

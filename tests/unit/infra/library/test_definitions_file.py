@@ -6,14 +6,16 @@ from pathlib import Path
 import pulumi
 import pytest
 from hypothesis import given, settings
-from hypothesis import strategies as st
 
+from eco2._routing.files import LARGEST_MIB
 from infra import Cluster, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
 from infra.library.rabbitmq._definitions_file import read_definitions
-from infra.library.rabbitmq._diagram import draw_topology
-from infra.library.rabbitmq._json_file import LARGEST_MIB
-from tests.unit.conftest import ROOT, record
+from infra.library.rabbitmq._model import draw_topology
+from tests.common.documents import replace_one_value
+from tests.unit.conftest import PINNED, ROOT, record
+from tests.unit.policies.conftest import as_stack
+from tests.unit.policies.topologies import analyze
 
 SAMPLE = ROOT / "tests" / "data" / "definitions.json"
 TEXT = SAMPLE.read_text(encoding="utf-8")
@@ -155,7 +157,7 @@ def test_what_the_operator_cannot_declare_is_named(file: Path) -> None:
         ({"queues": [{"name": "a", "durable": "yes"}]}, "queues[0].durable must be true or false"),
         ({"queues": [{"name": "a"}, {"name": "a", "durable": False}]}, "queues[1]: An earlier entry defines 'a'"),
         ({"queues": [{"name": "a", "arguments": {"x": 2**63 - 1}}]}, "queues[0]: The argument 'x'"),
-        ({"bindings": [{"source": "amq.topic", "destination": "a"}]}, "bindings[0]: A binding names the queue 'a'"),
+        ({"bindings": [{"source": "amq.topic", "destination": "a"}]}, "the queue 'a' (bindings[0])"),
     ],
 )
 def test_bad_file_gets_one_line_with_place_and_cause(file: Path, content, message: str) -> None:
@@ -172,27 +174,51 @@ def test_missing_file_names_the_folder() -> None:
         read_definitions(Path("absent.json"), "/")
 
 
-VALUES = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=5),
-    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.text(max_size=3), inner, max_size=2),
-    max_leaves=4,
+def test_all_missing_ends_are_named_at_once(file: Path) -> None:
+    bindings = [{"source": "amq.topic", "destination": f"queue{number}"} for number in range(8)]
+    with pytest.raises(SettingsError, match=".*".join(f"queue{number}" for number in range(8))):
+        read(file, {"bindings": bindings})
+
+
+def test_typo_in_an_export_gets_its_own_warning(file: Path) -> None:
+    bindings = [{"source": "amq.topic", "destination": name} for name in ("refnuds", "exclusive", "amq.gen-1")]
+    [warning] = read(file, {"rabbit_version": "4.2.5", "queues": [{"name": "refunds"}], "bindings": bindings}).warnings
+    assert "refnuds, which is not declared (the closest name is refunds)" in warning
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [({"type": "quorum"}, "import ignores the field type"), ({"auto_delete": True}, "The operator recreates")],
 )
+def test_doubtful_queue_is_declared_with_a_warning(file: Path, fields: dict, message: str) -> None:
+    result = read(file, {"queues": [{"name": "a", **fields}]})
+    assert len(result.definitions.queues) == 1
+    assert [message in warning for warning in result.warnings] == [True]
 
 
-def list_places(value):
-    if isinstance(value, dict | list):
-        for key in value if isinstance(value, dict) else range(len(value)):
-            yield value, key
-            yield from list_places(value[key])
+DEAD_LETTER_ROUTE = {
+    "rabbit_version": "4.2.5",
+    "queues": [{"name": "work", "arguments": {"x-dead-letter-exchange": "dead"}}, {"name": "parked"}],
+    "bindings": [{"source": "dead", "destination": "parked", "routing_key": "other"}],
+}
+
+
+@pytest.mark.parametrize("exchanges", [[], [{"name": "dead", "type": "fanout", "internal": True}]])
+def test_internal_dead_letter_exchange_does_not_block(file: Path, exchanges: list) -> None:
+    assert read(file, DEAD_LETTER_ROUTE | {"exchanges": exchanges}).warnings == []
+    stack = record(lambda: Vhost.from_definitions("a", file, broker=RabbitMQ("mq", cluster=PINNED)))
+    assert [line for line in analyze(as_stack(stack).resources) if "limit-images-by-tag" not in line] == []
+
+
+def test_bindings_of_a_listed_internal_exchange_are_followed(file: Path) -> None:
+    exchanges = [{"name": "dead", "type": "direct", "internal": True}]
+    [warning] = read(file, DEAD_LETTER_ROUTE | {"exchanges": exchanges}).warnings
+    assert "goes to dead with the key work, which matches no binding" in warning
 
 
 @settings(derandomize=True, deadline=None, max_examples=300)
-@given(st.data(), VALUES)
-def test_any_changed_value_is_read_and_drawn_or_refused_in_one_line(file: Path, data, value) -> None:
-    document = json.loads(TEXT)
-    places = list(list_places(document))
-    container, key = places[data.draw(st.integers(0, len(places) - 1))]
-    container[key] = value
+@given(replace_one_value(json.loads(TEXT)))
+def test_any_changed_value_is_read_and_drawn_or_refused_in_one_line(file: Path, document: dict) -> None:
     try:
         outcome = draw_topology(read(file, document).definitions, {}).splitlines()[0]
     except SettingsError as error:

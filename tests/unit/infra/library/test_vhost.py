@@ -9,12 +9,9 @@ import pulumi
 import pytest
 
 from app import topology as app_topology
-from eco2._routing.series import BEHAVIOURS, Behaviour
-from eco2._routing.settings import QUEUE_TYPES
 from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
-from infra.library.rabbitmq._diagram import draw_topology
-from infra.library.rabbitmq._policies import find_policy
+from infra.library.rabbitmq._model import draw_topology
 from infra.library.rabbitmq._queue_defaults import expand_queues
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
@@ -259,16 +256,6 @@ def test_diagram_shows_bindings_retries_and_dead_letters() -> None:
         ("to.invoices", "", "invoices"),
     }
     assert "TTL 30 s" in diagram
-
-
-@pytest.mark.parametrize("queue_type", QUEUE_TYPES)
-@pytest.mark.parametrize("behaviour", BEHAVIOURS)
-def test_queue_ignores_the_same_policies_as_in_the_routing_model(behaviour: Behaviour, queue_type: str) -> None:
-    keys = behaviour.policy_keys
-    queue = Queue(name="plain", type=queue_type)
-    policies = {key: Policy(name=key, pattern=".*", apply_to="queues", definition={key: 1}) for key in keys}
-    ignored = {key for key, policy in policies.items() if not find_policy([policy], queue)}
-    assert ignored == set(behaviour.find_unsupported(keys, queue_type))
 
 
 def test_diagram_shows_the_next_policy_if_the_broker_ignores_the_first() -> None:

@@ -1,0 +1,107 @@
+"""Parses YAML as Kubernetes does, and remembers the line of each mapping. Errors never quote a value."""
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import yaml
+from yaml.constructor import SafeConstructor
+
+from eco2._routing.files import InputError, Position
+from eco2._routing.json_file import Entry, parse_number
+from infra.library._yaml import SafeLoader
+
+_DEEPEST = 100
+_MOST_VALUES = 1_000_000
+"""Aliases can multiply a small file."""
+_TAG = "tag:yaml.org,2002:"
+_EXPONENT = re.compile(r"[-+]?\d+(\.\d*)?[eE][-+]?\d+")
+_TEMPLATE = "this looks like a template. Render it first, for example with `helm template`"
+
+
+def parse_yaml(text: str, file: str) -> Iterator[Entry]:
+    """Yields the documents that are mappings."""
+    converter = _Converter(file)
+    try:
+        _check_depth(text)
+        for node in yaml.compose_all(text, SafeLoader):
+            if isinstance(node, yaml.MappingNode):
+                yield Entry("", converter.convert(node), converter.positions)
+    except yaml.MarkedYAMLError as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        raise InputError(f"line {line}: {_explain(error, text.splitlines()[max(line - 2, 0) : line])}.") from None
+    except yaml.YAMLError:
+        raise InputError("the file has a control character, so it is neither JSON nor YAML.") from None
+
+
+def _explain(error: yaml.MarkedYAMLError, nearby_lines: list[str]) -> str:
+    if any("{{" in line for line in nearby_lines):
+        return _TEMPLATE
+    # The name of an alias or a tag may be an unquoted password.
+    problem = re.sub(r"(alias|handle|anchor) .*", r"\1", str(error.problem))
+    return f"invalid YAML ({problem})"
+
+
+def _check_depth(text: str) -> None:
+    """With older versions of libyaml, deep nesting overflows the stack and crashes the process."""
+    depth = 0
+    for event in yaml.parse(text, SafeLoader):
+        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if depth > _DEEPEST:
+            raise InputError(f"the file has more than {_DEEPEST} levels of nesting.")
+
+
+class _Converter:
+    """Builds JSON values. PyYAML's constructor would also build dates, and refuse the tags of other tools."""
+
+    def __init__(self, file: str) -> None:
+        self.positions: dict[int, Position] = {}
+        self._file = file
+        self._count = 0
+
+    def convert(self, node: yaml.Node, depth: int = 0) -> Any:
+        self._count += 1
+        if self._count > _MOST_VALUES or depth > _DEEPEST:
+            raise _make_error(node, "the file is too large once its aliases are expanded")
+        if isinstance(node, yaml.ScalarNode):
+            return _convert_scalar(node)
+        if isinstance(node, yaml.SequenceNode):
+            return [self.convert(item, depth + 1) for item in node.value]
+        fields = self._convert_mapping(node, depth)
+        self.positions[id(fields)] = Position(self._file, node.start_mark.line + 1)
+        return fields
+
+    def _convert_mapping(self, node: yaml.Node, depth: int) -> dict[str, Any]:
+        fields: dict[str, Any] = {}
+        inherited: dict[str, Any] = {}
+        for key, item in node.value:
+            if not isinstance(key, yaml.ScalarNode):
+                raise _make_error(key, _TEMPLATE)
+            if key.value == "kind" and "kind" in fields:
+                raise _make_error(key, "kind appears twice. Separate the objects with ---, or with - in a list")
+            value = self.convert(item, depth + 1)
+            if key.tag != f"{_TAG}merge":
+                fields[key.value] = value
+                continue
+            for parent in value if isinstance(value, list) else [value]:
+                if not isinstance(parent, dict):
+                    raise _make_error(key, "<< can merge only mappings")
+                inherited = parent | inherited
+        return inherited | fields
+
+
+def _convert_scalar(node: yaml.ScalarNode) -> object:
+    """Unlike PyYAML, Kubernetes reads ``1e+06`` as a number, and ``1:30`` as a string."""
+    kind = node.tag.removeprefix(_TAG)
+    try:
+        if kind == "float" or (not node.style and _EXPONENT.fullmatch(node.value)):
+            return parse_number(node.value)
+        if kind in ("int", "bool", "null") and ":" not in node.value:
+            return SafeConstructor().construct_object(node)
+    except (ValueError, LookupError):
+        return node.value
+    return node.value
+
+
+def _make_error(node: yaml.Node, text: str) -> InputError:
+    return InputError(f"line {node.start_mark.line + 1}: {text}.")

@@ -1,0 +1,41 @@
+"""Find lost messages in RabbitMQ definitions or operator YAML.
+
+Each definitions file is checked on its own, and the topology operator's objects in all files are checked together. The
+command needs no project, broker or network. It exits with 1 for a certain mistake, with 0 if there are at most
+advisories, and with 2 if the input is unreadable or has no topology.
+"""
+
+from argparse import ArgumentParser, Namespace
+from pathlib import Path
+
+from eco2._base.paths import Checkout
+
+EXAMPLE = "definitions.json --rabbitmq 4.3"
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("files", nargs="+", metavar="FILE", help="a JSON or YAML file, or - for standard input")
+    parser.add_argument(
+        "--rabbitmq",
+        metavar="SERIES",
+        help="the broker's release series, such as 4.3 (default: the version in the file, or else the newest)",
+    )
+    parser.add_argument(
+        "--accept",
+        action="append",
+        default=[],
+        metavar="CAUSE[:NAME]",
+        help="accept a known finding, as printed in brackets; NAME may contain *, and the option may be repeated",
+    )
+    parser.add_argument(
+        "--accept-file", type=Path, metavar="FILE", help="accept the findings in this file, one on each line"
+    )
+    parser.add_argument(
+        "--diagram", action="store_true", help="print a Mermaid diagram, and move the findings to standard error"
+    )
+
+
+def run(checkout: Checkout, arguments: Namespace) -> int:
+    from eco2._cli.check.command import check_files
+
+    return check_files(arguments)

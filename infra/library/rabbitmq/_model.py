@@ -1,0 +1,79 @@
+"""Converts the library's data classes to those of the routing model, which resolves policies and draws diagrams."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from eco2._routing import objects
+from eco2._routing.diagram import draw_vhost
+from eco2._routing.settings import APPLY_TO
+from eco2._routing.vhost import Vhost
+
+from .definitions import Binding, Definitions, Exchange, Policy, Queue
+
+QUEUE_TARGETS = {"quorum": "quorum_queues", "classic": "classic_queues", "stream": "streams"}
+"""The ``apply_to`` that selects each type of queue."""
+POLICY_TARGETS = (*QUEUE_TARGETS.values(), "queues", "exchanges", "all")
+
+
+def find_policy(policies: Iterable[Policy], item: Queue | Exchange) -> Policy | None:
+    """Returns the policy that the broker applies. It skips unreadable patterns."""
+    target = _convert_destination(item)
+    applied = Vhost(objects=[target, *map(_convert_policy, filter(_is_readable, policies))]).find_policy(target)
+    return applied.origin if applied else None
+
+
+def list_policy_targets(definitions: Definitions) -> Iterator[tuple[Policy, Queue | Exchange]]:
+    """Pairs each policy with everything that it may match. An unreadable pattern may match any name."""
+    vhost = _build_model(definitions)
+    unreadable = [policy for policy in definitions.policies if not _is_readable(policy)]
+    for target in vhost.list_objects(objects.Destination):
+        matching = [policy.origin for policy in vhost.list_matching_policies(target)]
+        possible = [policy for policy in unreadable if vhost.get_type(target) in APPLY_TO[policy.apply_to]]
+        yield from ((policy, target.origin) for policy in (*matching, *possible))
+
+
+def draw_topology(definitions: Definitions, retries: Mapping[str, Sequence[str]]) -> str:
+    return draw_vhost(_build_model(definitions), retries)
+
+
+def _is_readable(policy: Policy) -> bool:
+    """A pattern may be an Output, or have syntax that RabbitMQ knows but Python does not."""
+    return isinstance(policy.pattern, str) and objects.compile_pattern(policy.pattern) is not None
+
+
+def _build_model(definitions: Definitions) -> Vhost:
+    return Vhost(
+        objects=[
+            *map(_convert_destination, definitions.exchanges),
+            *map(_convert_destination, definitions.queues),
+            *map(_convert_binding, definitions.bindings),
+            *map(_convert_policy, filter(_is_readable, definitions.policies)),
+        ]
+    )
+
+
+def _convert_destination(item: Queue | Exchange) -> objects.Destination:
+    if isinstance(item, Exchange):
+        kind = "" if item.existing else item.type
+        return objects.Exchange(origin=item, name=item.name, type=kind, arguments=item.arguments)
+    return objects.Queue(origin=item, name=item.name, arguments={**item.arguments, "x-queue-type": item.type})
+
+
+def _convert_binding(binding: Binding) -> objects.Binding:
+    return objects.Binding(
+        source=binding.exchange,
+        destination=binding.queue or binding.to_exchange,
+        to_queue=bool(binding.queue),
+        key=binding.routing_key,
+        arguments=binding.arguments,
+    )
+
+
+def _convert_policy(policy: Policy) -> objects.Policy:
+    return objects.Policy(
+        origin=policy,
+        name=policy.name,
+        pattern=str(policy.pattern),
+        definition=policy.definition,
+        apply_to=policy.apply_to,
+        priority=policy.priority,
+    )

@@ -1,0 +1,41 @@
+import io
+import json
+import re
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from eco2._base.paths import Checkout
+from eco2._cli.main import parser
+
+SECRET = "not-a-real-secret"
+
+
+class Result(NamedTuple):
+    code: int
+    out: str
+    err: str
+
+    @property
+    def findings(self) -> list[str]:
+        """The level and the ID of each finding."""
+        return [" ".join(found) for found in re.findall(r"(?m)^\S+:\d+: (\w+): .* \[(.*)\]$", self.out)]
+
+
+@pytest.fixture
+def check(monkeypatch, capsys, tmp_path: Path):
+    """Runs `eco2 check -` in an empty folder, and ensures that it never prints ``SECRET``."""
+    monkeypatch.chdir(tmp_path)
+    commands = parser()
+
+    def run(content: bytes | str | dict, *options: str) -> Result:
+        text = json.dumps(content, indent=1) if isinstance(content, dict) else content
+        data = text.encode() if isinstance(text, str) else text
+        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(data)))
+        arguments = commands.parse_args(["check", "-", *options])
+        result = Result(arguments.run(Checkout.locate_current(), arguments), *capsys.readouterr())
+        assert SECRET not in result.out + result.err
+        return result
+
+    return run
