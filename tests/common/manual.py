@@ -77,6 +77,8 @@ EXEMPT = {
     r"eco2 setup --stack prod --(issuer URL|set clientCidrs=|set apiServiceType=)": (
         "it is interactive; test_private_prod.py and test_setup_access.py add --yes"
     ),
+    r"python3 -m eco2 check ": "tests/unit/cli/check runs it, and compares its output with the page",
+    r".* \| eco2 check -$": "it needs the reader's own broker or chart; tests/unit/cli/check pipes both formats",
     r"python3 -m eco2$": "it is the name of the command in a checkout",
     r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
     r"pulumi config set .* --cwd \.lab/": "it would change a secret of the lab that the other tests use",
