@@ -98,7 +98,7 @@ class Shop(ClusterClient):
     def open_session(self):
         return open_session(self.address, *self.login.values(), self.vhost.vhost, has_tls=False)
 
-    def read(self) -> list[Letter]:
+    def read_letters(self) -> list[Letter]:
         with self.open_session() as session:
             return list(session.read(["invoices"]))
 
@@ -145,7 +145,7 @@ def test_retry_keeps_the_message_and_reaches_only_its_queue(shop: Shop) -> None:
     shop.expect("mails", 1)
 
     shop.reject()
-    [letter] = shop.read()
+    [letter] = shop.read_letters()
     assert (letter.body, letter.routing_key, letter.properties.fields) == (message.body, "order.paid", fields)
     # RabbitMQ removes CC when it replaces the routing key.
     assert letter.copy_properties().headers | {b"CC": TYPED_HEADERS[b"CC"]} == TYPED_HEADERS
@@ -157,7 +157,7 @@ def test_listing_uses_up_no_deliveries(shop: Shop) -> None:
     shop.add_dead_letters(3)
     # RabbitMQ's default limit is 20.
     for _ in range(22):
-        assert [letter.summary["message_id"] for letter in shop.read()] == ["0", "1", "2"]
+        assert [letter.summary["message_id"] for letter in shop.read_letters()] == ["0", "1", "2"]
         shop.expect("dlq.invoices", 3)
     shop.request("DELETE", "policies", "queue.dlq.invoices")
     with pytest.raises(CliError, match=r"Reading dlq\.invoices could delete messages"):

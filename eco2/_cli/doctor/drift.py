@@ -13,7 +13,7 @@ from typing import NamedTuple
 from eco2._cli.doctor.snapshot import join_names, namespaced_name
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._engine.kubectl import Object, namespace_of
-from eco2._routing.objects import Exchange, Policy, Queue
+from eco2._routing.objects import Exchange, Policy, Queue, compile_pattern
 from eco2._routing.series import parse_series
 from eco2._routing.vhost import Vhost
 
@@ -186,9 +186,23 @@ def _list_ends(key: _Key, entry: Object) -> list[_Key]:
 
 def _find_undeclared_bindings(declared: _Entries, expected: _Entries, actual: _Entries) -> Iterator[Difference]:
     """Reports only bindings to the stack's queues and exchanges, because others may subscribe to its exchanges."""
-    for key, entry in actual.items():
-        if key.section == "bindings" and key not in expected and _list_ends(key, entry)[1] in declared:
+    permissions = [entry for key, entry in expected.items() if key.section == "permissions"]
+    undeclared = {key: entry for key, entry in actual.items() if key.section == "bindings" and key not in expected}
+    for key, binding in undeclared.items():
+        _, destination = _list_ends(key, binding)
+        if destination in declared and not any(_may_bind(rights, binding) for rights in permissions):
             yield Difference(_Problem.UNDECLARED, key.vhost, str(key))
+
+
+def _may_bind(rights: Object, binding: Object) -> bool:
+    """Returns whether these permissions let a client create the binding itself."""
+
+    def permits(right: str, name: str) -> bool:
+        pattern = compile_pattern(rights[right] or "^$")
+        return bool(pattern and pattern.search(name))
+
+    is_in_vhost = bool(rights["vhost"] == binding["vhost"])
+    return is_in_vhost and permits("read", binding["source"]) and permits("write", binding["destination"])
 
 
 def _build_model(vhost: str, export: Object) -> Vhost:

@@ -45,6 +45,18 @@ def test_objects_and_subscriptions_of_others_are_ignored(cluster: DeployedCluste
     assert cluster.problems() == []
 
 
+def test_undeclared_binding_is_a_warning_unless_a_client_may_create_it(cluster: DeployedCluster) -> None:
+    declare(cluster, "Queue", "orders", durable=True, vhost="/")
+    cluster.queues["orders"] = {"name": "orders"}
+    binding = {"vhost": "/", "destination_type": "queue", "routing_key": "#", "arguments": {}, **ROUTE}
+    cluster.definitions["bindings"] = [binding]
+    [line] = cluster.problems()
+    assert line.startswith("warning topology: The vhost / has the binding amq.topic -> orders (#)")
+    rights = {"read": "^amq.topic$", "write": "^orders$"}
+    cluster.add("Permission", "rabbitmq/api", {"user": "api", "vhost": "/", "permissions": rights, **BROKER}, READY)
+    assert cluster.problems() == []
+
+
 def test_changed_permissions_are_reported(cluster: DeployedCluster) -> None:
     declare(cluster, "User", "api")["status"]["username"] = "shop.api"
     declare(cluster, "Permission", "api", userReference={"name": "api"}, permissions={"read": "^a$"})
