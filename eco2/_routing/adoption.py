@@ -30,6 +30,12 @@ def list_adoption_warnings(contents: VhostContents) -> list[str]:
             f"The operator recreates the auto-delete queues {format_names(temporary)} after their consumers have gone, "
             "and they then collect messages. Remove them and their bindings from the file before you adopt it."
         )
+    bindings = (binding for of_exchange in vhost.bindings.values() for binding in of_exchange)
+    if sources := {binding.source for binding in bindings if int in map(type, binding.arguments.values())}:
+        warnings.append(
+            f"Bindings of {format_names(sorted(sources))} have integer arguments. If a client has created such a "
+            "binding, the operator may add a copy, and later removes only one. See docs/reference/limits.md#vhost."
+        )
     return warnings
 
 

@@ -19,7 +19,8 @@ def confirm_typos(vhost: Vhost, problems: Iterable[Problem]) -> Problems:
     for problem in problems:
         is_missing = problem.cause in indexes and problem.doubt in ("", DECLARED_ELSEWHERE)
         if is_missing and (intended := indexes[problem.cause].find_intended(problem.root)):
-            yield replace(problem, text=problem.text + format_suggestion(intended), doubt="")
+            doubt = "" if vhost.is_complete else problem.doubt
+            yield replace(problem, text=problem.text + format_suggestion(intended), doubt=doubt)
         else:
             yield problem
 

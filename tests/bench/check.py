@@ -64,24 +64,24 @@ def format_manifests(objects: Objects) -> str:
     return "---\n".join(documents)
 
 
-def measure(text: str) -> tuple[float, float]:
-    """Returns the CPU seconds and the peak MiB of one run."""
-    with TemporaryDirectory() as folder:
-        file = Path(folder, "topology")
-        file.write_text(text)
-        with subprocess.Popen([sys.executable, "-m", "eco2", "check", file], stdout=subprocess.DEVNULL) as process:
-            _, status, usage = os.wait4(process.pid, 0)
+def measure(folder: str, text: str) -> tuple[float, float]:
+    """Returns the CPU seconds and the peak MiB of one run. The folder keeps the bytecode, as an installation does."""
+    file = Path(folder, "topology")
+    file.write_text(text)
+    command = [sys.executable, "-E", "-X", f"pycache_prefix={folder}", "-m", "eco2", "check", file]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        _, status, usage = os.wait4(process.pid, 0)
     if status:
         sys.exit("The command has failed on a topology without mistakes.")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
-def main() -> None:
+def main(folder: str) -> None:
     is_met = True
     for shape in (own_dead_letter_queues, shared_retry_queue):
         for label, write in (("JSON", format_definitions), ("YAML", format_manifests)):
-            small, _ = min(measure(write(shape(100))) for _ in range(RUNS))
-            large, memory = min(measure(write(shape(1000))) for _ in range(RUNS))
+            small, _ = min(measure(folder, write(shape(100))) for _ in range(RUNS))
+            large, memory = measure(folder, write(shape(1000)))
             say(
                 f"{shape.__name__}, {label}: {small:.2f} s for 100 queues, {large:.2f} s and {memory:.0f} MiB for 1,000"
             )
@@ -91,4 +91,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    with TemporaryDirectory() as temporary:
+        main(temporary)

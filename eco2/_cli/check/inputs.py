@@ -17,7 +17,7 @@ from eco2._routing.objects import format_names
 from eco2._routing.series import Series
 
 _STANDARD_INPUT = "-"
-_JSON_START = re.compile(r'\s*(\[|\{\s*["}/]|\Z)')
+_JSON_START = re.compile(r'\s*(\[|/[/*]|\{\s*["}/]|\Z)')
 """Empty input counts as JSON, where it is an error: the command before the pipe has probably failed."""
 _NO_TOPOLOGY = "no exchange, queue, binding or policy"
 

@@ -4,13 +4,16 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from unicodedata import normalize
 
 from eco2._cli.check.report import Results, Scope
 from eco2._routing.json_file import Entry, check_values
 from eco2._routing.series import NEWEST, Series
+from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
 from eco2._routing.vhost import Vhost
 from policies._topology.checks import find_problems
+from policies._topology.specs import DEFAULTS
 from policies._topology.vhosts import Topology, read_topologies
 from policies.resources import Properties, Resource, Stack
 
@@ -24,10 +27,17 @@ def list_manifests(documents: Iterable[Entry]) -> Iterator[Entry]:
         if str(document.fields.get("kind")).endswith("List"):
             yield from list_manifests(document.list_entries("items"))
         elif str(document.fields.get("apiVersion")).startswith(f"{_GROUP}/"):
-            document.get("kind", str)
+            _check_kind(document)
             document.get("metadata", dict, {})
             check_values(document.get("spec", dict, {}), ("spec",))
             yield document
+
+
+def _check_kind(document: Entry) -> None:
+    """A misspelt kind would hide its object. Any other unknown kind may belong to a newer operator."""
+    kind = document.get("kind", str)
+    if kind not in DEFAULTS and (intended := find_intended(normalize("NFKC", kind), _ROUTING_KINDS)):
+        raise document.make_error("kind", f"is {kind!r}, but must be {intended}")
 
 
 def check_manifests(results: Results, manifests: Sequence[Entry], series: Series | None) -> None:

@@ -17,6 +17,12 @@ _MOST_VALUES = 1_000_000
 _TAG = "tag:yaml.org,2002:"
 _EXPONENT = re.compile(r"[-+]?\d+(\.\d*)?[eE][-+]?\d+")
 _TEMPLATE = "this looks like a template. Render it first, for example with `helm template`"
+_COMMON_FAULTS = {
+    "{{": _TEMPLATE,
+    "```": "invalid YAML. Remove the Markdown fence",
+    "\t": "invalid YAML. Replace tabs with spaces",
+    "\N{NO-BREAK SPACE}": "invalid YAML. Replace non-breaking spaces with ordinary ones",
+}
 
 
 def parse_yaml(text: str, file: str) -> Iterator[Entry]:
@@ -35,8 +41,9 @@ def parse_yaml(text: str, file: str) -> Iterator[Entry]:
 
 
 def _explain(error: yaml.MarkedYAMLError, nearby_lines: list[str]) -> str:
-    if any("{{" in line for line in nearby_lines):
-        return _TEMPLATE
+    for sign, explanation in _COMMON_FAULTS.items():
+        if any(sign in line for line in nearby_lines):
+            return explanation
     # The name of an alias or a tag may be an unquoted password.
     problem = re.sub(r"(alias|handle|anchor) .*", r"\1", str(error.problem))
     return f"invalid YAML ({problem})"

@@ -58,6 +58,8 @@ def test_option_overrides_the_series_of_the_image(check) -> None:
         (f"password: *{SECRET}", "line 1: invalid YAML"),
         (f"password: {SECRET}: a", "line 1: invalid YAML"),
         ("kind: \x01", "control character"),
+        ("spec:\n\tname: a", "line 2: invalid YAML. Replace tabs"),
+        ("apiVersion: rabbitmq.com/v1beta1\nkind: queue", "line 1: kind is 'queue', but must be Queue"),
         ("a: &a [*a]", "aliases are expanded"),
         pytest.param("a: " + "[" * 5000, "nesting", id="deep"),
     ],

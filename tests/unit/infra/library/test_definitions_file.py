@@ -47,7 +47,9 @@ def test_only_the_topology_is_declared_and_one_warning_names_the_rest(file: Path
 
     kinds = [resource.inputs["kind"] for resource in stack.resources if resource.metadata]
     assert sorted(kinds) == sorted(kind for section, kind in SECTIONS.items() for _ in document[section])
-    assert warnings == [f"a leaves out these parts of {file}: users (1); shovel parameters (1)."]
+    integers, omissions = warnings
+    assert "have integer arguments" in integers
+    assert omissions == f"a leaves out these parts of {file}: users (1); shovel parameters (1)."
     assert SECRET not in str(stack.resources)
 
 
