@@ -163,7 +163,9 @@ def test_doctor_reports_a_deleted_binding_and_how_to_restore_it(project: Project
     [command] = re.findall(r"kubectl .* rollout restart \S+", report)
     project.run(command)
     wait_for("the binding", lambda: list_bindings(management) >= BINDINGS, 180, 1)
-    assert "the broker matches them" in project.run("eco2 doctor")
+    # Doctor still fails, because the waiting messages have no consumer.
+    [line] = re.findall(r"\w+ +topology: .*", project.run("! eco2 doctor"))
+    assert line.startswith("warning topology: The vhost shop has the binding events -> mails (by.hand)")
 
 
 def test_binding_with_a_plus_is_removed(project: Project, management: httpx.Client) -> None:

@@ -11,6 +11,7 @@ import yaml
 from tests.common.releases import Release
 from tests.preview.change_cases import DELETION
 from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
+from tests.preview.repository import create_small_project
 
 WITH_DUPLICATES = Release("76f7cb078d656d900ad108e1f44c41cd32f385ae")
 """In this release, each component has a resource of its own for a shared object."""
@@ -25,6 +26,13 @@ def team(name, exchange, *queues, broker="mq", where="shop", **options):
 def plain_queue():
     spec = {"name": "orders", "vhost": "shop", "rabbitmqClusterReference": {"name": "mq"}}
     CustomResource("orders", "rabbitmq.com/v1beta1", "Queue", spec, {"name": "orders", "namespace": "mq"})
+"""
+TWO_TEAMS = """
+from eco2 import Exchange, Queue, RabbitMQ, Vhost
+shop = {{"broker": RabbitMQ.existing("mq", namespace="mq"), "vhost": "shop"}}
+orders = Queue(name="orders", bindings={{"events": ["paid"]}})
+Vhost("a", exchanges=[Exchange(name="events", existing={existing})], queues=[{first}], **shop)
+Vhost("b", exchanges=[Exchange(name="events")], queues=[{second}], **shop)
 """
 UNCHANGED = "preview --expect-no-changes"
 
@@ -112,3 +120,10 @@ def test_objects_of_two_clusters_are_not_shared(stack: OfflineStack) -> None:
     assert read_specs(stack, "other") == before
     stack.run(UP, first)
     assert (read_specs(stack), read_specs(stack, "other")) == (before, {})
+
+
+@pytest.mark.long
+def test_pull_request_with_a_move_between_two_components_deletes_nothing(tmp_path: Path) -> None:
+    repository = create_small_project(tmp_path, TWO_TEAMS.format(existing=False, first="orders", second=""))
+    repository.write("__main__.py", TWO_TEAMS.format(existing=True, first="", second="orders"))
+    assert not re.search(r"(delete|replace|create) (Queue|Exchange)", repository.shell("eco2 preview --base main"))

@@ -37,8 +37,8 @@ async def warn_of_refusals(
 def explain_refusal(live: Object) -> str:
     """Returns the reason in a topology object's status, or an empty string."""
     conditions = (live.get("status") or {}).get("conditions") or ()
-    failures = (item for item in conditions if (item["type"], item["status"]) == ("Ready", "False"))
-    if not (message := " ".join(next(failures, {}).get("message", "").split())):
+    failures = (item.get("message", "") for item in conditions if (item["type"], item["status"]) == ("Ready", "False"))
+    if not (message := " ".join(next(failures, "").split())):
         return ""
     reason = f"The topology operator reports: {message.rstrip('.')}."
     spec = live["spec"]

@@ -30,7 +30,7 @@ class Routes:
         """``start`` can be an Output, which may name any exchange. Without a ``key``, any binding may match."""
         if start is None:
             return
-        if start == "" and key in self._queues:
+        if start == "" and key and key in self._queues:
             yield self._queues[key]
         reached = [start] if isinstance(start, str) else list(self._bindings)
         for exchange in reached:

@@ -42,7 +42,7 @@ class SharedTopology(Topology):
         if self._borrowed:
             Ready(name, self, after=self._borrowed)
         # Pulumi deletes resources only after all Outputs have resolved without an error.
-        pulumi.Output.from_input(log_refusal(self._check_deletions()))
+        self._checked: pulumi.Output[None] = pulumi.Output.from_input(log_refusal(self._check_deletions()))
 
     def _declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
         if self._vhost_spec is None:
@@ -69,15 +69,14 @@ class SharedTopology(Topology):
             self._borrowed.append(first.resource)
             return first.resource
         self._registry.resource_names.add(plan.resource_name)
-        match = pulumi.Output.from_input(self._match(plan, name))
+        match: pulumi.Output[Match] = pulumi.Output.from_input(self._match(plan, name))
         resource = self._own[plan.kind, name] = super()._create_object(self._continue_deployed(plan, match))
         self._registry.declarations[key] = Declaration(self.pulumi_resource_name, plan.spec, resource)
         return resource
 
     def _continue_deployed(self, plan: _ObjectPlan, match: pulumi.Output[Match]) -> _ObjectPlan:
         """Gives the resource the URN and the name of the deployed object, if there is one."""
-        alias = match.apply(lambda found: found.deployed.urn if found.deployed else pulumi.Alias())
-        kept = pulumi.ResourceOptions(aliases=[alias], ignore_changes=["metadata.name"])
+        kept = pulumi.ResourceOptions(aliases=[match.apply(_choose_alias)], ignore_changes=["metadata.name"])
         defaults = list_explicit_defaults(plan.kind, plan.spec, topology_version_of(self._args.cluster))
         return replace(
             plan,
@@ -132,7 +131,12 @@ class SharedTopology(Topology):
 
 
 async def _resolve(value: pulumi.Input[str]) -> str | None:
-    return value if isinstance(value, str) else await pulumi.Output.from_input(value).future()
+    return value if isinstance(value, str) else await pulumi.Output.concat(value).future()
+
+
+def _choose_alias(match: Match) -> str | pulumi.Alias:
+    """An empty alias stands for the resource's own URN."""
+    return match.deployed.urn if match.deployed else pulumi.Alias()
 
 
 def _omit_changes(defaults: Mapping[str, Any], match: Match) -> dict[str, Any]:
