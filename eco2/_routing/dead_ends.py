@@ -103,10 +103,23 @@ def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
     route = traffic.route(message)
     parts = (Message(message.exchange, keys) for keys in (message.keys, *route.diverted))
     if all(traffic.route(sample).arrivals for part in parts for sample in part.list_samples()):
-        return None
+        return _find_diversion_by_headers(traffic.vhost, route) if route.is_conditional else None
     if any(name in traffic.vhost.existing for name in route.missing_exchanges):
         return None
     return _explain_dead_end(traffic.vhost, message, route)
+
+
+def _find_diversion_by_headers(vhost: Vhost, route: Route) -> _DeadEnd | None:
+    """A message whose headers match a binding misses the alternate exchange, and the model does not follow it."""
+    for exchange in (vhost.exchanges[name] for name in route.exchanges):
+        if exchange.routing_type != "headers" or "alternate-exchange" not in vhost.settings[exchange]:
+            continue
+        for binding in vhost.bindings.get(exchange.name, ()):
+            queue = vhost.queues.get(binding.destination) if binding.to_queue else None
+            if binding.conditions and (not queue or "dead-letter-exchange" in vhost.settings[queue]):
+                path = f"goes to {exchange.name}, where its headers can send it on through {binding.destination}"
+                return _DeadEnd(Cause.NO_ROUTE, exchange.name, path, "that route ends in a queue that keeps it")
+    return None
 
 
 def _explain_dead_end(vhost: Vhost, message: Message, route: Route) -> _DeadEnd:

@@ -9,7 +9,7 @@ from .keys import Keys, Wildcard, contains, has_wildcard, intersect
 
 Item = TypeVar("Item")
 
-_OVERLAP_BUDGET = 3000
+_OVERLAP_BUDGET = 1500
 """How many partial overlaps an index computes in full. Each ``a.#`` overlaps with each ``#.b``, so they multiply."""
 _OVERLAPS_BEYOND_BUDGET = 4
 _MOST_HASHES = 8

@@ -37,6 +37,7 @@ class Traffic:
         self._overlaps: dict[Queue, set[Keys]] = defaultdict(set)
         self._publish_to_bindings()
         self._publish_by_name()
+        self._publish_unroutable()
         work = self._find_work_queues()
         self.retries = {
             message for message in self._list_sent(has_ttl=True) if work.intersection(self.receivers[message])
@@ -97,6 +98,10 @@ class Traffic:
                 arrival = Arrival(queue, parse_key(queue.name))
                 reached |= self._follow([arrival], is_guess=self.vhost.may_be_external(queue.name))
 
+    def _publish_unroutable(self) -> None:
+        for name in sorted(self._list_exchanges_in("alternate-exchange")):
+            self._follow(self._deliver(Message(name, ANY)), is_guess=True)
+
     def _follow(self, arrivals: Iterable[Arrival], *, is_guess: bool) -> set[Queue]:
         """Records these arrivals and those of their dead letters, and returns the queues of all of them."""
         pending = list(filter(self._admit, arrivals))
@@ -149,7 +154,7 @@ class Traffic:
             if not (has_ttl and message in self.retries)
         ]
         for name in self._list_exchanges_in("alternate-exchange"):
-            groups.append({arrival.queue for arrival in self.route(Message(name, ANY)).arrivals})
+            groups.append(set(self.receivers[Message(name, ANY)]))
         return groups
 
     def _find_work_queues(self) -> set[Queue]:

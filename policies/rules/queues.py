@@ -38,7 +38,7 @@ _DURABILITY_OMITTED = (
     "Set it to true. An existing queue is unaffected if it is durable, as with the webhook of release 1.20"
 )
 
-TOPOLOGY = "Change the declaration of the queue, exchange or policy. Eco²'s own are in app/topology.py"
+TOPOLOGY = "Change it where you declare the queue, exchange or policy"
 
 
 def queue_name(queue: Resource) -> str:

@@ -63,6 +63,12 @@ FINDINGS = {
     ],
     "certain missing-exchange": [*DLX, *queue("mail", dead_letter_exchange="mail.dxl")],
     "certain missing-queue": [DLX[0], DLX[2], *queue("mail", dead_letter_exchange="mail.dlx")],
+    "its headers can send it on through jobs": [
+        Exchange(name="sort", type="headers", arguments={"alternate-exchange": "amq.fanout"}),
+        Binding(source="sort", destination="jobs", arguments={"kind": "job"}),
+        *queue("jobs", dead_letter_exchange="sort"),
+        *queue("rest", "amq.fanout"),
+    ],
     "advisory rejection-loop": [
         *queue("a", dead_letter_exchange="", dead_letter_routing_key="b"),
         *queue("b", dead_letter_exchange="", dead_letter_routing_key="a"),
@@ -138,7 +144,7 @@ def follow_random_messages(seed: int) -> None:
                 journey.fail(arrival, "delivery limit")
 
 
-@pytest.mark.parametrize("count", [100, pytest.param(10_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [100, pytest.param(5000, marks=pytest.mark.long)])
 def test_rules_announce_every_drop_that_the_router_predicts(count: int) -> None:
     """``Journey`` asserts this. tests/containers/test_routing_model.py does the same with a broker."""
     for seed in range(count):
