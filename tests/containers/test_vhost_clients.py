@@ -8,12 +8,13 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
 import httpx
 import pytest
+from prometheus_client.parser import text_string_to_metric_families
 
 from infra import Exchange, Queue, Vhost
 from tests.common.clients import ROOT, wait_for
@@ -143,14 +144,19 @@ def test_alerts_use_metrics_that_include_delayed_messages(vhost: LiveVhost, lone
     values = {"messages": 1, "messages_unacked": 0, "messages_bytes": 5, "messages_unacked_bytes": 0, "consumers": 0}
     rules = stack.one("PrometheusRule", "shop-rabbitmq-vhost", "mq")
     assert set(re.findall(r"rabbitmq_detailed_queue_(\w+)", json.dumps(rules.spec))) == values.keys()
-    expected = {
-        f'rabbitmq_detailed_queue_{metric}{{vhost="{vhost.vhost}",queue="{queue.name}"}} {value}'
-        for queue in queues
-        for metric, value in values.items()
-    }
+    expected = {(queue.name, metric): value for queue in queues for metric, value in values.items()}
+    expected |= {(f"dlq.{queue.name}", metric): 0 for queue in queues for metric in values}
     url = f"http://127.0.0.1:{lone_broker.metrics_port}{endpoint['path']}"
-    wait_for(
-        f"the metrics {expected}",
-        lambda: expected <= set(httpx.get(url, params=endpoint["params"]).text.splitlines()),
-        every_seconds=2,
-    )
+
+    def scrape() -> dict[tuple[str, str], float]:
+        families = text_string_to_metric_families(httpx.get(url, params=endpoint["params"], timeout=30).text)
+        return {
+            (sample.labels["queue"], metric): sample.value
+            for family in families
+            for sample in family.samples
+            if (metric := sample.name.removeprefix("rabbitmq_detailed_queue_")) in values
+        }
+
+    with suppress(AssertionError):  # The comparison below shows the difference.
+        wait_for("the broker reports the messages", lambda: scrape() == expected, every_seconds=2)
+    assert scrape() == expected
