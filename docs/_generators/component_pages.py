@@ -22,7 +22,7 @@ _VHOST_BEHAVIOUR = """\
 | Object | Purpose |
 |---|---|
 | Policy `queue.NAME` | Sets the limits, with priority 100. A queue holds 256 MiB, and then refuses new messages. |
-| Exchange and queue `dlq.NAME` | Keeps dead letters for 30 days. |
+| Exchange and queue `dlq.NAME` | Keeps up to 256 MiB of dead letters for 30 days. See `dead_letter_policy`. |
 | Exchange and queue `retry.NAME` | With `retry_after`, holds a message for that time and then returns it. |
 | Exchange `to.NAME` | Leads only to this queue. Retries and replays use it. |
 | [Alerts and a dashboard](../metrics.md) | They exist if the broker's `cluster` has a Prometheus. |
@@ -30,29 +30,103 @@ _VHOST_BEHAVIOUR = """\
 A message keeps its routing key on all of these routes. A quorum queue dead-letters at least once, unless you set
 `overflow` to `drop-head`. A classic queue can lose a dead letter when a broker fails.
 
+While `dlq.NAME` is full, further dead letters stay in their queue and count towards its limit. A classic or `drop-head`
+queue would drop them, so its dead-letter queue has no size limit.
+
 RabbitMQ drops a message that matches no binding. Publish with confirms and the `mandatory` flag to detect that.
 
 ## What a consumer does
 
 Consume with manual acknowledgements, and make the handler idempotent, because a message can arrive twice.
+[Client libraries](../clients.md) has complete consumers.
 
 | To | Do this | Result |
 |---|---|---|
 | Finish | `basic.ack` | The message is deleted. |
 | Give up | `basic.reject` with `requeue=false` | It goes to `dlq.NAME`. |
-| Retry at once | `basic.reject` with `requeue=true` | After `delivery_limit` redeliveries, it goes to `dlq.NAME`. |
-| Retry later | The steps below | It returns after `retry_after`. |
+| Retry | `basic.reject` with `requeue=true` | It returns up to `delivery_limit` times, and then goes to `dlq.NAME`. |
 
 A consumer that crashes or loses its connection also causes a redelivery. Classic queues have no delivery limit.
 
-To retry later:
+A redelivery is immediate unless the queue has a `redelivery_delay`. That delay also applies after a lost connection,
+and later messages overtake the delayed one. To change the longest delay, set `delayed-retry-max` in `policy`, in
+milliseconds.
+
+RabbitMQ 4.3 counts neither `basic.nack` nor a consumer timeout towards the limit. To slow such a loop, a quorum queue
+delays these redeliveries by one second by default. A queue with a single active consumer does not, to keep its order.
+Nor does one on `RabbitMQ.existing`, or on an image that is an Output or has no version in its tag. To turn the default
+off, pass `policy={"delayed-retry-type": "disabled"}`.
+
+For a delay on RabbitMQ 4.2 or in a classic queue, set `retry_after`, and republish the message:
 
 1. Read your own counter from a header, such as `retries`. If it has reached your maximum, give up. **RabbitMQ does not
     limit these retries**, because each is a new message.
 2. Publish a copy to the exchange `retry.NAME`, with the same routing key, the counter plus one, and no `user_id`.
 3. Wait for the publisher confirm, and then acknowledge the original.
 
-A replayed dead letter keeps its headers, and so its counter.
+If you lower `retry_after`, new retries wait behind the older ones, which keep their delay.
+
+## Dead letters
+
+[`eco2 dead-letters`](../commands.md#eco2-dead-letters) reads `dlq.NAME` through a port-forward, as the broker's default
+user. It refuses if a policy limits that queue's deliveries, because reading could then delete messages.
+
+- `retry` sends a message only to the queue in which it failed, or to the one in `--to`.
+- The copy keeps its body, routing key, properties and headers, including your retry counter. It loses `user_id` and the
+  broker's failure counts. RabbitMQ removes `expiration` from a dead letter.
+- A dead letter is deleted after the broker has confirmed its copy. If you interrupt the command, run it again. Its last
+  messages may then arrive twice.
+- A dead letter stays if its queue is full, or if `to.NAME` does not lead to that queue alone. The exit code is then 2.
+
+## Changes by hand
+
+`pulumi up` does not notice changes on the broker. `eco2 doctor` compares the broker with the deployed objects:
+
+| Difference | Result | Fix |
+|---|---|---|
+| A missing object, or a changed policy or permission | Failure | Restart the topology operator. |
+| A queue or exchange with another type, durability or declared argument | Failure | Add one with another name. |
+| An undeclared policy that outranks yours | Warning | Lower its priority, or narrow its pattern. |
+| An undeclared binding to your queue or exchange that no client may create | Warning | Declare or remove it. |
+
+## Sharing and moving objects
+
+The `Vhost` components of a program can declare the same exchange, queue, binding or policy. The first declaration
+supplies its settings and resource options. The object is deleted when no component declares it any more.
+
+To move a queue with its messages, remove it from one component or definitions file, and add it to another component of
+the same vhost **in the same update**. Keep its type and arguments, and move its bindings too.
+
+- If another stack declares an exchange, or the vhost's name is an Output, declare the exchange once. Elsewhere, pass
+    `existing=True`.
+- Two brokers in one namespace can have the same vhost and queue. The newer Kubernetes object gets its broker's name as
+    a suffix.
+- If a warning says that an object is declared for two brokers, read its `rabbitmqClusterReference`. Remove the other
+    broker's declaration, update the stack, and add the declaration again.
+
+An update stops before it deletes an object that a `Vhost` still uses. That happens if you remove a plain custom
+resource or a `Topology` for the same object, or if only `existing=True` is left of an exchange. Restore the
+declaration, or run the command in the error, which removes the resource and its dependents from the state. Their
+Kubernetes objects stay, and the next update explains how to adopt those that you still declare.
+
+## Undoing an adoption
+
+1. Pass `opts=pulumi.ResourceOptions(retain_on_delete=True)` to the component, and run `pulumi up`. If the stack has
+    `eco2:protectData`, turn that off for this update.
+2. Remove the component, restore the setting, and run `pulumi up` again.
+
+The Kubernetes objects stay, and the operator keeps applying them. **Deleting one deletes it on the broker too.**
+
+## Rotating a password
+
+Delete the Secret `COMPONENT.CLIENT.password` in the broker's namespace, and update the stack with a refresh:
+
+```console
+$ kubectl -n mq delete secret shop.invoicer.password
+$ pulumi up --refresh
+```
+
+The update recreates the user, which closes its connections, and replaces the pods that use the client's `env`.
 
 ## Deleting a vhost
 
@@ -73,7 +147,7 @@ shop = Vhost(
     "shop",
     broker=RabbitMQ("mq", cluster=cluster_from_config()),
     exchanges=[Exchange(name="events", type="topic")],
-    queues=[Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="30s")],
+    queues=[Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5)],
 )
 invoicer = shop.client("invoicer", namespace="billing", pods={"app": "invoicer"}, consumes=["invoices"])
 pulumi.export("diagram", shop.diagram)

@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator
 
-from .._routing.keys import ANY
-from .._routing.objects import Destination, Queue
-from .._routing.router import DEFAULT_EXCHANGE, Arrival
+from eco2._routing.keys import ANY
+from eco2._routing.objects import Destination, Queue
+from eco2._routing.router import DEFAULT_EXCHANGE, Arrival
+
 from ..celery_apps import TASKS
 from ..resources import UNKNOWN, Part, Resource, Stack
 from .vhosts import Topology, read_topologies
@@ -17,7 +18,8 @@ DELAY = "retry."
 def list_styled(stack: Stack) -> Iterator[Topology]:
     """Yields the vhosts that follow the style, unless their routes are unknown, which forbid-message-loss reports."""
     for topology in read_topologies(stack).values():
-        is_known = not any(resource.has_queue_style for resource in topology.unread)
+        unread = (*topology.unread, *(policy.origin for policy in topology.vhost.unreadable_policies))
+        is_known = not any(resource.has_queue_style for resource in unread)
         if is_known and any(resource.has_queue_style for resource in topology.resources):
             if None in topology.location:
                 UNKNOWN.record_use()
@@ -55,7 +57,7 @@ def list_keepers(topology: Topology, queue: Queue) -> list[Queue]:
     """Returns the queues that keep a queue's dead letters. A route through an alternate exchange does not count."""
     if is_delay(get_definition(topology, queue)) or _misses_all_bindings(topology, queue):
         return []
-    targets = sorted(topology.traffic.dead_letter_targets[queue], key=lambda target: target.name)
+    targets = sorted(topology.traffic.list_dead_letter_targets(queue), key=lambda target: target.name)
     return [target for target in targets if not has_copies(get_definition(topology, target))]
 
 

@@ -60,7 +60,7 @@ EXEMPT = {
     r"uv tool install ": "its URL is the reader's own; tests install from a wheel and from a local URL",
     r"kubectl -n events ": "only a stack with Kafka has these; test_kafka.py runs them",
     r"kubectl -n shop ": "it needs an example's stack; test_example*.py run these, but forward another port",
-    r"kubectl -n (billing|mq) |pulumi stack output diagram$": "test_example_queues.py runs these on its own stack",
+    r"kubectl -n (billing|mq) |pulumi stack output diagram$": "test_example_queues.py or test_vhost_changes.py runs it",
     r"eco2 setup --stack dev --app-image IMAGE$": "it is interactive, and needs the image of the reader's own app",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",
     r"kubectl -n cnpg-system |kubectl -n postgres \w+ \w+\.postgresql\.cnpg\.io": (
@@ -77,6 +77,8 @@ EXEMPT = {
     r"eco2 setup --stack prod --(issuer URL|set clientCidrs=|set apiServiceType=)": (
         "it is interactive; test_private_prod.py and test_setup_access.py add --yes"
     ),
+    r"python3 -m eco2 check ": "tests/unit/cli/check runs it, and compares its output with the page",
+    r".* \| eco2 check -$": "it needs the reader's own broker or chart; tests/unit/cli/check pipes both formats",
     r"python3 -m eco2$": "it is the name of the command in a checkout",
     r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
     r"pulumi config set .* --cwd \.lab/": "it would change a secret of the lab that the other tests use",

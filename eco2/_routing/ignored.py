@@ -1,0 +1,279 @@
+"""Finds what the broker accepts, but does not apply."""
+
+import re
+from itertools import permutations
+
+from .causes import Cause
+from .comparison import check_with_series
+from .keys import ANY, has_wildcard, parse_pattern
+from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
+from .plugins import HASH_ARGUMENTS
+from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion
+from .series import describe_first_series
+from .settings import APPLY_TO, QUORUM, STREAM, find_intended
+from .traffic import Traffic
+from .vhost import Vhost
+
+INTENDED = "that is intended"
+_FOR_OTHER_QUEUES = "the key is meant for other queues"
+_SAFETY_NETS = ("dead-letter-exchange", "alternate-exchange")
+_STORAGE_ARGUMENTS = ("x-queue-type", "x-queue-mode", "x-queue-version", "x-quorum-initial-group-size")
+"""Some clients also pass these to their exchanges, where they change no route."""
+
+
+def find_ignored(traffic: Traffic) -> Problems:
+    return check_with_series(traffic.vhost, lambda vhost: _check_vhost(vhost, traffic.keepers))
+
+
+def _check_vhost(vhost: Vhost, keepers: set[Queue]) -> Problems:
+    yield from _check_policies(vhost, keepers)
+    for queue in vhost.queues.values():
+        yield from _check_queue_arguments(vhost, queue)
+        yield from _check_combinations(vhost, queue)
+        yield from _check_delayed_retry(vhost, queue)
+        yield from _check_quorum_keys(vhost, queue)
+    dead_letter_keys = {settings.get("dead-letter-routing-key") for settings in vhost.settings.values()}
+    for exchange in vhost.exchanges.values():
+        yield from _check_exchange_arguments(vhost, exchange)
+        for binding in vhost.bindings.get(exchange.name, ()):
+            yield from _check_binding_arguments(exchange, binding)
+            if binding.key not in dead_letter_keys:
+                yield from _check_binding_key(exchange, binding)
+
+
+def _check_policies(vhost: Vhost, keepers: set[Queue]) -> Problems:
+    cases = [(target, is_operator) for target in vhost.destinations for is_operator in (False, True)]
+    applied = {vhost.find_policy(target, is_operator=is_operator) for target, is_operator in cases}
+    matched = set()
+    for target, is_operator in cases:
+        winner = vhost.find_policy(target, is_operator=is_operator)
+        for policy in vhost.list_matching_policies(target, is_operator=is_operator):
+            matched.add(policy)
+            if vhost.behaviour.find_unsupported(policy.definition, vhost.get_type(target)):
+                yield from _check_unsupported(vhost, target, policy, is_used=policy in applied)
+            elif winner and policy is not winner:
+                yield from _check_overridden(vhost, keepers, target, policy, winner, is_used=policy in applied)
+    named = {policy: target for target in vhost.destinations for policy in vhost.policies_by_name[target.name]}
+    for policy in vhost.list_objects(Policy):
+        if policy.apply_to in APPLY_TO and compile_pattern(policy.pattern):
+            yield from (
+                _check_scope(vhost, policy) if policy in matched else _explain_unused(vhost, policy, named.get(policy))
+            )
+
+
+def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_used: bool) -> Problems:
+    """A wide policy may be meant for queues of another type, so it is a mistake only if this queue misses something."""
+    kind = vhost.get_type(target)
+    winner = vhost.find_policy(target, is_operator=policy.is_operator)
+    missed = [
+        key for key in vhost.behaviour.select_effective(policy.definition, kind) if not vhost.find_source(target, key)
+    ]
+    if (winner and winner.priority > policy.priority) or (is_used and not missed):
+        return
+    keys = ", ".join(vhost.behaviour.find_unsupported(policy.definition, kind))
+    text = f"the {kind} queue {target.name} does not support {keys}, so it ignores the whole policy {policy.name}"
+    if "dead-letter-exchange" in missed:
+        text += ", and drops rejected messages"
+    is_for_others = is_used and (winner or kind == STREAM)
+    is_mistake = policy.is_for_one_name or (missed and not is_for_others)
+    doubt = vhost.get_type_doubt(target) if is_mistake else "the policy is meant for other queues"
+    yield Problem(Cause.UNSUPPORTED_POLICY, policy, text, doubt, root=f"{kind} {keys}", target=target.name)
+
+
+def _check_overridden(
+    vhost: Vhost, keepers: set[Queue], target: Destination, policy: Policy, winner: Policy, *, is_used: bool
+) -> Problems:
+    kind = vhost.get_type(target)
+    wanted = vhost.behaviour.select_effective(policy.definition, kind)
+    root = winner.name if policy.is_for_one_name else policy.name
+    if policy.priority == winner.priority:
+        if wanted != vhost.behaviour.select_effective(winner.definition, kind):
+            names = " and ".join(sorted((policy.name, winner.name)))
+            text = f"the policies {names} match {target.name} with the same priority, so either one is ignored"
+            doubt = vhost.get_type_doubt(target)
+            yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=f"tie with {root}", target=target.name)
+        return
+    missed = [key for key in wanted if not vhost.find_source(target, key)]
+    loses_safety_net = target not in keepers and any(key in missed for key in _SAFETY_NETS)
+    if loses_safety_net or (not is_used and (missed or policy.is_for_one_name)):
+        keys = ", ".join(missed or policy.definition)
+        text = f"only the policy {winner.name} applies to {target.name}, which does not get {keys} from {policy.name}"
+        doubt = "" if loses_safety_net and not is_used else INTENDED
+        yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=root, target=target.name)
+
+
+def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
+    for key in policy.definition:
+        setting = vhost.behaviour.policy_keys.get(key)
+        if setting and not set(setting.types) & set(APPLY_TO[policy.apply_to]):
+            is_reported = all(vhost.behaviour.find_unsupported({key: None}, kind) for kind in APPLY_TO[policy.apply_to])
+            if not is_reported:
+                yield Problem(Cause.IGNORED_SETTING, policy, f"{key} has no effect on {policy.apply_to}")
+
+
+def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> list[Problem]:
+    if named and policy.is_for_one_name:
+        text = f"it applies only to {policy.apply_to}, but the type of {named.name} is {vhost.get_type(named)}"
+        return [Problem(Cause.UNUSED_POLICY, policy, text, vhost.get_type_doubt(named))]
+    if misplaced := list(_check_scope(vhost, policy)):
+        return misplaced
+    text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
+    for key in _SAFETY_NETS:
+        if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges and name not in vhost.existing:
+            text += f", and its {key} {name} is not declared either"
+    return [Problem(Cause.UNUSED_POLICY, policy, text, DECLARED_ELSEWHERE)]
+
+
+def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
+    policy = vhost.find_policy(queue)
+    known = vhost.behaviour.arguments
+    for name, value in queue.arguments.items():
+        key = name.removeprefix("x-")
+        if name not in known:
+            intended = find_intended(name, known)
+            remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
+            text = f"a queue ignores the argument {name}{remark}"
+            doubt = "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it"
+            yield Problem(Cause.IGNORED_ARGUMENT, queue, text, doubt)
+        elif known[name].accepts_any_argument and not known[name].values.accepts(value):
+            yield Problem(
+                Cause.IGNORED_ARGUMENT,
+                queue,
+                f"{name} is {value!r}, but works only with {known[name].values.description}",
+                root=name,
+            )
+        elif policy and policy.is_for_one_name and policy.definition.get(key, value) != value:
+            text = f"the argument {name} of {queue.name} contradicts the policy {policy.name}"
+            yield Problem(
+                Cause.IGNORED_ARGUMENT,
+                queue,
+                f"{text}, and {vhost.settings[queue].get(key)!r} applies",
+                INTENDED,
+                root=name,
+            )
+
+
+def _check_exchange_arguments(vhost: Vhost, exchange: Exchange) -> Problems:
+    known = ["alternate-exchange", *(HASH_ARGUMENTS if exchange.routing_type == "x-consistent-hash" else ())]
+    for name in sorted(exchange.arguments.keys() - known):
+        intended = find_intended(name, known)
+        if intended or name in vhost.behaviour.arguments or name in vhost.behaviour.policy_keys:
+            doubt = "its queues have that setting themselves" if name in _STORAGE_ARGUMENTS else ""
+            yield Problem(
+                Cause.IGNORED_ARGUMENT,
+                exchange,
+                f"an exchange ignores the argument {name}{format_suggestion(intended)}",
+                doubt,
+            )
+        elif not exchange.type.startswith("x-"):
+            text = f"a {exchange.type} exchange ignores the argument {name}"
+            yield Problem(Cause.IGNORED_ARGUMENT, exchange, text, "a plugin or a client reads it")
+
+
+def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
+    settings = vhost.settings[queue]
+    reasons = {}
+    if vhost.get_type(queue) == QUORUM and settings.get("overflow") == "reject-publish-dlx":
+        reasons["overflow"] = "a quorum queue falls back to drop-head"
+    if "dead-letter-exchange" not in settings:
+        reasons["dead-letter-routing-key"] = "it has no dead-letter-exchange"
+    if settings.get("dead-letter-strategy") == "at-least-once":
+        if "dead-letter-exchange" not in settings:
+            reasons["dead-letter-strategy"] = "it has no dead-letter-exchange"
+        elif settings.get("overflow") != "reject-publish":
+            reasons["dead-letter-strategy"] = "its overflow is not reject-publish"
+    for key, reason in reasons.items():
+        if source := vhost.find_source(queue, key):
+            doubt = _FOR_OTHER_QUEUES if _is_shared(source) and "dead-letter-exchange" in reason else ""
+            yield Problem(
+                Cause.IGNORED_SETTING,
+                source,
+                f"{queue.name} ignores {key}: {settings[key]}, because {reason}",
+                doubt,
+                root=f"{key} {reason}",
+                target=queue.name,
+            )
+
+
+def _check_delayed_retry(vhost: Vhost, queue: Queue) -> Problems:
+    settings = vhost.settings[queue]
+    if settings.get("delayed-retry-type") == "disabled":
+        return
+    for key, needed in permutations(("delayed-retry-type", "delayed-retry-min")):
+        if key in settings and needed not in settings and (source := vhost.find_source(queue, key)):
+            doubt = _FOR_OTHER_QUEUES if _is_shared(source) else ""
+            yield Problem(
+                Cause.IGNORED_SETTING,
+                source,
+                f"{queue.name} ignores {key}, because it has no {needed}",
+                doubt,
+                root=key,
+                target=queue.name,
+            )
+
+
+def _is_shared(source: Declared) -> bool:
+    return isinstance(source, Policy) and not source.is_for_one_name
+
+
+def _check_quorum_keys(vhost: Vhost, queue: Queue) -> Problems:
+    """Reports the keys for quorum queues that a queue of another type skips, while it applies the rest of a policy."""
+    kind = vhost.get_type(queue)
+    policy = vhost.find_policy(queue)
+    if policy and kind != QUORUM and QUORUM in APPLY_TO[policy.apply_to]:
+        for key in vhost.behaviour.select_effective(policy.definition, QUORUM):
+            if key in vhost.behaviour.policy_keys and vhost.behaviour.policy_keys[key].types == (QUORUM,):
+                yield Problem(
+                    Cause.IGNORED_SETTING,
+                    policy,
+                    f"{key} has no effect on the {kind} queues that it matches",
+                    _FOR_OTHER_QUEUES,
+                )
+
+
+def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:
+    kind = exchange.routing_type
+    pattern = parse_pattern(binding.key)
+    literal = f"so {binding.destination} gets only messages whose key is literally {binding.key}"
+    if kind == "direct" and has_wildcard(pattern):
+        yield Problem(
+            Cause.IGNORED_WILDCARD,
+            binding,
+            f"the direct exchange {exchange.name} has no wildcards, {literal}",
+            root=exchange.name,
+        )
+    elif kind == "topic" and any(isinstance(word, str) and re.search(r"[*#]", word) for word in pattern):
+        yield Problem(Cause.IGNORED_WILDCARD, binding, f"a wildcard must be a whole word between dots, {literal}")
+    elif kind == "headers" and pattern not in ((), ANY) and not binding.conditions:
+        text = f"the {kind} exchange {exchange.name} ignores the key {binding.key}"
+        if binding.key not in (binding.source, binding.destination):
+            yield Problem(
+                Cause.IGNORED_CONDITION,
+                binding,
+                f"{text}, so {binding.destination} gets every message",
+                INTENDED,
+                root=exchange.name,
+            )
+
+
+def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:
+    kind = exchange.routing_type
+    if kind in ("direct", "fanout", "topic") and "x-match" in binding.arguments:
+        yield Problem(Cause.IGNORED_CONDITION, binding, f"the {kind} exchange {exchange.name} does not compare headers")
+    if kind != "headers":
+        return
+    for name, value in binding.conditions.items():
+        if "x-match" not in binding.arguments and value in MATCH_MODES and find_intended(name, ["x-match"]):
+            yield Problem(
+                Cause.IGNORED_CONDITION,
+                binding,
+                f"{exchange.name} takes {name} for a header{format_suggestion('x-match')}",
+            )
+    if skipped := sorted(binding.arguments.keys() - binding.conditions.keys() - {"x-match"}):
+        yield Problem(
+            Cause.IGNORED_CONDITION,
+            binding,
+            f"{exchange.name} ignores {', '.join(skipped)} unless x-match is all-with-x or any-with-x",
+        )
+    elif binding.match_mode.startswith("any") and not binding.conditions:
+        yield Problem(Cause.IGNORED_CONDITION, binding, "x-match is any, but it lists no header, so no message matches")
