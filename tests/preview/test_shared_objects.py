@@ -114,7 +114,8 @@ def test_objects_of_two_brokers_keep_their_names_in_any_order(stack: OfflineStac
 
 @pytest.mark.long
 def test_objects_of_two_clusters_are_not_shared(stack: OfflineStack) -> None:
-    first = f"{HEAD}other = Provider('other', render_yaml_to_directory='other'); team('a', EVENTS, 'orders')"
+    provider = "Provider('other', kubeconfig='', render_yaml_to_directory='other')"
+    first = f"{HEAD}other = {provider}; team('a', EVENTS, 'orders')"
     stack.run(UP, f"{first}; team('b', EVENTS, 'orders', providers=[other])")
     before = read_specs(stack)
     assert read_specs(stack, "other") == before
