@@ -405,7 +405,8 @@ def test_rejected_comment_fails_job(run_job):
 @pytest.mark.parametrize("options", ["", "--allow-data-loss"])
 def test_account_preview_posts_the_report_and_blocks_unacknowledged_data_loss(run_job, github, options):
     queue = {"custom": True, "inputs": {"metadata": {"name": "<b>mail"}}}
-    step = {"op": "delete", "urn": "urn", "type": "kubernetes:rabbitmq.com/v1beta1:Queue", "old": queue}
+    kind = "kubernetes:rabbitmq.com/v1beta1:Queue"
+    step = {"op": "delete", "urn": f"urn:pulumi:dev::eco2::{kind}::queue", "type": kind, "old": queue}
     events = [{"resourcePreEvent": {"metadata": step}}, {"summaryEvent": {}}]
     assert run_job(pull_request="7", events=events, options=options).passed == bool(options)
     assert "Data that would be lost:\n  delete Queue &lt;b&gt;mail" in github.comments[0]["body"]

@@ -16,7 +16,7 @@ from app._failures import Postponed, ReceiverBusy, TemporaryFailure
 from app.messaging.confirms import PublisherPool
 from app.messaging.publishing import WorkerPublisher
 from app.messaging.unsupported import Unsupported
-from app.runtime.logs import configure_logging
+from app.runtime.logs import _NOISY_LOGGERS, configure_logging
 from app.settings import WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
@@ -258,9 +258,12 @@ def test_retry_backoff_stops_growing_at_the_longest_delay(celery, broker):
 
 
 @pytest.fixture
-def worker_logging(monkeypatch):
+def worker_logging(monkeypatch, caplog):
     """Applies the worker's log levels and filters, but keeps pytest's handlers."""
     monkeypatch.setattr(logging, "basicConfig", Mock())
+    monkeypatch.setattr(logging.getLogger("celery.app.trace"), "filters", [])
+    for name in _NOISY_LOGGERS:
+        caplog.set_level(logging.NOTSET, name)  # pytest restores these levels after the test.
     configure_logging("info")
 
 
