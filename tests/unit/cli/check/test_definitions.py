@@ -33,7 +33,8 @@ def run_without_packages(*arguments: str, text: str = "") -> subprocess.Complete
 def test_example_gives_the_documented_output_with_nothing_installed() -> None:
     result = run_without_packages("examples/topologies/shop.json")
     assert (result.returncode, result.stderr) == (1, "")
-    assert f"shop.json\n{result.stdout}```" in (ROOT / "docs" / "how-to" / "check-a-topology.md").read_text()
+    for page in ("README.md", "docs/how-to/check-a-topology.md"):
+        assert f"shop.json\n{result.stdout}```" in (ROOT / page).read_text()
 
 
 def test_yaml_without_pyyaml_says_what_to_install() -> None:
