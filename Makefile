@@ -23,7 +23,7 @@ smoke containers test-cluster test-long chaos: export ECO2_LAB_RABBITMQ = $(RABB
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run dev scan stop logs accuracy install up down preview render test smoke test-cluster journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run dev scan stop logs accuracy install up down preview render test lint-quietly older-releases smoke test-cluster journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -77,10 +77,17 @@ test: python ## Run the linters, the type check and the unit tests, then `make s
 	@[ -d $(VENV) ] || $(PYTHON) -m lab.wheels
 	@$(MAKE) --no-print-directory --silent $(VENV)/installed
 	@echo 'running the linters, the type check and the unit tests, which takes a few minutes ...'
-	@$(MAKE) --no-print-directory $(SIDE_BY_SIDE) unit lint-python WHICH='not privileged'
+	@$(MAKE) --no-print-directory --jobs=2 unit lint-quietly WHICH='not privileged and not older_release'
 	@problem=$$($(PYTHON) -m eco2._cli.containers.engine --check) && if [ -z "$$problem" ]; then $(SMOKE); else \
 	printf '%s\n' '' 'Passed: the linters, the type check and the unit tests.' \
 	"Skipped: the end-to-end scan, because $$problem" 'To run it: make smoke'; fi
+
+# Prints only failures, so that it does not interrupt the progress of the unit tests.
+lint-quietly:
+	@output=$$($(MAKE) --no-print-directory lint-python 2>&1) || { printf '\n%s\n' "$$output" >&2; exit 1; }
+
+older-releases: ## Test compatibility with the releases before the last one, which `make test` skips
+	@$(MAKE) --no-print-directory unit WHICH='older_release and not privileged'
 
 smoke: $(VENV)/installed ## Test scans from end to end, in containers
 	@$(SMOKE)
@@ -115,7 +122,7 @@ test-long: preflight $(VENV)/installed ## Run the long tests that have not passe
 LONG_TOOLS := images application browser privileged-tools checkov opentofu $(VENV)-ministack/installed
 
 test-all: lint-macos ## Run all tests, including the long ones
-	@$(MAKE) --no-print-directory application test containers next-broker test-cluster test-long AGAIN=yes
+	@$(MAKE) --no-print-directory application test older-releases containers next-broker test-cluster test-long AGAIN=yes
 
 # Expands to the folder's test files that ONLY names, or to the whole folder.
 files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)
