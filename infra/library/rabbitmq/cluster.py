@@ -207,6 +207,11 @@ def _check_update(old: Inputs, new: Inputs) -> None:
     change = Change(describe_object(new), old, new)
     change.require_not_lower("replicas", "spec.replicas", "the operator cannot remove brokers")
     change.check_volume("spec.persistence.storage", "spec.persistence.storageClassName")
+    if new["spec"].get("replicas", 1) > old["spec"].get("replicas", 1):
+        pulumi.log.warn(
+            f"{describe_object(new)} gets more brokers. Quorum queues grow onto them, but streams do not. If you have "
+            "streams, run `rabbitmq-streams add_replica` for each stream and new broker after the update."
+        )
     # An image that a preview does not know yet is not a string.
     if isinstance(image := new["spec"]["image"], str):
         _check_images(old["spec"]["image"], image)

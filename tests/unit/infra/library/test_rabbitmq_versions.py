@@ -87,3 +87,12 @@ def test_version_is_parsed_from_image_tag() -> None:
         assert image_version(f"{name}:{'.'.join(map(str, version))}{suffix}{digest}") == version
         assert image_version(f"{name}{digest}") is None
         assert image_version(f"{name}:{rng.choice(['management', '4', '2026.12.1', '1.4.0', '4.2x'])}{digest}") is None
+
+
+@pytest.mark.parametrize("replicas", [1, 3])
+def test_adding_brokers_warns_that_streams_do_not_grow(replicas: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    warnings = []
+    monkeypatch.setattr("pulumi.log.warn", warnings.append)
+    specs = ({"image": "rabbitmq:4.3.6", "replicas": count} for count in (1, replicas))
+    _check_update(*({"kind": "RabbitmqCluster", "spec": spec} for spec in specs))
+    assert ("add_replica" in "".join(warnings)) == (replicas > 1)
