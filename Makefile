@@ -23,7 +23,7 @@ smoke containers test-cluster test-long chaos: export ECO2_LAB_RABBITMQ = $(RABB
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run dev scan stop logs accuracy install up down preview render test lint-quietly older-releases smoke test-cluster journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run dev scan stop logs accuracy install up down preview render test lint-quietly older-releases smoke test-cluster dev-cluster-tests journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -96,15 +96,18 @@ SMOKE := $(RUN)/pytest tests/containers/test_scan.py
 test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=4.3]
 	@$(MAKE) --no-print-directory --jobs=2 images environment checkov $(if $(ONLY),,opentofu)
 	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
-	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
-	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) journey previews manifests aws lint-workflows)
+	@$(MAKE) --no-print-directory dev-cluster-tests $(if $(ONLY),,$(SIDE_BY_SIDE) manifests)
+	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) journey previews aws lint-workflows)
 	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
 	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
 # A file in ONLY may have tests for only one stack. pytest exits with code 5 if it selects no test.
 OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
 
-# The journey mostly waits for pods, so the tests that need no lab run beside it.
+# These two targets often wait for pods, so the tests that need no lab run beside them.
 JOURNEY := tests/cluster/test_journey.py
+dev-cluster-tests: $(VENV)/installed
+	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
+
 journey: $(VENV)/installed
 	@$(RUN)/pytest --durations=5 $(MARK) $(JOURNEY)
 
