@@ -11,7 +11,6 @@ from tempfile import TemporaryDirectory
 from eco2._base.console import say
 
 MOST_SECONDS = 1
-"""The limit for 100 ordinary queues. For overlapping patterns, only the growth and the memory are limited."""
 HIGHEST_RATIO = 15
 MOST_MIB = 300
 RUNS = 3
@@ -86,8 +85,7 @@ def main(folder: str) -> None:
             say(
                 f"{shape.__name__}, {label}: {small:.2f} s for 100 queues, {large:.2f} s and {memory:.0f} MiB for 1,000"
             )
-            is_met &= small < MOST_SECONDS or shape is shared_retry_queue
-            is_met &= large <= HIGHEST_RATIO * small and memory <= MOST_MIB
+            is_met &= small < MOST_SECONDS and large <= HIGHEST_RATIO * small and memory <= MOST_MIB
     if not is_met:
         sys.exit(f"100 queues may take {MOST_SECONDS} s, and 1,000 {HIGHEST_RATIO} times as long and {MOST_MIB} MiB.")
 
