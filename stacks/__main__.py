@@ -17,6 +17,9 @@ from infra.services.rewards import Rewards, RewardsArgs
 from infra.services.scan import Scan, ScanArgs
 from infra.services.webhooks import Webhooks, WebhooksArgs
 
+# Pulumi keeps the resources and their inputs until it exits, so garbage collection would only cost time.
+gc.disable()
+
 config = settings.load()
 stack.verify_manifests(config)
 
@@ -89,6 +92,3 @@ stack.declare_monitoring(config, aws, network, broker)
 addresses = outputs.exports(scan.service, str(broker.name), config.own_gateway, config.api.url, str(broker.namespace))
 for name, value in {**addresses, **aws.outputs}.items():
     pulumi.export(name, value)
-
-# Pulumi now registers the resources and keeps them until it exits, so garbage collection would only cost time.
-gc.disable()

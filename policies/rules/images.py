@@ -49,7 +49,7 @@ def forbid_latest_images(resource: Resource) -> Violations:
 
 @rule(*WITH_IMAGES, remedy=DIGEST, required=Setting(True, "whether a digest is needed"))
 def require_image_digests(resource: Resource, required: bool) -> Violations:
-    """Every image is named by its digest, so that nobody can replace it under the same name."""
+    """Every image is named by its digest, because a tag can be moved to another image."""
     for image in list_images(resource):
         if required and not re.search(r"@sha256:[0-9a-f]{64}$", str(image.value)):
             yield image.make_violation("", WANTED)
