@@ -86,7 +86,7 @@ test: python ## Run the linters, the type check and the unit tests, then `make s
 lint-quietly:
 	@output=$$($(MAKE) --no-print-directory lint-python 2>&1) || { printf '\n%s\n' "$$output" >&2; exit 1; }
 
-older-releases: ## Test compatibility with the releases before the last one, which `make test` skips
+older-releases: ## Test compatibility with earlier releases, which `make test` skips
 	@$(MAKE) --no-print-directory unit WHICH='older_release and not privileged'
 
 smoke: $(VENV)/installed ## Test scans from end to end, in containers

@@ -48,8 +48,6 @@ RELEASES = (
     Release("fe6e5cd79c074db1caf154b207b2c1b98bd2452e"),
     Release("76f7cb078d656d900ad108e1f44c41cd32f385ae"),
 )
-RELEASE_CASES = (*(pytest.param(release, marks=pytest.mark.older_release) for release in RELEASES[:-1]), RELEASES[-1])
-"""The parameters of a unit test that runs for each release."""
 POSTGRES_FORMATS = {
     1: RELEASES[0],
     2: RELEASES[1],

@@ -358,6 +358,16 @@ def variant() -> Recording:
         prometheusConfigReloaderImage="registry.example/reloader:x",
         topologyWebhooks=True,
         rabbitmqNodeDomain="",
+        storePriorityClass="ours",
+        redisMaxMemory="100Mi",
+        redisStorage="200Mi",
+        dnsCidrs="169.254.20.10/32",
+        dnsPorts="5353",
+        kubernetesApiPorts="8443",
+        gatewayResources='{"memoryLimit": "2Gi"}',
+        workerCpuRequest="100m",
+        workerMemoryLimit="3Gi",
+        workerResources='{"cpuRequest": "200m", "cpuLimit": 3}',
     )
 
 

@@ -15,7 +15,9 @@ import griffe
 import pytest
 
 from tests.common.clients import ROOT
-from tests.common.releases import POSTGRES_FORMATS, RELEASE_CASES, RELEASES, Release
+from tests.common.releases import POSTGRES_FORMATS, RELEASES, Release
+
+pytestmark = pytest.mark.older_release
 
 PROMISED = ("infra", "app.topology", "app._topology")
 PROGRAMS = ("stacks/*.py", "examples/*/stacks/*.py", "policies/__main__.py")
@@ -174,31 +176,29 @@ def names(root: Path) -> set[str]:
     }
 
 
-@pytest.mark.parametrize("release", RELEASE_CASES, ids=str)
+@pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_released_names_and_signatures_still_exist(release: Release) -> None:
     assert breakages(release, ROOT) == []
 
 
-@pytest.mark.parametrize("release", RELEASE_CASES, ids=str)
+@pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_commands_options_variables_and_metrics_keep_their_names(release: Release) -> None:
     assert names(release.root) - names(ROOT) == set()
 
 
-@pytest.mark.parametrize("release", RELEASE_CASES[1:], ids=str)
+@pytest.mark.parametrize("release", RELEASES[1:], ids=str)
 def test_released_modules_are_importable(release: Release) -> None:
     files = (file for package in ("app", "infra", "lab") for file in (release.root / package).rglob("[a-z]*.py"))
     names = {".".join(file.relative_to(release.root).with_suffix("").parts) for file in files}
     assert not {name for name in names if "._" not in name and importlib.util.find_spec(name) is None}
 
 
-@pytest.mark.older_release
 def test_import_hooks_serve_only_released_modules() -> None:
     paths = {file.relative_to(release.root) for release in RELEASES for file in release.root.rglob("*.py")}
     released = {".".join(path.with_suffix("").parts).removesuffix(".__init__") for path in paths}
     assert moved_modules(ROOT).keys() - released == set()
 
 
-@pytest.mark.older_release
 def test_every_released_database_schema_has_a_commit_that_writes_it() -> None:
     def schema(release: Release) -> int:
         return len(list(release.root.glob("app/*/migrations/versions/m[0-9]*.py")))
@@ -229,7 +229,6 @@ def test_every_pattern_finds_names() -> None:
     assert NAME_PATTERNS.keys() <= {name.partition(":")[0] for name in names(ROOT)}
 
 
-@pytest.mark.older_release
 def test_breaking_change_is_detected(tmp_path: Path) -> None:
     release = RELEASES[1]
     root = Path(shutil.copytree(release.root, tmp_path / "changed"))
@@ -253,7 +252,6 @@ def test_breaking_change_is_detected(tmp_path: Path) -> None:
     assert names(release.root) - names(root) == {"eco2 up --take-over", "make target: chaos"}
 
 
-@pytest.mark.older_release
 def test_breaking_change_in_moved_module_is_detected(tmp_path: Path) -> None:
     for package in (*PACKAGES, "eco2"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))

@@ -59,7 +59,10 @@ def test_policy_depends_on_its_targets(each_stack: Recording) -> None:
     for policy in each_stack.of_kind("Policy"):
         kind = "Exchange" if policy.spec["applyTo"] == "exchanges" else "Queue"
         targets = [item for item in each_stack.of_kind(kind) if re.search(policy.spec["pattern"], item.spec["name"])]
-        assert names(each_stack.dependencies_of(policy), kind) >= names(targets, kind) != set()
+        direct = [each_stack.by_urn[urn] for urn in policy.depends_on]
+        alternate = policy.spec["definition"].get("alternate-exchange")
+        others = [item for item in direct if item.spec.get("name") != alternate]
+        assert names(others, kind) == names(targets, kind) != set()
 
 
 def test_permission_depends_on_user(each_stack: Recording) -> None:

@@ -55,10 +55,9 @@ def test_replicated_stores_have_priority_and_stateless_pods_do_not() -> None:
     ]
 
 
-def test_existing_priority_class_is_reused() -> None:
-    stack = run_stack("dev", storePriorityClass="ours")
-    assert {chosen for _, chosen in priority_classes(stack)} == {"ours"}
-    assert not stack.of_kind("PriorityClass")
+def test_existing_priority_class_is_reused(variant: Recording) -> None:
+    assert {chosen for _, chosen in priority_classes(variant)} == {"ours"}
+    assert not variant.of_kind("PriorityClass")
 
 
 @pytest.mark.parametrize("component", COMPONENTS)

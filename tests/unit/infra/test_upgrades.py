@@ -21,9 +21,11 @@ import yaml
 
 from policies import stack_settings
 from policies.registry import RULES
-from tests.common.releases import RELEASE_CASES, RELEASES, Release
+from tests.common.releases import RELEASES, Release
 from tests.unit.conftest import IMAGES, ROOT, STORES, UNSET, Recording, record
 from tests.unit.policies.conftest import as_stack, violations_by_rule
+
+pytestmark = pytest.mark.older_release
 
 Json = dict[str, Any]
 
@@ -218,7 +220,7 @@ def has_moved_without_alias(urn: str, type_: str, after: Recording) -> bool:
     return any(not (was_at_top_level and resource.was_at_top_level) for resource in same)
 
 
-@pytest.mark.parametrize("release", RELEASE_CASES, ids=str)
+@pytest.mark.parametrize("release", RELEASES, ids=str)
 class TestEachRelease:
     def test_released_projects_upgrade_without_data_loss(self, release: Release) -> None:
         projects = projects_of(release)
@@ -256,7 +258,6 @@ class TestEachRelease:
         assert before - after == set()
 
 
-@pytest.mark.older_release
 def test_upgrade_check_detects_data_loss() -> None:
     release = RELEASES[0]
     before = record_release(release)[DEV]
@@ -277,7 +278,6 @@ def test_upgrade_check_detects_data_loss() -> None:
     } <= set(losses(before, Recording(kept | {queue.urn: classic})))
 
 
-@pytest.mark.older_release
 def test_upgrade_check_detects_node_group_replacement() -> None:
     before = record_release(RELEASES[0])[PROD]
     after = record_current(PROD, ROOT)
@@ -288,7 +288,6 @@ def test_upgrade_check_detects_node_group_replacement() -> None:
     ]
 
 
-@pytest.mark.older_release
 def test_upgrade_check_detects_move_without_alias() -> None:
     before = record_release(RELEASES[0])[DEV]
     after = record_current(DEV, ROOT)

@@ -12,7 +12,7 @@ from infra.config.page import _COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
 from infra.library.checks import SettingsError
-from tests.unit.conftest import ROOT, read_config, record, run_stack, stack_config
+from tests.unit.conftest import ROOT, Recording, read_config, record, stack_config
 
 SCHEMA = {key: entry for key, entry in read_config("Pulumi.yaml").items() if ":" not in key}
 TYPES = {str: "string", int: "integer", bool: "boolean", pulumi.Output[str]: "string", dict: "object"}
@@ -129,10 +129,8 @@ def test_overridden_flat_key_gets_warning(monkeypatch: pytest.MonkeyPatch) -> No
     assert warnings == ["workerCpuRequest is ignored, because workerResources overrides it with 200m"]
 
 
-def test_resources_object_overrides_flat_keys() -> None:
-    flat = {"workerCpuRequest": "100m", "workerMemoryLimit": "3Gi"}
-    stack = run_stack("dev", **flat, workerResources='{"cpuRequest": "200m", "cpuLimit": 3}')
-    [container] = stack.one("Deployment", "scan-worker").spec["template"]["spec"]["containers"]
+def test_resources_object_overrides_flat_keys(variant: Recording) -> None:
+    [container] = variant.one("Deployment", "scan-worker").spec["template"]["spec"]["containers"]
     resources = container["resources"]
     assert (resources["requests"]["cpu"], resources["limits"]["cpu"]) == ("200m", "3")
     assert (resources["requests"]["memory"], resources["limits"]["memory"]) == ("256Mi", "3Gi")

@@ -35,8 +35,8 @@ def test_aof_rewrite_threshold_is_raised(dev: Recording) -> None:
     assert int(config(dev)["auto-aof-rewrite-min-size"]) == 256 * 2**20
 
 
-def test_small_redis_has_lower_aof_rewrite_threshold() -> None:
-    small = config(run_stack("dev", redisMaxMemory="100Mi", redisStorage="200Mi"))
+def test_small_redis_has_lower_aof_rewrite_threshold(variant: Recording) -> None:
+    small = config(variant)
     assert int(small["auto-aof-rewrite-min-size"]) == 100 * 2**20, "an AOF rewrite could fill the volume"
 
 

@@ -251,7 +251,6 @@ def test_unsafe_auth_settings_are_rejected(overlay: dict[str, str], message: str
         load(**ISSUER | overlay)
 
 
-def test_gateway_resources_merge_with_defaults() -> None:
-    stack = run_stack("dev", gatewayResources='{"memoryLimit": "2Gi"}')
-    resources = pod(stack)["spec"]["containers"][0]["resources"]
+def test_gateway_resources_merge_with_defaults(variant: Recording) -> None:
+    resources = pod(variant)["spec"]["containers"][0]["resources"]
     assert (resources["limits"]["memory"], resources["requests"]["memory"]) == ("2Gi", "128Mi")

@@ -241,12 +241,11 @@ def test_dns_servers_follow_settings(changed: dict[str, str], expected: DnsServe
     assert dns_servers(settings(**changed)) == expected
 
 
-def test_dns_and_api_server_egress_follow_settings() -> None:
-    stack = run_stack("dev", dnsCidrs="169.254.20.10/32", dnsPorts="5353", kubernetesApiPorts="8443")
+def test_dns_and_api_server_egress_follow_settings(variant: Recording) -> None:
     for namespace in namespaces.ALL:
-        allowed = list(peers_and_ports(policies(stack, namespace)["dns"], "Egress"))
+        allowed = list(peers_and_ports(policies(variant, namespace)["dns"], "Egress"))
         assert ({"ipBlock": {"cidr": "169.254.20.10/32"}}, (5353, 5353)) in allowed
-    operator = policies(stack, namespaces.OPERATORS)["rabbitmq-cluster-operator"]
+    operator = policies(variant, namespaces.OPERATORS)["rabbitmq-cluster-operator"]
     assert [ports for _, ports in peers_and_ports(operator, "Egress")] == [(8443,)]
 
 
