@@ -53,15 +53,15 @@ def pytest_configure(config: pytest.Config) -> None:
         folder = TemporaryDirectory(prefix="eco2-recordings-")
         config.add_cleanup(folder.cleanup)
         os.environ[RECORDINGS] = folder.name
+    gc.set_threshold(200_000)  # Imports and recordings create many objects, but little garbage.
     # Pulumi inspects the same annotations again for every resource.
     _types.resource_types = functools.cache(_types.resource_types)
     _types.unwrap_type = functools.cache(_types.unwrap_type)
 
 
 def pytest_collection_finish() -> None:
-    """Keeps the garbage collector from scanning the imported modules and the cached recordings again and again."""
+    """Keeps the garbage collector from scanning the imported modules again and again."""
     gc.freeze()
-    gc.set_threshold(50_000)
 
 
 @dataclass(frozen=True)
