@@ -31,3 +31,17 @@ def test_launcher_in_the_repository_is_no_input_of_the_base(tmp_path: Path) -> N
     journal = launch(tmp_path, working_tree=str(tmp_path), base=f"{tmp_path}-base")
     assert journal
     assert str(tmp_path) not in str([*journal.files, *journal.modules])
+
+
+def test_package_that_is_already_imported_gets_its_modules_from_the_base(tmp_path: Path) -> None:
+    sides = {side: str(tmp_path / side) for side in ("working_tree", "base")}
+    for side, folder in sides.items():
+        Path(folder, "early").mkdir(parents=True)
+        Path(folder, "early/__init__.py").touch()
+        Path(folder, "early/part.py").write_text(f"print({side!r})")
+    variables = Options(journal="", plugins="", stand_in="", **sides).to_variables()
+    code = f"import early, {injected.__name__}.eco2_offline.sources as s; s.import_from_base(); import early.part"
+    output = subprocess.check_output(
+        [sys.executable, "-c", code], cwd=sides["working_tree"], env=os.environ | variables, text=True
+    )
+    assert output == "base\n"
