@@ -47,6 +47,7 @@ RELEASES = (
     Release("fe5c5708914aa41ad619a92a69d22c8e43df9530"),
     Release("fe6e5cd79c074db1caf154b207b2c1b98bd2452e"),
     Release("76f7cb078d656d900ad108e1f44c41cd32f385ae"),
+    Release("c132873b18558dae43d18df26f87c6bc60a13aca"),
 )
 POSTGRES_FORMATS = {
     1: RELEASES[0],
