@@ -12,6 +12,7 @@ from functools import cache
 from pydantic import BaseModel, Field
 
 from app.rules import _search, rule_name
+from app.rules._identification import identify
 from app.rules.catalogue import (
     CASES,
     DEFAULT_LANGUAGE,
@@ -156,17 +157,18 @@ def advice_for_scan(
     """Returns the advice for what a model saw: a rule, the item's name, both or neither.
 
     If the name identifies no item of the rule, the steps are those on which most guesses agree, or else the rule's
-    default steps. Likely guesses with other steps then become cases. Guesses of unknown items are ignored.
+    default steps. Likely guesses with other steps then become cases. Guesses of unknown items are ignored. A dangerous
+    item that the name suggests adds its warnings, and its steps as a case if the rule excludes it.
     """
-    same_name = _search.find_items_by_name(name or "")
-    in_rule = [item for item in same_name if item.rule == rule]
-    item = in_rule[0] if len(in_rule) == 1 else None
+    thing = identify(rule, name, tags)
+    item = thing.item
     odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
     method = METHODS[item.method] if item else _find_likeliest_method(rule, odds)
     own_cases = item.all_cases if item else method.cases if method else ()
-    cases = [] if item else _list_alternative_cases(odds, method, language)
+    alternatives = [(danger, 1.0) for danger in thing.excluded] + ([] if item else odds)
+    cases = _list_alternative_cases(alternatives, method, language)
     cases += [ConditionalAdvice(when=CASES[id].when.to(language), then=CASES[id].then.to(language)) for id in own_cases]
-    certain = [(candidate, 1.0) for candidate in ([item] if item else same_name)]
+    certain = [(candidate, 1.0) for candidate in (item, *thing.dangers) if candidate]
     return Advice(
         item=item.id if item else None,
         name=item.label(language) if item else None,
@@ -174,7 +176,7 @@ def advice_for_scan(
         category=RULES[rule].name.to(language) if rule else None,
         disposal_steps=list_disposal_steps(method, language) if method else [],
         cases=cases,
-        warnings=[WARNINGS[id].text.to(language) for id in _select_warnings(method, certain + odds, tags)],
+        warnings=[WARNINGS[id].text.to(language) for id in _select_warnings(method, certain + odds, thing.tags)],
         notice=_NOTICE.to(language),
     )
 
@@ -225,7 +227,7 @@ def _list_alternative_cases(
     ]
 
 
-def _select_warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: Sequence[str]) -> list[str]:
+def _select_warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: Iterable[str]) -> list[str]:
     """Returns the ids of the warnings that apply. Guesses with the same danger count together."""
     totals = _sum_by_key((warning, probability) for item, probability in odds for warning in item.all_warnings)
     likely = [warning for warning, total in totals.items() if total >= _LIKELY]

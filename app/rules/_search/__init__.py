@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from app.rules._search import compounds, names
-from app.rules._search.text import normalize_text, split_units
+from app.rules._search.text import normalize_text
 from app.rules._search.vocabulary import VOCABULARY, Condition
 from app.rules.catalogue import ITEMS, Item
 
@@ -29,7 +29,7 @@ def find_matching_items(query: str) -> list[Match]:
     query = unicodedata.normalize("NFKC", query)[:_QUERY_CHARACTERS]
     text = normalize_text(query)
     conditions = [condition for condition in VOCABULARY.conditions if condition.words.search(text)]
-    name = _extract_name(query) or text
+    name = extract_name(query) or text
     if not name:
         return []
     stem = VOCABULARY.affixes.sub("", name).strip() or name
@@ -46,14 +46,7 @@ def find_matching_items(query: str) -> list[Match]:
     return list(matches.values())
 
 
-def find_items_by_name(name: str) -> list[Item]:
-    """Returns the items that have this name. An item's own name hides the aliases of other items."""
-    matches = names.look_up_names(split_units(normalize_text(name)))
-    own = [match for match in matches if not match.is_alias]
-    return list({match.item.id: match.item for match in own or matches}.values())
-
-
-def _extract_name(query: str) -> str:
+def extract_name(query: str) -> str:
     """Returns the name with its head last: "can of paint" and "can (paint)" give "paint can"."""
     qualifiers = _strip_noise_words(" ".join(_QUALIFIER.findall(query)))
     name = _PREPOSITION.sub(r"\2 \1", _strip_noise_words(_QUALIFIER.sub(" ", query)))

@@ -9,14 +9,14 @@ from app.rules._search.vocabulary import VOCABULARY
 from app.rules.catalogue import ITEMS, Item
 
 _HEADS = {split_units(word): ITEMS[item] for item, words in VOCABULARY.heads.items() for word in words}
-_MATERIALS = {split_units(word): material for material in VOCABULARY.materials for word in material.words}
+MATERIALS = {split_units(word): material for material in VOCABULARY.materials for word in material.words}
 _CONTAINERS = {split_units(word) for word in VOCABULARY.containers}
 _PACKAGING = frozenset({"재활용폐기물_플라스틱류", "재활용폐기물_무색페트병", "재활용폐기물_유리병"})
 _LONGEST_NAME = 10
 """The maximum number of units of a name inside a query."""
 _DANGEROUS_CONTENTS = frozenset({"gas", "chemical", "medicine", "needle", "mercury", "asbestos"})
 _HAZARDOUS = "생활계유해폐기물"
-_BATTERIES = "재활용폐기물_전지"
+BATTERIES = "재활용폐기물_전지"
 _APPLIANCES_AND_FURNITURE = frozenset({"재활용폐기물_전기전자제품", "대형폐기물"})
 _ANY_MATERIAL = _APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "공사장생활폐기물", "음식물류폐기물"}
 """The rules that apply to their items regardless of the material."""
@@ -26,16 +26,16 @@ def guess_items_from_compound(text: str) -> list[Item]:
     """Returns the items that the head of normalized text suggests, and the dangerous items that the text mentions."""
     units = split_units(text)
     words = {split_units(word) for word in text.split()}
-    start, items = _find_head(units, words)
-    modifiers = _split_known(units[:start], words)
-    dangers = [item for item in _look_up_items(modifiers) if _is_dangerous(item)]
+    start, items = find_head(units, words)
+    modifiers = split_known(units[:start], words)
+    dangers = [item for item in _look_up_items(modifiers) if is_dangerous_content(item)]
     if VOCABULARY.drugs.search(text):
         dangers.append(ITEMS["pills"])
     if not items:
         return dangers
     if units[start:] in _CONTAINERS:
         items = [item for item in _look_up_items(modifiers) if item.rule in _PACKAGING] + items
-    items = _find_items_of_material(items[0], units[start:], modifiers) + items
+    items = find_items_of_material(items[0], units[start:], modifiers) + items
     return dangers + items if dangers and _takes_precedence(dangers[0], items[0]) else items + dangers
 
 
@@ -43,7 +43,7 @@ def _look_up_items(runs: list[Units]) -> list[Item]:
     return [name.item for run in runs for name in names.look_up_names(run)]
 
 
-def _find_head(units: Units, words: set[Units]) -> tuple[int, list[Item]]:
+def find_head(units: Units, words: set[Units]) -> tuple[int, list[Item]]:
     """Returns the position and the items of the longest known name at the end."""
     for start in range(len(units))[-_LONGEST_NAME:]:
         head = units[start:]
@@ -61,13 +61,13 @@ def _splits_a_name(units: Units, start: int) -> bool:
     return is_compound and any(names.look_up_names(units[earlier:-1]) for earlier in range(start))
 
 
-def _split_known(units: Units, words: set[Units]) -> list[Units]:
+def split_known(units: Units, words: set[Units]) -> list[Units]:
     """Returns the known names and materials. The longest wins, so that 돈가스 (cutlet) does not mention 가스 (gas)."""
     found = []
     rest = units
     while rest:
         runs = (rest[:length] for length in range(_LONGEST_NAME, 0, -1))
-        run = next((run for run in runs if run in _MATERIALS or names.look_up_names(run)), ())
+        run = next((run for run in runs if run in MATERIALS or names.look_up_names(run)), ())
         if run == units or _is_meaningful(run, words):
             found.append(run)
         rest = rest[len(run) or 1 :]
@@ -79,25 +79,28 @@ def _is_meaningful(units: Units, words: set[Units]) -> bool:
     return len("".join(units)) > 1 or units in words
 
 
-def _find_items_of_material(item: Item, head: Units, modifiers: list[Units]) -> list[Item]:
+def find_items_of_material(item: Item, head: Units, modifiers: list[Units]) -> list[Item]:
     """Returns the items to prefer if the modifiers name a material that does not fit the item."""
-    word = next((word for word in _MATERIALS if word in modifiers), None)
+    word = next((word for word in MATERIALS if word in modifiers), None)
     if word is None or item.all_warnings or item.rule in _ANY_MATERIAL:
         return []
-    material = _MATERIALS[word]
+    material = MATERIALS[word]
     if item.rule in (ITEMS[material.item].rule, *material.keeps):
         return []
     specific = _look_up_items([word + head[start:] for start in range(len(head))])
     return specific or [ITEMS[material.item]]
 
 
-def _is_dangerous(item: Item) -> bool:
-    return item.rule == _BATTERIES or not _DANGEROUS_CONTENTS.isdisjoint(item.all_warnings)
+def is_dangerous_content(item: Item) -> bool:
+    """Returns whether the item also makes its container dangerous."""
+    return item.rule == BATTERIES or not _DANGEROUS_CONTENTS.isdisjoint(item.all_warnings)
 
 
 def _takes_precedence(danger: Item, head: Item) -> bool:
     """A pesticide bottle counts as pesticide, but a medicine cabinet is a cabinet, and an insulin needle a needle."""
-    if head.rule == _BATTERIES:
+    if head.rule == BATTERIES:
         # The word "battery" alone finds the least dangerous kind.
-        return head.method == "dry-cell" and danger.rule == _BATTERIES
-    return head.rule not in (*_APPLIANCES_AND_FURNITURE, danger.rule, _HAZARDOUS)
+        return head.method == "dry-cell" and danger.rule == BATTERIES
+    if head.rule == danger.rule:
+        return not head.all_warnings
+    return head.rule not in (*_APPLIANCES_AND_FURNITURE, _HAZARDOUS)

@@ -21,6 +21,8 @@ class Condition(BaseModel, extra="forbid"):
     """Words for the state of a thing, such as "leaking"."""
 
     words: Pattern[str]
+    tags: list[str] = []
+    """The situation tags with which a model reports the same state."""
     cases: list[str]
     """The first of these that an item has is shown with it."""
     instead: dict[str, str] = {}

@@ -1,0 +1,206 @@
+"""Reads the name that a model has given a thing.
+
+A user chooses among the search's guesses, but nobody checks a model's name. So this module separates what a name says
+from what it only suggests.
+"""
+
+import tomllib
+import unicodedata
+from functools import lru_cache
+from pathlib import Path
+from re import Pattern
+from typing import NamedTuple
+
+from pydantic import BaseModel
+
+from app.rules import _search
+from app.rules._search import compounds, names
+from app.rules._search.text import Units, normalize_text, split_units
+from app.rules._search.vocabulary import VOCABULARY
+from app.rules.catalogue import ITEMS, Item
+
+
+class _Phrases(BaseModel, extra="forbid"):
+    ordinary: Pattern[str]
+    """Modifiers that never make a thing another thing, such as its colour, purpose or number."""
+    connectors: Pattern[str]
+    """Separates the things that one name lists, or a thing from its contents. It sees the punctuation."""
+    quantities: Pattern[str]
+    """Final words that leave the decision to the previous noun."""
+    containers: Pattern[str]
+    """Final words for a container, which is as dangerous as its contents."""
+    accessories: Pattern[str]
+    """Final words for things that lack the danger of the previous noun."""
+    imitations: Pattern[str]
+    """Modifiers that remove a thing's danger, unless it is a battery."""
+    lookalikes: Pattern[str]
+    """Harmless words that contain the name of a dangerous item."""
+    generic: list[str]
+    """Names of items that also fit things of other categories."""
+    ambiguous: list[str]
+    """Names of dangerous items that an unknown modifier or a container makes harmless, as in "rolling pin"."""
+    mentions: dict[str, Pattern[str]]
+    """Maps a dangerous item to the words that suggest it anywhere in a name."""
+
+
+PHRASES = _Phrases.model_validate(tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")))
+
+
+def _key(text: str) -> str:
+    return "".join(split_units(normalize_text(text)))
+
+
+_GENERIC = frozenset(map(_key, PHRASES.generic))
+_AMBIGUOUS = frozenset(map(_key, PHRASES.ambiguous))
+_NAME_CHARACTERS = 60
+_SHORTEST_DISTINCT_NAME = 3
+"""A Korean name with fewer syllables is often the end of an unrelated word."""
+
+
+class Reading(NamedTuple):
+    items: tuple[Item, ...] = ()
+    """The items that the name may stand for, best first."""
+    is_certain: bool = False
+    """Whether the name stands for nothing but these items."""
+    is_generic: bool = False
+    """Whether the name also fits things that are in no way like these items."""
+    dangers: tuple[Item, ...] = ()
+    """More dangerous items that the thing may be or contain."""
+
+
+@lru_cache(maxsize=1024)
+def read_name(name: str) -> Reading:
+    """Returns what a name in Korean or English says about a thing."""
+    # One character can expand to many, so the limit applies afterwards.
+    name = unicodedata.normalize("NFKC", name)[:_NAME_CHARACTERS]
+    text = normalize_text(name)
+    if reading := _read_whole_name(text):
+        return reading
+    reading = _read_phrase(_search.extract_name(name))
+    parts = PHRASES.connectors.sub("\n", PHRASES.lookalikes.sub("?", name.casefold())).splitlines()
+    others = [read_name(part) for part in parts if len(parts) > 1]
+    if not reading.items or not reading.items[0].all_warnings:
+        # The search drops the words for a condition, but some are part of a name: "broken crockery".
+        others += [_read_phrase(text) for condition in VOCABULARY.conditions if condition.words.search(text)][:1]
+    listed = [item for other in others for item in (*other.items, *other.dangers) if item.all_warnings]
+    mentioned = [] if reading.is_certain or PHRASES.accessories.search(text) else _find_mentions(text)
+    return reading._replace(dangers=(*reading.dangers, *listed, *mentioned))
+
+
+def _read_whole_name(text: str) -> Reading | None:
+    """Returns None unless the text is a name. The literal spelling counts: "tablets" is not the plural of "tablet"."""
+    matches = names.look_up_names(split_units(text))
+    if not matches:
+        return None
+    spelled = [match for match in matches if match.text == text] or matches
+    items = {match.item.id: match.item for match in spelled}
+    is_generic = _key(text) in _GENERIC
+    is_certain = not is_generic and _key(text) not in _AMBIGUOUS
+    return Reading(tuple(items.values()), is_certain, is_generic)
+
+
+@lru_cache(maxsize=1024)
+def _read_phrase(text: str) -> Reading:
+    forms = _list_shorter_forms(text)
+    if whole := next(filter(None, map(_read_whole_name, forms)), None):
+        return whole
+    readings = [_read_compound(_remove(PHRASES.lookalikes, form, "?")) for form in forms]
+    return next((reading for reading in readings if reading.items), readings[-1] if readings else Reading())
+
+
+def _list_shorter_forms(text: str) -> list[str]:
+    """Drops one dispensable word after another, because a known name may include some of them."""
+    stem = _remove(VOCABULARY.affixes, text)
+    # 자동차용 배터리 (a battery for cars) is a 자동차 배터리 (car battery).
+    forms = [text, text.replace("용 ", " "), stem, _drop_ending(PHRASES.quantities, stem)]
+    for form in (_drop_ending(PHRASES.quantities, text), forms[-1]):
+        forms += [form]
+        forms += [_remove(PHRASES.ordinary, form, count=count + 1) for count in range(len(form.split()))]
+    # A single syllable beside an affix is too often part of another word.
+    return [form for form in dict.fromkeys(forms) if len(form) > 1 or form in text.split()]
+
+
+@lru_cache(maxsize=1024)
+def _read_compound(text: str) -> Reading:
+    head = _read_head(text)
+    contents = _drop_ending(PHRASES.containers, text)
+    if any(item.all_warnings for item in head.items) or contents in (text, "") or _key(contents) in _AMBIGUOUS:
+        return head
+    inside = _read_phrase(contents)
+    if dangers := tuple(filter(compounds.is_dangerous_content, inside.items)):
+        return Reading(dangers, inside.is_certain)
+    return head._replace(dangers=(*head.dangers, *filter(compounds.is_dangerous_content, inside.dangers)))
+
+
+def _read_head(text: str) -> Reading:
+    """Reads a name by its last noun."""
+    units = split_units(text)
+    words = {split_units(word) for word in text.split()}
+    start, items = compounds.find_head(units, words)
+    if not items:
+        is_harmless = PHRASES.accessories.search(text) or PHRASES.imitations.search(text)
+        return Reading(dangers=() if is_harmless else _find_dangers_among_words(text))
+    modifiers, head = units[:start], units[start:]
+    is_imitation = PHRASES.imitations.search(text) and not PHRASES.imitations.search("".join(head))
+    if "".join(head) in _AMBIGUOUS or (is_imitation and items[0].rule != compounds.BATTERIES):
+        return Reading()
+    if any(item.all_warnings for item in items):
+        return _read_dangerous_head(text, head, items)
+    return _read_harmless_head(modifiers, head, words)
+
+
+def _read_dangerous_head(text: str, head: Units, items: list[Item]) -> Reading:
+    """Any modifier leaves the thing dangerous, but a modifier may name the greater danger: "pesticide spray"."""
+    words = text.split()
+    endings = (" ".join(words[index:]) for index in range(len(words)))
+    whole_words = next((ending for ending in endings if split_units(ending) == head), None)
+    is_distinct = whole_words or len("".join(head)) >= _SHORTEST_DISTINCT_NAME
+    named = _read_whole_name(whole_words or " ".join(head))
+    if named is None or not is_distinct:
+        return Reading(dangers=tuple(item for item in items if item.all_warnings))
+    best = compounds.guess_items_from_compound(text)[0]
+    return named if best in items or not best.all_warnings else Reading((best,), is_certain=True)
+
+
+def _read_harmless_head(modifiers: Units, head: Units, words: set[Units]) -> Reading:
+    """An unknown modifier may make the thing another one, and so does a material that does not fit it."""
+    named = _read_whole_name(" ".join(head))
+    if named is None or compounds.find_items_of_material(named.items[0], head, compounds.split_known(modifiers, words)):
+        return Reading()
+    material = compounds.MATERIALS.get(modifiers)
+    if named.is_generic and (material is None or ITEMS[material.item].rule != named.items[0].rule):
+        return Reading()
+    return Reading(named.items, is_certain=material is not None)
+
+
+def _find_dangers_among_words(text: str) -> tuple[Item, ...]:
+    """Returns the dangerous items that whole words name, as in "iphone 12 pro". The longest name wins."""
+    words = text.split()
+    dangers: list[Item] = []
+    while words:
+        runs = (" ".join(words[:length]) for length in range(len(words), 0, -1))
+        run = next((run for run in runs if _read_whole_name(run)), words[0])
+        if _key(run) not in _AMBIGUOUS:
+            dangers += [item for item in names.find_exact_matches(run) if item.all_warnings]
+        words = words[len(run.split()) :]
+    return tuple(dangers)
+
+
+def _find_mentions(text: str) -> list[Item]:
+    text = _remove(PHRASES.lookalikes, text, "?")
+    patterns = {**PHRASES.mentions, "pills": VOCABULARY.drugs}
+    return [ITEMS[item] for item, pattern in patterns.items() if pattern.search(text)]
+
+
+def _drop_ending(pattern: Pattern[str], text: str) -> str:
+    """Keeps an ending that is part of a longer name, as in "pill bottle"."""
+    ending = pattern.search(text)
+    if ending is None:
+        return text
+    units = split_units(text)
+    start, _ = compounds.find_head(units, {split_units(word) for word in text.split()})
+    return text if len(units) - start > len(split_units(ending[0])) else text[: ending.start()].strip()
+
+
+def _remove(pattern: Pattern[str], text: str, replacement: str = " ", count: int = 0) -> str:
+    return " ".join(pattern.sub(replacement, text, count).split())
