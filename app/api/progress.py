@@ -44,7 +44,8 @@ class TaskStatus(BaseModel):
     step: Step = Field(description="The step that the scan has reached.")
     progress: int = Field(description="The progress in percent. It never decreases.")
     partial_result: dict[str, Any] | None = Field(
-        description="What the model has recognised. It is available before the result."
+        description="What the model has recognised, with `disposal_steps` and `warnings`. It is available before the "
+        "result, and stays if the scan fails."
     )
     result: dict[str, Any] | None = Field(description="The answer of a completed scan.")
     error: dict[str, Any] | None = Field(description="Why the scan failed: a `code` and a `message`.")

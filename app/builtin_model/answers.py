@@ -54,4 +54,5 @@ def build_disposal_answer(question: Question) -> dict[str, Any]:
     sentences = [opening.to(language).format(name.to(language)), _NOT_JUDGED.to(language)]
     if question.user_input:
         sentences.append(_QUESTION_NOT_READ.to(language))
+    # Only the workers of earlier releases read the steps, during an update.
     return {"disposal_steps": advice.disposal_steps, "insufficiencies": [], "user_answer": " ".join(sentences)}

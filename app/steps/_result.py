@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from app import rules
+from app.rules._identification import decide_rule, list_insufficiencies
 from app.rules.advice import Advice, Guess, advice_for_scan, summarize_item
 from app.rules.catalogue import ITEMS, RULES, Language, Text
 
@@ -32,6 +33,27 @@ def rule_for_classification(classification: Mapping[str, Any]) -> str | None:
     """Returns the name of the rule for a classification, or None if there is none."""
     name = rules.rule_name(classification["major_category"], classification["middle_category"])
     return name if name in RULES else None
+
+
+def rule_for_vision_output(seen: Mapping[str, Any]) -> str | None:
+    """Returns the name of the rule that applies. The thing's name can overrule the model's category."""
+    classification = seen["classification"]
+    return decide_rule(
+        rule_for_classification(classification), classification["minor_category"], seen["situation_tags"]
+    )
+
+
+def apply_rule(seen: Mapping[str, Any], rule: str | None) -> dict[str, Any]:
+    """Returns the output of the vision step with the rule's categories, by which rewards and statistics go."""
+    if rule is None:
+        return dict(seen)
+    major, middle = rules.rule_categories(rule)
+    return {**seen, "classification": {**seen["classification"], "major_category": major, "middle_category": middle}}
+
+
+def find_insufficiencies(seen: Mapping[str, Any], rule: str, language: Language) -> list[str]:
+    """Returns what the catalogue requires before the thing can be disposed of."""
+    return list_insufficiencies(rule, seen["classification"]["minor_category"], seen["situation_tags"], language)
 
 
 def advice_for_vision_output(seen: Mapping[str, Any], language: Language) -> Advice:

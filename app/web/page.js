@@ -17,7 +17,7 @@ import {
 import { listenToSearch, showSearch } from "/web/search.js";
 import { forget, recall, remember, user } from "/web/storage.js";
 import { switchLanguage, texts } from "/web/texts.js";
-import { clearScan, showAnswer, showFailure, showItem, showReward, showThing } from "/web/views.js";
+import { clearScan, showAnswer, showFailure, showItem, showPartialResult, showReward } from "/web/views.js";
 import { watch } from "/web/watch.js";
 
 /** The fragment while a photo is being sent and its scan has no id yet. */
@@ -127,19 +127,20 @@ async function leaveServerAlone(notBefore) {
 }
 
 function follow(taskId) {
-  stopWatching = watch(taskId, { onStatus, onConnection: showConnection, onFailure: fail });
+  const onFailure = (kind) => fail(kind, { seen: latest?.task_id === taskId ? latest.partial_result : null });
+  stopWatching = watch(taskId, { onStatus, onConnection: showConnection, onFailure });
 }
 
 function onStatus(status) {
   latest = status;
-  const { error, result } = status;
-  if (status.status === "failed") return fail(REJECTED.includes(error?.code) ? "rejected" : "failed", { error });
+  const { error, result, partial_result: seen } = status;
+  if (status.status === "failed") return fail(REJECTED.includes(error?.code) ? "rejected" : "failed", { error, seen });
   // A scan counts once its reward is decided.
   if (result && result.reward.status !== "pending") askForMe();
   // Only the reward was still to come.
   if ($("scan").dataset.state === "done") return showReward(result);
   showProgress(status);
-  if (status.partial_result) showThing(status.partial_result);
+  if (seen) showPartialResult(seen);
   if (status.status !== "completed") return;
   stopProgress();
   keepSeconds(status.task_id);
@@ -158,10 +159,10 @@ function askForMe() {
   showMe(latest?.result?.reward.character);
 }
 
-function fail(kind, { error = null, afterSeconds = 0, photo = submission } = {}) {
+function fail(kind, { error = null, afterSeconds = 0, photo = submission, seen = null } = {}) {
   endScan();
-  lastFailure = { kind, afterSeconds, photo };
-  showFailure(kind, { error, afterSeconds, photo });
+  lastFailure = { kind, afterSeconds, photo, seen };
+  showFailure(kind, { error, afterSeconds, photo, seen });
   show("failure", "failure-title");
 }
 
@@ -236,7 +237,7 @@ function resume(taskId) {
   openScan(recall(taskId));
   const known = latest?.task_id === taskId ? latest : null;
   showProgress(known ?? { step: "loading", progress: 0 });
-  if (known?.partial_result) showThing(known.partial_result);
+  if (known?.partial_result) showPartialResult(known.partial_result);
   follow(taskId);
 }
 

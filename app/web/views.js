@@ -2,6 +2,7 @@
 
 import { addressOf, parameters } from "/web/address.js";
 import { NO_WASTE_TAG, showAdvice } from "/web/advice.js";
+import { clearEarlyAdvice, showEarlyAdvice } from "/web/early.js";
 import { $, capitalized, characterPicture, fillList } from "/web/elements.js";
 import { language, texts } from "/web/texts.js";
 
@@ -10,6 +11,7 @@ const UNSURE_TAG = "판단_어려움";
 
 /** Empties the scan view. `thumbnail` is a data URL or null. */
 export function clearScan(thumbnail) {
+  clearEarlyAdvice();
   for (const id of ["recognised", "answer", "correction", "again", "reward-box"]) $(id).hidden = true;
   for (const id of ["matched-case", "item-back"]) $(id).hidden = true;
   for (const id of ["cancel", "waiting"]) $(id).hidden = false;
@@ -20,8 +22,17 @@ export function clearScan(thumbnail) {
   $("scan").dataset.state = "running";
 }
 
+/** Shows a running scan's partial result. */
+export function showPartialResult(seen) {
+  showThing(seen);
+  if ($("early-advice").hidden && showEarlyAdvice(seen, "correction")) {
+    const announcement = `${texts.result.announceThing(nameOf(seen))}.`;
+    $("live").textContent = [announcement, ...seen.warnings, ...seen.disposal_steps].join(" ");
+  }
+}
+
 /** Shows what the model recognised, from a partial or a final result. */
-export function showThing(seen) {
+function showThing(seen) {
   const thing = nameOf(seen);
   if ($("recognised").hidden) $("live").textContent = texts.result.announceThing(thing);
   const tags = seen.situation_tags.filter((tag) => ![NO_WASTE_TAG, UNSURE_TAG].includes(tag));
@@ -65,6 +76,7 @@ export function showItem(advice) {
 }
 
 function showEnd(state, advice) {
+  clearEarlyAdvice();
   $("scan").dataset.state = state;
   showAdvice(advice);
   $("again").hidden = false;
@@ -83,9 +95,11 @@ export function showReward({ rule, reward: { status, character } }) {
 
 /**
  * Fills the failure view. `error` is the server's error of a failed scan, and `afterSeconds` comes from Retry-After.
- * `photo` is what a retry would send (`{ thumbnail }`), or null if it is no longer available.
+ * `photo` is what a retry would send (`{ thumbnail }`), or null if it is no longer available. `seen` is the scan's
+ * partial result, or null.
  */
-export function showFailure(kind, { error, afterSeconds, photo }) {
+export function showFailure(kind, { error, afterSeconds, photo, seen }) {
+  showEarlyAdvice(seen, "failure-card");
   const failure = texts.failures[kind];
   $("failure-title").textContent = failure.title;
   $("failure-text").textContent = error?.message ?? failure.text(afterSeconds);

@@ -20,7 +20,20 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from eco2._base.paths import Checkout
-from tests.bench import chains, growth, lab, page, pipeline, posts, previews, recognition, savers, streams, usage
+from tests.bench import (
+    advice,
+    chains,
+    growth,
+    lab,
+    page,
+    pipeline,
+    posts,
+    previews,
+    recognition,
+    savers,
+    streams,
+    usage,
+)
 from tests.bench.record import MAX_STEAL, Figure, line, save_entry
 from tests.bench.speed import core_seconds, track_cpu_steal
 from tests.common.processes import machine_seconds
@@ -33,6 +46,7 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "program": lab.program,
     "preview": previews.preview,
     "builtin-model": recognition.builtin_model,
+    "advice": advice.time_to_advice,
     "queues": lab.queues,
     "chain-burst": chains.burst,
     "chain": chains.steady,
@@ -50,8 +64,8 @@ FIGURES: dict[str, Callable[[], Iterator[Figure]]] = {
     "up-prod": lab.warm_up_prod,
     "cold-tools": lab.cold_tools,
 }
-NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues", "builtin-model", "preview")
-DEFAULT_BENCHMARKS = ("builtin-model", "preview", "load", "steady", "chain-burst", "chain", "posts")
+NEED_NO_LAB = ("up", "up-prod", "cold-tools", "queues", "builtin-model", "advice", "preview")
+DEFAULT_BENCHMARKS = ("builtin-model", "advice", "preview", "load", "steady", "chain-burst", "chain", "posts")
 """The measurements for docs/reference/benchmarks.md."""
 ONCE = ("workers", "cold-tools")
 """These take about 15 minutes each, which is long enough to average out slow periods."""

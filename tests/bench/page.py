@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.bench import capacity
+from tests.bench import advice, capacity
 from tests.bench.chains import FASTSTREAM, PLAIN
 from tests.bench.pipeline import HALF_RATE, SCANS_A_SECOND
 from tests.bench.posts import BASELINE, POSTS_A_SECOND
@@ -41,6 +41,13 @@ SECTIONS = (
             COST + STACK: "CPU time per scan, all pods (ms)",
             COST + MACHINE: "CPU time per scan, whole machine (ms)",
         },
+    ),
+    Section(
+        "Time to the advice",
+        "The steps and warnings arrive after the first model call, and the reply after the second. A client uploads "
+        f"{advice.SCANS} photos, one at a time, to the containers of `make run`, and follows each event stream. A "
+        "stand-in replaces the model. To measure only these figures, run `make bench ONLY=advice`.",
+        {advice.STEPS: "Median time to the steps and warnings (s)", advice.REPLY: "Median time to the reply (s)"},
     ),
     Section(
         "Built-in model",

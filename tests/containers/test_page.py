@@ -8,6 +8,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import Route, expect
 
+from app.steps.chain import ANSWER_FORM
 from tests.common.clients import ROOT, ModelControl, Scans
 from tests.common.pages import SUBMIT, ScanPage, is_korean
 
@@ -47,11 +48,26 @@ def test_page_shows_answer_for_photo(page: ScanPage, photo: Path, model: ModelCo
             expect(page.find("#stages").get_by_text(label, exact=True)).to_be_visible()
         page.expect_item()
         assert page.find("#answer").is_hidden(), "the recognized item did not appear before the answer"
+        steps = page.status()["partial_result"]["disposal_steps"]
+        expect(page.find("#early-steps li:visible")).to_have_text(steps)
         page.expect_answer()
+    expect(page.find("#how-steps li")).to_have_text(steps)
+    expect(page.find("#early-advice")).to_be_hidden()
     page.tab.screenshot(path=tmp_path / "page.png", full_page=True)
     labels, shown = zip(*page.tab.evaluate("window.bar"), strict=True)
     assert list(labels) == sorted(labels), "progress went backwards"
     assert list(shown) == sorted(shown), "the bar went backwards"
+    assert page.errors == []
+
+
+def test_page_keeps_the_steps_if_the_answer_fails(page: ScanPage, photo: Path, model: ModelControl) -> None:
+    with model.set(fault="content_filter", fault_schema=ANSWER_FORM):
+        page.ask(photo)
+        expect(page.find("#failure")).to_be_visible(timeout=60_000)
+    steps = page.status()["partial_result"]["disposal_steps"]
+    expect(page.find("#failure #early-steps li:visible")).to_have_text(steps)
+    page.reload()
+    expect(page.find("#failure #early-steps li:visible")).to_have_text(steps)
     assert page.errors == []
 
 

@@ -42,9 +42,10 @@ _TEMPORARY = (429, 502, 503, 504)
 class ScanFailed(Exception):
     """This photo got no answer, but other photos may get one."""
 
-    def __init__(self, code: str, message: str) -> None:
+    def __init__(self, code: str, message: str, partial_result: dict[str, Any] | None = None) -> None:
         super().__init__(message)
         self.code = code
+        self.partial_result = partial_result
 
 
 class DailyLimitReached(CliError):
@@ -79,7 +80,7 @@ class Client:
         )
         while (status := self._request_with_retries(request, "status", deadline))["status"] != "completed":
             if status["status"] == "failed":
-                raise ScanFailed(status["error"]["code"], status["error"]["message"])
+                raise ScanFailed(status["error"]["code"], status["error"]["message"], status.get("partial_result"))
             yield status
             self._pause_or_time_out(_POLL_SECONDS, deadline)
         yield status

@@ -54,6 +54,8 @@ def scan_photos(
             say(
                 f"\n{text.format_answer(str(photo), status['result'], client.language)}" + "\n" * (number < len(photos))
             )
+        elif advice := text.format_early_advice(str(photo), status.get("partial_result", {}), client.language):
+            say(f"\n{advice}" + "\n" * (number < len(photos)))
     return exit_code
 
 
@@ -63,7 +65,8 @@ def _wait_for_final_status(client: Client, photo: Path, progress: _Progress) -> 
             if status["status"] != "completed" or status["result"]["reward"]["status"] == "pending":
                 progress(text.format_progress(status, client.language))
     except ScanFailed as failure:
-        return {"status": "failed", "error": {"code": failure.code, "message": str(failure)}}
+        early = {"partial_result": failure.partial_result} if failure.partial_result else {}
+        return {"status": "failed", "error": {"code": failure.code, "message": str(failure)}, **early}
     return status
 
 

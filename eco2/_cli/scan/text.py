@@ -61,22 +61,23 @@ def format_answer(photo: str, result: Mapping[str, Any], language: str) -> str:
     return "\n\n".join(filter(None, paragraphs))
 
 
+def format_early_advice(photo: str, partial_result: Mapping[str, Any], language: str) -> str:
+    """Returns the advice that a scan had found before it failed, or an empty text."""
+    paragraphs = list(filter(None, _format_advice(partial_result, _WORDS[language])))
+    if not paragraphs:
+        return ""
+    paragraphs = [[_format_title(photo, partial_result)], *paragraphs, [_wrap_text(partial_result["notice"])]]
+    return "\n\n".join("\n".join(lines) for lines in paragraphs)
+
+
 def replace_control_characters(text: str) -> str:
     """Replaces control characters, with which a language model or a file name could command the terminal."""
     return "".join(" " if unicodedata.category(character) == "Cc" else character for character in text)
 
 
 def _format_paragraphs(photo: str, result: Mapping[str, Any], words: Mapping[str, str]) -> Iterator[list[str]]:
-    name = result.get("name")
-    category = result.get("category") or result["rule"]
-    title = f"{name} ({category})" if name and category else name or category
-    yield [_wrap_text(f"{photo}: {title}" if title else photo), _wrap_text(result["answer"])]
-    yield [_wrap_text(warning, words["warning"]) for warning in result.get("warnings", ())]
-    # Without a rule, the only insufficiency repeats the answer.
-    if result["rule"] and result["insufficiencies"]:
-        yield [words["first"], *(_wrap_text(insufficiency, "  - ") for insufficiency in result["insufficiencies"])]
-    if steps := result["disposal_steps"]:
-        yield [words["steps"], *(_wrap_text(step, f"  {number}. ") for number, step in enumerate(steps, 1))]
+    yield [_format_title(photo, result), _wrap_text(result["answer"])]
+    yield from _format_advice(result, words)
     if cases := result.get("cases"):
         yield [words["cases"], *(_wrap_text(f"{case['when']}: {case['then']}", "  - ") for case in cases)]
     yield _guess_lines(result, words)
@@ -84,6 +85,22 @@ def _format_paragraphs(photo: str, result: Mapping[str, Any], words: Mapping[str
     yield [_wrap_text(words[f"reward {reward['status']}"].format_map(reward.get("character") or {}))]
     if result["rule"] and result.get("notice"):
         yield [_wrap_text(result["notice"])]
+
+
+def _format_title(photo: str, result: Mapping[str, Any]) -> str:
+    name = result.get("name")
+    category = result.get("category") or result.get("rule")
+    title = f"{name} ({category})" if name and category else name or category
+    return _wrap_text(f"{photo}: {title}" if title else photo)
+
+
+def _format_advice(result: Mapping[str, Any], words: Mapping[str, str]) -> Iterator[list[str]]:
+    yield [_wrap_text(warning, words["warning"]) for warning in result.get("warnings", ())]
+    # Without a rule, the only insufficiency repeats the answer.
+    if result.get("rule") and result["insufficiencies"]:
+        yield [words["first"], *(_wrap_text(insufficiency, "  - ") for insufficiency in result["insufficiencies"])]
+    if steps := result.get("disposal_steps"):
+        yield [words["steps"], *(_wrap_text(step, f"  {number}. ") for number, step in enumerate(steps, 1))]
 
 
 def _guess_lines(result: Mapping[str, Any], words: Mapping[str, str]) -> list[str]:

@@ -5,7 +5,7 @@ import pytest
 from pydantic import BaseModel, ValidationError
 
 from app.rules import MAJOR_CATEGORIES, SITUATION_TAGS
-from app.steps.chain import DisposalAnswer, WasteClassification
+from app.steps._forms import DisposalAnswer, WasteClassification
 
 CAN = {
     "major_category": "재활용폐기물",
@@ -13,7 +13,7 @@ CAN = {
     "minor_category": " 알루미늄캔 ",
     "situation_tags": [],
 }
-ADVICE = {"disposal_steps": ["비운다", " "], "insufficiencies": ["", "라벨"], "user_answer": "하나. 둘! 셋? 넷."}
+ADVICE = {"insufficiencies": ["", "라벨"], "user_answer": "하나. 둘! 셋? 넷."}
 
 
 def objects(schema: Any) -> Iterator[dict[str, Any]]:
@@ -72,10 +72,49 @@ def test_invalid_classification_is_rejected(nonsense: dict[str, Any]) -> None:
 def test_answer_is_trimmed_to_three_sentences_without_empty_items() -> None:
     advice = DisposalAnswer.model_validate(ADVICE)
     assert advice.user_answer == "하나. 둘! 셋?"
-    assert (advice.disposal_steps, advice.insufficiencies) == (["비운다"], ["라벨"])
+    assert advice.insufficiencies == ["라벨"]
 
 
-@pytest.mark.parametrize("nonsense", [{"user_answer": " "}, {"disposal_steps": [" "]}, {"insufficiencies": None}])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "1. Empty the can. 2. Rinse it.",
+        "Do this: 1. Empty it. 2. Rinse it. 3. Crush it. 4. Put it in the bin.",
+        "1) 비웁니다.\n2) 헹굽니다.\n3) 말립니다.\n4) 내놓습니다.",
+        "It is a can.\n- Empty it.\n- Rinse it.\n- Crush it.",
+        "Remove other parts, e.g. Velcro. Rinse it for approx. ten seconds. Then recycle it.",
+    ],
+)
+def test_answer_is_not_cut_inside_a_list_or_at_an_abbreviation(text: str) -> None:
+    assert DisposalAnswer.model_validate(ADVICE | {"user_answer": text}).user_answer == text
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "None",
+        "none.",
+        "N/A",
+        "null",
+        "-",
+        "[]",
+        "No issues found.",
+        "Nothing to do",
+        "없음",
+        "해당 없음",
+        "부족한 점이 없습니다.",
+    ],
+)
+def test_placeholder_is_not_an_insufficiency(text: str) -> None:
+    assert DisposalAnswer.model_validate(ADVICE | {"insufficiencies": [text]}).insufficiencies == []
+
+
+@pytest.mark.parametrize("text", ["뚜껑이 없습니다.", "No lid", "None of the labels has been removed.", "Not rinsed"])
+def test_negative_insufficiency_is_kept(text: str) -> None:
+    assert DisposalAnswer.model_validate(ADVICE | {"insufficiencies": [text]}).insufficiencies == [text]
+
+
+@pytest.mark.parametrize("nonsense", [{"user_answer": " "}, {"insufficiencies": None}])
 def test_empty_answer_is_rejected(nonsense: dict[str, Any]) -> None:
     with pytest.raises(ValidationError):
         DisposalAnswer.model_validate(ADVICE | nonsense)

@@ -9,7 +9,6 @@ from app.model_client.errors import ModelRejected, ModelUnavailable
 from app.rules.advice import advice_for_item
 from app.state.record import Reason, Step
 from app.state.steps import StepInput
-from app.steps._rule_document import build_rule_document
 from app.steps.chain import classify_photo, look_up_rule, write_answer
 from app.steps.running import StepFailed, Work
 from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
@@ -18,7 +17,7 @@ TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "minor_category": "알루미늄캔"}
 SEEN = {"classification": CAN, "situation_tags": []}
 UNKNOWN = {"classification": {"major_category": "미분류", "middle_category": None, "minor_category": None}}
-ADVICE = {"disposal_steps": ["비운다"], "insufficiencies": [], "user_answer": "캔이에요."}
+ADVICE = {"insufficiencies": [], "user_answer": "캔이에요."}
 
 
 def vision(*answers: Any) -> Work:
@@ -32,7 +31,15 @@ def answer(*answers: Any) -> Work:
 def test_vision_publishes_partial_result() -> None:
     outcome = vision({**CAN, "situation_tags": []})("id", STEP_INPUT)
     assert outcome.output == SEEN
-    assert outcome.partial_result == SEEN | {"name": "음료캔", "category": "캔과 고철"}
+    advice = advice_for_item("drink-can")
+    assert outcome.partial_result == SEEN | {
+        "name": "음료캔",
+        "category": "캔과 고철",
+        "disposal_steps": advice.disposal_steps,
+        "warnings": [],
+        "notice": advice.notice,
+        "language": "ko",
+    }
 
 
 @pytest.mark.parametrize(
@@ -81,7 +88,7 @@ def test_only_transient_model_errors_are_retryable(error: Exception, reason: Rea
     assert (failure.value.reason, failure.value.retryable) == (reason, retryable)
 
 
-@pytest.mark.parametrize(("seen", "rule"), [(SEEN, "재활용폐기물_금속류"), (UNKNOWN, None)])
+@pytest.mark.parametrize(("seen", "rule"), [(SEEN, "재활용폐기물_금속류"), (UNKNOWN | {"situation_tags": []}, None)])
 def test_rule_step_selects_rule(seen: dict[str, Any], rule: str | None) -> None:
     outcome = look_up_rule("id", replace(STEP_INPUT, outputs={Step.VISION: seen}))
     assert outcome.output == {"rule": rule}
@@ -96,7 +103,6 @@ def test_answer_builds_result() -> None:
         "guesses": [],
         "language": "ko",
         "rule": "재활용폐기물_금속류",
-        "disposal_steps": ["비운다"],
         "insufficiencies": [],
         "answer": "캔이에요.",
     }
@@ -119,18 +125,13 @@ def test_answer_calls_model_only_with_rule() -> None:
         replace(STEP_INPUT, outputs={Step.VISION: SEEN, Step.RULE: {"rule": "재활용폐기물_금속류"}}),
     )
     rule = json.loads(model.calls[0]["messages"][1]["content"])["rule"]
-    assert (rule["배출방법_공통"], rule["배출방법_세부"]) == (advice_for_item("drink-can").disposal_steps, {})
+    assert rule["배출방법_공통"] == advice_for_item("drink-can").disposal_steps
 
     untold = {**UNKNOWN, "situation_tags": []}
     outcome = answer()(TASK, replace(STEP_INPUT, outputs={Step.VISION: untold, Step.RULE: {"rule": None}}))
     assert outcome.result["answer"].startswith("죄송해요")
     request = RewardRequest.model_validate(outcome.output)
     assert not request.may_earn, "an unrecognized item is eligible for a reward"
-
-
-def test_unknown_item_prompt_includes_all_methods() -> None:
-    details = build_rule_document("재활용폐기물_금속류", None, "en")["배출방법_세부"]
-    assert details["drink can, beer can"] == advice_for_item("drink-can", "en").disposal_steps
 
 
 def test_unsure_answer_lists_guesses_and_warnings() -> None:

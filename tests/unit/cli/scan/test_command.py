@@ -62,6 +62,16 @@ def scan(tmp_path, monkeypatch):
     return run
 
 
+def test_failed_scan_shows_the_advice_that_it_had_found(scan, capsys):
+    early = {key: RESULT[key] for key in ("name", "category", "disposal_steps", "warnings", "notice")}
+    error = {"code": "model_unavailable", "message": "Try again later."}
+    assert scan(["a.jpg"], ACCEPTED, (200, {"status": "failed", "error": error, "partial_result": early}))[0] == 1
+    output, errors = capsys.readouterr()
+    assert "Warning: It may hold gas." in output
+    assert f"1. {RESULT['disposal_steps'][0]}" in output
+    assert "Try again later." in errors
+
+
 def test_scan_shows_progress_answer_and_reward(scan, capsys):
     working = (200, {"status": "processing", "step": "scan"})
     assert scan(["a.jpg"], ACCEPTED, working, working, completed({"status": "pending"}), completed())[0] == 0

@@ -1,0 +1,259 @@
+"""Tests the advice that a scan gives for what a language model reports. The expectations are model-labelled."""
+
+import json
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from app import rules
+from app.character.rewards import RewardRequest
+from app.rules._identification import CONDITIONS, decide_rule, list_insufficiencies
+from app.rules._search.phrases import PHRASES, read_name
+from app.rules._search.vocabulary import VOCABULARY
+from app.rules.advice import advice_for_item, advice_for_scan
+from app.rules.catalogue import CASES, ITEMS, LANGUAGES, RULES, WARNINGS
+from app.state.record import Step
+from app.steps._forms import DisposalAnswer, WasteClassification
+from app.steps.chain import classify_photo, look_up_rule, write_answer
+from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
+
+TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
+PLASTICS = "재활용폐기물_플라스틱류"
+PET = "재활용폐기물_무색페트병"
+PAPER = "재활용폐기물_종이"
+METAL = "재활용폐기물_금속류"
+GLASS = "재활용폐기물_유리병"
+CLOTHES = "재활용폐기물_의류및원단"
+BATTERIES = "재활용폐기물_전지"
+APPLIANCES = "재활용폐기물_전기전자제품"
+GENERAL = "일반종량제폐기물"
+FOOD = "음식물류폐기물"
+BULKY = "대형폐기물"
+HAZARDOUS = "생활계유해폐기물"
+DANGEROUS = [item for item in ITEMS.values() if item.all_warnings]
+REPLY = {"insufficiencies": [], "user_answer": "Here is the answer."}
+
+
+class Scan:
+    """Runs the three steps for a model that reports a category, a name and tags."""
+
+    def __init__(self, rule, name, *tags, reply=REPLY, language="ko"):
+        major, middle = rules.rule_categories(rule or rules.UNKNOWN)
+        seen = {"major_category": major, "middle_category": middle, "minor_category": name, "situation_tags": tags}
+        self.model = FakeModel(seen, reply)
+        inputs = replace(STEP_INPUT, photo=b"jpeg", language=language)
+        vision = run_with_model(classify_photo, self.model, inputs, TASK)
+        inputs = replace(inputs, outputs={Step.VISION: vision.output})
+        inputs = replace(inputs, outputs={**inputs.outputs, Step.RULE: look_up_rule(TASK, inputs).output})
+        answer = run_with_model(write_answer, self.model, inputs, TASK)
+        self.partial_result = vision.partial_result
+        self.result = answer.result
+        self.reward = RewardRequest.model_validate(answer.output)
+
+
+def advise(rule, name, *tags):
+    return advice_for_scan(decide_rule(rule, name, tags), name, tags=tags)
+
+
+def warning(name):
+    return WARNINGS[name].text.ko
+
+
+@pytest.mark.parametrize(
+    ("name", "item"),
+    [
+        ("일회용 라이터", "lighter"),
+        ("주방용 식칼", "kitchen-knife"),
+        ("농약병", "pesticide"),
+        ("butane gas canister", "butane-canister"),
+        ("샤오미 보조배터리 10000mAh", "power-bank"),
+        ("자동차용 배터리", "car-battery"),
+        ("미니 휴대용 선풍기", "handheld-fan"),
+        ("pesticide spray", "pesticide"),
+        ("Samsung tablet", "tablet"),
+        ("aspirin tablets", "pills"),
+        ("페인트가 남은 통", "paint"),
+        ("knife with plastic handle", "kitchen-knife"),
+        ("파란색 칫솔", "toothbrush"),
+        ("음료캔", "drink-can"),
+        ("나무 도마", "cutting-board"),
+    ],
+)
+def test_name_overrules_a_wrong_category(name, item):
+    scan = Scan(PLASTICS, name)
+    expected = advice_for_item(item).model_dump()
+    assert expected.items() <= scan.result.items()
+    seen = scan.reward.classification
+    assert rules.rule_name(seen.major_category, seen.middle_category) == ITEMS[item].rule
+    assert scan.partial_result.items() <= scan.result.items(), "the early advice differs from the final advice"
+
+
+def test_every_item_keeps_its_own_advice():
+    for item in ITEMS.values():
+        assert advise(item.rule, item.name.ko).item == item.id
+        assert list_insufficiencies(item.rule, item.name.ko, [], "ko") == []
+
+
+@pytest.mark.parametrize(
+    "rule", [PLASTICS, METAL, PAPER, GENERAL, None], ids=["plastics", "metal", "paper", "general", "unknown"]
+)
+@pytest.mark.parametrize("pattern", ["{}", "일회용 {}", "빨간 {} 2개", "old disposable {}", "{} (used)"])
+def test_every_dangerous_item_is_warned_of_and_not_rewarded_in_a_wrong_bin(rule, pattern):
+    failures = []
+    for item in DANGEROUS:
+        for name in map(pattern.format, (item.label("ko"), item.label("en"))):
+            advice = advise(rule, name)
+            is_warned = set(map(warning, item.all_warnings)) <= set(advice.warnings)
+            is_stopped = advice.rule in (item.rule, None) or list_insufficiencies(advice.rule, name, [], "ko")
+            if not (is_warned and is_stopped):
+                failures.append(name)
+    assert failures == []
+
+
+def test_every_alias_of_a_dangerous_item_is_warned_of():
+    assert [name for item in DANGEROUS for name in item.also if not advise(CLOTHES, name).warnings] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "danger"),
+    [
+        ("과일칼", "sharp"),
+        ("knife and fork", "sharp"),
+        ("깨진 유리가 든 봉투", "sharp"),
+        ("iPhone 12 Pro", "battery"),
+        ("lithium cell", "battery"),
+        ("알레르기약", "medicine"),
+        ("gear oil bottle", "chemical"),
+        ("전구", "sharp"),
+    ],
+)
+def test_possible_danger_gets_its_warning_and_steps_but_no_reward(name, danger):
+    scan = Scan(PLASTICS, name, language="en")
+    assert scan.result["rule"] == PLASTICS
+    assert WARNINGS[danger].text.en in scan.result["warnings"]
+    assert scan.result["cases"][0]["when"].startswith("If it is ")
+    assert scan.result["insufficiencies"][0].startswith("It may be or contain")
+    assert not scan.reward.may_earn
+
+
+@pytest.mark.parametrize(
+    ("rule", "names"),
+    [
+        (PLASTICS, "파스타 소스 통|칼국수 용기|치즈돈가스 용기|비타민 음료병|올리브 오일 병|하이라이터|테니스공 통"),
+        (
+            PLASTICS,
+            "배터리 커버|라이터 케이스|knife block|칼꽂이|장난감 주사기|toy phone|spray nozzle|lighter blue cup",
+        ),
+        (PAPER, "gas bill|노트북 박스|약 상자|약과 상자|oil painting book"),
+        (METAL, "무알코올 맥주캔|olive oil tin|energy drink can"),
+        (FOOD, "생선가스|곤약|초콜릿 무스|메이플 시럽"),
+        (APPLIANCES, "배터리 충전기|가스레인지 후드|전자 온도계|laptop adapter"),
+    ],
+)
+def test_harmless_name_gets_no_warning_and_keeps_its_rule(rule, names):
+    advice = {name: advise(rule, name) for name in names.split("|")}
+    assert [name for name, given in advice.items() if given.warnings or given.rule != rule] == []
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "tags"),
+    [
+        (GENERAL, "피자 상자", ["기름때_있음"]),
+        (GENERAL, "기름 묻은 피자 상자", []),
+        (GENERAL, "티셔츠", ["찢어짐"]),
+        (PLASTICS, "페트병", ["색깔_있음"]),
+        (PLASTICS, "파란색 페트병", []),
+        (PLASTICS, "도마", []),
+        (PLASTICS, "숟가락", []),
+        (PLASTICS, "컵", ["깨짐"]),
+        (METAL, "양동이", []),
+        (GENERAL, "장난감 냄비", []),
+        (BULKY, "수납함", ["봉투보다_큼"]),
+        (HAZARDOUS, "락스", ["약품_남음"]),
+        (None, "노트북", [rules.NO_WASTE_TAG]),
+    ],
+)
+def test_condition_or_material_explains_the_models_category(rule, name, tags):
+    assert decide_rule(rule, name, tags) == rule
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "tag", "item"),
+    [
+        (GENERAL, "보조배터리", "심하게_오염됨", "power-bank"),
+        (BATTERIES, "보조배터리", "배터리_부풀음", "swollen-battery"),
+        (BATTERIES, None, "배터리_부풀음", "swollen-battery"),
+        (GLASS, "소주병", "깨짐", "broken-glass"),
+        (GLASS, None, "깨짐", "broken-glass"),
+        ("재활용폐기물_조명제품", "형광등", "조명_깨짐", "broken-fluorescent-lamp"),
+    ],
+)
+def test_condition_never_gives_a_dangerous_thing_unsafe_steps(rule, name, tag, item):
+    assert Scan(rule, name, tag).result["disposal_steps"] == advice_for_item(item).disposal_steps
+
+
+def test_steps_that_the_model_writes_are_ignored():
+    scan = Scan(BATTERIES, "부푼 보조배터리", reply=REPLY | {"disposal_steps": ["Crush it flat."]})
+    assert scan.result["disposal_steps"] == advice_for_item("swollen-battery").disposal_steps
+    assert scan.result["answer"] == REPLY["user_answer"]
+
+
+@pytest.mark.parametrize("tag", ["심하게_오염됨", "음식물_묻음", "내용물_남음", "가스_남음", "배터리_내장"])
+def test_tag_prevents_the_reward_even_if_the_model_lists_no_insufficiency(tag):
+    assert Scan(PET, "생수병", "투명함").reward.may_earn
+    scan = Scan(PET, "생수병", tag)
+    assert len(scan.result["insufficiencies"]) == 1
+    assert not scan.reward.may_earn
+
+
+def test_rule_from_an_earlier_release_earns_no_reward_for_a_dangerous_thing():
+    classification = {
+        "major_category": "재활용폐기물",
+        "middle_category": "플라스틱류",
+        "minor_category": "일회용 라이터",
+    }
+    outputs = {Step.VISION: {"classification": classification, "situation_tags": []}, Step.RULE: {"rule": PLASTICS}}
+    outcome = run_with_model(write_answer, FakeModel(REPLY), replace(STEP_INPUT, outputs=outputs), TASK)
+    assert (outcome.result["warnings"], outcome.output["insufficient"]) == ([warning("gas")], True)
+
+
+def test_instructions_name_every_field_and_allowed_value():
+    vision, answer = (call["messages"][0]["content"] for call in Scan(METAL, "음료캔").model.calls)
+    values = (*rules.MAJOR_CATEGORIES, *rules.RECYCLABLE_MIDDLE_CATEGORIES, *rules.SITUATION_TAGS)
+    expected = ("JSON", *WasteClassification.model_json_schema()["properties"], *values)
+    assert [word for word in expected if word not in vision] == []
+    assert [word for word in ("JSON", *DisposalAnswer.model_fields) if word not in answer] == []
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_answer_prompt_of_an_unknown_thing_fits_a_small_context(language):
+    for rule in RULES:
+        messages = Scan(rule, "처음 보는 물건", language=language).model.calls[1]["messages"]
+        assert len(json.dumps(messages, ensure_ascii=False).encode()) < 2500, rule
+
+
+def test_tables_refer_to_existing_entries():
+    entries = (*CONDITIONS.exceptions, *CONDITIONS.insufficiencies, *VOCABULARY.conditions)
+    assert {*CONDITIONS.words, *(tag for entry in entries for tag in entry.tags)} <= set(rules.SITUATION_TAGS)
+    for exception in CONDITIONS.exceptions:
+        assert {exception.rule, *exception.instead_of} <= set(RULES)
+        assert exception.cases <= set(CASES)
+    assert all(ITEMS[item].all_warnings for item in PHRASES.mentions)
+    assert [name for name in PHRASES.generic if not read_name(name).is_generic] == []
+
+
+FRAGMENTS = ["깨진", "약", "병", "칼", "용", "과 ", "유리", "라이터", " of ", "toy", "can", "2개", "(", ",", "\n", " "]
+
+
+@settings(derandomize=True, deadline=None, max_examples=200)
+@given(
+    st.sampled_from([None, *RULES]),
+    st.lists(st.sampled_from(FRAGMENTS) | st.text(max_size=3), max_size=8).map("".join),
+    st.lists(st.sampled_from(rules.SITUATION_TAGS), max_size=3),
+)
+def test_any_name_gives_a_rule_that_later_steps_confirm(rule, name, tags):
+    decided = decide_rule(rule, name, tags)
+    assert decide_rule(decided, name, tags) == decided
+    assert bool(advice_for_scan(decided, name, tags=tags).disposal_steps) == (decided is not None)
