@@ -74,7 +74,8 @@ class BrokerChecker:
         yield from self._check_alarms(broker, server)
         checker = TopologyChecker(self.stack, self.snapshot, broker, server)
         yield from checker.check_topology(operator_runs=not self._is_excused(OPERATOR))
-        yield from self._check_vhosts(broker, server)
+        if not checker.is_broker_empty:
+            yield from self._check_vhosts(broker, server)
 
     def _check_vhosts(self, broker: str, server: BrokerPod) -> Iterator[Finding]:
         topology = [obj for obj in self.snapshot.objects_of_kind(*TOPOLOGY) if find_referenced_broker(obj) == broker]

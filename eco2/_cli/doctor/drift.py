@@ -32,6 +32,7 @@ _RESTORE = "To restore the declared topology now, restart the topology operator.
 
 
 class _Problem(Enum):
+    EMPTY = auto()
     MISSING = auto()
     CHANGED = auto()
     REPLACED = auto()
@@ -50,6 +51,7 @@ class _Key(NamedTuple):
 
 
 _Entries = Mapping[_Key, Object]
+_DEFAULT_VHOST = _Key("vhosts", "", "/")
 
 
 @dataclass(frozen=True)
@@ -58,12 +60,18 @@ class Difference:
     vhost: str
     subject: str
 
+    @property
+    def is_empty_broker(self) -> bool:
+        return self.problem is _Problem.EMPTY
+
 
 def find_differences(applied: Sequence[Object], known: Sequence[Object], export: Object) -> list[Difference]:
     """Compares the objects in ``applied``. ``known`` also has the unready ones, and those of other stacks."""
     users = {namespaced_name(obj): obj.get("status", {}).get("username") for obj in known if obj["kind"] == "User"}
     declared, expected = (_index_objects(objects, users) for objects in (applied, known))
     actual = {_identify(section, entry): entry for section in _SECTIONS for entry in export.get(section, ())}
+    if _is_empty(declared, expected, actual):
+        return [Difference(_Problem.EMPTY, "", "")]
     vhosts = {key.vhost for key in declared if key.vhost}
     lost = {vhost for vhost in vhosts if _Key("vhosts", "", vhost) not in actual}
     declared = {key: entry for key, entry in declared.items() if key.vhost not in lost}
@@ -84,6 +92,12 @@ def describe_differences(broker: str, differences: Sequence[Difference], restart
         place = f"The vhost {vhost}" if vhost else f"The broker {broker}"
         names = join_names(subjects, limit=8)
         match problem:
+            case _Problem.EMPTY:
+                text = (
+                    f"{place} is empty: it has no queues, and none of the declared users. It has probably lost its "
+                    f"volume, with all messages. See docs/runbooks.md#restore-an-empty-broker. {_RESTORE}"
+                )
+                yield failed_finding("topology", text, command=restart_command)
             case _Problem.MISSING:
                 yield failed_finding("topology", f"{place} lacks {names}. {_RESTORE}", command=restart_command)
             case _Problem.CHANGED:
@@ -97,6 +111,13 @@ def describe_differences(broker: str, differences: Sequence[Difference], restart
             case _Problem.UNDECLARED:
                 remedy = "Declare what you need, and unbind the rest in the management UI."
                 yield warning_finding("topology", f"{place} has {names}, which the stack does not declare. {remedy}")
+
+
+def _is_empty(declared: _Entries, expected: _Entries, actual: _Entries) -> bool:
+    """Returns whether the broker has lost all that was declared. A new one has only an administrator and a vhost."""
+    created = {key for key in expected if key != _DEFAULT_VHOST and not _is_built_in(key)}
+    has_contents = any(key.section == "queues" or key in created for key in actual)
+    return not has_contents and any(key in created and not _is_temporary(entry) for key, entry in declared.items())
 
 
 def _index_objects(objects: Sequence[Object], users: Mapping[str, str | None]) -> _Entries:

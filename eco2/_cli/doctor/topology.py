@@ -4,9 +4,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 
 from eco2._cli.broker_pod import BrokerPod, find_referenced_broker
-from eco2._cli.doctor.drift import describe_differences, find_differences
+from eco2._cli.doctor.drift import Difference, describe_differences, find_differences
 from eco2._cli.doctor.remedies import describe_command
 from eco2._cli.doctor.snapshot import (
     GRACE_SECONDS,
@@ -33,20 +34,29 @@ class TopologyChecker:
     server: BrokerPod
 
     def check_topology(self, *, operator_runs: bool) -> Iterator[Finding]:
-        objects = [
-            obj
-            for obj in self.snapshot.objects
-            if obj["kind"] in TOPOLOGY and find_referenced_broker(obj) == self.broker
-        ]
+        objects = self._objects
         if not objects:
             return
         pending = [obj for obj in objects if not _is_applied(obj)]
         if operator_runs:
             yield from self._explain_pending(pending, len(objects))
-        differences = self._compare_with_broker(objects)
+        differences = self._describe_comparison()
         yield from differences
         if operator_runs and not pending and not differences:
             yield ok_finding("topology", f"All {len(objects)} RabbitMQ objects are ready, and the broker matches them.")
+
+    @property
+    def is_broker_empty(self) -> bool:
+        found = self._comparison
+        return isinstance(found, list) and any(difference.is_empty_broker for difference in found)
+
+    @cached_property
+    def _objects(self) -> list[Object]:
+        return [
+            obj
+            for obj in self.snapshot.objects
+            if obj["kind"] in TOPOLOGY and find_referenced_broker(obj) == self.broker
+        ]
 
     def _explain_pending(self, pending: Sequence[Object], total: int) -> Iterator[Finding]:
         """Yields one finding for each reason, starting with the objects that others depend on."""
@@ -65,14 +75,20 @@ class TopologyChecker:
             text = f"The operator is still declaring or deleting {len(pending)} of {total} objects."
             yield warning_finding("topology", text, command=describe_command(pending[0]))
 
-    def _compare_with_broker(self, objects: Sequence[Object]) -> list[Finding]:
+    @cached_property
+    def _comparison(self) -> list[Difference] | ClusterError:
         own = {(kind, path) for kind in TOPOLOGY for path in self.stack.list_object_names(kind)}
-        applied = [obj for obj in objects if _is_applied(obj) and (obj["kind"], namespaced_name(obj)) in own]
+        applied = [obj for obj in self._objects if _is_applied(obj) and (obj["kind"], namespaced_name(obj)) in own]
         try:
-            differences = find_differences(applied, objects, self.server.export_definitions())
+            return find_differences(applied, self._objects, self.server.export_definitions()) if self._objects else []
         except ClusterError as error:
-            return [warning_finding("topology", f"{self.broker} could not be compared with its objects. {error}")]
-        return list(describe_differences(self.broker, differences, self._find_restart_command()))
+            return error
+
+    def _describe_comparison(self) -> list[Finding]:
+        found = self._comparison
+        if isinstance(found, ClusterError):
+            return [warning_finding("topology", f"{self.broker} could not be compared with its objects. {found}")]
+        return list(describe_differences(self.broker, found, self._find_restart_command()))
 
     def _find_restart_command(self) -> str:
         """The operator declares all objects when it starts. Returns "" if the user cannot see its Deployment."""

@@ -2,11 +2,21 @@
 
 import pytest
 
+from eco2._cli.broker_pod import BrokerPod
 from eco2._cli.doctor import command
+from eco2._engine.kubectl import ClusterError
 from tests.unit.cli.doctor.test_deployed import BROKER, READY, DeployedCluster, ago
 
 RESTART = "Run: kubectl -n operators rollout restart deploy/messaging-topology-operator"
 ROUTE = {"source": "amq.topic", "destination": "orders"}
+NEW_BROKER = {
+    "vhosts": [{"name": "/"}],
+    "users": [{"name": "default_user_1"}],
+    "permissions": [{"user": "default_user_1", "vhost": "/"}],
+    "exchanges": [{"name": "amq.rabbitmq.log", "vhost": "/"}],
+    "queues": [],
+}
+"""What a broker exports after its first start."""
 
 
 @pytest.fixture
@@ -29,6 +39,39 @@ def test_missing_queue_is_reported_without_its_bindings(cluster: DeployedCluster
 def test_missing_vhost_is_reported_without_its_contents(cluster: DeployedCluster) -> None:
     declare(cluster, "Queue", "orders", durable=True, vhost="shop")
     cluster.failure("The broker rabbitmq/eco2-rabbitmq lacks the vhost shop. ", RESTART)
+
+
+@pytest.mark.parametrize("vhost", ["eco2", "/"])
+def test_empty_broker_is_one_finding_with_one_command(cluster: DeployedCluster, monkeypatch, vhost: str) -> None:
+    declare(cluster, "Vhost", vhost.replace("/", "default"))["spec"]["name"] = vhost
+    declare(cluster, "Queue", "orders", durable=True, vhost=vhost)
+    declare(cluster, "User", "api")["status"]["username"] = "shop.api"
+    cluster.queues.clear()
+    cluster.definitions = NEW_BROKER
+    cluster.stop("scan-api")
+
+    def refuse(*_: object) -> None:
+        raise ClusterError(f"Virtual host '{vhost}' does not exist")
+
+    monkeypatch.setattr(BrokerPod, "list_queues", refuse)
+    cluster.failure("The broker rabbitmq/eco2-rabbitmq is empty", "docs/runbooks.md#restore-an-empty-broker", RESTART)
+
+
+@pytest.mark.parametrize("kept", [{"users": [{"name": "shop.api"}]}, {"queues": [{"name": "theirs", "vhost": "/"}]}])
+def test_broker_with_a_declared_user_or_any_queue_is_not_empty(cluster: DeployedCluster, kept) -> None:
+    declare(cluster, "Queue", "orders", durable=True)
+    declare(cluster, "User", "api")["status"]["username"] = "shop.api"
+    cluster.definitions = NEW_BROKER | kept
+    cluster.failure("The broker rabbitmq/eco2-rabbitmq lacks ", "the vhost eco2")
+
+
+def test_new_broker_is_not_reported_as_empty_before_the_operator_declares(cluster: DeployedCluster) -> None:
+    queue = declare(cluster, "Queue", "orders", durable=True)
+    queue["status"] = {}
+    queue["metadata"]["creationTimestamp"] = ago(1)
+    cluster.definitions = NEW_BROKER
+    [line] = cluster.problems()
+    assert "still declaring" in line
 
 
 @pytest.mark.parametrize("spec", [{"durable": False}, {"autoDelete": True}, {"arguments": {"x-expires": 1}}])
