@@ -12,7 +12,7 @@ _RESTARTING = {
     "kafka.strimzi.io/KafkaNodePool": Names(pods="resources* jvmOptions* template*"),
     "monitoring.coreos.com/Alertmanager": Names(everything="*"),
     "postgresql.cnpg.io/Cluster": Names(
-        server="image* resources* env* postgresql.parameters*",
+        server="image* resources* env* probes* postgresql.parameters*",
         placement="affinity* priorityClassName topologySpread*",
     ),
     "postgresql.cnpg.io/ImageCatalog": Names(server="images*"),

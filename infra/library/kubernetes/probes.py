@@ -37,9 +37,14 @@ def by_connection(port: str | int, *, every: int, failures: int | None = None) -
 
 
 def by_script(script: str, *, every: int, failures: int) -> core.ProbeArgs:
-    return _build_probe(every, failures, exec_=core.ExecActionArgs(command=["sh", "-c", script]))
+    """Returns a probe that runs a shell script. Its timeout includes the start of a process, which can take seconds.
+
+    End the script with ``exec`` if you can. After a timeout, the container's first process inherits the shell's
+    children.
+    """
+    return _build_probe(every, failures, timeout=10, exec_=core.ExecActionArgs(command=["sh", "-c", script]))
 
 
-def _build_probe(every: int, failures: int | None, **action: Any) -> core.ProbeArgs:
+def _build_probe(every: int, failures: int | None, timeout: int = 3, **action: Any) -> core.ProbeArgs:
     """Returns a probe that runs every ``every`` seconds. The default timeout of 1 s is too short for a busy node."""
-    return core.ProbeArgs(period_seconds=every, failure_threshold=failures, timeout_seconds=3, **action)
+    return core.ProbeArgs(period_seconds=every, failure_threshold=failures, timeout_seconds=timeout, **action)

@@ -39,6 +39,10 @@ _LIVENESS = {
 """With the operator's default timeout of 1 s, a primary on a busy node considers itself isolated and restarts. Longer
 timeouts are safe: an isolated primary reaches no standby, so it confirms no commit.
 """
+_READINESS = {"timeoutSeconds": 10, "failureThreshold": 6}
+"""The operator replaces a primary that is not ready and does not report its status. By default, 30 s without CPU time
+suffice for that. The pods of a failed node become unready without any probe, so that failover is not delayed.
+"""
 _SYNCHRONOUS = {"synchronous": {"method": "any", "number": 1, "dataDurability": "required", "failoverQuorum": True}}
 """A commit waits for one standby, and a standby is promoted only if it is sure to have every commit."""
 
@@ -185,7 +189,7 @@ def build_cluster_spec(database: Database) -> Spec:
         # The operator's budgets never release a primary while all standbys are on cordoned nodes, as they are during
         # an update of an EKS node group. The component declares one budget for all instances instead.
         "enablePDB": False,
-        "probes": {"liveness": _LIVENESS},
+        "probes": {"liveness": _LIVENESS, "readiness": _READINESS},
         **(superuser if database.owner == SUPERUSER else {}),
         **_build_placement_spec(database),
         **_build_bootstrap_spec(database),

@@ -121,8 +121,9 @@ def container(args: RedisArgs) -> core.ContainerArgs:
         resources=requirements(args.settings),
         security_context=container_context(),
         startup_probe=by_script(ANSWERS, every=2, failures=150),
-        readiness_probe=by_script(ANSWERS, every=10, failures=2),
-        liveness_probe=by_script(ANSWERS, every=20, failures=3),
+        # No other pod can take over, and a restart reloads all data. Both probes therefore wait for five minutes.
+        readiness_probe=by_script(ANSWERS, every=10, failures=30),
+        liveness_probe=by_script(ANSWERS, every=20, failures=15),
         volume_mounts=[
             core.VolumeMountArgs(name="data", mount_path=DATA_DIR),
             core.VolumeMountArgs(name="config", mount_path=CONFIG_DIR, read_only=True),
@@ -139,5 +140,8 @@ def metrics(args: RedisArgs, name: str = COMPONENT) -> core.ContainerArgs:
     return exporter(args.images.redis_exporter, args.images.pull_policy, env)
 
 
-ANSWERS = f'REDISCLI_AUTH="$(cat {SECRET_DIR}/{PASSWORD_KEY})" redis-cli -p {PORT} ping | grep -q PONG'
-"""Redis returns PONG only after it has loaded its data. The password is read from a file, to keep it out of ps."""
+ANSWERS = f"read -r REDISCLI_AUTH <{SECRET_DIR}/{PASSWORD_KEY}; export REDISCLI_AUTH; exec redis-cli -e -p {PORT} ping"
+"""Fails until Redis has loaded its data. The password is read from a file, to keep it out of ps.
+
+The script starts no child process, which would outlive a probe that times out and keep its connection.
+"""

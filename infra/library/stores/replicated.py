@@ -200,7 +200,8 @@ class _SentinelGroup:
 
     def _build_server_spec(self) -> Server:
         container = self._build_container("server.sh")
-        container.readiness_probe = by_script(f"sh {CONFIG_DIR}/server.sh ready", every=10, failures=2)
+        # The Services ignore readiness. It only holds back drains and updates, so it may fail early.
+        container.readiness_probe = by_script(f"exec sh {CONFIG_DIR}/server.sh ready", every=10, failures=2)
         return replace(
             redis.server(self.args, self.name),
             files=files(self.args.settings.max_memory),
@@ -240,7 +241,7 @@ class _SentinelGroup:
         container.env = [*plain_env(group), core.EnvVarArgs(name="POD_NAME", value_from=own_name)]
         # A startup probe would delay the readiness probe, but a pod that is still waiting may have to be ready.
         container.startup_probe = None
-        container.liveness_probe = by_script(" ".join([*run, "alive"]), every=60, failures=3)
+        container.liveness_probe = by_script(" ".join(["exec", *run, "alive"]), every=60, failures=5)
         stop = core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=[*run, "stop"]))
         container.lifecycle = core.LifecycleArgs(pre_stop=stop)
         return container

@@ -112,9 +112,11 @@ def container(args: PostgresArgs) -> core.ContainerArgs:
         ),
         resources=requirements(args.settings.resources),
         security_context=container_context(),
-        startup_probe=by_script(ANSWERS, every=2, failures=300),
-        readiness_probe=by_script(TAKES_CONNECTIONS, every=10, failures=2),
-        liveness_probe=by_script(ANSWERS, every=20, failures=3),
+        startup_probe=by_script(TAKES_CONNECTIONS, every=2, failures=300),
+        # No other pod can take over, so a slow server stays in its Service.
+        readiness_probe=by_script(TAKES_CONNECTIONS, every=10, failures=30),
+        # A restart would repeat a crash recovery, so this probe waits as long as the startup probe.
+        liveness_probe=by_script(TAKES_CONNECTIONS, every=20, failures=30),
         # On SIGTERM, PostgreSQL would wait for all clients to disconnect.
         lifecycle=core.LifecycleArgs(pre_stop=core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=STOP))),
         volume_mounts=[
@@ -129,10 +131,16 @@ def container(args: PostgresArgs) -> core.ContainerArgs:
 
 
 STOP = ["pg_ctl", "stop", "--mode=fast", "--no-wait", "--silent"]
-TAKES_CONNECTIONS = 'PATH="$(echo /usr/lib/postgresql/*/bin):$PATH" pg_isready --quiet --timeout=2'
-"""Bypasses Debian's Perl wrapper, which uses three times as much CPU as pg_isready itself."""
-ANSWERS = f"{TAKES_CONNECTIONS} || [ $? -eq 1 ]"
-"""Also succeeds while the server rejects connections. It may be in crash recovery, which a restart would repeat."""
+TAKES_CONNECTIONS = 'set -- /usr/lib/postgresql/*/bin; PATH="$1:$PATH"; exec pg_isready --quiet --timeout=8'
+"""The probes' script. It must start no child process, not even a subshell.
+
+PostgreSQL is process 1, so it inherits the children of a probe that times out. If one of them fails or is killed,
+PostgreSQL takes it for a crashed backend, and drops all connections to recover.
+
+The PATH bypasses Debian's Perl wrapper, which uses three times as much CPU as pg_isready itself.
+"""
+ANSWERS = TAKES_CONNECTIONS
+"""Programs written for earlier releases may import this name."""
 
 
 def metrics(args: PostgresArgs) -> core.ContainerArgs:

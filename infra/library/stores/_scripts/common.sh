@@ -10,6 +10,7 @@ FILES=$(dirname "$0")
 PLACE=${POD_NAME##*-}
 QUORUM=2
 OLD_PASSWORD_SECONDS=900
+ANSWER_SECONDS=2
 
 say() {
     [ "$*" = "${said-}" ] || echo "$*"
@@ -28,7 +29,14 @@ nth() {
 ask() {
     local address="$1"
     shift
-    REDISCLI_AUTH=$password timeout 2 redis-cli -h "${address%:*}" -p "${address##*:}" "$@" 2>/dev/null | tr -d '\r'
+    REDISCLI_AUTH=$password timeout $ANSWER_SECONDS redis-cli -h "${address%:*}" -p "${address##*:}" "$@" 2>/dev/null |
+        tr -d '\r'
+}
+
+# For the liveness probes, which must not restart a process that is only slow.
+ping_patiently() {
+    local ANSWER_SECONDS=8
+    ask "$1" ping
 }
 
 # The value of a field in the answer to INFO, and in an answer that has names and values on alternate lines.

@@ -88,7 +88,7 @@ start() {
 
 alive() {
     recall
-    [ "$(ask "$HERE" ping)" = PONG ]
+    [ "$(ping_patiently "$HERE")" = PONG ]
 }
 
 # A drain stops a node's server at the same time, and its handover may have been given to this Sentinel.

@@ -162,7 +162,7 @@ start() {
 alive() {
     [ ! -e $WAITING ] || return 0
     recall
-    [ -n "$(ask "$HERE" ping)" ]
+    [ -n "$(ping_patiently "$HERE")" ]
 }
 
 # A StatefulSet makes a pod only when those before it are ready, and the primary may be a later one. So while the

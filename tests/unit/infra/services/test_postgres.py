@@ -113,10 +113,8 @@ def test_postgres_uses_fast_shutdown(each_stack: Recording) -> None:
 
 def test_probes_tolerate_crash_recovery(each_stack: Recording) -> None:
     probed = container(each_stack)
-    scripts = {kind: probed[f"{kind}Probe"]["exec"]["command"][-1] for kind in ("startup", "liveness", "readiness")}
-    assert scripts["startup"] == scripts["liveness"] == f"{scripts['readiness']} || [ $? -eq 1 ]"
-    assert scripts["readiness"].endswith("pg_isready --quiet --timeout=2")
-    assert probed["startupProbe"]["periodSeconds"] * probed["startupProbe"]["failureThreshold"] >= 600
+    for probe in (probed["startupProbe"], probed["livenessProbe"]):
+        assert probe["periodSeconds"] * probe["failureThreshold"] >= 600
 
 
 def test_standalone_postgres_has_one_pod(each_stack: Recording) -> None:
