@@ -188,12 +188,16 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
         existing_namespace=config.rabbitmq.existing_namespace,
     )
     targets.Targets("targets", monitors, after(*defined))
+    watched = targets.watched_namespaces(rows, cast(str, broker.namespace))
     alerts = AlertRulesArgs(
         namespace=network.monitoring,
         settings=config.alerts,
         brokers=config.rabbitmq.replicas,
         release=settings.release,
         further=_stores.build_alert_groups(config),
+        broker=f"{broker.namespace}/{broker.name}",
+        watched=watched,
+        own_prometheus=settings.operator,
     )
     AlertRules("alerts", alerts, after(*defined))
     dashboards = DashboardsArgs(
@@ -206,7 +210,7 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
             settings=settings,
             images=config.images,
             storage=_priority.with_default_priority_class(config.storage),
-            watched=targets.watched_namespaces(rows, cast(str, broker.namespace)),
+            watched=watched,
             avoid_domain=config.rabbitmq.node_domain,
             replicas=_alerting.monitoring_replica_count(config),
             alertmanager=has_receivers,

@@ -143,7 +143,10 @@ def test_alerts_use_metrics_that_include_delayed_messages(vhost: LiveVhost, lone
     [endpoint] = stack.one("ServiceMonitor", "shop-vhost", "mq").spec["endpoints"]
     values = {"messages": 1, "messages_unacked": 0, "messages_bytes": 1, "messages_unacked_bytes": 0, "consumers": 0}
     rules = stack.one("PrometheusRule", "shop-rabbitmq-vhost", "mq")
-    assert set(re.findall(r"rabbitmq_detailed_queue_(\w+)", json.dumps(rules.spec))) == values.keys()
+    assert set(re.findall(r"rabbitmq_detailed_queue_(\w+)", json.dumps(rules.spec))) == {
+        *values,
+        "messages_acked_total",
+    }
     expected = {(queue.name, metric): value for queue in queues for metric, value in values.items()}
     expected |= {(f"dlq.{queue.name}", metric): 0 for queue in queues for metric in values}
     url = f"http://127.0.0.1:{lone_broker.metrics_port}{endpoint['path']}"

@@ -18,6 +18,7 @@ from .rules import Alert, critical, warning
 from .targets import QUEUE_FAMILIES, _build_job_relabeling, _per_queue_endpoint, endpoint
 
 _NEARLY_FULL = 0.9
+_ACKED = "rabbitmq_detailed_queue_messages_acked_total"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,6 +51,8 @@ class WatchedQueues:
     patterns: Sequence[str] = ()
     """Regular expressions for further queues, which only get metrics."""
     capacities: Sequence[Capacity] = ()
+    prompt: Sequence[str] = ()
+    """The work queues whose consumers should acknowledge a message within minutes."""
     may_delay: bool = False
     """Whether the work queues can delay redeliveries. A delayed message is neither ready nor unacknowledged."""
     wording: Wording = Wording()
@@ -84,6 +87,8 @@ class WatchedQueues:
         wording = self.wording
         if self.work:
             yield from self._build_backlog_alerts(job, backlog)
+        if self.prompt:
+            yield self._build_stuck_alert(job)
         if self.capacities:
             yield self._build_capacity_alert(job)
         if self.dead_letters:
@@ -121,6 +126,19 @@ class WatchedQueues:
             lasting="10m",
             summary=f"{{{{ $value }}}} {messages} wait in {{{{ $labels.queue }}}}",
             description=f"{messages.capitalize()} arrive faster than the {consumer}s finish them.",
+        )
+
+    def _build_stuck_alert(self, job: str) -> Alert:
+        """Requires a counter that stands still. A missing one proves nothing: not every protocol has it."""
+        wording = self.wording
+        acked = _build_job_selector(_ACKED, job, _build_queue_matcher(self.prompt))
+        held = _query_queues(job, "messages_unacked", self.prompt)
+        return warning(
+            name=f"{wording.alert_prefix}ConsumersStuck",
+            expr=f"{held} > 0 and sum by (queue) (increase({acked}[2m])) == 0",
+            lasting="15m",
+            summary=f"The {wording.consumer}s of {{{{ $labels.queue }}}} hold {{{{ $value }}}} {wording.message}s",
+            description="They have acknowledged none for 15 minutes. They hang, or reject everything.",
         )
 
     def _build_capacity_alert(self, job: str) -> Alert:

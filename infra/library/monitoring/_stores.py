@@ -74,10 +74,10 @@ def _count_or_zero(series: str) -> str:
     return f"(count({series}) or vector(0))"
 
 
-def build_redis_alerts(servers: str, sentinels: str, pods: int) -> Iterator[Alert]:
-    """Yields the Redis alerts. ``servers`` and ``sentinels`` are ``job`` labels."""
-    primaries = _build_job_selector("redis_instance_info", servers, 'role="master"')
-    replicas = _count_or_zero(f"{_build_job_selector('redis_master_link_up', servers)} == 1")
+def build_redis_alerts(servers: str, sentinels: str, pods: int, *matchers: str) -> Iterator[Alert]:
+    """Yields the Redis alerts. ``servers`` and ``sentinels`` are ``job`` labels, which ``matchers`` narrow down."""
+    primaries = _build_job_selector("redis_instance_info", servers, *matchers, 'role="master"')
+    replicas = _count_or_zero(f"{_build_job_selector('redis_master_link_up', servers, *matchers)} == 1")
     yield critical(
         name="RedisWithoutPrimary",
         expr=f"{_count_or_zero(primaries)} == 0",
@@ -100,7 +100,8 @@ def build_redis_alerts(servers: str, sentinels: str, pods: int) -> Iterator[Aler
         description="Another failure may stop all writes.",
     )
     # Each Sentinel reports whether it reaches enough others for the quorum and for the election.
-    with_quorum = _count_or_zero(f"{_build_job_selector('redis_sentinel_master_ckquorum_status', sentinels)} == 1")
+    status = _build_job_selector("redis_sentinel_master_ckquorum_status", sentinels, *matchers)
+    with_quorum = _count_or_zero(f"{status} == 1")
     yield critical(
         name="SentinelsWithoutQuorum",
         expr=f"{with_quorum} == 0",

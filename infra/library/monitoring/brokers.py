@@ -15,6 +15,12 @@ from .rules import Alert, critical, warning
 from .targets import _build_job_relabeling, endpoint
 
 CERTIFICATE_DAYS = 14
+_MEMORY_HIGH = 0.8
+"""The share of the memory alarm's threshold above which a broker's memory is high."""
+_DISK_LOW = 1.25
+"""Free disk space is low below this multiple of the alarm's threshold. The smallest valid volume starts at 1.33."""
+_DISK_FORECAST = 4
+"""The trend of the free disk space counts only below this multiple, so that a burst on a large volume is ignored."""
 
 
 def watch_brokers(
@@ -35,14 +41,15 @@ def watch_brokers(
     watch.declare_alerts(
         derive(_missing_broker_alerts, job, replicas, waiting),
         derive(_resource_alarm_alerts, job, "Consumers keep working."),
+        derive(_resource_warning_alerts, job),
         derive(lambda known: [_certificate_expiry_alert(known)], namespace),
     )
     watch.declare_dashboard("RabbitMQ", derive(_build_broker_panels, job, job))
 
 
-def _missing_broker_alerts(job: str, brokers: int, impact: str) -> Iterator[Alert]:
+def _missing_broker_alerts(job: str, brokers: int, impact: str, *matchers: str) -> Iterator[Alert]:
     """Yields the alerts for missing brokers. A broker that Prometheus cannot reach counts as down."""
-    up = f"(sum({_build_job_selector('up', job)}) or vector(0))"
+    up = f"(sum({_build_job_selector('up', job, *matchers)}) or vector(0))"
     majority = brokers // 2 + 1
     yield critical(
         name="NoMajority",
@@ -60,26 +67,58 @@ def _missing_broker_alerts(job: str, brokers: int, impact: str) -> Iterator[Aler
     )
 
 
-def _resource_alarm_alerts(job: str, impact: str) -> Iterator[Alert]:
+def _resource_alarm_alerts(job: str, impact: str, *matchers: str) -> Iterator[Alert]:
     for name, metric, resource in (
         ("MemoryAlarm", "rabbitmq_alarms_memory_used_watermark", "memory"),
         ("DiskAlarm", "rabbitmq_alarms_free_disk_space_watermark", "disk space"),
     ):
         yield critical(
             name=name,
-            expr=f"max by (pod) ({_build_job_selector(metric, job)}) > 0",
+            expr=f"max by (pod) ({_build_job_selector(metric, job, *matchers)}) > 0",
             lasting="15s",
             summary=f"{{{{ $labels.pod }}}} is low on {resource}",
             description=f"All brokers block all publishers until the alarm clears. {impact}",
         )
 
 
+def _resource_warning_alerts(job: str, *matchers: str) -> Iterator[Alert]:
+    """Yields the alerts that precede the alarms. They use the thresholds that each broker reports."""
+
+    def select(metric: str) -> str:
+        return _build_job_selector(f"rabbitmq_{metric}_bytes", job, *matchers)
+
+    yield warning(
+        name="BrokerMemoryHigh",
+        expr=f"max by (pod) ({select('process_resident_memory')} / {select('resident_memory_limit')}) > {_MEMORY_HIGH}",
+        lasting="5m",
+        summary="{{ $labels.pod }} uses {{ $value | humanizePercentage }} of the memory that triggers its alarm",
+        description="At 100%, all brokers block all publishers.",
+    )
+    free, limit = select("disk_space_available"), select("disk_space_available_limit")
+    is_filling = f"{free} < {_DISK_FORECAST} * {limit} and predict_linear({free}[30m], 2 * 3600) < {limit}"
+    yield warning(
+        name="BrokerDiskLow",
+        expr=f"min by (pod) ({free} < {_DISK_LOW} * {limit} or ({is_filling}))",
+        lasting="5m",
+        summary="{{ $labels.pod }} has {{ $value | humanize1024 }}B of free disk space",
+        description="The disk alarm is close, or less than two hours away at this rate. It blocks all publishers.",
+    )
+
+
 def _certificate_expiry_alert(*namespaces: str) -> Alert:
-    """Returns an alert that needs cert-manager's metrics, because the brokers do not report their certificates."""
+    """Returns an alert that needs cert-manager's metrics, because the brokers do not report their certificates.
+
+    Unless its monitor sets ``honorLabels``, ``namespace`` is cert-manager's own, and the certificate's is in
+    ``exported_namespace``.
+    """
+    expiry = "certmanager_certificate_expiration_timestamp_seconds"
+    pattern = "|".join(namespaces)
+    honored = f'{expiry}{{namespace=~"{pattern}",exported_namespace=""}}'
+    exported = f'{expiry}{{exported_namespace=~"{pattern}"}}'
+    renamed = f'label_replace({exported}, "namespace", "$1", "exported_namespace", "(.+)")'
     return warning(
         name="CertificateEnds",
-        expr="certmanager_certificate_expiration_timestamp_seconds"
-        f'{{namespace=~"{"|".join(namespaces)}"}} - time() < {CERTIFICATE_DAYS} * 86400',
+        expr=f"({honored} or {renamed}) - time() < {CERTIFICATE_DAYS} * 86400",
         lasting="1h",
         summary="Certificate {{ $labels.name }} of {{ $labels.namespace }} expires in {{ $value | humanizeDuration }}",
         description="cert-manager should have renewed it already. Clients cannot connect after it expires.",

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from ..monitoring._queues import Capacity, WatchedQueues
 from ._dead_letters import dead_letter_queue
-from ._queue_defaults import has_dead_letter_queue, is_work_queue, list_values, policy_name, retry_queue
-from .definitions import Definitions
+from ._queue_defaults import _Limits, has_dead_letter_queue, is_work_queue, list_values, policy_name, retry_queue
+from .definitions import Definitions, Queue
 
 
 def select_watched_queues(given: Definitions, expanded: Definitions) -> WatchedQueues:
@@ -18,14 +18,24 @@ def select_watched_queues(given: Definitions, expanded: Definitions) -> WatchedQ
         holding=[*retries, *streams],
         may_delay=True,
     )
-    return replace(watched, capacities=list(_list_capacities(expanded, set(watched.names))))
+    patient = {queue.name for queue, limits in _pair_limits(expanded) if list_values(queue, limits, "consumer-timeout")}
+    return replace(
+        watched,
+        capacities=list(_list_capacities(expanded, set(watched.names))),
+        # A queue with its own consumer timeout states how long its work may take, and the broker enforces that.
+        prompt=[name for name in watched.work if name not in patient],
+    )
+
+
+def _pair_limits(expanded: Definitions) -> Iterator[tuple[Queue, _Limits]]:
+    """Yields each queue with the definition of its own policy."""
+    policies = {policy.name: policy.definition for policy in expanded.policies}
+    return ((queue, policies.get(policy_name(queue.name), {})) for queue in expanded.queues)
 
 
 def _list_capacities(expanded: Definitions, names: set[str]) -> Iterator[Capacity]:
     """Skips the queues that drop their oldest messages, because those are meant to be full."""
-    policies = {policy.name: policy.definition for policy in expanded.policies}
-    for queue in expanded.queues:
-        limits = policies.get(policy_name(queue.name), {})
+    for queue, limits in _pair_limits(expanded):
         refuses = any(overflow != "drop-head" for overflow in list_values(queue, limits, "overflow"))
         if refuses and queue.name in names:
             for key, is_in_bytes in (("max-length", False), ("max-length-bytes", True)):

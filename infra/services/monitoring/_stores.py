@@ -34,7 +34,8 @@ def list_scrape_targets(config: Settings) -> Iterator[Target]:
 def build_alert_groups(config: Settings) -> dict[str, Sequence[Rule]]:
     by_group: dict[str, Sequence[Rule]] = {}
     if config._has_sentinels:
-        by_group["eco2-redis"] = list(build_redis_alerts(REDIS.name, SENTINELS.name, replicated.PODS))
+        own = f'namespace="{namespaces.REDIS}"'
+        by_group["eco2-redis"] = list(build_redis_alerts(REDIS.name, SENTINELS.name, replicated.PODS, own))
     if config._has_replicated_postgres:
         backup_hours = config.backups.max_age_hours if config.backups._is_enabled else 0
         by_group["eco2-postgres"] = list(build_postgres_alerts(INSTANCES.name, CLUSTER, INSTANCE_COUNT, backup_hours))

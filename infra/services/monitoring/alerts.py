@@ -1,14 +1,19 @@
 """Eco²'s alert rules. Each alert has a section in docs/runbooks.md."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pulumi
 
 from ..._app import topology
 from ...config.monitoring import Alerts
-from ...library.monitoring.brokers import _certificate_expiry_alert, _missing_broker_alerts, _resource_alarm_alerts
+from ...library.monitoring.brokers import (
+    _certificate_expiry_alert,
+    _missing_broker_alerts,
+    _resource_alarm_alerts,
+    _resource_warning_alerts,
+)
 from ...library.monitoring.objects import RELEASE
 from ...library.monitoring.queries import of_queues
 from ...library.monitoring.rules import Alert, Rule, _build_rule_groups, _declare_rules, critical, warning
@@ -37,6 +42,12 @@ class AlertRulesArgs:
     release: str = RELEASE
     further: Mapping[str, Sequence[Rule]] = field(default_factory=dict)
     """Additional rule groups for optional components, keyed by group name."""
+    broker: str = ""
+    """The brokers' RabbitmqCluster, as NAMESPACE/NAME. If empty, the alerts cover every target of their job."""
+    watched: Sequence[str] = ()
+    """The namespaces of the stack's scrape targets. If empty, ``TargetDown`` covers all of Prometheus' targets."""
+    own_prometheus: bool = False
+    """Whether the stack installs Prometheus. Otherwise, the alerts get the label ``namespace`` of their rules."""
 
 
 class AlertRules(pulumi.ComponentResource):
@@ -44,14 +55,32 @@ class AlertRules(pulumi.ComponentResource):
 
     def __init__(self, name: str, args: AlertRulesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:AlertRules", name, None, opts)
-        spec = rules_spec(args.settings, args.brokers)
+        spec = rules_spec(args.settings, args.brokers, args.broker, args.watched)
         spec["groups"] += _build_rule_groups(args.further, args.settings.runbooks)["groups"]
-        _declare_rules(name, args.namespace, spec, args.release, pulumi.ResourceOptions(parent=self))
+        labelled = spec if args.own_prometheus else _label_with_namespace(spec, args.namespace)
+        _declare_rules(name, args.namespace, labelled, args.release, pulumi.ResourceOptions(parent=self))
         self.register_outputs({})
 
 
-def rules_spec(settings: Alerts, brokers: int) -> dict[str, Any]:
+def _label_with_namespace(spec: Mapping[str, Any], namespace: pulumi.Input[str]) -> dict[str, Any]:
+    """Gives all alerts one namespace, because an AlertmanagerConfig receives only the alerts of its own.
+
+    The alerts that cover several namespaces keep the affected one in ``target_namespace``.
+    """
+
+    def label(rule: dict[str, Any]) -> dict[str, Any]:
+        if "alert" not in rule:
+            return rule
+        covers_several = rule["alert"] in (TARGET_DOWN.name, CERTIFICATE_ENDS.name)
+        target = {"target_namespace": "{{ $labels.namespace }}"} if covers_several else {}
+        return rule | {"labels": {**rule["labels"], **target, "namespace": namespace}}
+
+    return {"groups": [group | {"rules": list(map(label, group["rules"]))} for group in spec["groups"]]}
+
+
+def rules_spec(settings: Alerts, brokers: int, broker: str = "", watched: Sequence[str] = ()) -> dict[str, Any]:
     """Returns the PrometheusRule's spec, which is also a valid rule file for ``promtool``."""
+    target_down = replace(TARGET_DOWN, expr=f'up{{namespace=~"{"|".join(watched)}"}} == 0') if watched else TARGET_DOWN
     groups: dict[str, Sequence[Rule]] = {
         "eco2-records": queries.records(),
         "eco2-burn-rate": burn_rate.records(),
@@ -59,8 +88,8 @@ def rules_spec(settings: Alerts, brokers: int) -> dict[str, Any]:
         "eco2-load": list(load(settings)),
         "eco2-messages": list(messages(settings)),
         "eco2-events": list(events(settings)),
-        "eco2-brokers": list(brokers_alerts(brokers)),
-        "eco2-promises": [*burn_rate.alerts(), TARGET_DOWN, CERTIFICATE_ENDS],
+        "eco2-brokers": list(brokers_alerts(brokers, broker)),
+        "eco2-promises": [*burn_rate.alerts(), target_down, CERTIFICATE_ENDS],
     }
     return _build_rule_groups(groups, settings.runbooks)
 
@@ -163,7 +192,7 @@ def messages(settings: Alerts) -> Iterator[Alert]:
 
 def events(settings: Alerts) -> Iterator[Alert]:
     """Yields the Kafka alerts. They never fire without Kafka, because their metrics do not exist then."""
-    waiting = "sum by (queue) (kafka_consumer_lag)"
+    waiting = f'sum by (queue) (kafka_consumer_lag{{namespace="{namespaces.EVENTS}"}})'
     saved = "sum by (queue) (rate(batch_saved_total[5m]))"
     yield warning(
         name="EventsWait",
@@ -195,9 +224,12 @@ def events(settings: Alerts) -> Iterator[Alert]:
     )
 
 
-def brokers_alerts(brokers: int) -> Iterator[Alert]:
+def brokers_alerts(brokers: int, broker: str = "") -> Iterator[Alert]:
+    """``broker`` is the NAMESPACE/NAME of the brokers' Service. Other brokers may have the same ``job`` label."""
+    namespace, _, service = broker.partition("/")
+    own = (f'namespace="{namespace}"', f'service="{service}"') if broker else ()
     queues = len(queries.ALL_QUEUES)
-    yield from _missing_broker_alerts(BROKER, brokers, "scans wait in the outbox")
+    yield from _missing_broker_alerts(BROKER, brokers, "scans wait in the outbox", *own)
     yield critical(
         name="QueueWithoutLeader",
         expr=f"(count({messages_in(queries.ALL_QUEUES)}) or vector(0)) < {queues}",
@@ -205,7 +237,8 @@ def brokers_alerts(brokers: int) -> Iterator[Alert]:
         summary="Only {{ $value }} queues report metrics",
         description=f"There should be {queues} queues. The others have no leader or were deleted.",
     )
-    yield from _resource_alarm_alerts("", "Scans wait in the outbox.")
+    yield from _resource_alarm_alerts(BROKER, "Scans wait in the outbox.", *own)
+    yield from _resource_warning_alerts(BROKER, *own)
 
 
 MINUTES = "2m"

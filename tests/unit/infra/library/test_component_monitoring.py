@@ -54,6 +54,7 @@ def record_monitored(has_prometheus: bool = True) -> Recording:
             queues = [
                 eco2.Queue(name="orders", retry_after="1m", policy={"max-length": 100}),
                 eco2.Queue(name="log", type="stream"),
+                eco2.Queue(name="exports", policy={"consumer-timeout": 7_200_000}),
             ]
             eco2.Vhost("shop", broker=eco2.RabbitMQ.existing("mq", namespace="mq", cluster=cluster), queues=queues)
 
@@ -90,6 +91,10 @@ def vhost_contents(name: str, total: str, unacked: str = "0x20", unit: str = "")
     return [vhost_queue(name, f"messages{unit}", total), vhost_queue(name, f"messages_unacked{unit}", unacked)]
 
 
+def vhost_progress(name: str, unacked: str, acked: str) -> list[dict[str, str]]:
+    return [vhost_queue(name, "messages_unacked", unacked), vhost_queue(name, "messages_acked_total", acked)]
+
+
 def brokers(metric: str, *values: str, name: str = "mq") -> list[dict[str, str]]:
     return [series(metric, value, job=f"{name}/{name}/brokers", pod=str(pod)) for pod, value in enumerate(values)]
 
@@ -106,6 +111,7 @@ def certificate(days: int, namespace: str) -> list[dict[str, str]]:
     return [series("certmanager_certificate_expiration_timestamp_seconds", f"{days * 86400}x90", namespace=namespace)]
 
 
+STUCK = "VhostConsumersStuck"
 UNCONSUMED = "CeleryQueueWithoutConsumers"
 TOO_LONG = "CeleryQueueTooLong"
 MISSING = "CeleryQueueMissing"
@@ -117,6 +123,22 @@ CASES = {
         given=[*vhost_contents("orders", "3x20"), vhost_queue("orders", "consumers", "1x2 0x17")],
         silent=[2, 7],
         fires=[9],
+    ),
+    "a vhost's consumer hangs": AlertCase(
+        alert=STUCK, given=vhost_progress("orders", "1x40", "0+60x5 300x35"), silent=[5, 19], fires=[23]
+    ),
+    "a vhost's consumer hangs on its first message": AlertCase(
+        alert=STUCK, given=vhost_progress("orders", "250x40", "0x40"), fires=[17]
+    ),
+    "a slow consumer acknowledges every ten minutes": AlertCase(
+        alert=STUCK, given=vhost_progress("orders", "1x40", "0x9 1x9 2x9 3x9"), silent=[9, 19, 29, 39]
+    ),
+    "an idle consumer": AlertCase(alert=STUCK, given=vhost_progress("orders", "0x40", "7x40"), silent=[39]),
+    "a queue with its own consumer timeout": AlertCase(
+        alert=STUCK, given=vhost_progress("exports", "1x40", "7x40"), silent=[39]
+    ),
+    "the broker counts no acknowledgements": AlertCase(
+        alert=STUCK, given=[vhost_queue("orders", "messages_unacked", "1x40")], silent=[39]
     ),
     "a vhost's backlog of delayed messages": AlertCase(
         alert="VhostQueueTooLong",
@@ -147,6 +169,7 @@ CASES = {
         alert="VhostQueueMissing",
         given=[
             *(vhost_queue(name, "messages", "0x20") for name in ("orders", "dlq.orders", "log")),
+            *(vhost_queue(name, "messages", "0x20") for name in ("exports", "dlq.exports")),
             vhost_queue("retry.orders", "messages", "0x5 stale"),
         ],
         silent=[5, 10],
@@ -227,6 +250,24 @@ CASES = {
     ),
     "a memory alarm": AlertCase(alert="MemoryAlarm", given=brokers(MEMORY, "0x5 1x5"), silent=[4], fires=[7]),
     "a disk alarm": AlertCase(alert="DiskAlarm", given=brokers(DISK, "0x5 1x5"), silent=[4], fires=[7]),
+    "memory near the alarm": AlertCase(
+        alert="BrokerMemoryHigh",
+        given=[
+            *brokers("rabbitmq_process_resident_memory_bytes", "10x20", "70x5 90x15"),
+            *brokers("rabbitmq_resident_memory_limit_bytes", "100x20", "100x20"),
+        ],
+        silent=[5, 10],
+        fires=[12],
+    ),
+    "a disk near the alarm": AlertCase(
+        alert="BrokerDiskLow",
+        given=[
+            *brokers("rabbitmq_disk_space_available_bytes", "900x20", "900x5 110x15"),
+            *brokers("rabbitmq_disk_space_available_limit_bytes", "100x20", "100x20"),
+        ],
+        silent=[5, 10],
+        fires=[12],
+    ),
     "another cluster's alarm": AlertCase(alert="DiskAlarm", given=brokers(DISK, "1x10", name="other"), silent=[9]),
     "a certificate that ends": AlertCase(alert="CertificateEnds", given=certificate(13, "mq"), silent=[30], fires=[65]),
     "another cluster's certificate": AlertCase(alert="CertificateEnds", given=certificate(13, "other"), silent=[65]),

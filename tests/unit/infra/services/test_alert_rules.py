@@ -3,6 +3,7 @@
 ``make test-cluster`` fetches promtool.
 """
 
+import functools
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -15,7 +16,7 @@ import yaml
 
 from app import topology
 from infra.services.monitoring.queries import ALL_QUEUES, ARCHIVES
-from tests.unit.conftest import Recording
+from tests.unit.conftest import Recording, run_stack
 
 PROMTOOL = Path(sys.executable).with_name("promtool")
 VISION = topology.VISION.queue
@@ -33,9 +34,9 @@ def series(metric: str, values: str, **labels: str) -> dict[str, str]:
     return {"series": f"{metric}{{{pairs}}}", "values": values}
 
 
-def queue(name: str, values: str, what: str = "", broker: str = "0") -> dict[str, str]:
+def queue(name: str, values: str, what: str = "", instance: str = "0") -> dict[str, str]:
     metric = f"rabbitmq_detailed_queue_messages{what}"
-    return series(metric, values, vhost=topology.VHOST, queue=name, job="rabbitmq-queues", instance=broker)
+    return series(metric, values, vhost=topology.VHOST, queue=name, job="rabbitmq-queues", instance=instance)
 
 
 def consumers(name: str, values: str) -> dict[str, str]:
@@ -67,7 +68,36 @@ def response_series(status_class: str, values: str) -> dict[str, str]:
 
 
 def waiting_events(values: str, saved: str) -> list[dict[str, str]]:
-    return [series("kafka_consumer_lag", values, queue=REWARD), series("batch_saved_total", saved, queue=REWARD)]
+    lag = series("kafka_consumer_lag", values, queue=REWARD, namespace="events")
+    return [lag, series("batch_saved_total", saved, queue=REWARD)]
+
+
+def broker(metric: str, values: str, **labels: str) -> dict[str, str]:
+    own = {"job": "rabbitmq", "namespace": "rabbitmq", "service": "eco2-rabbitmq", "pod": "a"}
+    return series(metric, values, **own | labels)
+
+
+def other_brokers(metric: str, values: str) -> list[dict[str, str]]:
+    return [broker(metric, values, namespace="theirs"), broker(metric, values, service="theirs")]
+
+
+def memory(used: str, **labels: str) -> list[dict[str, str]]:
+    return [
+        broker("rabbitmq_process_resident_memory_bytes", used, **labels),
+        broker("rabbitmq_resident_memory_limit_bytes", "1000x200", **labels),
+    ]
+
+
+def disk(free: str, **labels: str) -> list[dict[str, str]]:
+    """The alarm starts at 3000, as it does at 3 GiB by default."""
+    return [
+        broker("rabbitmq_disk_space_available_bytes", free, **labels),
+        broker("rabbitmq_disk_space_available_limit_bytes", "3000x200", **labels),
+    ]
+
+
+def certificate(days: int, **labels: str) -> dict[str, str]:
+    return series("certmanager_certificate_expiration_timestamp_seconds", f"{days * 86400}x90", **labels)
 
 
 CASES = {
@@ -147,7 +177,7 @@ CASES = {
     ),
     "the same queue told by two brokers counts once": AlertCase(
         alert="TooManyUnacked",
-        given=[queue(VISION, "900x20", "_unacked", broker) for broker in "012"],
+        given=[queue(VISION, "900x20", "_unacked", instance) for instance in "012"],
         silent=[19],
     ),
     "a queue that nobody consumes": AlertCase(
@@ -247,13 +277,34 @@ CASES = {
         silent=[19],
     ),
     "a broker that is away for three minutes": AlertCase(
-        alert="BrokerDown", given=[series("up", "1x3 0x3 1x10", job="rabbitmq")], silent=[5, 7]
+        alert="BrokerDown", given=[broker("up", "1x3 0x3 1x10")], silent=[5, 7]
     ),
-    "a broker that stays away": AlertCase(
-        alert="BrokerDown", given=[series("up", "1x3 0x10", job="rabbitmq")], silent=[7], fires=[10]
-    ),
+    "a broker that stays away": AlertCase(alert="BrokerDown", given=[broker("up", "1x3 0x10")], silent=[7], fires=[10]),
     "no broker, and none that is known of": AlertCase(alert="NoMajority", given=[], silent=[0], fires=[2]),
-    "a broker that answers": AlertCase(alert="NoMajority", given=[series("up", "1x10", job="rabbitmq")], silent=[9]),
+    "a broker that answers": AlertCase(alert="NoMajority", given=[broker("up", "1x10")], silent=[9]),
+    "other brokers make no majority": AlertCase(alert="NoMajority", given=other_brokers("up", "1x10"), fires=[2]),
+    "other brokers replace none": AlertCase(alert="BrokerDown", given=other_brokers("up", "1x10"), fires=[6]),
+    "other brokers' alarms": AlertCase(
+        alert="DiskAlarm", given=other_brokers("rabbitmq_alarms_free_disk_space_watermark", "1x10"), silent=[9]
+    ),
+    "memory stays near the alarm": AlertCase(
+        alert="BrokerMemoryHigh", given=memory("700x5 850x20"), silent=[5, 10], fires=[12]
+    ),
+    "memory peaks briefly": AlertCase(alert="BrokerMemoryHigh", given=memory("300x5 950x3 300x9"), silent=[9, 12]),
+    "another broker's memory": AlertCase(
+        alert="BrokerMemoryHigh", given=memory("950x20", namespace="theirs"), silent=[19]
+    ),
+    "a disk stays near the alarm": AlertCase(alert="BrokerDiskLow", given=disk("3500x20"), silent=[4], fires=[6]),
+    "a disk fills in 140 minutes": AlertCase(
+        alert="BrokerDiskLow", given=disk("10000-50x140"), silent=[15], fires=[30]
+    ),
+    "the write-ahead log grows and is truncated": AlertCase(
+        alert="BrokerDiskLow", given=disk("9700-50x10 " * 6), silent=[8, 10, 21, 32, 60]
+    ),
+    "a burst on a large disk": AlertCase(
+        alert="BrokerDiskLow", given=disk("50000-1000x10 40000x30"), silent=[8, 12, 30]
+    ),
+    "the smallest disk is empty": AlertCase(alert="BrokerDiskLow", given=disk("3900x20"), silent=[19]),
     "a queue that no broker tells of": AlertCase(
         alert="QueueWithoutLeader",
         given=[queue(name, "0x5 _x10" if name == VISION else "0x15") for name in ALL_QUEUES],
@@ -265,13 +316,13 @@ CASES = {
     ),
     "a memory alarm": AlertCase(
         alert="MemoryAlarm",
-        given=[series("rabbitmq_alarms_memory_used_watermark", "0x5 1x5", pod="a")],
+        given=[broker("rabbitmq_alarms_memory_used_watermark", "0x5 1x5")],
         silent=[4],
         fires=[7],
     ),
     "a disk alarm": AlertCase(
         alert="DiskAlarm",
-        given=[series("rabbitmq_alarms_free_disk_space_watermark", "0x5 1x5", pod="a")],
+        given=[broker("rabbitmq_alarms_free_disk_space_watermark", "0x5 1x5")],
         silent=[4],
         fires=[7],
     ),
@@ -304,22 +355,27 @@ CASES = {
         computed_every=5,
     ),
     "a certificate that nobody renews": AlertCase(
+        alert="CertificateEnds", given=[certificate(13, namespace="rabbitmq")], silent=[30], fires=[65]
+    ),
+    "a certificate whose namespace Prometheus has renamed": AlertCase(
         alert="CertificateEnds",
-        given=[
-            series("certmanager_certificate_expiration_timestamp_seconds", f"{13 * 86400}x90", namespace="rabbitmq")
-        ],
-        silent=[30],
+        given=[certificate(13, namespace="cert-manager", exported_namespace="rabbitmq")],
         fires=[65],
     ),
+    "another namespace's certificate": AlertCase(
+        alert="CertificateEnds", given=[certificate(13, namespace="rabbitmq", exported_namespace="shop")], silent=[65]
+    ),
     "a certificate of a month": AlertCase(
-        alert="CertificateEnds",
-        given=[
-            series("certmanager_certificate_expiration_timestamp_seconds", f"{30 * 86400}x90", namespace="rabbitmq")
-        ],
-        silent=[85],
+        alert="CertificateEnds", given=[certificate(30, namespace="rabbitmq")], silent=[85]
     ),
     "something that does not answer": AlertCase(
-        alert="TargetDown", given=[series("up", "1x3 0x10", job="authz")], silent=[7], fires=[10]
+        alert="TargetDown", given=[series("up", "1x3 0x10", job="authz", namespace="auth")], silent=[7], fires=[10]
+    ),
+    "another application's target": AlertCase(
+        alert="TargetDown", given=[series("up", "0x10", job="authz", namespace="theirs")], silent=[9]
+    ),
+    "another application's consumer lag": AlertCase(
+        alert="EventsWait", given=[series("kafka_consumer_lag", "9000x20", namespace="theirs")], silent=[19]
     ),
 }
 
@@ -362,6 +418,42 @@ def test_every_alert_has_firing_and_silent_case(dev: Recording) -> None:
 @pytest.mark.parametrize("name", CASES)
 def test_alert_fires_only_when_expected(name: str, dev: Recording, tmp_path: Path) -> None:
     run_alert_case(CASES[name], spec(dev)["groups"], tmp_path)
+
+
+@functools.cache
+def shared_prometheus_groups() -> list[dict[str, Any]]:
+    return list(spec(run_stack("prod", monitoringOperator=False, highAvailability=True))["groups"])
+
+
+def test_alerts_on_shared_prometheus_have_the_namespace_of_their_rules() -> None:
+    """An AlertmanagerConfig in that namespace then receives them all."""
+    rules = [rule for group in shared_prometheus_groups() for rule in group["rules"]]
+    assert {rule["labels"]["namespace"] for rule in rules if "alert" in rule} == {"eco2-monitoring"}
+    assert not any("labels" in rule for rule in rules if "record" in rule)
+
+
+@pytest.mark.privileged
+@pytest.mark.parametrize(
+    ("name", "target_namespace"),
+    [
+        ("a scan's dead letter", ""),
+        ("something that does not answer", "auth"),
+        ("a certificate whose namespace Prometheus has renamed", "rabbitmq"),
+    ],
+)
+def test_alert_on_shared_prometheus_keeps_target_namespace(name: str, target_namespace: str, tmp_path: Path) -> None:
+    labels = f'namespace="eco2-monitoring",target_namespace="{target_namespace}"'
+    run_alert_case(CASES[name], shared_prometheus_groups(), tmp_path, labels)
+
+
+@pytest.mark.privileged
+def test_other_redis_on_shared_prometheus_is_no_primary(tmp_path: Path) -> None:
+    given = [
+        series("redis_instance_info", values, job="redis", role="master", namespace=namespace)
+        for namespace, values in {"redis": "1x5 stale", "theirs": "1x20"}.items()
+    ]
+    case = AlertCase(alert="RedisWithoutPrimary", given=given, silent=[5], fires=[8])
+    run_alert_case(case, shared_prometheus_groups(), tmp_path)
 
 
 def run_alert_case(case: AlertCase, groups: Sequence[dict[str, Any]], tmp_path: Path, where: str = "") -> None:
