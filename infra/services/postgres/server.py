@@ -11,7 +11,7 @@ from ...config.settings import Postgres as PostgresSettings
 from ...library._changes import Change, describe_object, get_value_at_path
 from ...library.kubernetes._hooks import Inputs, create_before_update_hook
 from ...library.kubernetes.credentials import plain_env, secret_env
-from ...library.kubernetes.probes import by_script
+from ...library.kubernetes.probes import by_connection, by_script
 from ...library.kubernetes.resources import requirements
 from ...library.kubernetes.security import APP_UID, container_context
 from ...library.postgres._spec import major_version_from_tag
@@ -112,11 +112,11 @@ def container(args: PostgresArgs) -> core.ContainerArgs:
         ),
         resources=requirements(args.settings.resources),
         security_context=container_context(),
-        startup_probe=by_script(TAKES_CONNECTIONS, every=2, failures=300),
+        # PostgreSQL listens during a crash recovery, however long that takes. A restart would only repeat it.
+        startup_probe=by_connection(PORT, every=2, failures=300),
+        liveness_probe=by_connection(PORT, every=20, failures=30),
         # No other pod can take over, so a slow server stays in its Service.
         readiness_probe=by_script(TAKES_CONNECTIONS, every=10, failures=30),
-        # A restart would repeat a crash recovery, so this probe waits as long as the startup probe.
-        liveness_probe=by_script(TAKES_CONNECTIONS, every=20, failures=30),
         # On SIGTERM, PostgreSQL would wait for all clients to disconnect.
         lifecycle=core.LifecycleArgs(pre_stop=core.LifecycleHandlerArgs(exec_=core.ExecActionArgs(command=STOP))),
         volume_mounts=[
@@ -132,7 +132,7 @@ def container(args: PostgresArgs) -> core.ContainerArgs:
 
 STOP = ["pg_ctl", "stop", "--mode=fast", "--no-wait", "--silent"]
 TAKES_CONNECTIONS = 'set -- /usr/lib/postgresql/*/bin; PATH="$1:$PATH"; exec pg_isready --quiet --timeout=8'
-"""The probes' script. It must start no child process, not even a subshell.
+"""The readiness probe's script. It must start no child process, not even a subshell.
 
 PostgreSQL is process 1, so it inherits the children of a probe that times out. If one of them fails or is killed,
 PostgreSQL takes it for a crashed backend, and drops all connections to recover.

@@ -18,7 +18,7 @@ def test_slow_single_store_stays_in_service_and_is_not_restarted(store: str, eac
     startup, readiness, liveness = (server[f"{kind}Probe"] for kind in ("startup", "readiness", "liveness"))
     assert seconds_until_failure(readiness) >= 300
     assert seconds_until_failure(liveness) >= seconds_until_failure(startup)
-    assert min(probe["timeoutSeconds"] for probe in (startup, readiness, liveness)) >= 10
+    assert min(probe["timeoutSeconds"] for probe in (startup, readiness, liveness) if "exec" in probe) >= 10
 
 
 def test_slow_postgres_primary_is_not_replaced_within_a_minute() -> None:

@@ -115,6 +115,7 @@ def test_probes_tolerate_crash_recovery(each_stack: Recording) -> None:
     probed = container(each_stack)
     for probe in (probed["startupProbe"], probed["livenessProbe"]):
         assert probe["periodSeconds"] * probe["failureThreshold"] >= 600
+        assert "tcpSocket" in probe, "pg_isready fails during a recovery"
 
 
 def test_standalone_postgres_has_one_pod(each_stack: Recording) -> None:
