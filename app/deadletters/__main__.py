@@ -1,7 +1,6 @@
 """Lists, inspects, requeues, archives, restores and purges dead letters."""
 
 import argparse
-import json
 import logging
 import re
 import signal
@@ -12,15 +11,19 @@ from collections.abc import Iterable, Sequence
 from contextlib import closing
 from datetime import datetime, timedelta
 from enum import IntEnum
+from operator import attrgetter
 from typing import Any, NoReturn
 
 from redis.exceptions import RedisError
 
-from app.deadletters.actions import ACTIONS, Action, Page, queues_to_search, select_messages
+from app.deadletters._printing import format_json
+from app.deadletters._selection import REASONS, Selection, SelectionError, choose_for_listing, describe_dry_run
+from app.deadletters.actions import ACTIONS, Action, Page, Search, queues_to_search
 from app.deadletters.broker import BrokerUnavailable, Browse, NoSuchQueue, NotAllowed, connect_to_broker
 from app.deadletters.message import DeadLetter
 from app.settings import Settings
 from app.state.connection import connect_redis
+from app.state.record import Reason
 from app.state.reopening import ReopeningStore
 
 _EPILOG = """\
@@ -72,8 +75,10 @@ def _build_parser() -> argparse.ArgumentParser:
     filters = _Parser(add_help=False)
     filters.add_argument("--queue", metavar="NAME", help="only this work queue, dead-letter queue or archive")
     filters.add_argument("--task-id", metavar="ID", help="only messages of this scan")
-    filters.add_argument("--reason", help="only this reason: rejected, expired, delivery_limit, maxlen, unrouted")
-    filters.add_argument("--error", metavar="CODE", help="only scans whose status has this error.code")
+    filters.add_argument("--reason", choices=(*REASONS, "?"), help="only messages with this reason")
+    filters.add_argument(
+        "--error", metavar="CODE", choices=[code.value for code in Reason], help="only scans with this error.code"
+    )
     filters.add_argument("--older-than", metavar="AGE", type=_parse_age, help="minimum age, such as 90s, 15m, 6h or 2d")
     filters.add_argument("--newer-than", metavar="AGE", type=_parse_age, help="maximum age")
     archived = _Parser(add_help=False)
@@ -98,7 +103,13 @@ def _build_parser() -> argparse.ArgumentParser:
         action_parser = commands.add_parser(name, parents=parents, help=action.purpose, description=action.purpose)
         action_parser.set_defaults(archived=name == "restore")
         action_parser.add_argument("--all", action="store_true", help="select all messages; required without a filter")
-        action_parser.add_argument("--limit", type=_parse_count, help="maximum number of messages")
+        action_parser.add_argument("--limit", type=_parse_count, help="only this many of the oldest messages")
+        action_parser.add_argument(
+            "--selection",
+            metavar="CODE",
+            type=Selection.parse,
+            help="only the messages of the dry run that printed this",
+        )
         action_parser.add_argument("--yes", action="store_true", help="make the changes instead of a dry run")
     return parser
 
@@ -127,7 +138,7 @@ def main() -> ExitCode:
     try:
         with connect_to_broker(settings) as browse:
             return run_command(args, browse, scans, stopping)
-    except (BrokerUnavailable, NoSuchQueue, NotAllowed, RedisError) as error:
+    except (BrokerUnavailable, NoSuchQueue, NotAllowed, RedisError, SelectionError) as error:
         sys.stderr.write(f"failed: {error}\n")
         return ExitCode.REFUSED
 
@@ -148,15 +159,27 @@ def _stop_event_on_signal() -> threading.Event:
 
 def run_command(args: argparse.Namespace, browse: Browse, scans: ReopeningStore, stopping: threading.Event) -> ExitCode:
     """Runs a command. If ``stopping`` is set, the command ends after the current page."""
-    with closing(select_messages(args, browse, scans, stopping)) as pages:
-        if args.command in ACTIONS and args.yes:
-            done, refused = _run_action(ACTIONS[args.command], pages, scans)
-        else:
-            done = _print_messages(args, (letter for _, letters in pages for letter in letters), scans)
-            refused = 0
-    if refused or stopping.is_set():
+    search = Search(args, browse, scans, stopping)
+    try:
+        done, refused = _run_search(args, search, scans)
+    finally:
+        sys.stderr.writelines(f"warning: {gap}\n" for gap in search.gaps)
+    if refused or stopping.is_set() or (search.gaps and (args.command in ACTIONS or not done)):
         return ExitCode.REFUSED
     return ExitCode.DONE if done else ExitCode.NOTHING
+
+
+def _run_search(args: argparse.Namespace, search: Search, scans: ReopeningStore) -> tuple[int, int]:
+    """Returns the numbers of processed and refused messages."""
+    with closing(search.read_oldest() if args.command in ACTIONS else search.read()) as pages:
+        if args.command in ACTIONS and args.yes:
+            return _run_action(ACTIONS[args.command], pages, scans)
+        letters: Iterable[DeadLetter] = (letter for _, page in pages for letter in page)
+        if args.command not in ACTIONS:
+            letters, notice = choose_for_listing(letters, attrgetter("key"), args.limit, search.is_rest_large)
+            if notice:
+                sys.stderr.write(f"{notice}\n")
+        return _print_messages(args, letters, scans), 0
 
 
 def _run_action(action: Action, pages: Iterable[Page], scans: ReopeningStore) -> tuple[int, int]:
@@ -177,11 +200,13 @@ def _run_action(action: Action, pages: Iterable[Page], scans: ReopeningStore) ->
 def _print_messages(args: argparse.Namespace, letters: Iterable[DeadLetter], scans: ReopeningStore) -> int:
     """Prints the messages, or the dry-run plan for the first few. Returns the number of messages."""
     count = 0
+    keys = []
     for count, letter in enumerate(letters, start=1):
+        keys.append(letter.key)
         if args.command == "show":
             _print_line(_format_details(letter))
         elif args.command == "list" and args.json:
-            _print_line(json.dumps(_summary_fields(letter), ensure_ascii=False))
+            _print_line(format_json(_summary_fields(letter)))
         elif args.command == "list":
             _print_line(_format_row(letter) if count > 1 else f"{_HEADING}\n{_format_row(letter)}")
         elif count <= _PLANS_SHOWN:
@@ -191,6 +216,8 @@ def _print_messages(args: argparse.Namespace, letters: Iterable[DeadLetter], sca
     if args.command in ACTIONS:
         if count > _PLANS_SHOWN:
             _print_line(f"and {count - _PLANS_SHOWN} more")
+        if keys and not args.selection:
+            sys.stderr.write(f"{describe_dry_run(keys)}\n")
         _print_line(f"would {args.command} {count} letters: nothing is done without --yes")
     return count
 
@@ -221,7 +248,7 @@ def _format_details(letter: DeadLetter) -> str:
             body = {"base64": b64encode(letter.body).decode()}
     parts = {"properties": letter.properties, "headers": letter.headers, "body": body}
     document = _summary_fields(letter) | {"routing_key": letter.routing_key} | parts
-    return json.dumps(document, ensure_ascii=False, indent=2, default=_json_default)
+    return format_json(document, indent=2, default=_json_default)
 
 
 def _json_default(value: Any) -> str:

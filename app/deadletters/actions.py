@@ -5,11 +5,13 @@ import threading
 import time
 from argparse import Namespace
 from collections.abc import Callable, Generator, Iterator, Sequence
-from dataclasses import dataclass
+from contextlib import closing
+from dataclasses import dataclass, field
 
 from redis.exceptions import RedisError
 
 from app import topology
+from app.deadletters._selection import Chosen, choose_oldest, require_same_as_dry_run
 from app.deadletters.broker import (
     Browse,
     QueueBrowser,
@@ -26,6 +28,8 @@ PAGE_SIZE = 100
 """The number of messages that are read and moved together. A killed process leaves at most this many duplicates."""
 
 _PROGRESS_SECONDS = 2.0
+_FEW = 4000
+"""The number of messages that a listing reads beyond its limit to find the oldest."""
 
 Page = tuple[QueueBrowser, list[DeadLetter]]
 """The browser that can move a page's messages, and the selected messages, which may be none."""
@@ -128,29 +132,68 @@ def _list_queue_aliases(source: str) -> tuple[str, ...]:
     return source, topology.dead_letter_queue(source), topology.archive_queue(source)
 
 
-def select_messages(
-    args: Namespace, browse: Browse, scans: ReopeningStore, stopping: threading.Event
-) -> Generator[Page, None, None]:
-    """Yields the messages that match the arguments. If ``stopping`` is set, it ends after the current page."""
-    left = args.limit
-    knows_errors = True
-    for queue in queues_to_search(args):
-        with browse(queue) as browser:
-            seen = 0
-            told_at = time.monotonic()
-            for page in browser.pages(PAGE_SIZE):
-                if stopping.is_set():
+@dataclass
+class Search:
+    """Finds the messages that match the arguments. If ``stopping`` is set, it ends after the current page."""
+
+    args: Namespace
+    browse: Browse
+    scans: ReopeningStore
+    stopping: threading.Event
+    gaps: list[str] = field(default_factory=list)
+    """The reasons why some messages could not be read."""
+    _unread: int = 0
+    _knows_errors: bool = True
+
+    def is_rest_large(self) -> bool:
+        return self._unread > _FEW
+
+    def read(self) -> Generator[Page, None, None]:
+        """Yields all matches, regardless of the limit."""
+        browsers = [self.browse(queue) for queue in queues_to_search(self.args)]
+        self._unread = sum(browser.length for browser in browsers)
+        try:
+            for browser in browsers:
+                with browser:
+                    yield from self._read_queue(browser)
+                if self.stopping.is_set():
                     return
-                knows_errors = knows_errors and _look_up_errors(page, scans, is_needed=args.error is not None)
-                selected = [letter for letter in page if _is_selected(letter, args)][:left]
-                yield browser, selected
-                left = None if left is None else left - len(selected)
-                if left == 0:
-                    return
-                seen += len(page)
-                if time.monotonic() - told_at > _PROGRESS_SECONDS:
-                    told_at = time.monotonic()
-                    sys.stderr.write(f"{queue}: {seen} of {browser.length} messages checked\n")
+        finally:
+            self.gaps = [gap for browser in browsers for gap in browser.gaps]
+
+    def read_oldest(self) -> Generator[Page, None, None]:
+        """Yields the matches that an action selects. With a limit, it reads twice. Raises ``SelectionError``."""
+        selection = self.args.selection
+        if (limit := selection.count if selection else self.args.limit) is None:
+            yield from self.read()
+            return
+        keys = choose_oldest((letter.key for _, letters in self.read() for letter in letters), lambda key: key, limit)
+        if self.stopping.is_set():
+            return
+        if selection or self.args.yes:
+            require_same_as_dry_run(keys, selection, self.gaps)
+        gaps = [] if selection else self.gaps
+        chosen = Chosen(keys)
+        with closing(self.read()) as pages:
+            while chosen.missing and (page := next(pages, None)):
+                browser, letters = page
+                yield browser, [letter for letter in letters if chosen.take(letter.key)]
+        self.gaps = gaps if self.stopping.is_set() else gaps + chosen.list_gaps()
+
+    def _read_queue(self, browser: QueueBrowser) -> Iterator[Page]:
+        seen = 0
+        told_at = time.monotonic()
+        for page in browser.pages(PAGE_SIZE):
+            if self.stopping.is_set():
+                return
+            if self._knows_errors:
+                self._knows_errors = _look_up_errors(page, self.scans, is_needed=self.args.error is not None)
+            seen += len(page)
+            self._unread -= len(page)
+            yield browser, [letter for letter in page if _is_selected(letter, self.args)]
+            if time.monotonic() - told_at > _PROGRESS_SECONDS:
+                told_at = time.monotonic()
+                sys.stderr.write(f"{browser.queue}: {seen} of {browser.length} messages checked\n")
 
 
 def _look_up_errors(page: Sequence[DeadLetter], scans: ReopeningStore, *, is_needed: bool) -> bool:

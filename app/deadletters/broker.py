@@ -1,7 +1,6 @@
 """Browses dead-letter queues and republishes their messages without losing any."""
 
 import time
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -14,6 +13,7 @@ from kombu import Connection
 from kombu.exceptions import OperationalError
 
 from app import topology
+from app.deadletters._reading import Blocked, Reader, require_unblocked
 from app.deadletters.message import REPLAYS, REPLAYS_RUN, WORK_QUEUE, DeadLetter
 from app.messaging.broker import broker_connection, open_connection
 from app.messaging.confirms import Confirm, ConfirmChannel, Publication
@@ -21,16 +21,6 @@ from app.messaging.messages import DEATHS, DELIVERY_HEADERS
 from app.messaging.publishing import PUBLISHED_AT
 from app.settings import BrokerSettings
 from app.tracing.messages import with_trace_link
-
-_WINDOW = 1000
-"""The prefetch count of one consumer.
-
-basic.get is too slow on a quorum queue, where each unacknowledged message slows down the next call. With 30,000
-unacknowledged messages, it reads 100 per second, whereas consumers still read 10,000.
-"""
-
-_SILENCE_SECONDS = 5.0
-"""If no message arrives for this long, another consumer holds the remaining ones."""
 
 _EXCHANGES = {binding.queue: binding.exchange for binding in topology.BINDINGS if binding.routing_key == binding.queue}
 """For each queue, the exchange that routes only to it. The routing key is the queue's name."""
@@ -104,6 +94,8 @@ def _translate_broker_errors(complaint: str) -> Iterator[None]:
     """Converts access errors to ``NotAllowed``, and other connection errors to ``BrokerUnavailable``."""
     try:
         yield
+    except Blocked as error:
+        raise BrokerUnavailable(str(error)) from error
     except AccessRefused as error:
         raise NotAllowed(f"the broker refused access; check the user's password and permissions: {error}") from error
     except (OperationalError, AMQPError, OSError) as error:
@@ -126,6 +118,11 @@ class ConfirmingPublisher:
         return [_is_confirmed(confirm) for confirm in batch]
 
     @_translate_broker_errors("the broker does not answer")
+    def require_unblocked(self, publication: Publication) -> None:
+        """Raises ``BrokerUnavailable`` during an alarm, which would otherwise delay a copy and duplicate it."""
+        require_unblocked(self._connection, publication.exchange, publication.routing_key)
+
+    @_translate_broker_errors("the broker does not answer")
     def count(self, queue: str) -> tuple[int, int]:
         """Returns the queue's numbers of ready messages and consumers. Raises ``NoSuchQueue`` or ``NotAllowed``."""
         try:
@@ -145,69 +142,52 @@ def _is_confirmed(confirm: Confirm) -> bool:
 
 
 class QueueBrowser:
-    """A context manager that reads the ``length`` ready messages of a queue once, oldest first.
+    """A context manager that reads the ``length`` ready messages of a queue once.
 
     ``connection`` must have heartbeats disabled. It is not read while the caller is busy, so that deliveries do not
-    pile up in memory. The publisher uses another connection, so that confirms do not queue behind deliveries. On exit,
-    the broker returns all undeleted messages to their original positions.
+    pile up in memory. The publisher must use another connection. On exit, the broker takes back all undeleted messages.
     """
 
     def __init__(self, connection: Connection, publisher: ConfirmingPublisher, queue: str) -> None:
         self.queue = queue
         self.publisher = publisher
-        self.length, _ = publisher.count(queue)
-        self._connection = connection
-        self._room = 0
-        """The number of messages that can still be delivered before another consumer is needed."""
-        self._arrived: deque[Any] = deque()
+        self._reader = Reader(connection, [queue], publisher.count)
+        self._has_published = False
+        self.length = self._reader.unread
+        self.gaps = self._reader.gaps
+        """The reasons why some messages could not be read."""
 
-    @_translate_broker_errors("lost the connection to the broker")
     def __enter__(self) -> Self:
-        self._channel = self._connection.channel()
-        self._channel.auto_decode = False
-        # The limit applies to each consumer on the channel.
-        self._channel.basic_qos(0, _WINDOW, False)
         return self
 
     @_translate_broker_errors("lost the connection to the broker")
     def __exit__(self, *_: object) -> None:
-        # The broker confirms the close only after it has received the earlier acknowledgements.
-        self._channel.close()
+        self._reader.close()
 
     def pages(self, size: int) -> Iterator[list[DeadLetter]]:
         """Yields the messages in lists of ``size``. The last list may be shorter."""
-        letters = islice(iter(self._next_letter, None), self.length)
-        while page := list(islice(letters, size)):
-            yield page
+        letters = (DeadLetter.read(queue, message) for queue, message in self._reader)
+        with _translate_broker_errors("lost the connection to the broker"):
+            while page := list(islice(letters, size)):
+                yield page
 
     @_translate_broker_errors("lost the connection to the broker")
     def delete(self, letters: Iterable[DeadLetter]) -> None:
         """Removes the messages from the queue permanently."""
         for letter in letters:
-            self._channel.basic_ack(letter.delivery_tag)
-            self._room += 1
+            self._reader.delete(self.queue, letter.channel, letter.delivery_tag)
 
     def move(self, moves: Sequence[tuple[DeadLetter, Publication]]) -> list[bool]:
         """Publishes the copies, and deletes each original whose copy the broker confirms.
 
         Returns whether each message was moved. A message stays in place if its target queue is full.
         """
+        if moves and not self._has_published:
+            self.publisher.require_unblocked(moves[0][1])
+            self._has_published = True
         taken = self.publisher.publish([publication for _, publication in moves])
         self.delete(letter for (letter, _), is_taken in zip(moves, taken, strict=True) if is_taken)
         return taken
-
-    @_translate_broker_errors("lost the connection to the broker")
-    def _next_letter(self) -> DeadLetter | None:
-        if not self._arrived and not self._room:
-            self._channel.basic_consume(self.queue, callback=self._arrived.append)
-            self._room += _WINDOW
-        while not self._arrived:
-            try:
-                self._connection.drain_events(timeout=_SILENCE_SECONDS)
-            except TimeoutError:
-                return None
-        self._room -= 1
-        return DeadLetter.read(self.queue, self._arrived.popleft())
 
 
 Browse = Callable[[str], QueueBrowser]

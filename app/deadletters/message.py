@@ -12,6 +12,7 @@ from pydantic import ValidationError
 
 from app import topology
 from app.character.rewards import RewardRequest
+from app.deadletters._selection import Key, build_key
 from app.events import RewardGranted, UnreadableEvent, read_event
 from app.messaging.messages import check_message
 from app.messaging.publishing import PUBLISHED_AT
@@ -50,6 +51,8 @@ class DeadLetter:
     properties: Mapping[str, Any]
     headers: Mapping[str, Any]
     routing_key: str
+    channel: Any = None
+    """The channel to which the delivery tag belongs."""
     delivery_tag: int = 0
     scan_error: str | None = None
     """The error code of the message's scan, if it was looked up."""
@@ -65,6 +68,7 @@ class DeadLetter:
             # py-amqp returns an empty body as a str.
             body=bytes(message.body or b""),
             routing_key=message.delivery_info["routing_key"],
+            channel=message.channel,
             delivery_tag=message.delivery_info["delivery_tag"],
         )
 
@@ -92,6 +96,10 @@ class DeadLetter:
             return time.replace(tzinfo=UTC)
         sent_at = self.headers.get(PUBLISHED_AT)
         return datetime.fromtimestamp(sent_at, UTC) if isinstance(sent_at, float) and 0 <= sent_at < 2**33 else None
+
+    @property
+    def key(self) -> Key:
+        return build_key(self.queue, self.died_at, self.task_id or "", self.body, self.properties, self.headers)
 
     @property
     def age(self) -> timedelta | None:

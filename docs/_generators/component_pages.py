@@ -71,12 +71,16 @@ If you lower `retry_after`, new retries wait behind the older ones, which keep t
 [`eco2 dead-letters`](../commands.md#eco2-dead-letters) reads `dlq.NAME` through a port-forward, as the broker's default
 user. It refuses if a policy limits that queue's deliveries, because reading could then delete messages.
 
+- `--queue NAME` selects the messages that failed in that queue, even if it shares its dead-letter queue with others.
+  `--queue dlq.NAME` selects the whole dead-letter queue.
 - `retry` sends a message only to the queue in which it failed, or to the one in `--to`.
 - The copy keeps its body, routing key, properties and headers, including your retry counter. It loses `user_id` and the
   broker's failure counts. RabbitMQ removes `expiration` from a dead letter.
 - A dead letter is deleted after the broker has confirmed its copy. If you interrupt the command, run it again. Its last
   messages may then arrive twice.
 - A dead letter stays if its queue is full, or if `to.NAME` does not lead to that queue alone. The exit code is then 2.
+  The command checks a `drop-head` queue for room before each batch, but other publishers can fill it in between.
+- During a memory or disk alarm, `retry` sends nothing and fails. The other actions work.
 
 ## Changes by hand
 

@@ -1,6 +1,7 @@
 """Queries a broker with RabbitMQ's CLI tools in its pod, where they need neither a password nor a certificate."""
 
 import json
+import re
 from dataclasses import dataclass
 from typing import Any
 
@@ -25,6 +26,18 @@ class BrokerPod:
         columns = ("source_name", "destination_kind", "destination_name")
         return list(self._query("list_bindings", f"--vhost={vhost}", *columns, "--formatter=json"))
 
+    def measure_quorum_queue(self, vhost: str, queue: str) -> tuple[int, int]:
+        """Returns the number of ready messages and their bytes. `list_queues` reports no bytes for a quorum queue."""
+        resource = f"rabbit_misc:r({_to_erlang_binary(vhost)}, queue, {_to_erlang_binary(queue)})"
+        program = (
+            f"{{ok, Queue}} = rabbit_amqqueue:lookup({resource}), "
+            "{ok, #{machine := State}, _} = ra:member_overview(amqqueue:get_pid(Queue)), "
+            "{maps:get(num_ready_messages, State), maps:get(enqueue_message_bytes, State)}."
+        )
+        if not (match := re.search(r"\{(\d+),\s*(\d+)\}", self._run("rabbitmqctl", "eval", program))):
+            raise ClusterError(f"{name_of(self.pod)} does not report the size of the queue {queue}.")
+        return int(match[1]), int(match[2])
+
     def export_definitions(self) -> Object:
         """Returns all vhosts, without internal exchanges and exclusive queues. Do not print it: it has credentials."""
         return dict(self._query("export_definitions", "-"))
@@ -38,6 +51,11 @@ class BrokerPod:
     def _run(self, *command: str) -> str:
         target = (f"--namespace={namespace_of(self.pod)}", name_of(self.pod), "--container=rabbitmq")
         return self.cluster.run("exec", *target, "--", *command, "--quiet", "--timeout=30")
+
+
+def _to_erlang_binary(text: str) -> str:
+    """Writes the bytes as numbers, so that no name can be read as code."""
+    return f"<<{','.join(map(str, text.encode()))}>>"
 
 
 def find_referenced_broker(obj: Object) -> str:

@@ -2,7 +2,7 @@
 
 import json
 import socket
-from base64 import b64encode
+from base64 import b64decode, b64encode
 from collections.abc import Iterator
 from contextlib import nullcontext
 from struct import pack
@@ -22,6 +22,7 @@ from eco2._cli.main import parser
 from eco2._engine.kubectl import ClusterClient
 from infra import Binding, Exchange, Queue, Vhost
 from tests.common.clients import ROOT, wait_for
+from tests.containers.alarms import disk_alarm
 from tests.containers.application import Application
 from tests.containers.vhosts import LiveVhost, open_vhost, take
 
@@ -86,7 +87,8 @@ class Shop(ClusterClient):
         self._capsys.readouterr()
         arguments = parser().parse_args(["dead-letters", *typed.split()])
         assert arguments.run(Checkout(ROOT), arguments) == code
-        return self._capsys.readouterr().out
+        output, self.errors = self._capsys.readouterr()
+        return output
 
     def compare(self) -> str:
         differences = find_differences(self.objects, self.objects, BrokerPod(self, POD).export_definitions())
@@ -96,16 +98,18 @@ class Shop(ClusterClient):
         self.vhost.http.request(method, f"/api/{section}/{self.vhost.vhost}/{path}", json=body).raise_for_status()
 
     def open_session(self):
-        return open_session(self.address, *self.login.values(), self.vhost.vhost, has_tls=False)
+        return open_session(self.address, *self.login.values(), self.vhost.vhost, ["invoices"], has_tls=False)
 
     def read_letters(self) -> list[Letter]:
         with self.open_session() as session:
-            return list(session.read(["invoices"]))
+            return list(session.read())
 
-    def add_dead_letters(self, count: int) -> None:
+    def add_dead_letters(self, count: int, body: str = "", **properties) -> None:
         channel = self.connection.channel()
         for number in range(count):
-            channel.basic_publish(amqp.Message("", message_id=str(number)), "dlq.invoices", "order.paid")
+            channel.basic_publish(
+                amqp.Message(body, message_id=str(number), **properties), "dlq.invoices", "order.paid"
+            )
         self.expect("dlq.invoices", count)
 
     def reject(self, queue: str = "invoices", *, dead_letters: int = 1) -> None:
@@ -192,7 +196,7 @@ def test_letters_stay_if_their_queue_is_full_or_unbound(shop: Shop) -> None:
     shop.expect("dlq.invoices", 3)
     shop.request("DELETE", "bindings", "e/to.invoices/q/invoices/~")
     with pytest.raises(CliError, match="NO_ROUTE"), shop.open_session() as session:
-        session.move([(letter, "to.invoices") for letter in session.read(["invoices"])])
+        session.move([(letter, "to.invoices") for letter in session.read()])
     shop.expect("dlq.invoices", 3)
 
 
@@ -231,6 +235,119 @@ def test_filter_and_retry_reach_the_end_of_a_long_queue(shop: Shop) -> None:
         shop.expect("dlq.invoices", left)
         shop.expect("invoices", 2500 - left)
     assert shop.dead_letters("list") == shop.dead_letters("show", code=1) == ""
+
+
+def list_ids(output: str) -> set[str]:
+    return {row.split()[1] for row in output.splitlines() if " -> " in row}
+
+
+def test_limit_and_selection_act_on_the_letters_of_the_dry_run(shop: Shop) -> None:
+    shop.deploy()
+    shop.add_dead_letters(600)
+    assert list_ids(shop.dead_letters("discard --all --limit 3")) == {"0", "1", "2"}
+    discard = f"discard --all --yes --selection {shop.errors.split()[-1]}"
+    # A partial read rotates the queue.
+    with shop.open_session() as session:
+        next(session.read())
+    assert shop.dead_letters(discard).endswith("Discarded: 3.\n")
+    with pytest.raises(CliError, match="nothing was changed"):
+        shop.dead_letters(discard)
+    shop.dead_letters("retry --all --limit 3 --yes")
+    assert {message["properties"]["message_id"] for message in shop.vhost.messages("invoices")} == {"3", "4", "5"}
+    assert {int(letter.summary["message_id"]) for letter in shop.read_letters()} == set(range(6, 600))
+
+
+def test_alarm_neither_hides_nor_duplicates_letters(shop: Shop, application: Application) -> None:
+    shop.deploy()
+    shop.add_dead_letters(3)
+    with disk_alarm(application):
+        with pytest.raises(CliError, match="alarm blocks all publishers"):
+            shop.dead_letters("retry --all --yes")
+        assert len(shop.read_letters()) == 3
+    wait_for("the alarm ends", lambda: shop.vhost.http.get("/api/health/checks/alarms").is_success)
+    with shop.open_session() as session:
+        session.move([(letter, "to.invoices") for letter in session.read()])
+    assert sorted(message["properties"]["message_id"] for message in shop.vhost.messages("invoices")) == list("012")
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"policy": {"max-length-bytes": 5500, "overflow": "drop-head"}},
+        pytest.param({"policy": {"max-length": 3, "overflow": "drop-head"}}, marks=pytest.mark.long),
+        pytest.param(
+            {"type": "classic", "arguments": {"x-max-length": 3, "x-overflow": "drop-head"}}, marks=pytest.mark.long
+        ),
+        pytest.param(
+            {"type": "classic", "policy": {"max-length-bytes": 5500, "overflow": "drop-head"}}, marks=pytest.mark.long
+        ),
+    ],
+)
+def test_retry_evicts_no_waiting_message(shop: Shop, options) -> None:
+    shop.deploy(**options)
+    shop.add_dead_letters(5, "x" * 500, application_headers={"note": "x" * 500})
+    shop.vhost.publish("to.invoices", "a", "live" * 750)
+    assert shop.dead_letters("retry --all --yes", code=2).count("would drop a waiting message") == 3
+    bodies = [b64decode(message["payload"]) for message in shop.vhost.messages("invoices")]
+    assert bodies == [b"live" * 750, b"x" * 500, b"x" * 500]
+    shop.expect("dlq.invoices", 3)
+
+
+def test_queue_filter_separates_queues_that_share_their_dead_letters(shop: Shop) -> None:
+    shop.deploy(Queue(name="refunds", policy={"dead-letter-exchange": "dlq.invoices"}))
+    for count, queue in enumerate(("refunds", "invoices"), start=1):
+        shop.vhost.publish(f"to.{queue}", "a", f"안녕 {queue}")
+        shop.reject(queue, dead_letters=count)
+    assert shop.dead_letters("discard --queue invoices --yes").endswith("Discarded: 1.\n")
+    assert '"body": "안녕 refunds"' in shop.dead_letters("show --queue refunds")
+
+
+@pytest.mark.long
+def test_dry_run_predicts_a_full_queue_and_a_misspelt_queue_is_refused(shop: Shop) -> None:
+    shop.deploy(policy={"max-length": 60, "overflow": "drop-head"})
+    shop.add_dead_letters(120)
+    assert shop.dead_letters("retry --all", code=2).endswith("Would send again: 60. Add --yes to do it.\n")
+    with pytest.raises(CliError, match="Choose from: invoices, mails"):
+        shop.dead_letters("list --queue invocies")
+
+
+@pytest.mark.long
+def test_short_list_downloads_little(shop: Shop) -> None:
+    shop.deploy()
+    shop.add_dead_letters(40, "x" * 500_000)
+    assert len(shop.dead_letters("list --limit 1").splitlines()) == 2
+    assert "too many dead letters to read them all" in shop.errors
+    # The broker marks each message that it has delivered before.
+    letters = shop.read_letters()
+    counts = [letter.properties.decode_headers() for letter in letters]
+    assert sum(any(headers.get(name) for name in ("x-delivery-count", "x-acquired-count")) for headers in counts) == 1
+
+
+@pytest.mark.long
+def test_letters_of_another_client_are_reported(shop: Shop) -> None:
+    shop.deploy()
+    shop.add_dead_letters(2)
+    with shop.connection.channel() as other:
+        with shop.open_session() as session:
+            other.basic_get("dlq.invoices")
+            assert len(list(session.read())) == 1
+        assert session.reader.gaps[0].startswith("1 of the messages in dlq.invoices did not arrive")
+        with pytest.raises(CliError, match="Nothing was changed"):
+            shop.dead_letters("discard --all --limit 1 --yes")
+        wait_for("the second letter returns", lambda: other.basic_get("dlq.invoices"))
+        assert shop.dead_letters("list", code=2) == ""
+        assert "another client is reading dlq.invoices" in shop.errors
+    shop.expect("dlq.invoices", 2)
+
+
+@pytest.mark.long
+def test_reading_keeps_the_order_and_discard_empties_a_long_queue(shop: Shop) -> None:
+    shop.deploy()
+    shop.add_dead_letters(3000)
+    for _ in range(3):
+        assert [int(letter.summary["message_id"]) for letter in shop.read_letters()] == list(range(3000))
+    assert shop.dead_letters("discard --all --yes").endswith("Discarded: 3000.\n")
+    shop.expect("dlq.invoices", 0)
 
 
 def test_doctor_reports_changes_by_hand(shop: Shop) -> None:

@@ -1,1 +1,1 @@
-"""`eco2 dead-letters`: lists and retries the dead letters of Eco², a ``CeleryApp`` or a ``Vhost``."""
+"""`eco2 dead-letters`: lists, retries and discards the dead letters of Eco², a ``CeleryApp`` or a ``Vhost``."""

@@ -17,6 +17,10 @@ from infra.library.celery._checks import LAUNCHER_FOLDER
 
 _ECO2 = "eco2"
 _ECO2_WORKER = ("scan", "reward-worker")
+_ECO2_ACTIONS = {"retry": "requeue", "discard": "purge"}
+_EARLIER_RELEASE = re.compile(
+    "No such command '(letters|discard)'|(No such option|unrecognized arguments):? '?--selection"
+)
 _KUBECTL_EXIT = re.compile(r"(?m)^command terminated with exit code \d+\n")
 
 
@@ -55,7 +59,7 @@ def run_in_app(cluster: ClusterClient, candidates: list[WorkerDeployment], argum
     if done.returncode == 1 and is_from_the_pod and not errors:
         sys.stderr.write(f"The app {workers.app} has no dead letters that match.\n")
         return int(arguments.action != "list")
-    if "No such command 'letters'" in errors:
+    if _EARLIER_RELEASE.search(errors):
         raise CliError(f"The pods of {workers.app} are from an earlier release of eco2. Run `pulumi up` first.")
     return done.returncode
 
@@ -92,7 +96,7 @@ def _choose_deployment(candidates: list[WorkerDeployment], app: str | None) -> W
 
 
 def _build_command(workers: WorkerDeployment, arguments: Namespace) -> list[str]:
-    command = ["requeue" if workers.is_eco2 and arguments.action == "retry" else arguments.action]
+    command = [_ECO2_ACTIONS.get(arguments.action, arguments.action) if workers.is_eco2 else arguments.action]
     supported = ECO2_OPTIONS if workers.is_eco2 else CELERY_OPTIONS
     for name, value in select_options(arguments, supported, f"The app {workers.app}").items():
         option = format_option(name)

@@ -6,7 +6,7 @@ from argparse import Namespace
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, read_environment
 from eco2._cli.dead_letters.apps import list_workers, run_in_app
-from eco2._cli.dead_letters.options import FILTERS
+from eco2._cli.dead_letters.options import check_options
 from eco2._cli.dead_letters.vhost_actions import run_in_vhost
 from eco2._cli.dead_letters.vhosts import choose_vhost, list_vhosts
 from eco2._cli.doctor.snapshot import namespaced_name
@@ -17,8 +17,7 @@ from eco2._engine.kubectl import ClusterClient, Object
 
 def run_action(checkout: Checkout, arguments: Namespace) -> int:
     """Returns the exit code. Raises ``CliError``."""
-    if arguments.action == "retry" and not arguments.all and not any(getattr(arguments, name) for name in FILTERS):
-        raise CliError("Choose the dead letters to retry with a filter such as --queue, or with --all.")
+    check_options(arguments)
     wants_vhost = arguments.vhost is not None or arguments.broker is not None
     if wants_vhost and arguments.app is not None:
         raise CliError("--app cannot be combined with --vhost or --broker.")

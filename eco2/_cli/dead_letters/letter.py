@@ -1,6 +1,5 @@
 """A dead letter of a ``Vhost``: where it failed, how it is printed, and what its copy keeps."""
 
-import json
 import math
 from base64 import b64encode
 from contextlib import suppress
@@ -11,6 +10,7 @@ from typing import Any
 
 from eco2._base.console import replace_control_characters
 from eco2._cli.dead_letters.properties import Properties
+from eco2._cli.dead_letters.shared import printing, selecting
 from infra.library.rabbitmq._queue_defaults import retry_queue
 
 _ROW = "{:<16}  {:<36}  {:<14}  {:<20}  {}"
@@ -24,6 +24,8 @@ _BROKER_HEADER_PREFIXES = (b"x-first-death-", b"x-last-death-")
 class Letter:
     owner: str
     """The queue whose dead-letter queue holds the message. Other queues can send their dead letters there too."""
+    channel: object = None
+    """The channel to which the delivery tag belongs."""
     delivery_tag: int
     delivery_key: str
     properties: Properties
@@ -62,12 +64,23 @@ class Letter:
             "routing_key": self.routing_key,
         }
 
+    @cached_property
+    def key(self) -> selecting.Key:
+        headers = {name.decode("latin-1"): value for name, value in self.properties.headers.items()}
+        name = self.summary["message_id"] or ""
+        return selecting.build_key(self.owner, self.died_at, name, self.body, self.properties.fields, headers)
+
+    @property
+    def size(self) -> int:
+        """The bytes of a copy. From RabbitMQ 4.3, a quorum queue also counts the properties towards its limit."""
+        return len(self.body) + len(self.copy_properties().encode())
+
     def format_row(self) -> str:
         return replace_control_characters(_ROW.format(*(value or "-" for value in self.summary.values())))
 
     def format_details(self) -> str:
         details = {"properties": self.properties.decode_fields(), "headers": self.properties.decode_headers()}
-        return json.dumps(_to_json({**self.summary, **details, "body": self.body}), indent=2)
+        return printing.format_json(_to_json({**self.summary, **details, "body": self.body}), indent=2)
 
     def copy_properties(self) -> Properties:
         """Drops the broker's counts of failures, and ``user_id``, which the broker accepts only from that user."""

@@ -5,17 +5,41 @@ from collections.abc import Collection
 from typing import Any
 
 from eco2._base.errors import CliError
+from eco2._cli.dead_letters.shared import selecting
 
+CHANGING_ACTIONS = ("retry", "discard")
 FILTERS = ("queue", "task_id", "reason", "task", "error", "newer_than", "message_id", "routing_key")
-_COMMON = ("queue", "reason", "limit", "all", "yes")
+_COMMON = ("queue", "reason", "limit", "all", "yes", "selection")
 ECO2_OPTIONS = (*_COMMON, "task_id", "error", "newer_than")
 CELERY_OPTIONS = (*_COMMON, "task_id", "task", "to")
 VHOST_OPTIONS = (*_COMMON, "message_id", "routing_key", "newer_than", "to")
+_NO_REASON = ("-", "?")
+"""What the apps print for an unknown reason."""
+
+
+def check_options(arguments: Namespace) -> None:
+    """Raises ``CliError`` for options that are wrong for every source."""
+    if arguments.reason not in (None, *selecting.REASONS, *_NO_REASON):
+        raise CliError(f"--reason must be one of {', '.join(selecting.REASONS)} (got {arguments.reason!r}).")
+    if arguments.action in CHANGING_ACTIONS:
+        if not arguments.all and not any(getattr(arguments, name) for name in FILTERS):
+            raise CliError(
+                f"Choose the dead letters to {arguments.action} with a filter such as --queue, or with --all."
+            )
+        parse_selection(arguments)
+
+
+def parse_selection(arguments: Namespace) -> selecting.Selection | None:
+    """Raises ``CliError``."""
+    try:
+        return None if arguments.selection is None else selecting.Selection.parse(arguments.selection)
+    except ValueError as error:
+        raise CliError(str(error)) from None
 
 
 def select_options(arguments: Namespace, supported: Collection[str], subject: str) -> dict[str, Any]:
     """Returns the options that the user has passed. Raises ``CliError`` for one that is not supported."""
-    values = {name: getattr(arguments, name, None) for name in (*FILTERS, "limit", "to", "all", "yes")}
+    values = {name: getattr(arguments, name, None) for name in (*FILTERS, "limit", "to", "all", "yes", "selection")}
     given = {name: value for name, value in values.items() if value is not None and value is not False}
     for name in given:
         if name not in supported:

@@ -1,55 +1,67 @@
-"""Lists, shows and retries the dead letters of a ``Vhost``'s queues."""
+"""Lists, shows, retries and discards the dead letters of a ``Vhost``'s queues."""
 
 import re
 from argparse import Namespace
-from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from itertools import islice
+from operator import attrgetter, itemgetter
 
 from eco2._base.console import say, say_to_stderr
 from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod
+from eco2._cli.dead_letters.capacity import COLUMNS, Capacity, find_capacity, list_settings
 from eco2._cli.dead_letters.letter import HEADING, Letter
-from eco2._cli.dead_letters.options import VHOST_OPTIONS, select_options
+from eco2._cli.dead_letters.options import CHANGING_ACTIONS, VHOST_OPTIONS, parse_selection, select_options
 from eco2._cli.dead_letters.session import Session
+from eco2._cli.dead_letters.shared import selecting
 from eco2._cli.dead_letters.vhosts import DeployedVhost
-from eco2._engine.kubectl import ClusterClient
+from eco2._engine.kubectl import ClusterClient, Object
 from infra.library.rabbitmq._dead_letters import dead_letter_queue
 from infra.library.rabbitmq._queue_defaults import inbound_exchange
 
-_DEFAULT_LIMITS = {"list": 100, "show": 1, "retry": None}
+_DEFAULT_LIMITS = {"list": 100, "show": 1}
 _BATCH = 50
 """How many retries wait for their confirms together. An interruption can duplicate those."""
 _AGE_UNITS = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
-_SOME_STAY = 2
+_TOTALS = {"retry": ("Would send again", "Sent again"), "discard": ("Would discard", "Discarded")}
+_INCOMPLETE = 2
+
+_Targets = Mapping[str, Capacity | None]
 
 
 def run_in_vhost(cluster: ClusterClient, vhost: DeployedVhost, arguments: Namespace) -> int:
     """Returns the exit code. Raises ``CliError``."""
-    options = select_options(arguments, VHOST_OPTIONS, f"The vhost {vhost.name}")
-    limit = options.get("limit", _DEFAULT_LIMITS[arguments.action])
-    if limit is not None and limit < 1:
-        raise CliError(f"--limit must be at least 1 (got {limit}).")
+    select_options(arguments, VHOST_OPTIONS, f"The vhost {vhost.name}")
+    if arguments.limit is not None and arguments.limit < 1:
+        raise CliError(f"--limit must be at least 1 (got {arguments.limit}).")
     max_age = None if arguments.newer_than is None else _parse_age(arguments.newer_than)
-    queues = _select_queues(vhost, arguments.queue)
     server = vhost.find_pod(cluster)
-    _require_unlimited_deliveries(server, vhost.name, queues)
-    targets = _list_targets(server, vhost.name, arguments.to) if arguments.action == "retry" else ()
-    with vhost.connect(server) as session:
-        letters = islice(_filter_letters(session.read(queues), arguments, max_age), limit)
-        if arguments.action == "retry":
-            done, left = _retry(session, letters, targets, arguments)
-        else:
-            done, left = _print_letters(letters, arguments.action), 0
+    listing = server.list_queues(vhost.name, *COLUMNS)
+    owners, failed_in = _select_queues(vhost, listing, arguments.queue)
+    _require_unlimited_deliveries(listing, vhost.name, owners)
+    targets = _list_targets(server, vhost.name, listing, arguments.to) if arguments.action == "retry" else {}
+    with vhost.connect(server, owners) as session:
+        letters = _filter_letters(session.read(), arguments, failed_in, max_age)
+        try:
+            if arguments.action in CHANGING_ACTIONS:
+                done, left = _change_letters(session, letters, targets, arguments)
+            else:
+                done, left = _print_letters(session, letters, arguments), 0
+        finally:
+            for gap in session.reader.gaps:
+                say_to_stderr(f"warning: {gap}")
     if not done and not left:
+        if session.reader.gaps:
+            return _INCOMPLETE
         say_to_stderr(f"The vhost {vhost.name} has no dead letters that match.")
         return int(arguments.action != "list")
-    if arguments.action == "retry":
-        say(f"Sent again: {done}." if arguments.yes else f"Would send again: {done}. Add --yes to do it.")
-    elif arguments.action == "list" and done == limit:
-        say_to_stderr(f"These are the first {limit}. Use --limit to see more.")
-    return _SOME_STAY if left else 0
+    if arguments.action not in CHANGING_ACTIONS:
+        return 0
+    planned, finished = _TOTALS[arguments.action]
+    say(f"{finished}: {done}." if arguments.yes else f"{planned}: {done}. Add --yes to do it.")
+    return _INCOMPLETE if left or (session.reader.gaps and not arguments.selection) else 0
 
 
 def _parse_age(text: str) -> timedelta:
@@ -58,15 +70,26 @@ def _parse_age(text: str) -> timedelta:
     return timedelta(**{_AGE_UNITS[text[-1]]: int(text[:-1])})
 
 
-def _select_queues(vhost: DeployedVhost, wanted: str | None) -> list[str]:
-    if queues := [queue for queue in vhost.queues if wanted in (None, queue, dead_letter_queue(queue))]:
-        return queues
+def _select_queues(
+    vhost: DeployedVhost, listing: Mapping[str, Object], wanted: str | None
+) -> tuple[Sequence[str], str | None]:
+    """Returns the owners of the dead-letter queues to read, and the queue in which a letter must have failed."""
+    owners = {dead_letter_queue(queue): queue for queue in vhost.queues}
+    if wanted is None:
+        return vhost.queues, None
+    if wanted in owners:
+        return [owners[wanted]], None
+    if wanted in vhost.queues:
+        return [wanted], wanted
+    exchanges = list_settings(listing.get(wanted, {}), "dead-letter-exchange")
+    if exchanges:
+        # Any other exchange can be bound to any of the dead-letter queues.
+        return [owners[exchanges[0]]] if len(exchanges) == 1 and exchanges[0] in owners else vhost.queues, wanted
     raise CliError(f"No Vhost declares a dead-letter queue for {wanted!r}. Choose from: {', '.join(vhost.queues)}.")
 
 
-def _require_unlimited_deliveries(server: BrokerPod, vhost: str, queues: Sequence[str]) -> None:
+def _require_unlimited_deliveries(listing: Mapping[str, Object], vhost: str, queues: Sequence[str]) -> None:
     """Reading a message counts as a delivery, and a quorum queue drops a message at its delivery limit."""
-    listing = server.list_queues(vhost, "effective_policy_definition")
     for name in map(dead_letter_queue, queues):
         if name not in listing:
             raise CliError(f"The vhost {vhost} lacks the queue {name}. Run `eco2 doctor`.")
@@ -77,7 +100,7 @@ def _require_unlimited_deliveries(server: BrokerPod, vhost: str, queues: Sequenc
             )
 
 
-def _list_targets(server: BrokerPod, vhost: str, required: str | None) -> list[str]:
+def _list_targets(server: BrokerPod, vhost: str, listing: Mapping[str, Object], required: str | None) -> _Targets:
     """Returns the queues whose inbound exchange leads to them and to nothing else."""
     destinations = defaultdict(set)
     bindings = server.list_bindings(vhost)
@@ -87,40 +110,95 @@ def _list_targets(server: BrokerPod, vhost: str, required: str | None) -> list[s
     targets = [name for name in names if destinations[inbound_exchange(name)] == {("queue", name)}]
     if required is not None and required not in targets:
         raise CliError(f"--to must be one of these queues (got {required!r}): {', '.join(targets)}.")
-    return targets
+    return {name: find_capacity(server, vhost, listing[name]) for name in targets if name in listing}
 
 
-def _filter_letters(letters: Iterator[Letter], arguments: Namespace, max_age: timedelta | None) -> Iterator[Letter]:
+def _filter_letters(
+    letters: Iterator[Letter], arguments: Namespace, queue: str | None, max_age: timedelta | None
+) -> Iterator[Letter]:
     now = datetime.now(UTC)
-    wanted = {name: getattr(arguments, name) for name in ("message_id", "reason", "routing_key")}
+    wanted = {name: getattr(arguments, name) for name in ("message_id", "reason", "routing_key")} | {"queue": queue}
     for letter in letters:
         is_recent = max_age is None or (letter.died_at is not None and now - letter.died_at < max_age)
         if is_recent and all(value in (None, letter.summary[name]) for name, value in wanted.items()):
             yield letter
 
 
-def _print_letters(letters: Iterator[Letter], action: str) -> int:
-    count = 0
-    for count, letter in enumerate(letters, start=1):
-        if action == "list" and count == 1:
-            say(HEADING)
-        say(letter.format_row() if action == "list" else letter.format_details())
-    return count
+def _print_letters(session: Session, letters: Iterator[Letter], arguments: Namespace) -> int:
+    limit = arguments.limit or _DEFAULT_LIMITS[arguments.action]
+    render: Callable[[Letter], str] = Letter.format_row if arguments.action == "list" else Letter.format_details
+    entries = ((letter.key, render(letter)) for letter in letters)
+    chosen, notice = selecting.choose_for_listing(entries, itemgetter(0), limit, session.reader.is_rest_large)
+    if arguments.action == "list" and chosen:
+        say(HEADING)
+    for _, text in chosen:
+        say(text)
+    if arguments.action == "list" and len(chosen) == limit:
+        say_to_stderr(f"These are the first {limit}. Use --limit to see more.")
+    if notice:
+        say_to_stderr(notice)
+    return len(chosen)
 
 
-def _retry(
-    session: Session, letters: Iterator[Letter], targets: Collection[str], arguments: Namespace
+def _change_letters(
+    session: Session, letters: Iterator[Letter], targets: _Targets, arguments: Namespace
 ) -> tuple[int, int]:
-    """Returns how many letters were sent, and how many stay."""
-    outcomes: Counter[bool] = Counter()
-    while batch := [(letter, arguments.to or letter.queue) for letter in islice(letters, _BATCH)]:
-        moves = [(letter, inbound_exchange(queue)) for letter, queue in batch if queue in targets]
-        refused = session.move(moves) if arguments.yes else []
-        for letter, queue in batch:
-            if queue not in targets:
-                problem = f"{inbound_exchange(queue)!r} must lead only to its queue; run `eco2 doctor`, or pass --to"
-            else:
-                problem = f"{queue} is full or unavailable" if letter in refused else ""
-            say(f"{letter.format_row()}  " + (f"stays: {problem}" if problem else f"-> {queue}"))
-            outcomes[not problem] += 1
-    return outcomes[True], outcomes[False]
+    """Returns how many letters were sent or discarded, and how many stay."""
+    letters = _apply_limit(session, letters, arguments)
+    keys = []
+    left = 0
+    while batch := list(islice(letters, _BATCH)):
+        if arguments.action == "retry":
+            left += _retry(session, batch, targets, arguments)
+        else:
+            _discard(session, batch, arguments)
+        keys += [letter.key for letter in batch]
+    if keys and not arguments.yes and not arguments.selection:
+        say_to_stderr(selecting.describe_dry_run(keys))
+    return len(keys) - left, left
+
+
+def _apply_limit(session: Session, letters: Iterator[Letter], arguments: Namespace) -> Iterator[Letter]:
+    selection = parse_selection(arguments)
+    if (limit := selection.count if selection else arguments.limit) is None:
+        return letters
+    chosen = selecting.choose_oldest(letters, attrgetter("key"), limit)
+    if arguments.yes or selection:
+        try:
+            selecting.require_same_as_dry_run([letter.key for letter in chosen], selection, session.reader.gaps)
+        except selecting.SelectionError as error:
+            raise CliError(str(error)) from None
+    return iter(chosen)
+
+
+def _discard(session: Session, batch: Sequence[Letter], arguments: Namespace) -> None:
+    for letter in batch:
+        # Print first, so that an interruption deletes no letter that the output lacks.
+        say(f"{letter.format_row()}  -> discard")
+        if arguments.yes:
+            session.delete(letter)
+
+
+def _retry(session: Session, batch: Sequence[Letter], targets: _Targets, arguments: Namespace) -> int:
+    """Returns how many letters stay."""
+    routes = [(letter, arguments.to or letter.queue) for letter in batch]
+    for queue, letter in {queue: letter for letter, queue in routes}.items():
+        # A dry run sends nothing, so a second count would forget what it has planned.
+        if (capacity := targets.get(queue)) and (arguments.yes or not capacity.is_measured):
+            capacity.update(session.count(queue)[0], letter.size)
+    plans = [(letter, queue, _reserve_place(letter, queue, targets)) for letter, queue in routes]
+    moves = [(letter, inbound_exchange(queue)) for letter, queue, problem in plans if not problem]
+    refused = session.move(moves) if arguments.yes else []
+    for letter, queue, problem in plans:
+        problem = f"{queue} is full or unavailable" if letter in refused else problem
+        say(f"{letter.format_row()}  " + (f"stays: {problem}" if problem else f"-> {queue}"))
+    return len(batch) - len(moves) + len(refused)
+
+
+def _reserve_place(letter: Letter, queue: str, targets: _Targets) -> str:
+    """Returns why the letter cannot be sent to the queue, or an empty string."""
+    if queue not in targets:
+        return f"{inbound_exchange(queue)!r} must lead only to its queue; run `eco2 doctor`, or pass --to"
+    if (capacity := targets[queue]) and not capacity.reserve(letter.size):
+        return f"{queue} is full, and would drop a waiting message"
+    return ""

@@ -32,7 +32,7 @@ class DeployedVhost:
         raise CliError(f"The broker {self.broker} has no ready pod. Run `eco2 doctor`.")
 
     @contextmanager
-    def connect(self, server: BrokerPod) -> Iterator[Session]:
+    def connect(self, server: BrokerPod, owners: Sequence[str]) -> Iterator[Session]:
         """Logs in as the broker's default user, with which the topology operator has declared the queues."""
         namespace, _, name = self.broker.partition("/")
         broker = server.cluster.get("rabbitmqclusters.rabbitmq.com", name, namespace) or {}
@@ -44,7 +44,7 @@ class DeployedVhost:
         has_tls = bool(broker["spec"].get("tls", {}).get("secretName"))
         with (
             forward_pod_port(server.cluster, server.pod, AMQPS_PORT if has_tls else AMQP_PORT) as address,
-            open_session(address, username, password, self.name, has_tls=has_tls) as session,
+            open_session(address, username, password, self.name, owners, has_tls=has_tls) as session,
         ):
             yield session
 

@@ -13,8 +13,9 @@ from .arguments import Beat, Worker
 from .web import Flower
 
 LAUNCHER = Path(__file__).with_name("_launcher")
-_DNS = Path(__file__).parents[3] / "app" / "runtime" / "_dns.py"
-"""The launcher shares this file with the application, whose image holds only the folder ``app``."""
+_APP = Path(__file__).parents[3] / "app"
+_SHARED = ("runtime/_dns.py", "deadletters/_printing.py", "deadletters/_reading.py", "deadletters/_selection.py")
+"""The launcher shares these files with the application, whose image holds only the folder ``app``."""
 PROBES = Port(name="probes", number=9001)
 UNBUFFERED = {"PYTHONUNBUFFERED": "1"}
 WEB_VARIABLES = {**UNBUFFERED, "XDG_RUNTIME_DIR": "/tmp"}
@@ -27,7 +28,8 @@ _STOP_SECONDS = 30
 
 
 def launcher_files() -> dict[str, str]:
-    files = {file.name: file for file in LAUNCHER.glob("*.py")} | {"eco2_dns.py": _DNS}
+    files = {file.name: file for file in LAUNCHER.glob("*.py")}
+    files |= {f"eco2{Path(name).name}": _APP / name for name in _SHARED}
     return {name: file.read_text(encoding="utf-8") for name, file in sorted(files.items())}
 
 

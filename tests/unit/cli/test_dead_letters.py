@@ -96,6 +96,11 @@ def test_retry_runs_requeue_in_reward_worker(eco2) -> None:
     )
 
 
+def test_discard_runs_purge_in_reward_worker(eco2) -> None:
+    assert eco2("discard --all --yes --selection 1-0123456789ab", *ECO2) == 0
+    assert eco2.called.endswith("app.deadletters purge --all --yes --selection=1-0123456789ab")
+
+
 def test_celery_app_command_runs_in_running_worker(eco2) -> None:
     eco2("list --app shop --task shop.add --limit 5", *ECO2, IDLE, SHOP, STAGING)
     assert eco2.called == (
@@ -129,7 +134,9 @@ def test_local_lab_overrides_current_context(eco2) -> None:
         ("list", [*vhost("a"), *vhost("b")], "Several vhosts .*: --vhost a, --vhost b"),
         ("list --vhost a", [*vhost("a"), *vhost("a", "new")], "--vhost a --broker mq/mq, --vhost a --broker mq/new"),
         ("list --broker mq/new", [*vhost("a"), *vhost("a", "new")], "mq/new has no ready pod"),
-        ("list --queue log", vhost("a"), "Choose from: invoices"),
+        ("discard --yes", [SHOP], "to discard with a filter"),
+        ("list --reason rejectd", ECO2, "--reason must be one of rejected, expired"),
+        ("discard --all --selection 3 --yes", vhost("a"), "the value that a dry run has printed"),
         ("list --limit 0", vhost("a"), "at least 1"),
         ("list --newer-than soon", vhost("a"), "must be an age"),
     ],
@@ -154,9 +161,19 @@ def test_empty_list_is_distinguished_from_failure(eco2, capsys, typed, errors, c
     assert capsys.readouterr().err == message
 
 
-def test_pods_of_an_earlier_release_need_an_update(eco2) -> None:
+@pytest.mark.parametrize(
+    "errors",
+    [
+        "Error: No such command 'letters'.",
+        "Error: No such command 'discard'.",
+        "Error: No such option: --selection",
+        "Error: No such option '--selection'.",
+        "python -m app.deadletters: unrecognized arguments: --selection=1-0123456789ab",
+    ],
+)
+def test_pods_of_an_earlier_release_need_an_update(eco2, errors) -> None:
     with pytest.raises(CliError, match="pulumi up"):
-        eco2("list", SHOP, errors="Error: No such command 'letters'.\n", code=2)
+        eco2("list", SHOP, errors=errors, code=2)
 
 
 def test_stack_selects_only_its_own_vhosts(eco2, monkeypatch) -> None:

@@ -1,8 +1,8 @@
 """Runs Celery's command line with the settings and probes that the app's pods need.
 
 The pods mount this folder from a ConfigMap, and run it with the image's Python (3.9 or later) and Celery. Its files
-import nothing else from this package. The ``eco2_`` prefix avoids collisions with the app's modules. ``eco2_dns`` is
-app/runtime/_dns.py, which ``launcher_files`` adds.
+import nothing else from this package. The ``eco2_`` prefix avoids collisions with the app's modules.
+``launcher_files`` adds some files of app/, such as app/runtime/_dns.py as ``eco2_dns``.
 """
 
 import importlib

@@ -1,4 +1,4 @@
-"""The commands that show dead letters and send them again. They need Celery, but do not import the user's app.
+"""The commands that show, retry and discard dead letters. They need Celery, but do not import the user's app.
 
 ``eco2 dead-letters`` runs ``letters`` in a worker's pod. ``dead-letters`` is the command of earlier releases.
 """
@@ -8,12 +8,16 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from itertools import islice
+from datetime import datetime, timezone
+from operator import itemgetter
 from typing import Any
 
 import click
+import eco2_printing  # type: ignore[import-not-found]
+import eco2_reading  # type: ignore[import-not-found]
+import eco2_selection  # type: ignore[import-not-found]
 import eco2_settings  # type: ignore[import-not-found]
 from celery import Celery
 
@@ -21,6 +25,7 @@ _UNROUTED = "unrouted"
 _BROKER_HEADER_PREFIXES = ("x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count")
 """The prefixes of the headers in which the broker counts deliveries and dead-letterings."""
 _LIMIT = click.IntRange(1, 10_000)
+_INCOMPLETE = 2
 _ROW = "{:<16}  {:<36}  {:<14}  {:<20}  {}"
 
 
@@ -33,13 +38,20 @@ class _DeadLetter:
         return (self.message.headers or {}).get(name)
 
     @property
+    def died_at(self) -> datetime | None:
+        """An unrouted message has no time, and its publisher can put anything into this header."""
+        with suppress(LookupError, TypeError, AttributeError):
+            time: datetime = self.get_header("x-death")[0]["time"].replace(tzinfo=timezone.utc)  # noqa: UP017
+            return time
+        return None
+
+    @property
     def summary(self) -> dict[str, str]:
-        deaths = self.get_header("x-death")
         facts = {
             "queue": self.queue,
             "task_id": self.get_header("id"),
             "reason": _UNROUTED if self.queue == _UNROUTED else self.get_header("x-last-death-reason"),
-            "died_at": deaths and f"{deaths[0]['time']:%Y-%m-%dT%H:%M:%SZ}",
+            "died_at": self.died_at and f"{self.died_at:%Y-%m-%dT%H:%M:%SZ}",
             "task": self.get_header("task"),
         }
         # A message must not be able to send control codes to a terminal.
@@ -49,21 +61,88 @@ class _DeadLetter:
         }
 
     @property
+    def key(self) -> Any:
+        properties = dict(self.message.properties)
+        headers = properties.pop("application_headers", None) or {}
+        name = str(self.get_header("id"))
+        return eco2_selection.build_key(self.queue, self.died_at, name, self.message.body, properties, headers)
+
+    @property
     def row(self) -> str:
         return _ROW.format(*self.summary.values())
 
     @property
     def body(self) -> Any:
         """Only JSON is decoded, because loading a pickle would run its code."""
-        body = self.message.body
-        with suppress(ValueError):
-            return json.loads(body)
-        return {"base64": b64encode(body.encode() if isinstance(body, str) else body).decode()}
+        with suppress(ValueError, RecursionError):
+            return json.loads(self.message.body)
+        return {"base64": b64encode(self.message.body).decode()}
 
-    def move_message(self, queue: str) -> None:
+    @property
+    def details(self) -> str:
+        parts = {"headers": self.message.headers, "body": self.body}
+        return str(eco2_printing.format_json({**self.summary, **parts}, indent=2, default=str))
+
+
+class _Search:
+    """Reads the dead letters that match. Those that are not deleted return to their queue when it is closed."""
+
+    def __init__(self, queues: list[str], wanted: dict[str, str | None]) -> None:
+        self.gaps: list[str] = []
+        self._sources = {f"dlq.{queue}": queue for queue in queues}
+        self._wanted = wanted
+        self._connection = Celery().connection_for_write()
+        self._reader: Any = None
+        self._publisher: Any = None
+
+    def __enter__(self) -> _Search:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for gap in self.gaps:
+            click.echo(f"warning: {gap}", err=True)
+        self._close_reader()
+
+    def read(self) -> Iterator[_DeadLetter]:
+        self._close_reader()
+        self._reader = eco2_reading.Reader(self._connection, self._sources, self._count)
+        self.gaps = self._reader.gaps
+        with self._explain_errors("The dead letters cannot be read"):
+            for source, message in self._reader:
+                letter = _DeadLetter(self._sources[source], message)
+                if all(value in (None, letter.summary[name]) for name, value in self._wanted.items()):
+                    yield letter
+
+    def is_rest_large(self) -> bool:
+        return bool(self._reader.is_rest_large())
+
+    def read_oldest(self, limit: int | None, selection: Any = None, *, is_dry_run: bool) -> Iterator[_DeadLetter]:
+        """With a limit, reads the queues twice. The bodies might not fit into the worker's memory."""
+        if (limit := selection.count if selection else limit) is None:
+            yield from self.read()
+            return
+        keys = eco2_selection.choose_oldest((letter.key for letter in self.read()), lambda key: key, limit)
+        if selection or not is_dry_run:
+            try:
+                eco2_selection.require_same_as_dry_run(keys, selection, self.gaps)
+            except eco2_selection.SelectionError as error:
+                raise click.ClickException(str(error)) from None
+        gaps = [] if selection else self.gaps
+        chosen = eco2_selection.Chosen(keys)
+        letters = self.read()
+        while chosen.missing and (letter := next(letters, None)):
+            if chosen.take(letter.key):
+                yield letter
+        self.gaps = gaps + chosen.list_gaps()
+
+    def delete(self, letter: _DeadLetter) -> None:
+        with self._explain_errors("The connection to the broker has failed"):
+            self._reader.delete(f"dlq.{letter.queue}", letter.message.channel, letter.message.delivery_tag)
+
+    def move(self, letter: _DeadLetter, queue: str) -> None:
         """Removes the letter only after the broker has confirmed its copy."""
-        message = self.message
-        target = eco2_settings.QUEUES[queue]
+        message = letter.message
+        route = {name: eco2_settings.QUEUES[queue][name] for name in ("exchange", "routing_key")}
         headers = {
             key: value for key, value in (message.headers or {}).items() if not key.startswith(_BROKER_HEADER_PREFIXES)
         }
@@ -71,39 +150,44 @@ class _DeadLetter:
         message.properties["application_headers"] = {**headers, "expires": None}
         message.properties.pop("expiration", None)
         try:
-            message.channel.basic_publish(message, exchange=target["exchange"], routing_key=target["routing_key"])
+            if self._publisher is None:
+                self._publisher = self._connection.clone()
+                eco2_reading.require_unblocked(self._publisher, **route)
+            self._publisher.default_channel.basic_publish(message, mandatory=True, **route)
+        except eco2_reading.Blocked as error:
+            raise click.ClickException(str(error)) from None
         except Exception as error:
             raise click.ClickException(
                 f"The queue {queue} did not accept the task, so it remains a dead letter: {error!r}"
             ) from None
-        message.channel.basic_ack(message.delivery_tag)
+        self.delete(letter)
 
+    def _count(self, source: str) -> tuple[int, int]:
+        with self._explain_errors(f"{source} cannot be read"):
+            # default_channel alone would try to connect forever.
+            self._connection.connect()
+            state = self._connection.default_channel.queue_declare(source, passive=True)
+        return state.message_count, state.consumer_count
 
-def _read_letters(queues: list[str]) -> Iterator[_DeadLetter]:
-    """Yields the oldest letters first. Those that are not moved return to their queue when the command ends."""
-    connection = Celery().connection_for_write()
-    context = click.get_current_context()
-    for queue in queues:
-        source = f"dlq.{queue}"
+    def _close_reader(self) -> None:
+        reader, self._reader = self._reader, None
+        if reader is not None:
+            with self._explain_errors("The connection to the broker has failed"):
+                reader.close()
+
+    @contextmanager
+    def _explain_errors(self, problem: str) -> Iterator[None]:
         try:
-            channel = connection.connect().channel()
-            context.call_on_close(channel.close)
-            # Count the messages first, so that a retried task that fails again is not read twice.
-            for _ in range(channel.queue_declare(source, passive=True).message_count):
-                if (message := channel.basic_get(source)) is None:
-                    break
-                yield _DeadLetter(queue, message)
-        except connection.connection_errors + connection.channel_errors as error:
-            raise click.ClickException(f"{source} cannot be read: {error}") from None
+            yield
+        except self._connection.connection_errors + self._connection.channel_errors as error:
+            raise click.ClickException(f"{problem}: {error}") from None
 
 
-def _select_letters(queue: str | None, **wanted: str | None) -> Iterator[_DeadLetter]:
+def _open_search(queue: str | None, **wanted: str | None) -> _Search:
     queues = [*eco2_settings.QUEUES, _UNROUTED]
     if queue is not None:
         queues = [_require_known_queue(queue.removeprefix("dlq."), queues)]
-    for letter in _read_letters(queues):
-        if all(value in (None, letter.summary[name]) for name, value in wanted.items()):
-            yield letter
+    return _Search(queues, wanted)
 
 
 def _require_known_queue(queue: str, queues: list[str]) -> str:
@@ -118,6 +202,17 @@ def _filter_options(command: Callable[..., None]) -> Callable[..., None]:
     return command
 
 
+def _change_options(command: Callable[..., None]) -> Callable[..., None]:
+    for option in (
+        click.option("--limit", type=_LIMIT),
+        click.option("--selection", type=eco2_selection.Selection.parse),
+        click.option("--all", "everything", is_flag=True),
+        click.option("--yes", is_flag=True),
+    ):
+        command = option(command)
+    return _filter_options(command)
+
+
 @click.group()
 def letters() -> None:
     """The part of `eco2 dead-letters` that runs in a pod."""
@@ -127,60 +222,94 @@ def letters() -> None:
 @_filter_options
 @click.option("--limit", type=_LIMIT, default=100)
 def _list(limit: int, **filters: Any) -> None:
-    count = 0
-    for count, letter in enumerate(islice(_select_letters(**filters), limit), start=1):
-        if count == 1:
-            click.echo(_ROW.format("QUEUE", "TASK ID", "REASON", "DIED AT", "TASK"))
-        click.echo(letter.row)
-    if count == limit:
+    rows = _render_letters(lambda letter: letter.row, limit, filters)
+    click.echo("\n".join([_ROW.format("QUEUE", "TASK ID", "REASON", "DIED AT", "TASK"), *rows]))
+    if len(rows) == limit:
         click.echo(f"These are the first {limit}. Use --limit to see more.", err=True)
-    _exit_if_none(count)
 
 
 @letters.command("show")
 @_filter_options
 @click.option("--limit", type=_LIMIT, default=1)
 def _show(limit: int, **filters: Any) -> None:
-    count = 0
-    for letter in islice(_select_letters(**filters), limit):
-        count += 1
-        parts = {"headers": letter.message.headers, "body": letter.body}
-        click.echo(json.dumps({**letter.summary, **parts}, indent=2, default=str))
-    _exit_if_none(count)
+    click.echo("\n".join(_render_letters(lambda letter: letter.details, limit, filters)))
+
+
+def _render_letters(render: Callable[[_DeadLetter], str], limit: int, filters: dict[str, Any]) -> list[str]:
+    with _open_search(**filters) as search:
+        entries = ((letter.key, render(letter)) for letter in search.read())
+        chosen, notice = eco2_selection.choose_for_listing(entries, itemgetter(0), limit, search.is_rest_large)
+    _exit_if_none(len(chosen), search)
+    if notice:
+        click.echo(notice, err=True)
+    return [text for _, text in chosen]
 
 
 @letters.command("retry")
-@_filter_options
-@click.option("--limit", type=_LIMIT)
+@_change_options
 @click.option("--to")
-@click.option("--all", "everything", is_flag=True)
-@click.option("--yes", is_flag=True)
-def _retry(limit: int | None, to: str | None, everything: bool, yes: bool, **filters: Any) -> None:
-    if not everything and not any(filters.values()):
-        raise click.UsageError("Choose dead letters with a filter such as --task-id, or with --all.")
+def _retry(to: str | None, **options: Any) -> None:
     if to is not None:
         _require_known_queue(to, list(eco2_settings.QUEUES))
-    moved = left = 0
-    for letter in islice(_select_letters(**filters), limit):
+
+    def retry(search: _Search, letter: _DeadLetter) -> bool:
         target = to or letter.queue
         if target == _UNROUTED:
-            left += 1
             click.echo(f"{letter.row}  stays: choose its queue with --to")
-            continue
-        if yes:
-            letter.move_message(target)
-        moved += 1
+            return False
+        if options["yes"]:
+            search.move(letter, target)
         click.echo(f"{letter.row}  -> {target}")
-    _exit_if_none(moved + left)
-    click.echo(f"Sent again: {moved}." if yes else f"Would send again: {moved}. Add --yes to do it.")
-    if left:
-        click.get_current_context().exit(2)
+        return True
+
+    _change_letters(retry, "Would send again", "Sent again", **options)
 
 
-def _exit_if_none(count: int) -> None:
+@letters.command("discard")
+@_change_options
+def _discard(**options: Any) -> None:
+    def discard(search: _Search, letter: _DeadLetter) -> bool:
+        # Print first, so that an interruption deletes no letter that the output lacks.
+        click.echo(f"{letter.row}  -> discard")
+        if options["yes"]:
+            search.delete(letter)
+        return True
+
+    _change_letters(discard, "Would discard", "Discarded", **options)
+
+
+def _change_letters(
+    change: Callable[[_Search, _DeadLetter], bool],
+    planned: str,
+    finished: str,
+    *,
+    limit: int | None,
+    selection: Any,
+    everything: bool,
+    yes: bool,
+    **filters: Any,
+) -> None:
+    """``change`` returns False for a letter that stays. ``planned`` and ``finished`` begin the last line."""
+    if not everything and not any(filters.values()):
+        raise click.UsageError("Choose dead letters with a filter such as --task-id, or with --all.")
+    keys = []
+    done = 0
+    with _open_search(**filters) as search:
+        for letter in search.read_oldest(limit, selection, is_dry_run=not yes):
+            keys.append(letter.key)
+            done += change(search, letter)
+    _exit_if_none(len(keys), search)
+    if not yes and not selection:
+        click.echo(eco2_selection.describe_dry_run(keys), err=True)
+    click.echo(f"{finished}: {done}." if yes else f"{planned}: {done}. Add --yes to do it.")
+    if done < len(keys) or search.gaps:
+        click.get_current_context().exit(_INCOMPLETE)
+
+
+def _exit_if_none(count: int, search: _Search) -> None:
     """Exits with code 1 and no message if nothing matched, as Eco²'s own command does."""
     if not count:
-        click.get_current_context().exit(1)
+        click.get_current_context().exit(_INCOMPLETE if search.gaps else 1)
 
 
 @click.command("dead-letters")
@@ -191,10 +320,11 @@ def dead_letters(queue: str, send_to: str | None, limit: int) -> None:
     """List the oldest dead letters of QUEUE, one per line: id, task and reason."""
     if send_to is not None:
         _require_known_queue(send_to, list(eco2_settings.QUEUES))
-    for letter in islice(_read_letters([queue]), limit):
-        click.echo("{task_id} {task} {reason}".format(**letter.summary))
-        if send_to is not None:
-            letter.move_message(send_to)
+    with _Search([queue], {}) as search:
+        for letter in search.read_oldest(limit, is_dry_run=send_to is None):
+            click.echo("{task_id} {task} {reason}".format(**letter.summary))
+            if send_to is not None:
+                search.move(letter, send_to)
 
 
 COMMANDS = {command.name: command for command in (letters, dead_letters)}

@@ -50,6 +50,7 @@ class FakeBroker:
         self.counts = {queue.name: (0, 1) for queue in topology.QUEUES}
         self.published: list[Publication] = []
         self.full: set[str] = set()
+        self.gaps: dict[str, list[str]] = {}
         self.is_down = False
 
     def browse(self, queue: str) -> "FakeBrowser":
@@ -59,7 +60,8 @@ class FakeBroker:
 class FakeBrowser:
     def __init__(self, broker: FakeBroker, queue: str) -> None:
         self._broker = broker
-        self._queue = queue
+        self._queue = self.queue = queue
+        self.gaps = broker.gaps.get(queue, [])
         self.length = len(broker.queues[queue])
         self.publisher = SimpleNamespace(count=broker.counts.__getitem__)
 

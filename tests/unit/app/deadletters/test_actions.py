@@ -2,6 +2,7 @@
 
 import json
 import threading
+from datetime import timedelta
 from typing import Any
 from uuid import uuid4
 
@@ -10,9 +11,10 @@ from redis.exceptions import ConnectionError
 
 from app import topology
 from app.deadletters.__main__ import ExitCode, parse_arguments, run_command
+from app.deadletters._selection import SelectionError
 from app.deadletters.message import DeadLetter
 from app.state.reopening import ReopenResult
-from tests.unit.app.deadletters.conftest import REWARD, FakeBroker, death, reward_letter
+from tests.unit.app.deadletters.conftest import DIED_AT, REWARD, FakeBroker, death, reward_letter
 
 ANSWER = topology.ANSWER.queue
 DEAD_REWARD = topology.dead_letter_queue(REWARD)
@@ -164,6 +166,40 @@ def test_limit_applies_across_queues(command: CommandLine, broker: FakeBroker) -
     assert len(broker.published) == 120
 
 
+def test_limit_selects_the_same_letters_in_any_order(command: CommandLine, broker: FakeBroker) -> None:
+    letters = [reward_letter() for _ in range(250)]
+    broker.queues[DEAD_REWARD] = list(letters)
+    command("purge --all --limit 3")
+    shown = {row.split()[1] for row in command.output[:-1]}
+    broker.queues[DEAD_REWARD].reverse()
+    assert command("purge --all --limit 3 --yes") is ExitCode.DONE
+    assert {letter.task_id for letter in letters if letter not in broker.queues[DEAD_REWARD]} == shown
+
+
+def test_selection_spares_later_letters_and_refuses_a_changed_queue(command: CommandLine, broker: FakeBroker) -> None:
+    shown = [reward_letter(), reward_letter()]
+    later = reward_letter(headers={"x-death": [death(REWARD, time=DIED_AT + timedelta(seconds=1))]})
+    broker.queues[DEAD_REWARD] = list(shown)
+    command("purge --all")
+    purge = f"purge --all --yes --selection {command.stderr.split()[-1]}"
+    broker.queues[DEAD_REWARD] = [later, shown[0]]
+    with pytest.raises(SelectionError, match="nothing was changed"):
+        command(purge)
+    broker.queues[DEAD_REWARD].append(shown[1])
+    assert command(purge) is ExitCode.DONE
+    assert broker.queues[DEAD_REWARD] == [later]
+
+
+def test_held_letters_are_not_reported_as_none(command: CommandLine, broker: FakeBroker) -> None:
+    broker.gaps[DEAD_REWARD] = ["another client is reading it."]
+    assert command("list") is ExitCode.REFUSED
+    assert command.stderr == "warning: another client is reading it.\n"
+    broker.queues[DEAD_REWARD] = [reward_letter()]
+    with pytest.raises(SelectionError, match="--limit might select others"):
+        command("purge --all --limit 1 --yes")
+    assert broker.queues[DEAD_REWARD]
+
+
 def test_requeue_reports_full_queue(command: CommandLine, broker: FakeBroker) -> None:
     broker.queues[DEAD_REWARD] = [reward_letter()]
     broker.full = {REWARD}
@@ -261,6 +297,9 @@ def test_older_than_parses_durations(text: str, age: int) -> None:
         ["list", "--queue", "nothing"],
         ["list", "--older-than", "soon"],
         ["list", "--limit", "0"],
+        ["list", "--reason", "rejectd"],
+        ["list", "--error", "model_unavailble"],
+        ["purge", "--all", "--selection", "3"],
         ["archive", "--all", "--older-than", "²d"],
     ],
     ids=" ".join,

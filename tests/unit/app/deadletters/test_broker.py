@@ -55,46 +55,57 @@ def test_missing_queue_is_distinguished_from_broker_outage() -> None:
         publisher(failing(ConnectionResetError())).count("q")
 
 
-class FakeMessage:
-    def __init__(self, number: int) -> None:
-        self.body = str(number).encode()
-        self.properties = {"application_headers": {"text": "a"}}
-        self.delivery_info = {"routing_key": QUEUE, "delivery_tag": number}
-
-
-class FakeQueueConnection:
-    """A fake connection with one channel and a queue of numbered messages. Deliveries respect the prefetch limit."""
-
-    def __init__(self, messages: int) -> None:
-        self.ready = deque(range(1, messages + 1))
-        self.consumers = 0
-        self.held = 0
-        self.acknowledged: list[int] = []
+class FakeChannel:
+    def __init__(self, connection: "FakeQueueConnection") -> None:
+        self._connection = connection
+        self.callback: Callable[[Any], None] | None = None
+        self.credit = 0
         self.is_closed = False
-
-    def channel(self) -> "FakeQueueConnection":
-        return self
 
     def basic_qos(self, size: int, count: int, for_all: bool) -> None:
         assert not for_all, "quorum queues reject a global prefetch limit"
-        self.window = count
+        self.credit = count
 
-    def basic_consume(self, queue: str, callback: Callable[[FakeMessage], None]) -> None:
+    def basic_consume(self, queue: str, callback: Callable[[Any], None]) -> str:
         self.callback = callback
-        self.consumers += 1
+        return "tag"
 
     def basic_ack(self, tag: int) -> None:
-        self.acknowledged.append(tag)
-        self.held -= 1
+        self._connection.acknowledged.append(tag)
+        self.credit += 1
+
+    def basic_cancel(self, tag: str) -> None:
+        self.callback = None
 
     def close(self) -> None:
+        assert not any(channel.callback for channel in self._connection.channels), "a consumer would get the messages"
         self.is_closed = True
 
+
+class FakeQueueConnection:
+    """A fake connection with a queue of numbered messages. Deliveries respect the prefetch limits."""
+
+    def __init__(self, messages: int) -> None:
+        self.ready = deque(range(1, messages + 1))
+        self.channels: list[FakeChannel] = []
+        self.acknowledged: list[int] = []
+
+    @property
+    def is_closed(self) -> bool:
+        return all(channel.is_closed for channel in self.channels)
+
+    def channel(self) -> FakeChannel:
+        self.channels.append(FakeChannel(self))
+        return self.channels[-1]
+
     def drain_events(self, timeout: float) -> None:
-        if not self.ready or self.held == self.window * self.consumers:
+        channel = next((channel for channel in self.channels if channel.credit), None)
+        if not self.ready or channel is None or channel.callback is None:
             raise TimeoutError
-        self.held += 1
-        self.callback(FakeMessage(self.ready.popleft()))
+        channel.credit -= 1
+        number = self.ready.popleft()
+        info = {"routing_key": QUEUE, "delivery_tag": number}
+        channel.callback(SimpleNamespace(body=str(number).encode(), properties={}, delivery_info=info, channel=channel))
 
 
 class FakePublisher:
@@ -105,15 +116,12 @@ class FakePublisher:
     def count(self, queue: str) -> tuple[int, int]:
         return self.length, 0
 
+    def require_unblocked(self, publication: Publication) -> None: ...
+
     def publish(self, publications: Sequence[Publication]) -> list[bool]:
         if not self.answers:
             raise BrokerUnavailable("away")
         return self.answers
-
-
-@pytest.fixture(autouse=True)
-def small_windows(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("app.deadletters.broker._WINDOW", 10)
 
 
 def browse(connection: Any, length: int, *answers: bool) -> QueueBrowser:
@@ -127,7 +135,7 @@ def test_each_message_is_seen_once_and_in_order() -> None:
         pages = [[int(letter.body) for letter in page] for page in browser.pages(15)]
     assert pages == [list(range(1, 16)), list(range(16, 31)), list(range(31, 36))]
     assert not connection.acknowledged
-    assert connection.consumers == 4, "each full prefetch window needs a new consumer"
+    assert not browser.gaps
     assert connection.is_closed
 
 
@@ -137,7 +145,7 @@ def test_deleted_messages_free_prefetch_slots() -> None:
         for page in browser.pages(5):
             browser.delete(page)
     assert connection.acknowledged == list(range(1, 36))
-    assert connection.consumers == 1
+    assert len(connection.channels) == 2
 
 
 def test_browser_ignores_later_messages() -> None:
@@ -150,13 +158,30 @@ def test_browsing_ends_when_other_consumer_holds_the_rest() -> None:
     with browse(FakeQueueConnection(3), 8) as browser:
         [page] = browser.pages(10)
     assert len(page) == 3
+    assert browser.gaps[0].startswith("5 of the messages")
+
+
+def test_browser_waits_for_a_slow_broker(monkeypatch: pytest.MonkeyPatch) -> None:
+    connection = FakeQueueConnection(1)
+    silences = [TimeoutError()] * 3
+    deliver = connection.drain_events
+
+    def deliver_late(timeout: float) -> None:
+        if silences:
+            raise silences.pop()
+        deliver(timeout)
+
+    monkeypatch.setattr(connection, "drain_events", deliver_late)
+    with browse(connection, 1) as browser:
+        assert len(next(browser.pages(10))) == 1
+    assert not browser.gaps
 
 
 def test_empty_queue_is_not_consumed() -> None:
     connection = FakeQueueConnection(0)
     with browse(connection, 0) as browser:
         assert not list(browser.pages(10))
-    assert not connection.consumers
+    assert not connection.channels
 
 
 def test_exception_requeues_all_messages() -> None:
