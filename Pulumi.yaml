@@ -1047,6 +1047,24 @@ config:
     type: string
     default: gpt-5.2
     description: Name of the external model that writes the answer.
+  modelTimeoutSeconds:
+    type: integer
+    default: 60
+    description: >-
+      Timeout of one call to the model. A longer one also extends the scan workers' grace period. For a slow server,
+      also lower `workerConcurrency`.
+  modelRequestFields:
+    type: string
+    default: ""
+    description: >-
+      JSON object whose fields are added to each request to the external model, such as `{"temperature": 0}`. It is not
+      treated as a secret.
+  imageUrlDownloader:
+    type: string
+    default: auto
+    description: >-
+      Who downloads a scan's `image_url` for an external model. `worker` also lets the scan workers connect to port 443
+      of public addresses. `model` passes the URL on. `auto` uses the workers if their NetworkPolicy already allows it.
   modelReplicas:
     type: integer
     default: 1

@@ -48,6 +48,7 @@ services:
       CHARACTER_HOST: character
       # With MODEL_BASE_URL, `make run` sets MODEL to stand-in, so the page offers its question field.
       MODEL_KIND: ${MODEL:-builtin}
+      MODEL_TIMEOUT_SECONDS: &model-timeout ${MODEL_TIMEOUT_SECONDS:-60}
       USER_OPEN_SCANS: ${USER_OPEN_SCANS:-0}
       USER_SCANS_PER_DAY: ${USER_SCANS_PER_DAY:-0}
     depends_on: [rabbitmq, redis]
@@ -75,6 +76,14 @@ services:
       MODEL_API_KEY: ${MODEL_API_KEY:-stand-in}
       MODEL_VISION: ${MODEL_VISION:-gpt-5.2}
       MODEL_ANSWER: ${MODEL_ANSWER:-gpt-5.2}
+      MODEL_TIMEOUT_SECONDS: *model-timeout
+      MODEL_REQUEST_FIELDS: ${MODEL_REQUEST_FIELDS:-}
+      WORKER_CONCURRENCY: ${WORKER_CONCURRENCY:-500}
+      IMAGE_URL_DOWNLOADER: ${IMAGE_URL_DOWNLOADER:-auto}
+    # Docker Engine on Linux has no name of its own for this machine.
+    extra_hosts: ["${WORKER_EXTRA_HOST:-host.docker.internal:host-gateway}"]
+    # This is a minute longer than a model call, or 90 s by default.
+    stop_grace_period: 1m${MODEL_TIMEOUT_SECONDS:-30}s
     depends_on: [rabbitmq, redis, model]
 
   reward-worker:
@@ -183,6 +192,7 @@ services:
       AUTH_JWKS_URI: ${AUTH_JWKS_URI:-}
       AUTH_JWKS: ${AUTH_JWKS:-}
       CORS_ORIGINS: ${CORS_ORIGINS:-}
+      MODEL_TIMEOUT_SECONDS: *model-timeout
       RABBITMQ_PASSWORD_ADMINISTRATOR: ${RABBITMQ_PASSWORD_ADMINISTRATOR}
       RABBITMQ_PASSWORD_AUTHZ: ${RABBITMQ_PASSWORD_AUTHZ}
       RABBITMQ_PASSWORD_CELERY_BEAT: ${RABBITMQ_PASSWORD_CELERY_BEAT}

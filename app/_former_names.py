@@ -20,6 +20,7 @@ MOVED = {
     **{f"savers.{name}": f"events.{name}" for name in ("batch", "saving")},
     **dict.fromkeys(("api.photos", "character.migrations", "character.migrations.versions"), ""),
     "api.metadata": "photos.jpeg photos.metadata",
+    "builtin_model.download": "photos.download",
     "celery_app": "messaging.configuration celery",
     "worker.tasks": "tasks",
     "model": "model_client.chat",

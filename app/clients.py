@@ -1,6 +1,6 @@
 """The clients that tasks share within a process. A unit test replaces these functions.
 
-Each function imports its client on first use. scan-worker therefore loads neither gRPC nor aiohttp, which would add a
+Each function imports its client on first use. scan-worker therefore starts without gRPC and aiohttp, which would add a
 fifth to its startup CPU time.
 """
 
@@ -17,13 +17,14 @@ from app.celery import app
 from app.settings import (
     BrokerSettings,
     EventBus,
+    ImageDownloader,
     RewardWorkerSettings,
     ScanWorkerSettings,
     Settings,
     WebhookWorkerSettings,
 )
 from app.state.connection import connect_redis
-from app.state.steps import StepStore
+from app.state.steps import LEASE_SECONDS, StepStore
 from app.tracing.messages import publish_span
 
 if TYPE_CHECKING:
@@ -44,6 +45,9 @@ class Models(NamedTuple):
     client: "ModelClient"
     vision: str
     answer: str
+    downloader: ImageDownloader = ImageDownloader.MODEL
+    origin: str = ""
+    """The scheme and host of the API."""
 
 
 @cache
@@ -55,9 +59,16 @@ def models() -> Models:
         base_url=str(settings.model_base_url),
         api_key=settings.model_api_key.get_secret_value(),
         timeout_seconds=settings.model_timeout_seconds,
+        request_fields=settings.model_request_fields,
     )
     atexit.register(client.close)
-    return Models(client, vision=settings.model_vision, answer=settings.model_answer)
+    return Models(
+        client,
+        vision=settings.model_vision,
+        answer=settings.model_answer,
+        downloader=settings.image_url_downloader,
+        origin=f"{settings.model_base_url.scheme}://{settings.model_base_url.host}",
+    )
 
 
 @cache
@@ -65,9 +76,11 @@ def step_store() -> StepStore:
     """Returns the store of leases and outputs, and starts the heartbeats that keep this process's leases valid."""
     settings = _read_settings(Settings)
     owner = f"{socket.gethostname()}:{uuid.uuid4()}"
+    lease_seconds = LEASE_SECONDS + (settings.extra_model_seconds if isinstance(settings, ScanWorkerSettings) else 0)
 
     def connect(connections: int) -> StepStore:
-        return StepStore(connect_redis(settings, connections), owner=owner, ttl_seconds=settings.state_ttl_seconds)
+        redis = connect_redis(settings, connections)
+        return StepStore(redis, owner=owner, ttl_seconds=settings.state_ttl_seconds, lease_seconds=lease_seconds)
 
     # Heartbeats use their own connection, because a wait for a pooled one could outlast the steps' leases.
     threading.Thread(target=connect(1).send_heartbeats, name="heartbeats", daemon=True).start()

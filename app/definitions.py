@@ -5,7 +5,8 @@
 Load the file at broker startup (``load_definitions`` in rabbitmq.conf) or with ``rabbitmqctl import_definitions``. It
 defines one user per service. Passwords come from the environment, such as RABBITMQ_PASSWORD_SCAN_API for scan-api. Set
 RABBITMQ_PASSWORD_ADMINISTRATOR to add the user "administrator". The file contains only salted password hashes. A user
-without a password cannot log in until you run ``rabbitmqctl change_password``.
+without a password cannot log in until you run ``rabbitmqctl change_password``. If the workers have a longer
+MODEL_TIMEOUT_SECONDS, set it here too.
 """
 
 import argparse
@@ -28,7 +29,9 @@ _SALT_BYTES = 4
 Json = dict[str, Any]
 
 
-def build_broker_definitions(passwords: Mapping[str, str]) -> Json:
+def build_broker_definitions(
+    passwords: Mapping[str, str], model_timeout_seconds: float = topology._MODEL_TIMEOUT_SECONDS
+) -> Json:
     """Returns definitions in the format of ``rabbitmqctl export_definitions``. ``passwords`` is keyed by user name."""
     rights = {service.name: (service.configure, service.write, service.read) for service in topology.SERVICES}
     if ADMINISTRATOR in passwords:
@@ -61,7 +64,7 @@ def build_broker_definitions(passwords: Mapping[str, str]) -> Json:
         "policies": [
             _add_vhost_field(name=policy.name, pattern=policy.pattern, definition=policy.definition, priority=0)
             | {"apply-to": str(policy.apply_to)}
-            for policy in topology.POLICIES
+            for policy in topology._fit_to_model_timeout(model_timeout_seconds).policies
         ],
     }
 
@@ -98,7 +101,11 @@ def main() -> int:
     passwords = {user: value for user in users if (value := os.environ.get(password_variable(user)))}
     if locked := [service.name for service in topology.SERVICES if service.name not in passwords]:
         sys.stderr.write(f"no password is set for {', '.join(locked)}: they cannot log in yet, see --help\n")
-    json.dump(build_broker_definitions(passwords), sys.stdout, indent=1)
+    try:
+        model_timeout_seconds = float(os.environ.get("MODEL_TIMEOUT_SECONDS") or topology._MODEL_TIMEOUT_SECONDS)
+    except ValueError:
+        sys.exit("error: MODEL_TIMEOUT_SECONDS must be a number of seconds, such as 600")
+    json.dump(build_broker_definitions(passwords, model_timeout_seconds), sys.stdout, indent=1)
     sys.stdout.write("\n")
     return 0
 

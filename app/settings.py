@@ -1,9 +1,11 @@
 """The environment variables of the application's containers, read once per process. No secret has a default value."""
 
+import json
+import math
 import re
 import string
 from enum import StrEnum
-from typing import Annotated, Literal, Self
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import (
     AfterValidator,
@@ -16,11 +18,14 @@ from pydantic import (
     SecretStr,
     model_validator,
 )
-from pydantic_settings import BaseSettings, SettingsConfigDict
+from pydantic_settings import BaseSettings, NoDecode, SettingsConfigDict
 
-from app.topology import VHOST
+from app.topology import _MODEL_TIMEOUT_SECONDS, VHOST
 
 Port = Annotated[int, Field(ge=1, le=65535)]
+
+_COMPOSE_MODEL_URL = "http://model:8000/v1"
+"""The service in compose.yaml: the built-in model, which downloads safely, or the stand-in, which downloads nothing."""
 
 _TRIMMED_CHARACTERS = string.whitespace + "\ufeff\u200b\u00a0\u3000\"'“”‘’"
 """Characters that files, shells and clipboards tend to leave around a value."""
@@ -48,6 +53,22 @@ def _parse_addresses(text: str) -> list[tuple[str, int]]:
     return list(dict.fromkeys(addresses))
 
 
+def _parse_request_fields(value: object) -> object:
+    if not isinstance(value, str):
+        return value
+    usage = 'MODEL_REQUEST_FIELDS must be a JSON object, such as {"temperature": 0}'
+    try:
+        fields = json.loads(value.strip(_TRIMMED_CHARACTERS) or "{}")
+    except ValueError:
+        raise ValueError(usage) from None
+    if not isinstance(fields, dict):
+        raise ValueError(usage)
+    if "model" in fields or "messages" in fields or fields.get("stream"):
+        raise ValueError("MODEL_REQUEST_FIELDS must not set model, messages or stream")
+    return fields
+
+
+ModelTimeout = Annotated[float, Field(gt=0, allow_inf_nan=False)]
 ModelName = Annotated[str, BeforeValidator(_trim_value)]
 
 
@@ -65,6 +86,17 @@ class EventBus(StrEnum):
     """reward-worker publishes the events. The data behind ``GET /me`` is written together with them."""
     KAFKA = "kafka"
     """Debezium reads the events from PostgreSQL's write-ahead log."""
+
+
+class ImageDownloader(StrEnum):
+    """Who downloads the picture at a scan's ``image_url``."""
+
+    WORKER = "worker"
+    """scan-worker downloads it, and the model never sees a URL."""
+    AUTO = "auto"
+    """Like ``WORKER``, but a model at a public address gets the URLs that scan-worker cannot download."""
+    MODEL = "model"
+    """The model gets the URL."""
 
 
 class ProcessSettings(Environment):
@@ -146,6 +178,8 @@ class ApiSettings(Settings, WebhookSettings):
 
     model_kind: str = "external"
     """The value "builtin" tells clients that the workers' model cannot answer questions."""
+    model_timeout_seconds: ModelTimeout = _MODEL_TIMEOUT_SECONDS
+    """The workers' timeout of one model call. It tells clients how long a scan may take."""
 
     outbox_max_entries: PositiveInt = 5000
     """The maximum number of scans waiting for the broker. Further ones get a 429. The default is 2 minutes at 40/s."""
@@ -181,7 +215,7 @@ class WorkerSettings(BrokerSettings):
     """The number of publishing connections. Each carries many messages at once, so more connections shrink batches."""
 
     shutdown_seconds: PositiveInt = 80
-    """The time for tasks to finish after SIGTERM. Keep it between the model timeout (60 s) and grace period (90 s)."""
+    """The time for tasks to finish after SIGTERM. Keep it between the longest task and the pod's grace period."""
 
 
 class ScanWorkerSettings(WorkerSettings, Settings):
@@ -193,11 +227,34 @@ class ScanWorkerSettings(WorkerSettings, Settings):
     """Leave it empty if the model needs no key."""
     model_vision: ModelName
     model_answer: ModelName
-    model_timeout_seconds: PositiveFloat = 60
+    model_timeout_seconds: ModelTimeout = _MODEL_TIMEOUT_SECONDS
     """The total timeout of one model call, from connecting to the last byte."""
+    model_request_fields: Annotated[
+        dict[str, Any], NoDecode, BeforeValidator(_parse_request_fields), Field(default_factory=dict, repr=False)
+    ]
+    """A JSON object whose fields are added to each request. The value null removes a field."""
+    image_url_downloader: ImageDownloader = ImageDownloader.MODEL
+    """Only the deployment knows whether the worker may reach the internet, so the default assumes that it may not."""
 
     worker_concurrency: PositiveInt = 500
     """The default is high because almost all threads only wait for the model."""
+
+    @property
+    def extra_model_seconds(self) -> int:
+        """How much longer than by default a model call may take. Leases and the shutdown grow by this time."""
+        return math.ceil(max(self.model_timeout_seconds - _MODEL_TIMEOUT_SECONDS, 0))
+
+    @model_validator(mode="after")
+    def _extend_shutdown(self) -> Self:
+        if "shutdown_seconds" not in self.model_fields_set:
+            self.shutdown_seconds += self.extra_model_seconds
+        return self
+
+    @model_validator(mode="after")
+    def _leave_downloads_to_own_model(self) -> Self:
+        if self.image_url_downloader is ImageDownloader.AUTO and str(self.model_base_url) == _COMPOSE_MODEL_URL:
+            self.image_url_downloader = ImageDownloader.MODEL
+        return self
 
 
 class RewardSettings(RedisSettings):

@@ -42,6 +42,7 @@ scan = Scan(
         webhooks=config.webhooks,
         gateway=config.own_gateway,
         on_aws=bool(config.aws.cluster_name),
+        worker_reaches_internet=network.worker_reaches_internet,
     ),
     after(*messaging.ready, redis),
 )

@@ -45,6 +45,8 @@ def _build_policy_definition(queue: Queue) -> dict[str, PolicyValue]:
         definition["delivery-limit"] = queue.delivery_limit
     if queue.message_ttl is not None:
         definition["message-ttl"] = int(queue.message_ttl / timedelta(milliseconds=1))
+    if queue.consumer_timeout is not None:
+        definition["consumer-timeout"] = int(queue.consumer_timeout / timedelta(milliseconds=1))
     if queue.max_length_bytes is not None:
         overflow = "drop-head" if queue.drops_oldest else "reject-publish"
         definition |= {"max-length-bytes": queue.max_length_bytes, "overflow": overflow}

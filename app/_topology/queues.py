@@ -36,3 +36,5 @@ class Queue:
     max_length_bytes: int | None = None
     drops_oldest: bool = False
     """Use this only for queues of copies whose originals are kept elsewhere."""
+    consumer_timeout: timedelta | None = None
+    """How long a consumer may hold a message. None keeps the broker's timeout."""

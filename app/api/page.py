@@ -45,11 +45,16 @@ class Features(BaseModel):
 
     languages: list[Language] = Field(description="The supported languages.")
     questions: bool = Field(description="Whether the model answers `user_input`. The built-in model does not.")
+    model_timeout_seconds: float = Field(description="How long one call to the model may take. A scan makes two.")
 
 
 def list_enabled_features(settings: ApiSettings) -> Features:
     """Returns ``app.state.features``."""
-    return Features(languages=list(LANGUAGES), questions=settings.model_kind != "builtin")
+    return Features(
+        languages=list(LANGUAGES),
+        questions=settings.model_kind != "builtin",
+        model_timeout_seconds=settings.model_timeout_seconds,
+    )
 
 
 @router.get("/features")

@@ -11,8 +11,8 @@ from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 
-from app.builtin_model.download import download_public_url
 from app.builtin_model.recognition import Recognition
+from app.photos.download import download_public_url
 
 _WAIT_SECONDS = 30
 """The longest wait. Together with the download and the inference, it fits into scan-worker's 60 s timeout."""

@@ -14,8 +14,8 @@ from prometheus_client import Counter, Gauge
 from app import rules
 from app.builtin_model import answers
 from app.builtin_model.admission import Admission, Busy
-from app.builtin_model.download import DownloadFailed
 from app.builtin_model.weights import REPOSITORY
+from app.photos.download import DownloadFailed
 from app.problem import Problem
 
 _REQUEST_BYTES = 4 * 1024 * 1024

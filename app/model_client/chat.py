@@ -4,20 +4,29 @@ import json
 import logging
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from http.client import HTTPException
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any, NamedTuple, TypeVar
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
 from opentelemetry.trace import SpanKind
-from prometheus_client import Gauge
+from prometheus_client import Counter, Gauge
 from pydantic import BaseModel, Field, ValidationError
 
 from app.model_client.complaint import SentRequest, read_provider_error
-from app.model_client.content import find_json_objects, get_content_text
-from app.model_client.errors import Cause, ModelMisconfigured, ModelRejected, ModelUnavailable, read_error
+from app.model_client.content import find_json_objects, find_leading_object, get_content_text
+from app.model_client.errors import (
+    Cause,
+    FormatRefused,
+    ModelMisconfigured,
+    ModelRejected,
+    ModelTimedOut,
+    ModelUnavailable,
+    ModelUnreachable,
+    read_error,
+)
 from app.model_client.transport import HttpTransport, encode_basic_auth
 from app.tracing import names
 from app.tracing.spans import start_span
@@ -30,33 +39,44 @@ _ANSWER_BYTES = 1024 * 1024
 _LONG_ANSWER_TOKENS = 4096
 """This is enough for the longest answer, and is also the output limit of some models."""
 
-_TOKEN_LIMIT = "max_completion_tokens"
+_TOKEN_LIMITS = ("max_tokens", "max_completion_tokens")
+"""Ollama ignores the second name, and Mistral refuses it. OpenAI's reasoning models refuse the first."""
 _ROUTE = "/chat/completions"
 
 _WAITING_SECONDS = 300
 """A waiting scan retries within this time."""
+_RESTART_SECONDS = 120
+"""A server that is unreachable for less than this is probably restarting, which is no reason for an alert."""
 
 MISCONFIGURED = Gauge(
     "scan_model_misconfigured",
-    "1 while the model's endpoint refuses all calls because of a configuration error, by cause.",
+    "1 while the model's endpoint refuses all calls because of a configuration error, or stays unreachable, by cause.",
     ["cause"],
 )
 for _cause in Cause:
     MISCONFIGURED.labels(_cause).set(0)
+TOKENS = Counter(
+    "scan_model_tokens",
+    "Tokens that the model's endpoint has reported, including those of unusable answers.",
+    ["model", "form", "kind"],
+)
 
 logger = logging.getLogger(__name__)
 
 AnswerForm = TypeVar("AnswerForm", bound=BaseModel)
 Message = dict[str, Any]
+_Request = dict[str, Any]
 
 
 class _TokenLimitRefused(Exception):
-    """The endpoint rejects a request that it has just accepted without ``_TOKEN_LIMIT``."""
+    """The endpoint rejects a request that it has just accepted without a token limit."""
 
 
 class _Message(BaseModel):
     content: Any = None
     refusal: Any = None
+    reasoning_content: Any = None
+    reasoning: Any = None
 
 
 class _Choice(BaseModel):
@@ -64,21 +84,66 @@ class _Choice(BaseModel):
     finish_reason: Any = None
 
 
-class _Completion(BaseModel):
+class Completion(BaseModel):
     """The response fields that are used. Other fields and non-standard values are tolerated."""
 
     choices: Annotated[list[_Choice], Field(min_length=1)]
+    usage: Any = None
+
+    @property
+    def is_truncated(self) -> bool:
+        return bool(self.choices[0].finish_reason == "length")
+
+    def count_tokens(self, kind: str) -> int:
+        """Returns the number of "prompt" or "completion" tokens, or 0 if the endpoint does not report it."""
+        count = self.usage.get(f"{kind}_tokens") if isinstance(self.usage, dict) else None
+        return count if isinstance(count, int) and 0 < count < 2**32 else 0
+
+    def find_documents(self) -> list[str]:
+        """Returns the JSON objects that may be the model's answer."""
+        message = self.choices[0].message
+        text = get_content_text(message.content)
+        if self.is_truncated:
+            # A model may repeat itself after a complete answer. An object further on may be only a draft.
+            return find_leading_object(text)
+        # A server that waits in vain for the end of the model's reasoning returns all output as reasoning.
+        return find_json_objects(text.strip() or get_content_text(message.reasoning_content or message.reasoning))
+
+    def find_answer(self, answer: type[AnswerForm]) -> AnswerForm | None:
+        """Returns the model's answer, or None if it has none of this form. If it corrects itself, the last counts."""
+        for document in reversed(self.find_documents()):
+            with suppress(ValidationError):
+                return answer.model_validate_json(document)
+        return None
+
+    def read_answer(self, answer: type[AnswerForm]) -> AnswerForm:
+        """Validates the model's answer. An invalid one is retryable, because the model may do better next time."""
+        if self.choices[0].message.refusal or self.choices[0].finish_reason == "content_filter":
+            raise ModelRejected("it refuses to answer")
+        if (found := self.find_answer(answer)) is not None:
+            return found
+        if self.is_truncated:
+            raise ModelUnavailable("its output reached the token limit before the answer was complete")
+        raise ModelUnavailable(f"its answer is not the {answer.__name__} that was asked for")
 
 
 class ModelClient:
-    """One client for all threads of a process. ``timeout_seconds`` is the wall time of a whole call."""
+    """One client for all threads of a process. ``timeout_seconds`` is the wall time of a whole call.
 
-    def __init__(self, *, base_url: str, api_key: str, timeout_seconds: float) -> None:
+    ``request_fields`` are added to each request. They override the client's own fields, and None removes one.
+    """
+
+    def __init__(
+        self, *, base_url: str, api_key: str, timeout_seconds: float, request_fields: Mapping[str, Any] | None = None
+    ) -> None:
         url = _build_completions_url(base_url)
         self._endpoint = HttpTransport(url.geturl(), _build_request_headers(url, api_key), _CONNECT_SECONDS)
         self._secrets = _secrets_to_redact(url, api_key)
         self._timeout_seconds = timeout_seconds
+        self._fields = dict(request_fields or {})
         self._alarm = _MisconfigurationAlarm()
+        self._refused_formats: dict[tuple[str, str], int] = {}
+        """How many of the response formats to skip, by model and form."""
 
     def close(self) -> None:
         self._endpoint.close()
@@ -88,60 +153,99 @@ class ModelClient:
 
         Raises ``ModelUnavailable`` or ``ModelRejected``.
         """
-        request: dict[str, Any] = {
-            "model": model,
-            "messages": list(messages),
-            "response_format": {
-                "type": "json_schema",
-                "json_schema": {"name": name, "strict": True, "schema": _json_schema(answer)},
-            },
-        }
         # No trace context is sent, because the endpoint may belong to a third party.
         with start_span("ask the model", SpanKind.CLIENT, {names.STEP: name}) as traced:
-            deadline = time.monotonic() + self._timeout_seconds
-            choice = self._request_completion(request, deadline)
-            if choice.finish_reason == "length":
-                choice = self._ask_for_more_tokens(request, deadline)
-            answered = _read_answer(choice, answer)
+            try:
+                completion = self.request_completion(model=model, name=name, messages=messages, answer=answer)
+            except ModelMisconfigured as failure:
+                self._alarm.trigger(model, failure)
+                raise
+            self._alarm.clear(model, has_fetched=bool(SentRequest(messages, "").picture_urls))
+            answered = completion.read_answer(answer)
             traced.set_outcome("answered")
             return answered
 
-    def _ask_for_more_tokens(self, request: dict[str, Any], end: float) -> _Choice:
-        """Repeats a call with a token limit, without which some endpoints stop after a few hundred tokens.
+    def request_completion(
+        self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel]
+    ) -> Completion:
+        """Like ``complete``, but returns the whole response, whose answer may be invalid."""
+        deadline = time.monotonic() + self._timeout_seconds
+        request, completion = self._post_with_best_format(
+            {"model": model, "messages": list(messages)}, name, answer, deadline
+        )
+        may_say_more = self._fields.keys().isdisjoint(_TOKEN_LIMITS) and (
+            completion.count_tokens("completion") < _LONG_ANSWER_TOKENS
+        )
+        if completion.is_truncated and may_say_more and completion.find_answer(answer) is None:
+            # Without a limit, some endpoints stop after a few hundred tokens.
+            for limit in _TOKEN_LIMITS:
+                with suppress(_TokenLimitRefused):
+                    return self._post(request | {limit: _LONG_ANSWER_TOKENS}, name, deadline)
+        return completion
 
-        OpenAI's reasoning models accept only the limit's new name, and Mistral accepts only the old one.
+    def _post_with_best_format(
+        self, request: _Request, name: str, answer: type[BaseModel], deadline: float
+    ) -> tuple[_Request, Completion]:
+        """Asks for the schema, or else for any JSON object, or else for plain text. Returns the accepted request too.
+
+        Later calls begin with the format that was accepted. The answer is validated in any case.
         """
-        try:
-            return self._request_completion(request | {_TOKEN_LIMIT: _LONG_ANSWER_TOKENS}, end)
-        except _TokenLimitRefused:
-            return self._request_completion(request | {"max_tokens": _LONG_ANSWER_TOKENS}, end)
+        schema = {"name": name, "strict": True, "schema": _json_schema(answer)}
+        formats = [{"type": "json_schema", "json_schema": schema}, {"type": "json_object"}, None]
+        key = request["model"], name
+        first = position = self._refused_formats.get(key, 0)
+        while True:
+            formatted = request | {"response_format": formats[position]}
+            try:
+                completion = self._post(formatted, name, deadline)
+            except FormatRefused:
+                position += 1
+                if position == len(formats) or "response_format" in self._fields:
+                    raise
+            else:
+                if position > first:
+                    self._refused_formats[key] = position
+                    logger.warning("the model %s refuses the schema of %s, and is asked without it", *key)
+                return formatted, completion
 
-    def _request_completion(self, request: dict[str, Any], deadline: float) -> _Choice:
-        """Returns the response's first choice. ``deadline`` is the deadline on the monotonic clock."""
-        document = json.dumps(request, ensure_ascii=False).encode()
+    def _post(self, request: _Request, name: str, deadline: float) -> Completion:
+        """Sends one request. ``deadline`` is the deadline on the monotonic clock."""
+        fields = {field: value for field, value in (request | self._fields).items() if value is not None}
         try:
-            response, body = self._endpoint.post(document, deadline, _ANSWER_BYTES + 1)
+            response, body = self._endpoint.post(
+                json.dumps(fields, ensure_ascii=False).encode(), deadline, _ANSWER_BYTES + 1
+            )
         except TimeoutError as error:
-            raise ModelUnavailable(f"no answer within {self._timeout_seconds:g} s") from error
+            raise ModelTimedOut(f"no answer within {self._timeout_seconds:g} s") from error
         except OSError as error:
-            raise ModelUnavailable(f"the call failed: {error!r}") from error
+            raise ModelUnreachable(f"the call failed: {error!r}") from error
         except (HTTPException, ValueError) as error:
             # The messages of these errors may contain headers and the URL.
             raise ModelUnavailable(f"the call failed: {type(error).__name__}") from None
         if len(body) > _ANSWER_BYTES:
             raise ModelUnavailable(f"its answer is longer than {_ANSWER_BYTES} bytes")
-        sent = SentRequest(request["messages"], self._secrets)
+        sent = SentRequest(request["messages"], self._secrets, tuple(self._fields))
         complaint = read_provider_error(response.status, body, sent)
         if complaint is not None:
-            if _TOKEN_LIMIT in request and complaint.status in (400, 422):
+            if request.keys() & _TOKEN_LIMITS and complaint.status in (400, 422):
                 raise _TokenLimitRefused
-            failure = read_error(complaint, response.getheader("Retry-After"))
-            if isinstance(failure, ModelMisconfigured):
-                self._alarm.trigger(request["model"], failure)
-            raise failure
-        choice = _get_first_choice(body)
-        self._alarm.clear(request["model"], has_fetched=bool(sent.picture_urls))
-        return choice
+            raise read_error(complaint, response.getheader("Retry-After"))
+        completion = _parse_completion(body)
+        for kind in ("prompt", "completion"):
+            TOKENS.labels(request["model"], name, kind).inc(completion.count_tokens(kind))
+        return completion
+
+
+class _Refusal(NamedTuple):
+    """A run of calls that have failed for the same cause, with the monotonic times of the first and the last."""
+
+    cause: Cause
+    first: float
+    last: float
+
+    @property
+    def needs_alert(self) -> bool:
+        return self.cause is not Cause.UNREACHABLE or self.last - self.first >= _RESTART_SECONDS
 
 
 class _MisconfigurationAlarm:
@@ -149,13 +253,16 @@ class _MisconfigurationAlarm:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._refusals: dict[str, tuple[Cause, float]] = {}
-        """The cause and monotonic time of the last refusal, by model name."""
+        self._refusals: dict[str, _Refusal] = {}
+        """The current refusal of each model, by its name."""
 
     def trigger(self, model: str, failure: ModelMisconfigured) -> None:
+        now = time.monotonic()
         with self._lock:
-            is_known = model in self._refusals and self._refusals[model][0] is failure.cause
-            self._refusals[model] = failure.cause, time.monotonic()
+            before = self._refusals.get(model)
+            is_known = before is not None and before.cause is failure.cause
+            first = before.first if before and is_known and now - before.last < _WAITING_SECONDS else now
+            self._refusals[model] = _Refusal(failure.cause, first, now)
             self._update_gauge()
         if not is_known:
             logger.error("the model %s cannot be used, and its scans wait: %s", model, failure)
@@ -165,7 +272,7 @@ class _MisconfigurationAlarm:
         with self._lock:
             if model not in self._refusals:
                 return
-            cause, last = self._refusals[model]
+            cause, _, last = self._refusals[model]
             if cause is Cause.IMAGE_URL and not has_fetched and time.monotonic() - last < _WAITING_SECONDS:
                 return
             del self._refusals[model]
@@ -173,7 +280,7 @@ class _MisconfigurationAlarm:
         logger.info("the model %s answers again", model)
 
     def _update_gauge(self) -> None:
-        present = {cause for cause, _ in self._refusals.values()}
+        present = {refusal.cause for refusal in self._refusals.values() if refusal.needs_alert}
         for cause in Cause:
             MISCONFIGURED.labels(cause).set(cause in present)
 
@@ -201,9 +308,9 @@ def _secrets_to_redact(url: SplitResult, api_key: str) -> str:
     return " ".join([api_key, *map(unquote, parts), *(value for _, value in parse_qsl(url.query))])
 
 
-def _get_first_choice(body: bytes) -> _Choice:
+def _parse_completion(body: bytes) -> Completion:
     try:
-        return _Completion.model_validate_json(body).choices[0]
+        return Completion.model_validate_json(body)
     except ValidationError:
         raise ModelUnavailable("its answer is not a chat completion") from None
 
@@ -211,16 +318,3 @@ def _get_first_choice(body: bytes) -> _Choice:
 @cache
 def _json_schema(answer: type[BaseModel]) -> dict[str, Any]:
     return answer.model_json_schema()
-
-
-def _read_answer(choice: _Choice, answer: type[AnswerForm]) -> AnswerForm:
-    """Validates the model's answer. An invalid one is retryable, because the model may do better next time."""
-    if choice.message.refusal or choice.finish_reason == "content_filter":
-        raise ModelRejected("it refuses to answer")
-    if choice.finish_reason == "length":
-        raise ModelRejected(f"its answer has more than {_LONG_ANSWER_TOKENS} tokens")
-    # If a model corrects itself, its last object counts.
-    for document in reversed(find_json_objects(get_content_text(choice.message.content))):
-        with suppress(ValidationError):
-            return answer.model_validate_json(document)
-    raise ModelUnavailable(f"its answer is not the {answer.__name__} that was asked for")

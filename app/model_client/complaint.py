@@ -34,6 +34,8 @@ class SentRequest:
 
     messages: Sequence[Mapping[str, Any]]
     secrets: str
+    added_fields: tuple[str, ...] = ()
+    """The names of the fields that the settings add to each request."""
 
     @cached_property
     def picture_urls(self) -> list[str]:

@@ -21,6 +21,14 @@ def get_content_text(content: object) -> str:
     return _get_part_text(content)
 
 
+def find_leading_object(text: str) -> list[str]:
+    """Returns the JSON object with which the text begins, if any. What follows it may be truncated."""
+    text = text.lstrip()
+    with suppress(ValueError, RecursionError):
+        return [text[: _DECODER.raw_decode(text)[1]]]
+    return []
+
+
 def _get_part_text(part: object) -> str:
     match part:
         case str(text) | {"type": "text" | "output_text", "text": str(text)}:

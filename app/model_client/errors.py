@@ -13,7 +13,7 @@ from enum import StrEnum
 from app.model_client.complaint import ProviderError
 
 _BUSY_SECONDS = 15
-"""How long a scan waits after a 429 without Retry-After."""
+"""How long a scan waits after a 429 without Retry-After, or while the server is unreachable."""
 
 _REPAIR_SECONDS = 60
 """How long a scan waits between attempts while the configuration is wrong."""
@@ -22,13 +22,12 @@ _PHOTO_ERROR_STATUSES = frozenset({413, 415})
 _BAD_REQUEST = frozenset({400, 412, 422})
 _TRANSIENT = frozenset({408, 409, 425, 429})
 """Client errors that a retry may resolve."""
-
-_OUR_PARAMETERS = ("model", "response_format")
-"""Fields of a request that are the same for each photo."""
+_SERVER_DOWN = frozenset({502, 503})
+"""The statuses of a server that is still loading its model, and of a proxy in front of a stopped one."""
 
 
 class Cause(StrEnum):
-    """What is wrong with our configuration."""
+    """Why no call can succeed."""
 
     KEY = "key"
     QUOTA = "quota"
@@ -36,6 +35,7 @@ class Cause(StrEnum):
     ADDRESS = "address"
     REQUEST = "request"
     IMAGE_URL = "image_url"
+    UNREACHABLE = "unreachable"
 
 
 _REMEDIES = {
@@ -45,9 +45,14 @@ _REMEDIES = {
     Cause.ADDRESS: "the base URL or the model's name is wrong",
     Cause.REQUEST: "this model does not support pictures, structured output, or a field of the request",
     Cause.IMAGE_URL: "this model takes uploaded photos, but fetches no image_url",
+    Cause.UNREACHABLE: "the server cannot be reached",
 }
 
 _CAUSE_OF_STATUS = {401: Cause.KEY, 402: Cause.QUOTA, 403: Cause.PERMISSION}
+_FORMAT_PHRASES = (
+    *("response_format", "response format", "response_schema", "json_schema", "json schema", "json mode"),
+    *("json_object", "structured output", "structured outputs", "parse grammar"),
+)
 _PHRASES = {
     Cause.QUOTA: (
         *("insufficient_quota", "billing_hard_limit_reached", "billing_not_active", "insufficient balance"),
@@ -64,8 +69,8 @@ _PHRASES = {
         *("unexpected endpoint", "not available on this endpoint", "api version", "sent to https port"),
     ),
     Cause.REQUEST: (
-        *("response_format", "response format", "response_schema", "json_schema", "json mode", "structured output"),
-        *("structured outputs", "operationnotsupported", "unknown variant image_url", "content must be a string"),
+        *_FORMAT_PHRASES,
+        *("operationnotsupported", "unknown variant image_url", "content must be a string"),
         *("only supported by certain models", "not a multimodal model", "at most 0 image", "support image input"),
         *("support image inputs", "not support images", "not support vision", "image input is not"),
         *("image inputs are not", "modality is not enabled", "instruction is not enabled"),
@@ -101,6 +106,25 @@ class ModelMisconfigured(ModelUnavailable):
         self.cause = cause
 
 
+class FormatRefused(ModelMisconfigured):
+    """The endpoint refuses the request's ``response_format``, but may accept a simpler one."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(Cause.REQUEST, reason)
+
+
+class ModelUnreachable(ModelMisconfigured):
+    """The server is stopped or restarting, or the base URL does not lead to it."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(Cause.UNREACHABLE, reason)
+        self.retry_after_seconds = _BUSY_SECONDS
+
+
+class ModelTimedOut(ModelUnavailable):
+    """The server took the call, but did not answer in time."""
+
+
 class ModelRejected(Exception):
     """The model refuses this photo or text; it would refuse it again."""
 
@@ -112,9 +136,13 @@ def read_error(complaint: ProviderError, retry_after: str | None) -> ModelUnavai
         return ModelUnavailable(complaint.reason, told_seconds)
     if _is_photo_error(complaint):
         return ModelRejected(complaint.reason)
+    if _is_format_error(complaint):
+        return FormatRefused(complaint.reason)
     cause = _detect_misconfiguration(complaint)
     if cause is not None:
         return ModelMisconfigured(cause, complaint.reason)
+    if complaint.status in _SERVER_DOWN and not told_seconds and not complaint.mentions(*_PHOTO_STEMS):
+        return ModelUnreachable(complaint.reason)
     if complaint.status in _BAD_REQUEST and complaint.mentions(*_PHOTO_STEMS):
         return ModelRejected(complaint.reason)
     return ModelUnavailable(complaint.reason, told_seconds or (_BUSY_SECONDS if complaint.status == 429 else 0))
@@ -142,6 +170,13 @@ def _is_photo_error(complaint: ProviderError) -> bool:
     return complaint.status in _PHOTO_ERROR_STATUSES
 
 
+def _is_format_error(complaint: ProviderError) -> bool:
+    """llama.cpp and Ollama report a schema that they cannot compile with status 500, and OpenRouter with 404."""
+    return complaint.status in (*_BAD_REQUEST, 404, 500, 501) and (
+        complaint.parameter.startswith("response_format") or complaint.has_phrase(*_FORMAT_PHRASES)
+    )
+
+
 def _detect_misconfiguration(complaint: ProviderError) -> Cause | None:
     """Returns the configuration error that the complaint indicates, or None."""
     status = complaint.status
@@ -162,7 +197,9 @@ def _find_named_cause(complaint: ProviderError) -> Cause | None:
     for cause, phrases in _PHRASES.items():
         if complaint.has_phrase(*phrases):
             return cause
-    return Cause.REQUEST if complaint.parameter.startswith(_OUR_PARAMETERS) else None
+    added = complaint.sent.added_fields
+    is_ours = complaint.parameter.startswith(("model", *added)) or complaint.has_phrase(*added)
+    return Cause.REQUEST if is_ours else None
 
 
 def _retry_after_seconds(header: str) -> float:

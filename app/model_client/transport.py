@@ -91,7 +91,10 @@ class HttpTransport:
 
     def _open_connection(self, seconds: float) -> HTTPConnection:
         connection = self._new_connection(seconds)
-        connection.connect()
+        try:
+            connection.connect()
+        except TimeoutError as error:
+            raise ConnectionError(f"no connection within {seconds:.0f} s") from error
         _enable_tcp_keepalive(connection.sock)
         connection.sock = cast(socket.socket, _DeadlineSocket(connection.sock))
         return connection

@@ -4,7 +4,7 @@ import hashlib
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
-from enum import StrEnum
+from enum import Enum, StrEnum
 from typing import Any
 from urllib.parse import quote
 
@@ -177,10 +177,23 @@ _MESSAGES = {
         "Something went wrong while the photo was processed. Try again.",
     ),
 }
-_WAITING = Text(
-    "지금은 바로 답을 드릴 수 없어 기다리고 있어요. 가능해지면 자동으로 이어서 분석할게요.",
-    "The model is busy. The scan will continue automatically.",
-)
+
+
+class WaitCause(Enum):
+    """Why a scan waits for the model. The values are the messages for its user."""
+
+    BUSY = Text(
+        "지금은 바로 답을 드릴 수 없어 기다리고 있어요. 가능해지면 자동으로 이어서 분석할게요.",
+        "The model is busy. The scan will continue automatically.",
+    )
+    UNREACHABLE = Text(
+        "모델에 연결할 수 없어 기다리고 있어요. 연결되면 자동으로 이어서 분석할게요.",
+        "The model cannot be reached. The scan will continue when it is back.",
+    )
+    MISCONFIGURED = Text(
+        "모델 설정에 문제가 있어요. 운영자가 설정을 고치면 자동으로 이어서 분석할게요.",
+        "The model is not set up correctly. The scan will continue when the operator has fixed it.",
+    )
 
 
 def encode_error_field(reason: Reason, language: Language = DEFAULT_LANGUAGE) -> dict[str, str]:
@@ -188,9 +201,9 @@ def encode_error_field(reason: Reason, language: Language = DEFAULT_LANGUAGE) ->
     return {"code": reason, "message": _MESSAGES[reason].to(language)}
 
 
-def encode_waiting_notice(language: Language) -> dict[str, str]:
-    """Returns the status field ``waiting``, for a scan that the model has told to wait."""
-    return {"code": Reason.MODEL_UNAVAILABLE, "message": _WAITING.to(language)}
+def encode_waiting_notice(language: Language, cause: WaitCause = WaitCause.BUSY) -> dict[str, str]:
+    """Returns the status field ``waiting``, for a scan that waits for the model."""
+    return {"code": Reason.MODEL_UNAVAILABLE, "message": cause.value.to(language)}
 
 
 REWARD_PENDING = {"status": "pending"}

@@ -32,7 +32,7 @@ from app.state.replicas import NotReplicated
 logger = logging.getLogger(__name__)
 
 LEASE_SECONDS = 120
-"""A lease outlasts the longest step (a 60 s model call). It expires only if a thread hangs in a live process."""
+"""The default length of a lease. It outlasts the longest step, and expires only if a thread hangs in a live process."""
 
 HEARTBEAT_TTL_SECONDS = 6
 """A process loses its leases after this long without a heartbeat. This is six heartbeat intervals."""
@@ -102,9 +102,10 @@ class Lease:
 class StepStore:
     """Steps in Redis, for threads. All calls raise ``redis.RedisError`` if Redis is unavailable or full."""
 
-    def __init__(self, redis: Redis, *, owner: str, ttl_seconds: int) -> None:
+    def __init__(self, redis: Redis, *, owner: str, ttl_seconds: int, lease_seconds: int = LEASE_SECONDS) -> None:
         self._redis = redis
         self._owner = owner
+        self._lease_seconds = lease_seconds
         self._ttl_seconds = ttl_seconds
         self._lock = threading.Lock()
         self._running: dict[tuple[str, str], float] = {}
@@ -124,7 +125,7 @@ class StepStore:
         """
         key = (task_id, step)
         now = time.monotonic()
-        expiry = now + LEASE_SECONDS
+        expiry = now + self._lease_seconds
         with self._lock:
             runs_here = self._running.get(key, now) > now
             if not runs_here:
@@ -151,7 +152,7 @@ class StepStore:
             ],
             args=[
                 self._owner,
-                LEASE_SECONDS * 1000,
+                self._lease_seconds * 1000,
                 self._ttl_seconds,
                 step,
                 progress,

@@ -3,7 +3,6 @@
 The model recognises the thing and words the reply. The steps and the warnings always come from the catalogue.
 """
 
-import base64
 import json
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -11,11 +10,12 @@ from typing import Any
 
 from app import clients
 from app.model_client.chat import AnswerForm, Message
-from app.model_client.errors import ModelRejected, ModelUnavailable
+from app.model_client.errors import ModelMisconfigured, ModelRejected, ModelUnavailable, ModelUnreachable
 from app.rules.advice import Advice
-from app.state.record import Reason, Step
+from app.state.record import Reason, Step, WaitCause
 from app.state.steps import StepInput
 from app.steps._forms import DisposalAnswer, WasteClassification
+from app.steps._picture import picture_url
 from app.steps._prompts import ANSWER_INSTRUCTION, VISION_INSTRUCTION, describe_advice
 from app.steps._result import (
     advice_for_vision_output,
@@ -39,8 +39,13 @@ def ask_model(name: str, form: str, answer: type[AnswerForm], messages: Sequence
     try:
         return clients.models().client.complete(model=name, name=form, messages=messages, answer=answer)
     except ModelUnavailable as error:
+        cause = WaitCause.MISCONFIGURED if isinstance(error, ModelMisconfigured) else WaitCause.BUSY
         raise StepFailed(
-            Reason.MODEL_UNAVAILABLE, str(error), retryable=True, retry_after_seconds=error.retry_after_seconds
+            Reason.MODEL_UNAVAILABLE,
+            str(error),
+            retryable=True,
+            retry_after_seconds=error.retry_after_seconds,
+            wait_cause=WaitCause.UNREACHABLE if isinstance(error, ModelUnreachable) else cause,
         ) from error
     except ModelRejected as error:
         raise StepFailed(Reason.MODEL_REJECTED, str(error), retryable=False) from error
@@ -66,18 +71,10 @@ def classify_photo(scan_id: str, inputs: StepInput) -> StepOutcome:
 
 
 def _build_vision_messages(inputs: StepInput) -> list[Message]:
-    content: list[dict[str, Any]] = [{"type": "image_url", "image_url": {"url": _picture_url(inputs), "detail": "low"}}]
+    content: list[dict[str, Any]] = [{"type": "image_url", "image_url": {"url": picture_url(inputs), "detail": "low"}}]
     if inputs.user_input:
         content.append({"type": "text", "text": serialize_prompt_data({"user_input": inputs.user_input})})
     return [{"role": "system", "content": VISION_INSTRUCTION}, {"role": "user", "content": content}]
-
-
-def _picture_url(inputs: StepInput) -> str:
-    if inputs.photo is not None:
-        return f"data:image/jpeg;base64,{base64.b64encode(inputs.photo).decode()}"
-    if inputs.image_url is not None:
-        return inputs.image_url
-    raise StepFailed(Reason.INPUT_EXPIRED, "the photo has expired", retryable=False)
 
 
 def look_up_rule(scan_id: str, inputs: StepInput) -> StepOutcome:

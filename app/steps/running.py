@@ -18,6 +18,7 @@ from app.state.record import (
     Reason,
     Status,
     Step,
+    WaitCause,
     encode_error_field,
     encode_waiting_notice,
 )
@@ -38,14 +39,24 @@ _PROGRESS_PER_STEP = 99 // len(WORKER_STEPS)
 class StepFailed(Exception):
     """A step failed. ``retryable`` says whether another attempt may help.
 
-    ``retry_after_seconds`` is positive if the step was told to wait. Such a wait does not count as an attempt.
+    ``retry_after_seconds`` is positive if the step was told to wait. Such a wait does not count as an attempt, and
+    the user reads its ``wait_cause``.
     """
 
-    def __init__(self, reason: Reason, detail: str, *, retryable: bool, retry_after_seconds: float = 0) -> None:
+    def __init__(
+        self,
+        reason: Reason,
+        detail: str,
+        *,
+        retryable: bool,
+        retry_after_seconds: float = 0,
+        wait_cause: WaitCause = WaitCause.BUSY,
+    ) -> None:
         super().__init__(f"{reason}: {detail}")
         self.reason = reason
         self.retryable = retryable
         self.retry_after_seconds = retry_after_seconds
+        self.wait_cause = wait_cause
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -175,7 +186,7 @@ def _record_failure(failure: StepFailed, lease: Lease, store: StepStore, may_ret
     """Ends the lease, and raises whether the step waits, is retried, or has failed its scan."""
     if failure.retry_after_seconds > 0:
         seconds = min(failure.retry_after_seconds, _LONGEST_WAIT_SECONDS)
-        ending = store.wait(lease, seconds, encode_waiting_notice(lease.given.language))
+        ending = store.wait(lease, seconds, encode_waiting_notice(lease.given.language, failure.wait_cause))
         _postpone_if_lease_is_lost(ending)
         if ending is not FinishResult.LATE:
             raise RateLimited(str(failure), seconds)

@@ -1,12 +1,14 @@
 /** Watches a scan through its event stream, and polls its status when the stream fails. */
 
-import { Failure, pathOf, readStatus } from "/web/client.js";
+import { Failure, pathOf, readFeatures, readStatus } from "/web/client.js";
 
 /**
- * How long the page watches before it asks the user what to do. This covers four attempts of a model call that times
- * out, and the pauses between them.
+ * The page watches for this many model timeouts before it asks the user what to do. They cover four attempts of a call
+ * that times out, and the pauses between them.
  */
-const WATCH_LIMIT_MS = 5 * 60_000;
+const WATCHED_TIMEOUTS = 5;
+/** The default model timeout. A shorter one does not shorten the watch, because a scan also waits in queues. */
+const MODEL_TIMEOUT_SECONDS = 60;
 
 const POLL_MS = 1_000;
 /**
@@ -20,10 +22,10 @@ const SILENCE_MS = 3_000;
  *
  * It calls `onStatus(status)` for each newer status, and `onConnection(isThere)` when the connection is lost or
  * restored. It calls `onFailure(kind)` at most once: with "expired", or with "timedOut" if the scan is still running
- * after `WATCH_LIMIT_MS`.
+ * after `WATCHED_TIMEOUTS`.
  */
 export function watch(taskId, { onStatus, onConnection, onFailure }) {
-  const deadline = Date.now() + WATCH_LIMIT_MS;
+  const start = Date.now();
   // The browser reconnects automatically until the server responds with 204.
   const stream = new EventSource(`${pathOf(taskId)}/events`);
   const watching = new AbortController();
@@ -32,6 +34,8 @@ export function watch(taskId, { onStatus, onConnection, onFailure }) {
   let progress = -1;
   /** The number of the latest status request. Responses to earlier ones are ignored. */
   let newest = 0;
+  /** The deployment's model timeout in seconds. It is read only for a slow scan. */
+  let modelTimeout = null;
 
   function stop() {
     watching.abort();
@@ -60,6 +64,13 @@ export function watch(taskId, { onStatus, onConnection, onFailure }) {
     if (!signal.aborted) timer = setTimeout(ask, ms);
   }
 
+  async function isOverdue() {
+    const hasPassed = (seconds) => Date.now() - start >= WATCHED_TIMEOUTS * seconds * 1000;
+    if (!hasPassed(MODEL_TIMEOUT_SECONDS)) return false;
+    modelTimeout ??= (await readFeatures().catch(() => null))?.model_timeout_seconds;
+    return hasPassed(modelTimeout ?? MODEL_TIMEOUT_SECONDS);
+  }
+
   async function ask() {
     newest += 1;
     const question = newest;
@@ -67,7 +78,7 @@ export function watch(taskId, { onStatus, onConnection, onFailure }) {
     if (signal.aborted || question !== newest) return;
     if (!(answer instanceof Failure)) {
       take(answer);
-      if (!signal.aborted && Date.now() >= deadline) fail("timedOut");
+      if ((await isOverdue()) && !signal.aborted) fail("timedOut");
     } else if (answer.kind === "expired") {
       fail("expired");
     } else {

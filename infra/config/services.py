@@ -223,6 +223,17 @@ def _check_key_is_given(config: pulumi.Config) -> None:
         pulumi.log.warn(f"modelApiKey is stored unencrypted in the stack file. {remedy}")
 
 
+def _check_request_fields(name: str, text: str) -> None:
+    try:
+        fields = json.loads(text or "{}")
+    except ValueError:
+        fields = None
+    if not isinstance(fields, dict):
+        raise SettingsError(f"""{name} must be a JSON object. Use: pulumi config set {name} '{{"temperature": 0}}'""")
+    if "model" in fields or "messages" in fields or fields.get("stream"):
+        raise SettingsError(f"{name} must not set model, messages or stream.")
+
+
 @dataclass(frozen=True, kw_only=True)
 class Model(Replicated):
     """The URL, key and names configure an external model. Replicas, threads and resources are for the built-in one."""
@@ -234,6 +245,9 @@ class Model(Replicated):
     api_key: Annotated[pulumi.Output[str], Key("modelApiKey", check_api_key)]
     vision: Annotated[str, Key("modelVision")]
     answer: Annotated[str, Key("modelAnswer")]
+    timeout_seconds: Annotated[int, Key("modelTimeoutSeconds", at_least(1))] = 60
+    request_fields: Annotated[str, Key("modelRequestFields", _check_request_fields)] = ""
+    downloader: Annotated[str, Key("imageUrlDownloader", one_of("auto", "worker", "model"))] = "auto"
     replicas: Annotated[int, Key("modelReplicas", at_least(1))] = 1
     threads: Annotated[int, Key("modelThreads", at_least(1))] = 1
     cpu_request: Annotated[str, Key("modelCpuRequest", quantity)] = "500m"

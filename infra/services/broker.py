@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import pulumi
 
 from .._app import SERVICES
+from .._app import topology as app_topology
 from ..config.settings import Settings
 from ..library.cluster import Cluster
 from ..library.kubernetes import _priority
@@ -91,7 +92,12 @@ def declare_messaging(config: Settings, broker: RabbitMQ, flows: Sequence[Flow],
     home = namespaces.SCAN if config.rabbitmq.existing else broker.namespace
     topology = Topology(
         "topology",
-        TopologyArgs(namespace=home, cluster=broker.reference, protect=config.storage.protect_data),
+        TopologyArgs(
+            namespace=home,
+            cluster=broker.reference,
+            definitions=app_topology._fit_to_model_timeout(config.model.timeout_seconds),
+            protect=config.storage.protect_data,
+        ),
         after(broker, network),
     )
     users = {

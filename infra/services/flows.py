@@ -229,6 +229,19 @@ def _list_model_flows(network: Network, model: Model) -> Iterator[Flow]:
     else:
         for client in clients:
             yield _flow_to_url(client, model.base_url, cidrs("modelCidrs", network.model_cidrs), network.model_pod_port)
+        if model.downloader == "worker":
+            yield Flow(SCAN_WORKER, INTERNET, (443,))
+
+
+def _can_worker_reach_internet(rows: Iterable[Flow]) -> bool:
+    """Returns whether these connections let scan-worker download from any public HTTPS server."""
+    return any(
+        row.client == SCAN_WORKER
+        and isinstance(row.server, Addresses)
+        and ANYWHERE in cast(tuple[str, ...], row.server.cidrs)
+        and 443 in cast(tuple[int, ...], row.ports)
+        for row in rows
+    )
 
 
 def _list_webhook_flows(private: str) -> Iterator[Flow]:

@@ -6,13 +6,21 @@ from typing import cast
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Service
 
-from .._app import Address
+from .._app import Address, topology
 from ..config.gateway import Gateway as GatewaySettings
 from ..config.services import Api, Model, Webhooks, Worker
 from ..library.kubernetes.credentials import plain_env, secret_env
 from ..library.kubernetes.labels import metadata_of, selector
 from ..library.kubernetes.probes import Port
-from ..library.kubernetes.workload import KEEP_ALL, NAMES_SETTLE_SECONDS, SERVER, TMP_SIZE, Exposure, service_spec
+from ..library.kubernetes.workload import (
+    GRACE_SECONDS,
+    KEEP_ALL,
+    NAMES_SETTLE_SECONDS,
+    SERVER,
+    TMP_SIZE,
+    Exposure,
+    service_spec,
+)
 from . import _api_service, _builtin_model, character, gateway, namespaces
 from .app_service import HEALTH, AppService, AppServiceArgs, OnPlatform, service_args
 from .gateway import Gateway, GatewayArgs
@@ -43,6 +51,8 @@ class ScanArgs(OnPlatform):
     """If None, clients or the cluster's gateway call the API pods directly."""
     on_aws: bool = False
     """Whether a load balancer gets the AWS annotations."""
+    worker_reaches_internet: bool = False
+    """Whether the workers may connect to port 443 of any public address, and so can download an ``image_url``."""
 
 
 class Scan(pulumi.ComponentResource):
@@ -131,6 +141,7 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
             *redis_env(args.platform),
             *plain_env(about_users | limits),
             *plain_env({"MODEL_KIND": "builtin"} if args.model.is_builtin else {}),
+            *_timeout_env(args.model),
             *state_env(args.api),
             *(webhooks_env(webhooks) if webhooks else []),
         ],
@@ -155,7 +166,7 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
 
 def worker_args(args: ScanArgs) -> AppServiceArgs:
     concurrency = plain_env({"WORKER_CONCURRENCY": str(args.worker.concurrency)})
-    return service_args(
+    service = service_args(
         args,
         APPLICATION,
         WORKER,
@@ -163,11 +174,32 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
         env=[
             *redis_env(args.platform),
             *model_env(args.model, args.namespace, high_availability=args.platform.high_availability),
+            *_timeout_env(args.model),
+            *_external_model_env(args),
             *concurrency,
             *state_env(args.api),
         ],
         secrets=[args.platform.redis.password, *([] if args.model.is_builtin else [args.model.api_key])],
     )
+    extra_seconds = max(args.model.timeout_seconds - topology._MODEL_TIMEOUT_SECONDS, 0)
+    return replace(service, grace_seconds=GRACE_SECONDS + extra_seconds)
+
+
+def _timeout_env(model: Model) -> list[EnvVarArgs]:
+    is_default = model.timeout_seconds == topology._MODEL_TIMEOUT_SECONDS
+    return plain_env({} if is_default else {"MODEL_TIMEOUT_SECONDS": str(model.timeout_seconds)})
+
+
+def _external_model_env(args: ScanArgs) -> list[EnvVarArgs]:
+    """Returns the variables that differ from the worker's defaults, by which the model downloads an ``image_url``."""
+    model = args.model
+    if model.is_builtin:
+        return []
+    downloads = model.downloader == "worker" or (model.downloader == "auto" and args.worker_reaches_internet)
+    return [
+        *plain_env({"MODEL_REQUEST_FIELDS": model.request_fields} if model.request_fields else {}),
+        *plain_env({"IMAGE_URL_DOWNLOADER": model.downloader} if downloads else {}),
+    ]
 
 
 def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availability: bool = False) -> list[EnvVarArgs]:

@@ -24,7 +24,7 @@ from ..library.stores.replicated import RedisWithSentinels
 from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
-from .flows import dns_servers, flows
+from .flows import _can_worker_reach_internet, dns_servers, flows
 from .monitoring import _alerting, _stores, targets
 from .monitoring.alerts import AlertRules, AlertRulesArgs
 from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
@@ -59,6 +59,11 @@ class ClosedNamespaces:
     flows: Sequence[Flow]
     monitoring: pulumi.Input[str]
     """Name of the namespace for alert rules and dashboards."""
+
+    @property
+    def worker_reaches_internet(self) -> bool:
+        """Whether scan-worker may connect to port 443 of any public address."""
+        return _can_worker_reach_internet(self.flows)
 
 
 def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:

@@ -13,7 +13,7 @@ from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._base.processes import run, run_in_terminal
 from eco2._cli.containers import weights
-from eco2._cli.containers.variables import BUILTIN, KAFKA, NAME, PROFILES, effective_variables
+from eco2._cli.containers.variables import BUILTIN, KAFKA, NAME, PROFILES, effective_variables, get_model_timeout
 
 ENGINE_SECONDS = 900
 """The timeout of a command that shows no progress. Stopping services one after another can take minutes."""
@@ -88,7 +88,9 @@ class Compose(ABC):
     def read(self, *arguments: str) -> str:
         """Runs a Compose command and returns its output. Raises ``CommandError``."""
         command = [*self.command_with_profiles, *arguments]
-        return run(command, cwd=self.checkout.root, environment=self.variables, timeout_seconds=ENGINE_SECONDS)
+        # A command that stops scan-worker waits for its model calls.
+        seconds = ENGINE_SECONDS + get_model_timeout(self.compose_variables)
+        return run(command, cwd=self.checkout.root, environment=self.variables, timeout_seconds=seconds)
 
     def run_in_terminal(self, *arguments: str) -> int:
         """Runs a Compose command in this terminal and returns its exit code."""

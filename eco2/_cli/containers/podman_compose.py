@@ -18,6 +18,7 @@ from lab.builder.python_environments import ensure_environment
 
 _REQUIREMENTS = Path(__file__).with_name("requirements.lock")
 _OFFICIAL_IMAGE = re.compile(r"\$\{(\w+_IMAGE):-([\w./-]+:[\w.-]+)\}")
+_DOCKER_HOST_NAME = re.compile(r"(?<=[/@])host\.docker\.internal(?![\w.-])")
 _REGISTRY = re.compile(r"[^/]*[.:][^/]*/")
 
 
@@ -36,7 +37,11 @@ class BasePodmanCompose(Compose):
     @property
     def variables(self) -> dict[str, str]:
         """The environment, including ``.env``, which podman-compose would parse differently from Docker."""
-        return self.compose_variables
+        # Podman has its own name for this machine. Older versions know neither Docker's name nor "host-gateway".
+        values = {"WORKER_EXTRA_HOST": "localhost:127.0.0.1", **self.compose_variables}
+        if url := values.get("MODEL_BASE_URL"):
+            values["MODEL_BASE_URL"] = _DOCKER_HOST_NAME.sub("host.containers.internal", url, count=1)
+        return values
 
     def create_containers(self) -> None:
         say("starting the containers ...")

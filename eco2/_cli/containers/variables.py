@@ -72,6 +72,14 @@ def get_enabled_profiles(file: Path) -> tuple[str, ...]:
     return tuple(name for name in PROFILES if needed[name] or name in named or "*" in named)
 
 
+def get_model_timeout(values: Mapping[str, str]) -> float:
+    """Returns MODEL_TIMEOUT_SECONDS, or 0 if it is not set. Raises ``CliError``."""
+    value = values.get("MODEL_TIMEOUT_SECONDS")
+    if value and not (re.fullmatch(r"[0-9]+(\.[0-9]+)?", value) and float(value)):
+        raise CliError(f"MODEL_TIMEOUT_SECONDS must be a positive number of seconds, such as 600 (got {value!r})")
+    return float(value or 0)
+
+
 def get_selected_model(file: Path) -> str:
     """Returns which model the service ``model`` runs. Raises ``CliError``."""
     values = effective_variables(file)

@@ -9,13 +9,14 @@ import uuid
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
+from functools import cached_property
 from http import HTTPStatus
 from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
-from urllib.request import ProxyHandler, Request, build_opener
+from urllib.request import OpenerDirector, ProxyHandler, Request, build_opener
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
@@ -28,6 +29,8 @@ STDIN = Path("-")
 """This object stands for the standard input. An equal path, such as ./-, is an ordinary file."""
 
 _SCAN_SECONDS = 600
+_SCAN_MODEL_TIMEOUTS = 10
+"""A scan may take this many of the deployment's model timeouts, if that is longer than ``_SCAN_SECONDS``."""
 _REWARD_SECONDS = 30
 _ANSWER_SECONDS = 60
 _POLL_SECONDS = 0.25
@@ -110,8 +113,7 @@ class Client:
         else:
             # urllib encodes headers in Latin-1, and the API reads this one as UTF-8.
             request.add_unredirected_header("X-User-ID", self.user.encode().decode("latin-1"))
-        is_local = urlsplit(self.url).hostname in ("localhost", "127.0.0.1", "::1")
-        opener = build_opener(ProxyHandler({} if is_local else None))
+        opener = self._build_opener()
         while True:
             try:
                 with opener.open(request, timeout=_ANSWER_SECONDS) as response:
@@ -128,6 +130,10 @@ class Client:
             if expected_field not in document:
                 raise CliError(f"the server at {self.url} is not the Eco² API. Pass the API's address with --url")
             return document
+
+    def _build_opener(self) -> OpenerDirector:
+        is_local = urlsplit(self.url).hostname in ("localhost", "127.0.0.1", "::1")
+        return build_opener(ProxyHandler({} if is_local else None))
 
     def _reason_to_retry(self, error: HTTPError) -> str:
         """Returns the API's explanation of a temporary error, and raises any other error."""
@@ -147,8 +153,21 @@ class Client:
         raise CliError(f"{self.url} answered with status {error.code}: {detail}{hint}") from error
 
     def _pause_or_time_out(self, seconds: float, deadline: float) -> None:
-        if self.closed.wait(seconds) or time.monotonic() > deadline:
-            raise CliError(f"the scan did not finish within {_SCAN_SECONDS} s. Check the log of scan-worker")
+        if self.closed.wait(seconds):
+            raise CliError("the scan was interrupted")
+        if (overdue := time.monotonic() - deadline) > 0 and _SCAN_SECONDS + overdue > self._scan_seconds:
+            raise CliError(f"the scan did not finish within {self._scan_seconds:g} s. Check the log of scan-worker")
+
+    @cached_property
+    def _scan_seconds(self) -> float:
+        """How long a scan may take with this deployment. Older releases do not publish their model timeout."""
+        with (
+            suppress(OSError, HTTPException),
+            self._build_opener().open(f"{self.url}/features", timeout=_ANSWER_SECONDS) as response,
+        ):
+            if isinstance(timeout := _read_response_json(response).get("model_timeout_seconds"), int | float):
+                return max(_SCAN_SECONDS, _SCAN_MODEL_TIMEOUTS * timeout)
+        return _SCAN_SECONDS
 
 
 def connect_to_api(

@@ -60,4 +60,4 @@ def test_unknown_id_is_not_found_and_not_cached(api: Api, path, code):
 @pytest.mark.parametrize(("kind", "questions"), [("builtin", False), ("stand-in", True), ("external", True)])
 def test_only_the_built_in_model_takes_no_questions(environment, kind, questions):
     features = TestClient(create_app(ApiSettings(model_kind=kind))).get("/features").json()
-    assert features == {"languages": ["ko", "en"], "questions": questions}
+    assert features == {"languages": ["ko", "en"], "questions": questions, "model_timeout_seconds": 60}

@@ -12,10 +12,10 @@ import pytest
 from aiohttp import web
 
 from app.builtin_model import admission
-from app.builtin_model.download import DownloadFailed
 from app.builtin_model.recognition import Recognition
 from app.builtin_model.server import create_app
 from app.model_client.chat import ModelClient
+from app.photos.download import DownloadFailed
 from app.photos.pictures import prepare_photo
 from app.rules.advice import Guess, advice_for_item
 from app.state.record import Reason, Step

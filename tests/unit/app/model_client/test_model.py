@@ -224,7 +224,7 @@ def test_unused_response_fields_are_not_validated(server: FakeModelServer) -> No
 
 def test_truncated_response_is_retried_with_higher_limit(server: FakeModelServer) -> None:
     def behave(request: BaseHTTPRequestHandler) -> None:
-        is_long = "max_completion_tokens" in server.requests[-1]
+        is_long = "max_tokens" in server.requests[-1]
         body = completion('{"text": "hello"}') if is_long else completion('{"text": "he', finish_reason="length")
         respond_with(200, body)(request)
 
@@ -235,7 +235,7 @@ def test_truncated_response_is_retried_with_higher_limit(server: FakeModelServer
 
 def test_truncated_response_is_retried_only_once(server: FakeModelServer) -> None:
     server.behaviour = respond_with(200, completion('{"text": "he', finish_reason="length"))
-    with pytest.raises(ModelRejected, match="more than"):
+    with pytest.raises(ModelUnavailable, match="token limit"):
         call_model(server.url)
     assert len(server.requests) == 2
 
@@ -530,22 +530,3 @@ def test_call_sends_credentials_and_user_agent(
     call_model(form.format(server.url.removeprefix("http://")), key=key)
     assert (server.headers.get("Authorization"), server.headers.get("api-key")) == (authorization, azures)
     assert server.headers["User-Agent"] == "Eco2-Scans"
-
-
-def test_token_limit_falls_back_to_max_tokens_for_mistral(server: FakeModelServer) -> None:
-    detail = {
-        "type": "extra_forbidden",
-        "loc": ["body", "max_completion_tokens"],
-        "msg": "Extra inputs are not permitted",
-    }
-
-    def behave(request: BaseHTTPRequestHandler) -> None:
-        if "max_completion_tokens" in server.requests[-1]:
-            respond_with(422, json.dumps({"object": "error", "message": {"detail": [detail]}}).encode())(request)
-        elif "max_tokens" in server.requests[-1]:
-            respond_with(200, completion('{"text": "hello"}'))(request)
-        else:
-            respond_with(200, completion('{"text": "he', finish_reason="length"))(request)
-
-    server.behaviour = behave
-    assert call_model(server.url) == Reply(text="hello")

@@ -181,6 +181,17 @@ def test_compose_defaults_match_stacks() -> None:
     assert environment["MODEL_ANSWER"] == defaults["modelAnswer"]["default"]
 
 
+def test_model_settings_reach_the_services_that_depend_on_them() -> None:
+    given = {"MODEL_TIMEOUT_SECONDS": "600", "WORKER_CONCURRENCY": "1", "MODEL_REQUEST_FIELDS": '{"top_p": 0.5}'}
+    services = project("compose.yaml", MODEL_BASE_URL="http://mine/v1", **given)["services"]
+    worker = services["scan-worker"]
+    assert worker["environment"].items() >= (given | {"IMAGE_URL_DOWNLOADER": "auto"}).items()
+    assert worker["stop_grace_period"] == "11m0s"
+    assert worker["extra_hosts"] == ["host.docker.internal=host-gateway"]
+    assert {services[name]["environment"]["MODEL_TIMEOUT_SECONDS"] for name in ("scan-api", "definitions")} == {"600"}
+    assert project("compose.yaml")["services"]["scan-worker"]["stop_grace_period"] == "1m30s"
+
+
 def test_store_configuration_matches_stacks() -> None:
     stack = run_stack("dev")
     in_cluster = stack.one("ConfigMap", "redis").inputs["data"]["redis.conf"].splitlines()

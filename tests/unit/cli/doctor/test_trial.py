@@ -207,7 +207,7 @@ def test_unreadable_or_oversized_photo_is_rejected(tmp_path: Path) -> None:
 
 
 def test_doctor_patterns_match_app_messages() -> None:
-    for cause in set(Cause) - {Cause.IMAGE_URL}:
+    for cause in set(Cause) - {Cause.IMAGE_URL, Cause.UNREACHABLE}:
         assert sum(words in refusal(cause) for words in trial.MODEL_REMEDIES) == 1, cause
     client = (Path(trial.__file__).parents[3] / "app" / "model_client" / "chat.py").read_text()
     assert all(words in client for words in (trial.REFUSES, trial.ANSWERS_AGAIN, *trial.NO_CONNECTION))

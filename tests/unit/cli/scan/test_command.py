@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -196,3 +197,11 @@ def test_unsure_result_lists_each_guess_with_its_category():
     guesses = [{"name": "mug", "category": "non-burnable waste", "probability": 0.5}]
     result = RESULT | {"rule": None, "guesses": guesses, "reward": {"status": "none"}}
     assert "Where each would go:\n  - mug (50%): non-burnable waste" in text.format_answer("a.jpg", result, "en")
+
+
+@pytest.mark.parametrize(("features", "waits"), [({"model_timeout_seconds": 600}, True), ({}, False)])
+def test_scan_waits_longer_for_a_deployment_with_a_long_model_timeout(scan, monkeypatch, features, waits):
+    monkeypatch.setattr(client, "_SCAN_SECONDS", 0)
+    working = (200, {"status": "processing", "step": "scan"})
+    with nullcontext() if waits else pytest.raises(CliError, match="did not finish"):
+        assert scan(["a.jpg"], ACCEPTED, working, (200, features), working, completed())[0] == 0

@@ -19,7 +19,7 @@ CHARACTER = {"CHARACTER_HOST", "CHARACTER_PORT"}
 ADMISSION = {"OUTBOX_MAX_ENTRIES", "REDIS_WAITAOF", "USER_OPEN_SCANS", "USER_SCANS_PER_DAY"}
 ENVIRONMENTS = {
     "scan-api": BROKER | REDIS | RECORD | CHARACTER | WEBHOOKS | ADMISSION,
-    "scan-worker": BROKER | REDIS | RECORD | MODEL | {"WORKER_CONCURRENCY"},
+    "scan-worker": BROKER | REDIS | RECORD | MODEL | {"WORKER_CONCURRENCY", "IMAGE_URL_DOWNLOADER"},
     "reward-worker": BROKER | REDIS | RECORD | CHARACTER,
     "webhook-worker": BROKER | WEBHOOKS,
     "celery-beat": BROKER | {"DEADLETTER_REPLAY_SECONDS"},
@@ -124,8 +124,8 @@ def test_defaults_are_the_same_in_the_stack_and_in_the_image(name: str, dev: Rec
         field: info.default for field, info in SETTINGS_CLASSES[name].model_fields.items() if not info.is_required()
     }
     variables = {field.lower(): entry["value"] for field, entry in env(dev, name).items() if "value" in entry}
-    # Hostnames are excluded, because only the stack knows them.
-    both = {field for field in defaults.keys() & variables.keys() if not field.endswith("_host")}
+    # Only the stack knows the hostnames, and whether the worker may download from the internet.
+    both = {field for field in defaults.keys() & variables.keys() if not field.endswith(("_host", "_downloader"))}
     assert {field: str(defaults[field]).lower() for field in both} == {
         field: variables[field].lower() for field in both
     }

@@ -27,6 +27,10 @@ class DownloadFailed(Exception):
         self.may_pass = may_pass
 
 
+class DownloadBlocked(DownloadFailed):
+    """The download may succeed from another network, or with other limits."""
+
+
 async def download_public_url(url: str) -> bytes:
     """Returns the content of a public HTTPS URL. Raises ``DownloadFailed``."""
     try:
@@ -40,13 +44,13 @@ async def download_public_url(url: str) -> bytes:
     except AddressRefused as error:
         raise DownloadFailed(f"The picture's address {error}.") from error
     except ClientSSLError as error:
-        raise DownloadFailed("The picture's server has no valid TLS certificate.") from error
+        raise DownloadBlocked("The picture's server has no valid TLS certificate.") from error
     except ValueError as error:
         raise DownloadFailed("The picture's address is not a URL.") from error
     except TimeoutError as error:
-        raise DownloadFailed(f"The picture was not downloaded within {_SECONDS} s.", may_pass=True) from error
+        raise DownloadBlocked(f"The picture was not downloaded within {_SECONDS} s.", may_pass=True) from error
     except ClientError as error:
-        raise DownloadFailed(f"The picture's server failed: {type(error).__name__}.", may_pass=True) from error
+        raise DownloadBlocked(f"The picture's server failed: {type(error).__name__}.", may_pass=True) from error
 
 
 async def _follow_redirects(session: ClientSession, url: str) -> bytes:
@@ -67,5 +71,5 @@ async def _read_body(response: ClientResponse) -> bytes:
     async for chunk in response.content.iter_any():
         content += chunk
         if max(len(content), response.content_length or 0) > _BYTES:
-            raise DownloadFailed(f"The picture is larger than {_BYTES:,} bytes.")
+            raise DownloadBlocked(f"The picture is larger than {_BYTES:,} bytes.")
     return bytes(content)

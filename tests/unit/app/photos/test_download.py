@@ -1,6 +1,7 @@
 """Tests downloads from a real TLS server. Here 127.0.0.1 counts as a public address, and 127.0.0.2 does not."""
 
 import asyncio
+import base64
 import gzip
 import socket
 import ssl
@@ -8,13 +9,20 @@ import time
 from contextlib import suppress
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from io import BytesIO
 from urllib.parse import unquote
 
 import pytest
+from PIL import Image
 
-from app import addresses, resolver
-from app.builtin_model import download as module
-from app.builtin_model.download import DownloadFailed, download_public_url
+from app import addresses, clients, resolver
+from app.photos import download as module
+from app.photos.download import DownloadFailed, download_public_url
+from app.settings import ImageDownloader
+from app.state.record import Reason
+from app.state.steps import StepInput
+from app.steps._picture import picture_url
+from app.steps.running import StepFailed
 from tests.certificates import Authority
 from tests.common.servers import LocalServer
 
@@ -35,6 +43,10 @@ class Handler(BaseHTTPRequestHandler):
                     self.answer(200, {}, bytes(TOO_MUCH))
                 case "/packed":
                     self.answer(200, {"Content-Encoding": "gzip"}, gzip.compress(bytes(TOO_MUCH)))
+                case "/photo":
+                    png = BytesIO()
+                    Image.new("RGB", (3000, 1500), "red").save(png, "PNG")
+                    self.answer(200, {}, png.getvalue())
                 case "/slow":
                     self.answer(200, {})
                     for _ in range(100):
@@ -105,3 +117,48 @@ def test_slow_or_failing_server_is_retryable(site, monkeypatch, path):
     with pytest.raises(DownloadFailed) as failure:
         asyncio.run(download_public_url(site + path))
     assert failure.value.may_pass
+
+
+@pytest.fixture
+def sent_to_model(monkeypatch):
+    """Returns a function that returns what a model at ``origin`` gets for a scan's URL."""
+
+    def prepare(url, downloader=ImageDownloader.AUTO, origin="https://photos.example"):
+        monkeypatch.setattr(clients, "models", lambda: clients.Models(None, "", "", downloader, origin))
+        return picture_url(StepInput(user="u", image_url=url, outputs={}))
+
+    return prepare
+
+
+def test_worker_sends_the_model_a_small_jpeg(site, sent_to_model):
+    kind, _, content = sent_to_model(f"{site}/to?/photo").partition(",")
+    with Image.open(BytesIO(base64.b64decode(content))) as photo:
+        assert (kind, photo.format, photo.size) == ("data:image/jpeg;base64", "JPEG", (1024, 512))
+
+
+@pytest.mark.parametrize("path", ["/to?https://inside.example/", "/to?https://127.0.0.2/", "/status?404", "/text"])
+def test_worker_passes_on_no_private_or_unusable_url(site, sent_to_model, path):
+    with pytest.raises(StepFailed) as failure:
+        sent_to_model(site + path)
+    assert (failure.value.reason, failure.value.retryable) == (Reason.MODEL_REJECTED, False)
+
+
+def test_hosted_model_gets_the_url_that_the_worker_cannot_download(site, sent_to_model, monkeypatch):
+    monkeypatch.setattr(module, "_SECONDS", 0.3)
+    assert sent_to_model(f"{site}/slow") == f"{site}/slow"
+
+
+@pytest.mark.parametrize(
+    ("downloader", "origin"),
+    [
+        (ImageDownloader.WORKER, "https://photos.example"),
+        (ImageDownloader.AUTO, "http://photos.example"),
+        (ImageDownloader.AUTO, "https://inside.example"),
+        (ImageDownloader.AUTO, "https://host.docker.internal"),
+    ],
+)
+def test_private_model_gets_no_url_if_the_download_fails(site, sent_to_model, monkeypatch, downloader, origin):
+    monkeypatch.setattr(module, "_SECONDS", 0.3)
+    with pytest.raises(StepFailed) as failure:
+        sent_to_model(f"{site}/slow", downloader, origin)
+    assert (failure.value.retryable, failure.value.retry_after_seconds) == (True, 0)

@@ -1,0 +1,59 @@
+"""Turns a scan's ``image_url`` into a photo like an uploaded one.
+
+Some model servers refuse URLs. Others follow a URL's redirects into the private network in which they run.
+"""
+
+import asyncio
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from io import BytesIO
+from ipaddress import ip_address
+from urllib.request import getproxies
+
+from app.addresses import AddressRefused, check_url, is_allowed
+from app.photos.download import DownloadBlocked, DownloadFailed, download_public_url
+from app.photos.pictures import DECODERS, prepare_photo
+from app.problem import Problem
+from app.state.record import Reason
+from app.steps.running import StepFailed
+
+_SLOTS = threading.BoundedSemaphore(32)
+"""Limits the downloaded pictures in memory, each of which may have 10 MB."""
+_SLOT_SECONDS = 15
+"""How long a scan waits for a slot in the worker, and then again in the broker."""
+_DECODERS = ThreadPoolExecutor(DECODERS, thread_name_prefix="decoder")
+
+
+def download_photo(url: str, fallback_model: str | None) -> bytes | None:
+    """Returns the picture as a small JPEG without metadata. Raises ``StepFailed``.
+
+    Returns None if the download is blocked here, and the model at the origin ``fallback_model`` may try it instead.
+    """
+    if not _SLOTS.acquire(timeout=_SLOT_SECONDS):
+        detail = "too many pictures are being downloaded"
+        raise StepFailed(Reason.MODEL_UNAVAILABLE, detail, retryable=True, retry_after_seconds=_SLOT_SECONDS)
+    try:
+        content = asyncio.run(download_public_url(url))
+        return _DECODERS.submit(prepare_photo, BytesIO(content)).result()
+    except DownloadFailed as failure:
+        if isinstance(failure, DownloadBlocked) and fallback_model and _is_public_server(fallback_model):
+            return None
+        reason = Reason.MODEL_UNAVAILABLE if failure.may_pass else Reason.MODEL_REJECTED
+        raise StepFailed(reason, str(failure), retryable=failure.may_pass) from None
+    except Problem as problem:
+        raise StepFailed(Reason.MODEL_REJECTED, problem.detail, retryable=False) from None
+    finally:
+        _SLOTS.release()
+
+
+def _is_public_server(origin: str) -> bool:
+    """Returns whether the server looks like a hosted provider, which is outside of our private network."""
+    try:
+        host = (check_url(origin).host or "").strip("[]")
+        return all(is_allowed(ip_address(address[0]), private=()) for *_, address in socket.getaddrinfo(host, None))
+    except AddressRefused:
+        return False
+    except OSError:
+        # Behind a proxy, often only the proxy can resolve public names.
+        return "https" in getproxies()

@@ -1,0 +1,29 @@
+"""Provides a scan's picture in the form in which the model gets it."""
+
+import base64
+
+from app import clients
+from app.settings import ImageDownloader
+from app.state.record import Reason
+from app.state.steps import StepInput
+from app.steps.running import StepFailed
+
+
+def picture_url(inputs: StepInput) -> str:
+    """Returns a data URL, or the scan's ``image_url`` if the model has to download it. Raises ``StepFailed``."""
+    if inputs.photo is not None:
+        return _encode_data_url(inputs.photo)
+    if inputs.image_url is None:
+        raise StepFailed(Reason.INPUT_EXPIRED, "the photo has expired", retryable=False)
+    models = clients.models()
+    if models.downloader is ImageDownloader.MODEL:
+        return inputs.image_url
+    # Loading aiohttp and Pillow would slow the start of workers that get only uploads.
+    from app.steps._download import download_photo
+
+    photo = download_photo(inputs.image_url, models.origin if models.downloader is ImageDownloader.AUTO else None)
+    return inputs.image_url if photo is None else _encode_data_url(photo)
+
+
+def _encode_data_url(jpeg: bytes) -> str:
+    return f"data:image/jpeg;base64,{base64.b64encode(jpeg).decode()}"

@@ -1,0 +1,75 @@
+"""Tests a stack's settings for a slow or self-hosted model server."""
+
+from typing import Any
+
+import pytest
+
+from app import topology
+from app.definitions import build_broker_definitions
+from infra.config import settings
+from infra.library.checks import SettingsError
+from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
+from infra.services.flows import _can_worker_reach_internet, flows
+from tests.unit.conftest import Recording, record, run_stack, stack_config
+
+OLLAMA = "http://ollama.ai.svc:11434/v1"
+STEP_QUEUES = [task.queue for task in topology.SCAN_TASKS]
+
+
+def pod(stack: Recording, name: str) -> Any:
+    return stack.one("Deployment", name).spec["template"]["spec"]
+
+
+def environment(stack: Recording, name: str) -> dict[str, str | None]:
+    return {variable["name"]: variable.get("value") for variable in pod(stack, name)["containers"][0]["env"]}
+
+
+def consumer_timeouts(stack: Recording) -> dict[str, int]:
+    policies = (resource.spec for resource in stack.resources if resource.inputs.get("kind") == "Policy")
+    return {spec["name"]: time for spec in policies if (time := spec["definition"].get("consumer-timeout"))}
+
+
+def load_settings(**overlay: Any) -> settings.Settings:
+    found: list[settings.Settings] = []
+    record(lambda: found.append(settings.load()), stack_config("dev", **overlay))
+    return found[0]
+
+
+def test_long_timeout_extends_all_that_depends_on_it() -> None:
+    stack = run_stack("dev", modelBaseUrl=OLLAMA, modelTimeoutSeconds=900, modelRequestFields='{"top_p": 0.5}')
+    worker = environment(stack, "scan-worker")
+    assert worker["MODEL_TIMEOUT_SECONDS"] == environment(stack, "scan-api")["MODEL_TIMEOUT_SECONDS"] == "900"
+    assert worker["MODEL_REQUEST_FIELDS"] == '{"top_p": 0.5}'
+    assert "IMAGE_URL_DOWNLOADER" not in worker, "the NetworkPolicy would block the worker's downloads"
+    assert pod(stack, "scan-worker")["terminationGracePeriodSeconds"] == 930
+    assert consumer_timeouts(stack) == dict.fromkeys(STEP_QUEUES, len(STEP_QUEUES) * 960_000)
+    in_compose = build_broker_definitions({}, 900)["policies"]
+    assert [policy["name"] for policy in in_compose if "consumer-timeout" in policy["definition"]] == STEP_QUEUES
+
+
+def test_default_timeout_changes_no_policy_or_grace_period(dev: Recording) -> None:
+    assert (consumer_timeouts(dev), pod(dev, "scan-worker")["terminationGracePeriodSeconds"]) == ({}, 90)
+    assert topology._BROKER_CONSUMER_TIMEOUT.total_seconds() * 1000 == CONSUMER_TIMEOUT_MS
+
+
+@pytest.mark.parametrize(
+    ("overlay", "reaches"),
+    [
+        ({}, True),
+        ({"modelCidrs": "203.0.113.0/24"}, False),
+        ({"modelBaseUrl": "http://gpu.example:11434/v1"}, False),
+        ({"modelBaseUrl": "https://vllm.ai.svc/v1"}, False),
+        ({"modelBaseUrl": OLLAMA, "imageUrlDownloader": "worker"}, True),
+    ],
+)
+def test_worker_gets_new_access_to_the_internet_only_on_request(overlay: dict[str, str], reaches: bool) -> None:
+    config = load_settings(**overlay)
+    options: dict[str, Any] = dict.fromkeys(("own_redis", "own_postgres", "own_prometheus"), True)
+    rows = flows(config.network, config.model, config.tracing, amqp_port=5672, keda=False, **options)
+    assert _can_worker_reach_internet(rows) is reaches
+
+
+@pytest.mark.parametrize("text", ["temperature=0", "[]", '{"stream": true}'])
+def test_invalid_request_fields_are_rejected(text: str) -> None:
+    with pytest.raises(SettingsError, match="modelRequestFields must"):
+        load_settings(modelRequestFields=text)
