@@ -11,7 +11,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._base.processes import CommandError
-from eco2._cli.containers import broker, issuer, project, variables
+from eco2._cli.containers import broker, issuer, model_trial, project, variables
 from eco2._cli.containers.compose import Compose
 from eco2._cli.containers.engine import find_engine
 from eco2._cli.containers.watch import FailureWatcher, watch_for_failures
@@ -45,6 +45,7 @@ def launch_application(compose: Compose, ports: Mapping[str, int]) -> None:
     """Starts a prepared project and prints how to use it. Raises ``CliError``."""
     launch_containers(compose)
     issuer.check_keys(ports["API_PORT"], compose.compose_variables)
+    model_trial.try_language_model(compose)
     _print_next_steps(compose.checkout, ports)
 
 

@@ -1,0 +1,312 @@
+"""Tests how the client and the trial call adapt to the habits of model servers."""
+
+import json
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from prometheus_client import REGISTRY
+from pydantic import BaseModel, ValidationError
+
+from app import clients
+from app.model_client import chat, transport
+from app.model_client.chat import ModelClient
+from app.model_client.errors import Cause, ModelMisconfigured, ModelUnavailable, ModelUnreachable
+from app.model_client.trial import TrialFailed, try_models
+from app.settings import ScanWorkerSettings
+from app.state.record import encode_waiting_notice
+from app.steps.chain import classify_photo
+from app.steps.running import StepFailed
+from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
+
+Json = dict[str, Any]
+Response = tuple[int, Json]
+HELLO = '{"text": "hello"}'
+
+
+class Reply(BaseModel):
+    text: str
+
+
+class Endpoint:
+    """Replaces the transport. ``respond`` maps a request to its response."""
+
+    respond: Callable[[Json], Response]
+
+    def __init__(self) -> None:
+        self.requests: list[Json] = []
+
+    def post(self, document: bytes, *_: object) -> tuple[Any, bytes]:
+        self.requests.append(json.loads(document))
+        status, body = self.respond(self.requests[-1])
+        return SimpleNamespace(status=status, getheader=lambda _: None), json.dumps(body).encode()
+
+    def close(self) -> None: ...
+
+    def always(self, response: Response | Exception) -> None:
+        def respond(_: Json) -> Response:
+            if isinstance(response, Exception):
+                raise response
+            return response
+
+        self.respond = respond
+
+
+@pytest.fixture
+def endpoint(monkeypatch: pytest.MonkeyPatch) -> Endpoint:
+    endpoint = Endpoint()
+    monkeypatch.setattr(chat, "HttpTransport", lambda *_: endpoint)
+    return endpoint
+
+
+def answer(content: str | None, end: str = "stop", usage: object = None, **message: str) -> Response:
+    return 200, {"choices": [{"message": {"content": content, **message}, "finish_reason": end}], "usage": usage}
+
+
+def refusal(status: int, message: str, **fields: str) -> Response:
+    return status, {"error": {"message": message, **fields}}
+
+
+def connect(**fields: object) -> ModelClient:
+    return ModelClient(base_url="http://model/v1", api_key="", timeout_seconds=30, request_fields=fields)
+
+
+def ask(client: ModelClient, model: str = "m") -> str:
+    return client.complete(model=model, name="said", messages=[{"role": "user", "content": "?"}], answer=Reply).text
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        answer("", reasoning_content=HELLO),
+        answer(None, reasoning=f"It is a greeting. {HELLO}"),
+        answer(HELLO, reasoning_content='{"text": "draft"}'),
+        answer(f"{HELLO}\n{HELLO}\n{HELLO[:5]}", "length"),
+        answer(HELLO + " " * 5000, "length"),
+    ],
+)
+def test_answer_is_found_in_reasoning_or_before_repetitions(endpoint: Endpoint, response: Response) -> None:
+    endpoint.always(response)
+    assert (ask(connect()), len(endpoint.requests)) == ("hello", 1)
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        answer("I cannot tell.", reasoning_content=HELLO),
+        answer("", "length", reasoning_content=HELLO),
+        answer(f"Perhaps {HELLO}, or", "length"),
+    ],
+)
+def test_draft_is_not_taken_for_the_answer(endpoint: Endpoint, response: Response) -> None:
+    endpoint.always(response)
+    with pytest.raises(ModelUnavailable):
+        ask(connect())
+
+
+@pytest.mark.parametrize(("fields", "tokens"), [({"max_tokens": 512}, 512), ({}, 4096)])
+def test_endless_output_is_not_requested_again_with_a_limit(endpoint: Endpoint, fields: Json, tokens: int) -> None:
+    endpoint.always(answer('{"text": "la la la', "length", {"completion_tokens": tokens}))
+    with pytest.raises(ModelUnavailable, match="token limit"):
+        ask(connect(**fields))
+    assert len(endpoint.requests) == 1
+
+
+@pytest.mark.parametrize("known", ["max_tokens", "max_completion_tokens"])
+def test_token_limit_is_raised_under_the_name_that_the_server_knows(endpoint: Endpoint, known: str) -> None:
+    def respond(request: Json) -> Response:
+        if unknown := request.keys() - {"model", "messages", "response_format", known}:
+            return refusal(400, f"Unsupported parameter: {unknown}")
+        return answer(HELLO) if known in request else answer(HELLO[:5], "length")
+
+    endpoint.respond = respond
+    assert ask(connect()) == "hello"
+
+
+@pytest.mark.parametrize("accepted", [{"type": "json_object"}, None])
+@pytest.mark.parametrize(
+    "refused",
+    [
+        refusal(400, "This response_format type is unavailable now"),
+        refusal(422, "Invalid value", param="response_format.type"),
+        refusal(500, "invalid JSON schema in format"),
+    ],
+)
+def test_refused_schema_falls_back_once(endpoint: Endpoint, refused: Response, accepted: Json | None) -> None:
+    endpoint.respond = lambda request: answer(HELLO) if request.get("response_format") == accepted else refused
+    client = connect()
+    assert ask(client) == "hello"
+    endpoint.requests.clear()
+    assert (ask(client), len(endpoint.requests)) == ("hello", 1)
+    ask(client, "another")
+    assert endpoint.requests[1]["response_format"]["type"] == "json_schema"
+
+
+def test_request_fields_are_added_and_null_removes_one(endpoint: Endpoint) -> None:
+    endpoint.always(answer(HELLO))
+    ask(connect(temperature=0, options={"seed": None}, response_format=None))
+    [request] = endpoint.requests
+    assert request.keys() == {"model", "messages", "temperature", "options"}
+    assert (request["temperature"], request["options"]) == (0, {"seed": None})
+
+
+@pytest.mark.parametrize(
+    "response", [refusal(400, "Unsupported value", param="temperature"), refusal(400, "'temperature' must be 1")]
+)
+def test_refused_request_field_is_a_misconfiguration(endpoint: Endpoint, response: Response) -> None:
+    endpoint.always(response)
+    with pytest.raises(ModelMisconfigured) as failure:
+        ask(connect(temperature=0))
+    assert failure.value.cause is Cause.REQUEST
+
+
+def test_tokens_of_unusable_answers_are_counted_too(endpoint: Endpoint) -> None:
+    for usage in ({"prompt_tokens": 70, "completion_tokens": 5}, {"prompt_tokens": 30, "completion_tokens": -1}, "no"):
+        endpoint.always(answer("nonsense", usage=usage))
+        with pytest.raises(ModelUnavailable):
+            ask(connect(), "counted")
+    labels = [{"model": "counted", "form": "said", "kind": kind} for kind in ("prompt", "completion")]
+    assert [REGISTRY.get_sample_value("scan_model_tokens_total", label) for label in labels] == [100, 5]
+
+
+@pytest.mark.parametrize(
+    "outage",
+    [ConnectionRefusedError(), ConnectionResetError(), refusal(503, "Loading model"), refusal(502, "Bad Gateway")],
+)
+def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
+    endpoint: Endpoint, outage: Response | Exception, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def read_alert() -> float | None:
+        return REGISTRY.get_sample_value("scan_model_misconfigured", {"cause": "unreachable"})
+
+    client = connect()
+    endpoint.always(outage)
+    for now, alert in ((0, 0), (60, 0), (1000, 0), (1130, 1)):
+        monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        with pytest.raises(ModelUnreachable) as failure:
+            ask(client)
+        assert (failure.value.retry_after_seconds > 0, read_alert()) == (True, alert)
+    endpoint.always(answer(HELLO))
+    assert (ask(client), read_alert()) == ("hello", 0)
+
+
+def test_failed_download_of_the_builtin_model_is_no_outage(endpoint: Endpoint) -> None:
+    endpoint.always(refusal(502, "The picture's server failed.", code="invalid_image_url"))
+    with pytest.raises(ModelUnavailable) as failure:
+        ask(connect())
+    assert failure.value.retry_after_seconds == 0
+
+
+def test_connection_timeout_is_an_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+    def time_out(_: object) -> None:
+        raise TimeoutError
+
+    monkeypatch.setattr(transport.HTTPConnection, "connect", time_out)
+    with closing(connect()) as client, pytest.raises(ModelUnreachable, match="no connection within"):
+        ask(client)
+
+
+@pytest.mark.parametrize(
+    ("error", "words"),
+    [
+        (ModelUnavailable("429", 15), "is busy"),
+        (ModelUnreachable("refused"), "cannot be reached"),
+        (ModelMisconfigured(Cause.ADDRESS, "404"), "not set up correctly"),
+    ],
+)
+def test_user_reads_why_the_scan_waits(error: Exception, words: str) -> None:
+    with pytest.raises(StepFailed) as failure:
+        run_with_model(classify_photo, FakeModel(error), STEP_INPUT)
+    assert words in encode_waiting_notice("en", failure.value.wait_cause)["message"]
+
+
+Configure = Callable[..., ScanWorkerSettings]
+
+
+@pytest.fixture
+def configure(environment: Mapping[str, str], monkeypatch: pytest.MonkeyPatch) -> Configure:
+    def read_settings(**variables: str) -> ScanWorkerSettings:
+        model = {"MODEL_BASE_URL": "http://host.docker.internal/v1", "MODEL_VISION": "eyes", "MODEL_ANSWER": "eyes"}
+        for name, value in (model | variables).items():
+            monkeypatch.setenv(name, value)
+        return ScanWorkerSettings()
+
+    return read_settings
+
+
+@pytest.mark.parametrize("text", ["temperature=0", "[1]", '{"model": "other"}', '{"messages": []}', '{"stream": true}'])
+def test_invalid_request_fields_are_rejected(configure: Configure, text: str) -> None:
+    with pytest.raises(ValidationError, match="MODEL_REQUEST_FIELDS must"):
+        configure(MODEL_REQUEST_FIELDS=text)
+
+
+def test_defaults_of_compose_download_only_for_a_language_model(configure: Configure) -> None:
+    settings = configure(MODEL_REQUEST_FIELDS="", IMAGE_URL_DOWNLOADER="auto")
+    assert (settings.model_request_fields, settings.image_url_downloader) == ({}, "auto")
+    assert configure(MODEL_BASE_URL="http://model:8000/v1").image_url_downloader == "model"
+
+
+@pytest.mark.parametrize(("timeout", "shutdown", "lease"), [("1", 80, 120), ("60", 80, 120), ("600", 620, 660)])
+def test_shutdown_and_lease_follow_the_timeout(
+    configure: Configure, timeout: str, shutdown: int, lease: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    settings = configure(MODEL_TIMEOUT_SECONDS=timeout)
+    monkeypatch.setattr(clients, "_read_settings", lambda _: settings)
+    monkeypatch.setattr(clients, "StepStore", lambda _, **options: SimpleNamespace(send_heartbeats=list, **options))
+    assert (settings.shutdown_seconds, clients.step_store.__wrapped__().lease_seconds) == (shutdown, lease)
+    assert configure(SHUTDOWN_SECONDS="5").shutdown_seconds == 5
+
+
+def test_trial_of_a_good_model_is_one_call(endpoint: Endpoint, configure: Configure) -> None:
+    endpoint.always(answer('{"left": "yellow", "right": "purple"}'))
+    try_models(configure(MODEL_REQUEST_FIELDS='{"temperature": 0}'))
+    assert [request["temperature"] for request in endpoint.requests] == [0]
+
+
+def guess_colours(picture_tokens: int) -> Callable[[Json], Response]:
+    def respond(request: Json) -> Response:
+        tokens = 34 + picture_tokens * ("image_url" in json.dumps(request))
+        return answer('{"left": "red", "right": "blue"}', usage={"prompt_tokens": tokens})
+
+    return respond
+
+
+def test_trial_tells_a_weak_model_from_a_blind_one(endpoint: Endpoint, configure: Configure) -> None:
+    endpoint.respond = guess_colours(23)
+    try_models(configure())
+    endpoint.respond = guess_colours(7)
+    with pytest.raises(TrialFailed, match="eyes ignores pictures"):
+        try_models(configure())
+
+
+@pytest.mark.parametrize(
+    ("response", "host", "fix"),
+    [
+        (ConnectionRefusedError(), "host.docker.internal", "OLLAMA_HOST=0.0.0.0"),
+        (ConnectionRefusedError(), "localhost", "use host.docker.internal"),
+        (ConnectionRefusedError(), "0.0.0.0", "use host.docker.internal"),
+        (transport.socket.gaierror(), "olama", "cannot resolve olama"),
+        (TimeoutError(), "ollama", "MODEL_TIMEOUT_SECONDS"),
+        (refusal(503, "Loading model"), "ollama", "still loading"),
+        (refusal(401, "Invalid API key sk-made-up"), "ollama", "Check MODEL_API_KEY"),
+        (refusal(404, "model 'eyes' not found"), "ollama", "Set MODEL_VISION"),
+        (refusal(500, "image input is not supported"), "ollama", "--mmproj"),
+        (answer('{"left": "red", "right": "blue"}'), "ollama", "it is unknown whether"),
+    ],
+)
+def test_trial_names_the_fix(
+    endpoint: Endpoint, configure: Configure, response: Response | Exception, host: str, fix: str
+) -> None:
+    endpoint.always(response)
+    with pytest.raises(TrialFailed, match=fix) as failure:
+        try_models(configure(MODEL_BASE_URL=f"http://me:sk-made-up@{host}/v1", MODEL_API_KEY="sk-made-up"))
+    assert "made-up" not in str(failure.value)
+
+
+def test_trial_checks_the_name_of_a_second_model(endpoint: Endpoint, configure: Configure) -> None:
+    seen = answer('{"left": "yellow", "right": "purple"}')
+    endpoint.respond = lambda request: seen if request["model"] == "eyes" else refusal(404, "model not found")
+    with pytest.raises(TrialFailed, match="Set MODEL_ANSWER"):
+        try_models(configure(MODEL_ANSWER="mouth"))
