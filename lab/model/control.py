@@ -46,6 +46,8 @@ class Settings(BaseModel):
 
     vision_seconds: float = Field(default=3.5, ge=0, le=3600)
     answer_seconds: float = Field(default=7.0, ge=0, le=3600)
+    has_one_slot: bool = False
+    """If set, a call's seconds begin only when the previous call has ended, as on a small local server."""
     fault: Fault | None = None
     fault_calls: int | None = None
     """The number of further calls that fail. None means all calls."""

@@ -69,13 +69,18 @@ class ModelServer:
         self._seen: dict[bytes, Categories] = {}
         # Decoding is CPU-bound, so more threads would only take CPU time from the event loop.
         self._decoder = ThreadPoolExecutor(max_workers=1)
+        self._slot = asyncio.Lock()
 
     async def handle_chat_completion(self, request: Request) -> Response:
         """Answers one chat completion after the configured delay."""
         arrival = asyncio.get_running_loop().time()
         with self.control.track_in_flight():
             seconds, response = await self._prepare_response(request)
-            await asyncio.sleep(arrival + seconds - asyncio.get_running_loop().time())
+            if self.control.settings.has_one_slot:
+                async with self._slot:
+                    await asyncio.sleep(seconds)
+            else:
+                await asyncio.sleep(arrival + seconds - asyncio.get_running_loop().time())
             return response
 
     async def _prepare_response(self, request: Request) -> tuple[float, Response]:

@@ -5,6 +5,7 @@ tests/unit/test_manual.py reports commands that are neither tested nor exempted.
 
 import ast
 import re
+import textwrap
 from collections.abc import Iterator, Mapping
 
 from tests.common.clients import ROOT
@@ -30,6 +31,7 @@ READ_ONLY = re.compile(
     r"kubectl (-n \S+ )?(get|describe|logs|rollout status) "
     r"|kubectl -n \S+ exec \S+ -- (rabbitmqctl list_|rabbitmq-diagnostics |df )"
     r"|kubectl -n \S+ exec \S+ -- python -m app\.(?!erasure )[\w.]+ (?!.*--yes)"
+    r"|kubectl -n scan exec \S+ -- python -m app\.model_client\.trial$"
     r"|deadletters (?!.*--yes)"
     r"|curl -s "
     r"|pulumi (stack output|preview$)"
@@ -82,6 +84,8 @@ EXEMPT = {
     r"python3 -m eco2$": "it is the name of the command in a checkout",
     r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
     r"pulumi config set .* --cwd \.lab/": "it would change a secret of the lab that the other tests use",
+    r"ollama pull ": "the tests cannot reach Ollama's registry; test_ollama.py imports a smaller model",
+    r"llama-server ": "the tests install only Ollama",
     r"cd deploy/prod && cp ": "it opens an interactive editor; test_destroy.py writes the file",
 }
 """Maps a pattern for the start of a command to the reason why the tests cannot run it as printed."""
@@ -108,6 +112,13 @@ def readme_session(first_command: str) -> dict[str, str]:
     blocks = (_PROMPT.split(block)[1:] for block in _BLOCK.findall((ROOT / "README.md").read_text()))
     [parts] = (parts for parts in blocks if parts[:1] == [first_command])
     return dict(zip(parts[::2], parts[1::2], strict=True))
+
+
+def local_model_settings() -> str:
+    """Returns the lines that the guide to models tells users of Ollama to add to ``.env``."""
+    blocks = _BLOCK.findall((ROOT / "docs" / "how-to" / "models.md").read_text())
+    [block] = (textwrap.dedent(block) for block in blocks if block.lstrip().startswith("MODEL_BASE_URL="))
+    return block
 
 
 def matching(pattern: re.Pattern[str]) -> list[str]:

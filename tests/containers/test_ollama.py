@@ -1,0 +1,98 @@
+"""Follows the guide to models with a real Ollama. Only the model, the port and the listening address differ."""
+
+import socket
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import httpx
+import pytest
+
+from tests.common import manual
+from tests.common.clients import Scans, wait_for
+from tests.containers.application import free_ports, instance_name
+from tests.containers.checkouts import clone, run_shell
+from tests.containers.ollama.server import TEXT_MODEL, VISION_MODEL, Ollama
+
+pytestmark = pytest.mark.long
+
+Run = Callable[[str], str]
+SERVE = "OLLAMA_HOST=0.0.0.0 OLLAMA_CONTEXT_LENGTH=8192 ollama serve"
+IN_WORKER = "python3 -m eco2 compose exec -T --user=0 scan-worker"
+TRIAL = "python -m app.model_client.trial"
+
+
+@pytest.fixture(scope="module")
+def ports() -> dict[str, str]:
+    free = free_ports(instance_name("ollama"))
+    return {name: str(next(free)) for name in ("API_PORT", "MANAGEMENT_PORT", "OLLAMA_PORT")}
+
+
+@pytest.fixture(scope="module")
+def ollama(tmp_path_factory: pytest.TempPathFactory, ports: dict[str, str]) -> Iterator[Ollama]:
+    """Starts Ollama as it is installed, on the loopback address."""
+    server = Ollama(tmp_path_factory.mktemp("ollama"), int(ports["OLLAMA_PORT"]))
+    try:
+        server.start()
+        server.create_models()
+        yield server
+    finally:
+        server.stop()
+
+
+@pytest.fixture(scope="module")
+def run(tmp_path_factory: pytest.TempPathFactory, ports: dict[str, str]) -> Iterator[Run]:
+    checkout: Path = clone(tmp_path_factory.mktemp("own") / "checkout")
+    settings = manual.local_model_settings().replace("11434", ports["OLLAMA_PORT"])
+    (checkout / ".env").write_text(settings.replace("gemma3:4b", VISION_MODEL))
+    yield lambda command: run_shell(command, checkout, {**ports, "LANGUAGE": "en"})
+    run_shell("make stop DATA=delete", checkout, ports)
+
+
+def find_host_address(run: Run) -> str:
+    """Returns this machine's address on the containers' network, so that the test exposes Ollama to no other one."""
+    host = urlsplit(run(f"{IN_WORKER} printenv MODEL_BASE_URL").splitlines()[-1]).hostname
+    address = run(f"{IN_WORKER} getent ahostsv4 {host}").splitlines()[-1].split()[0]
+    with socket.socket() as probe:
+        try:
+            probe.bind((address, 0))
+        except OSError:
+            pytest.skip("the containers' network is not this machine's, as with Docker Desktop or rootless Docker")
+    return address
+
+
+def test_scan_completes_although_ollama_restarts(run: Run, ollama: Ollama, ports: dict[str, str]) -> None:
+    started = run("make run")
+    served = dict(word.split("=") for word in SERVE.removesuffix(" ollama serve").split())
+    served["OLLAMA_HOST"] = f"{find_host_address(run)}:{ollama.port}"
+    assert "warning: " in started
+    assert "OLLAMA_HOST=0.0.0.0" in started, "the warning does not name the fix for a server on the loopback address"
+
+    ollama.stop()
+    ollama.start(**served)
+    assert "ignores pictures" in run(f"{IN_WORKER} env MODEL_VISION={TEXT_MODEL} {TRIAL} || true")
+    assert "Set MODEL_VISION to a name" in run(f"{IN_WORKER} env MODEL_VISION=misspelt {TRIAL} || true")
+    assert f"the model {VISION_MODEL} answers, and gets pictures" in run("make run")
+
+    with httpx.Client(base_url=f"http://127.0.0.1:{ports['API_PORT']}", timeout=30) as http:
+        scans = Scans(http)
+        run(f"{IN_WORKER} sh -c 'echo 127.0.0.1 inside.example.com >>/etc/hosts'")
+        assert scans.finish(scans.submit_url("https://inside.example.com/a.jpg"))["error"]["code"] == "model_rejected"
+
+    with ThreadPoolExecutor() as background:
+        scan = background.submit(run, "make scan PHOTO=examples/photos/pan.jpg")
+        wait_for("the scan's call to Ollama", lambda: is_called(run, ollama.port), 120)
+        ollama.stop()
+        try:
+            wait_for("the scan to wait", lambda: "its scans wait" in run("python3 -m eco2 compose logs scan-worker"))
+        finally:
+            ollama.start(**served)
+        output = scan.result()
+    assert "The model cannot be reached" in output
+    assert "Reward: " in output
+
+
+def is_called(run: Run, port: int) -> bool:
+    """Returns whether scan-worker has an established connection (state 01) to this port."""
+    return f":{port:04X} 01 " in run(f"{IN_WORKER} cat /proc/net/tcp")
