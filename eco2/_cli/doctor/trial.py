@@ -198,7 +198,7 @@ class TrialScan:
             return failed_finding(SUBJECT, text, command=_logs_command("scan-api"))
         logged = self._find_logged_error(task_id)
         reason = (
-            "The model is busy and has asked the worker to retry later."
+            "The model is busy or cannot be reached, so the worker will retry later."
             if status.get("waiting")
             else _quote_worker_log(logged)
         )
