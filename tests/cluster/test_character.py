@@ -5,10 +5,14 @@ import subprocess
 import time
 from subprocess import PIPE
 
+import pytest
+
 from lab.clients.shell import Shell
 from tests.cluster.outages import Lab
 from tests.cluster.workloads import CHARACTER
 from tests.common.clients import wait_for
+
+pytestmark = pytest.mark.long
 
 ASKS_ON = """
 import os, sys, threading, uuid

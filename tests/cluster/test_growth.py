@@ -15,7 +15,7 @@ from tests.cluster.docs_reader import DocsReader
 from tests.cluster.outages import Lab
 from tests.common.clients import ROOT, Broker, Json, wait_for
 
-pytestmark = pytest.mark.prod
+pytestmark = [pytest.mark.long, pytest.mark.prod]
 
 MESSAGES = 500
 QUEUE = topology.ARCHIVES[0].name

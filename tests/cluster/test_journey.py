@@ -22,6 +22,8 @@ from tests.common.clients import wait_for
 from tests.common.package import UvTool, build_wheel
 from tests.common.stack_commands import ON_CLUSTER
 
+pytestmark = pytest.mark.long
+
 HOLD_DATA = "namespaces,persistentvolumeclaims,rabbitmqclusters,queues.rabbitmq.com,customresourcedefinitions"
 CRASH = "import missing_dependency\n"
 
@@ -159,7 +161,6 @@ def test_destroying_a_second_stack_keeps_operators_and_waiting_tasks(user: User,
     assert user.evaluate(f"{waiting}.get(180)") == 2
 
 
-@pytest.mark.long
 @pytest.mark.usefixtures("image")
 def test_waiting_task_is_deleted_only_on_request(user: User) -> None:
     user.run("kubectl scale -n shop deployment/shop-worker-reports --replicas=0")
@@ -177,7 +178,6 @@ def test_waiting_task_is_deleted_only_on_request(user: User) -> None:
     assert "Purged 1 message" in user.run(f"eco2 exec {option} -- celery purge -f")
 
 
-@pytest.mark.long
 def test_corrected_image_replaces_the_redis_pod_that_never_started(user: User, image: str) -> None:
     finished = user.evaluate("add.delay(20, 22).id")
     file = user.folder / "shop/Pulumi.dev.yaml"
@@ -195,7 +195,6 @@ def test_corrected_image_replaces_the_redis_pod_that_never_started(user: User, i
     assert user.evaluate(f"app.AsyncResult('{finished}').get(60)") == 42
 
 
-@pytest.mark.long
 @pytest.mark.usefixtures("image")
 def test_eco2_dev_stack_completes_a_scan_on_the_remaining_operators(user: User) -> None:
     user.run("pulumi destroy --stack dev --yes --skip-preview")

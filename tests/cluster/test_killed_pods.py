@@ -41,6 +41,7 @@ PROGRAMS: dict[str, dict[Workload, str]] = {
     "scan-worker": {("scan", "scan-worker"): "celery"},
 }
 """The programs that are killed together, by the namespace and component of their pods."""
+STORES = ["postgres", "rabbitmq", "redis"]
 
 
 def kinds(shell: Shell) -> set[Workload]:
@@ -62,15 +63,20 @@ def test_kill_cases_cover_every_workload(shell: Shell) -> None:
     assert kinds(shell) == killed, "the kill tests do not match the stack's workloads"
 
 
+@pytest.mark.parametrize(
+    "names",
+    [STORES, pytest.param([name for name in PROGRAMS if name not in STORES], marks=pytest.mark.long)],
+    ids=["stores", "services"],
+)
 def test_killed_pods_cause_no_loss_or_duplicates(
-    subtests: pytest.Subtests, scans: Scans, model: ModelControl, lab: Lab, rows: RewardRows
+    names: list[str], subtests: pytest.Subtests, scans: Scans, model: ModelControl, lab: Lab, rows: RewardRows
 ) -> None:
     users = itertools.count()
     tasks: dict[str, list[str]] = {}
-    for name, together in PROGRAMS.items():
+    for name in names:
         with subtests.test(name), lab.healthy_afterwards():
             tasks[name] = [submit_until_accepted(scans, rows.user_id_at(next(users))) for _ in range(SCANS)]
-            for kind, program in together.items():
+            for kind, program in PROGRAMS[name].items():
                 kill(lab, kind, program)
             tasks[name] += [submit_until_accepted(scans, rows.user_id_at(next(users))) for _ in range(SCANS)]
             assert {scans.finish(task, 120)["status"] for task in tasks[name]} == {"completed"}

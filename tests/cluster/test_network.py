@@ -93,7 +93,7 @@ SERVICES = (("redis", "redis", 6379), ("postgres", "postgres", 5432), ("rabbitmq
 """Namespace, name and port. The pods behind each Service are named after their namespace."""
 
 
-@pytest.fixture(scope="module", params=["after", "before"], autouse=True)
+@pytest.fixture(scope="module", params=["after", pytest.param("before", marks=pytest.mark.long)], autouse=True)
 def nat_mode(shell: Shell, request: pytest.FixtureRequest) -> Iterator[None]:
     """Selects whether the lab applies policies before or after address translation. See lab/addons/netpol.yaml."""
     if request.param == "after":

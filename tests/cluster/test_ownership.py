@@ -110,6 +110,7 @@ def test_object_of_another_owner_is_refused(project: Project, program: str, vari
     assert not [resource["urn"] for resource in state if resource["type"].startswith("kubernetes:")]
 
 
+@pytest.mark.long
 def test_checks_finish_when_registrations_use_all_threads(project: Project) -> None:
     """The SDK has four threads for each parallel operation."""
     program = (
@@ -123,6 +124,7 @@ def test_rename_without_alias_is_refused(project: Project) -> None:
     assert "give it an alias" in project.up("first", "server(namespace('guest', 'renamed'))", fails=True)
 
 
+@pytest.mark.long
 def test_first_change_of_port_and_probe_passes_the_preview(project: Project, shell: Shell) -> None:
     project.up("first", "server(namespace('guest'), port=8001, path='/')")
     [pod] = shell.ready_pods("guest", "server")

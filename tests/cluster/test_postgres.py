@@ -51,6 +51,7 @@ def test_committed_data_survives_postgres_crash(shell: Shell, table: str) -> Non
     assert run_query(shell, f"SELECT count(*) FROM {table}") == [(10000,)]
 
 
+@pytest.mark.long
 def test_open_connection_does_not_delay_postgres_restart(shell: Shell, table: str) -> None:
     uid = pod(shell)["metadata"]["uid"]
     sleep = (

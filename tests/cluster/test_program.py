@@ -34,6 +34,7 @@ def test_second_up_changes_nothing(stack: Stack) -> None:
     assert re.search(r"\d+ unchanged", result.stdout), result.stdout
 
 
+@pytest.mark.long
 def test_refresh_finds_no_drift(stack: Stack) -> None:
     stack.pulumi("refresh", "--yes", "--skip-preview", "--expect-no-changes")
 

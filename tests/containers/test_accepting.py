@@ -106,6 +106,7 @@ def test_user_limits_are_exact_under_concurrency(pods: ApiPods, limits: UserLimi
     pods.accept("jisu")
 
 
+@pytest.mark.long
 def test_idempotent_retry_does_not_count_toward_limit(pods: ApiPods) -> None:
     pods.limits = UserLimits(2, 2)
     first = pods.accept(key="first")
@@ -116,6 +117,7 @@ def test_idempotent_retry_does_not_count_toward_limit(pods: ApiPods) -> None:
     assert pods.accept(key="first") == pods.accept(task_id=first) == first
 
 
+@pytest.mark.long
 def test_rejected_request_does_not_count_toward_limit(pods: ApiPods) -> None:
     pods.limits = UserLimits(2, 3)
     pods.outbox_max_entries = 1
@@ -156,6 +158,7 @@ def expire(pods: ApiPods, task_id: str) -> None:
     pods.redis.pexpire(task_key(task_id), 0)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("end", [complete, fail, die, expire])
 def test_any_scan_outcome_frees_one_slot(pods: ApiPods, end: Callable[[ApiPods, str], None]) -> None:
     pods.limits = UserLimits(open_scans=2)
@@ -169,6 +172,7 @@ def test_any_scan_outcome_frees_one_slot(pods: ApiPods, end: Callable[[ApiPods, 
     assert pods.redis.scard(user_limit_keys(USER)[0]) == 2, "finished scans still count towards the user's limit"
 
 
+@pytest.mark.long
 def test_daily_limit_reopens_at_retry_after(pods: ApiPods) -> None:
     pods.limits = UserLimits(scans_per_day=2)
     pods.accept()
@@ -190,6 +194,7 @@ def test_daily_limit_reopens_at_retry_after(pods: ApiPods) -> None:
     assert pods.redis.llen(times) == 2
 
 
+@pytest.mark.long
 def test_changed_limit_applies_immediately(pods: ApiPods) -> None:
     pods.limits = UserLimits(3, 3)
     first = pods.accept()
@@ -203,6 +208,7 @@ def test_changed_limit_applies_immediately(pods: ApiPods) -> None:
     pods.accept()
 
 
+@pytest.mark.long
 def test_limit_counters_expire_and_omit_user_id(pods: ApiPods) -> None:
     def counts() -> list[bytes]:
         return [key for key in pods.redis.scan_iter() if not key.startswith((b"task:", b"photo:", OUTBOX.encode()))]

@@ -21,7 +21,7 @@ from tests.common.load import Load
 from tests.containers.application import API, WORKER
 from tests.containers.local_services import run_locally
 
-pytestmark = pytest.mark.usefixtures("clean_queues")
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("clean_queues")]
 
 STEP = "brightness"
 QUEUE = f"scan.{STEP}"

@@ -19,6 +19,8 @@ from app.authz.external_auth_pb2_grpc import AuthorizationStub
 from tests.common.clients import Broker, wait_for
 from tests.containers.application import AUTHZ, Application
 
+pytestmark = pytest.mark.long
+
 BOTH = (AUTHZ, "authz-2")
 GRPC_PORT = 50052
 BROKER_PORT = 5672

@@ -160,6 +160,7 @@ def test_malformed_http_gets_problem_document(sent: str, scans: Scans) -> None:
         assert opened.is_closed()
 
 
+@pytest.mark.long
 def test_slow_headers_time_out(scans: Scans) -> None:
     with raw_connection(scans.http.base_url) as opened:
         start = time.monotonic()
@@ -189,6 +190,7 @@ def test_range_header_is_ignored(scans: Scans, wish: str) -> None:
     assert scans.http.get("/web/page.js", headers={"Range": wish}).status_code == 200
 
 
+@pytest.mark.long
 def test_slow_bodies_do_not_block_other_clients(scans: Scans) -> None:
     with ExitStack() as slow_ones:
         for _ in range(100):

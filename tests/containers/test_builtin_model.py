@@ -15,6 +15,8 @@ from app.builtin_model.siglip import ImageEncoder
 from eco2._base.paths import get_cache_root
 from tests.common.clients import ROOT
 
+pytestmark = pytest.mark.long
+
 DATA = ROOT / "tests" / "data"
 
 

@@ -10,7 +10,7 @@ from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
 from tests.containers.application import BEAT, REWARDS, WORKER, Application
 
-pytestmark = pytest.mark.usefixtures("clean_queues")
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("clean_queues")]
 
 
 def replays(application: Application) -> float:
@@ -37,7 +37,6 @@ def test_unsupported_task_options_are_dead_lettered_with_reason(application: App
     assert "not .si()" in application.logs(REWARDS)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "command",
     [
@@ -58,7 +57,6 @@ def test_worker_completes_scans_and_exits_on_sigterm(
         assert f"{topology.ANSWER.name} is done" in [line["message"] for line in lines]
 
 
-@pytest.mark.long
 def test_beat_sends_its_task(application: Application) -> None:
     command = "celery -A app beat"
     with application.command(BEAT, "env", "DEADLETTER_REPLAY_SECONDS=1", *command.split()):

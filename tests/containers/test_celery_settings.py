@@ -122,12 +122,14 @@ def test_each_send_to_a_full_queue_is_stored_or_raises(shop: Shop, spelling: str
     assert own_option == 7
 
 
+@pytest.mark.long
 def test_documented_snippet_enables_confirms_with_django_namespace(shop: Shop) -> None:
     with short_queue(shop):
         sent, _ = shop.web(DOCUMENTED_SNIPPET + SEND_UNTIL_REFUSED, hook=False)
     assert 3 <= sent == len(queued_tasks(shop, "reports")) < 19
 
 
+@pytest.mark.long
 def test_documented_snippet_is_compatible_with_hook(shop: Shop) -> None:
     shop.web(DOCUMENTED_SNIPPET + "app.send_task('shop.now')")
     assert queued_tasks(shop, "celery") == ["shop.now"]
@@ -165,6 +167,7 @@ for name in (*app.conf.task_routes[0], "function", "no route"):
     ]
 
 
+@pytest.mark.long
 def test_publisher_sends_events_but_cannot_read_them(shop: Shop) -> None:
     http = shop.broker.http
     queue = f"/api/queues/{VHOST}/heard"
@@ -211,6 +214,7 @@ app.send_task("after", queue="reports")
 # The hook.
 
 
+@pytest.mark.long
 def test_hook_works_in_an_image_whose_entrypoint_overwrites_pythonpath(
     application: Application, tmp_path: Path
 ) -> None:
@@ -264,6 +268,7 @@ def test_retries_stay_in_their_queue(shop: Shop) -> None:
         assert [shop.result(task) for task in shop.publish(sending)] == [[6, "reports@here"]] * 4
 
 
+@pytest.mark.long
 def test_worker_warns_of_unsupported_settings_and_runs(shop: Shop) -> None:
     """The app also has settings that the broker would reject, and runs with an unnamed group, as in most images."""
     app = """

@@ -68,6 +68,7 @@ def test_every_kind_of_failure_is_dead_lettered_while_the_worker_continues(worke
     assert (worker.stop(), ids_in(broker, QUEUE)) == (0, set())
 
 
+@pytest.mark.long
 def test_chain_runs_without_remote_control_and_logs_no_arguments(worker, broker):
     send(broker, "echo", value="a-user-id", chain=[link("echo")])
     wait_for("both tasks", lambda: worker.log.count("echo is done") == 2)
@@ -76,12 +77,14 @@ def test_chain_runs_without_remote_control_and_logs_no_arguments(worker, broker)
     assert "ACCESS_REFUSED" not in worker.log, "mingle, gossip or remote control has tried to declare its exchange"
 
 
+@pytest.mark.long
 def test_slow_tasks_leave_threads_for_rewards(worker, broker, scans, model):
     for _ in range(20):
         send(broker, "slow")
     assert scans.settle(scans.submit_url(CAN))["status"] == "completed"
 
 
+@pytest.mark.long
 def test_retries_wait_in_the_broker_and_sentry_sees_only_the_last_failure(application, worker, broker):
     with application.quick_retries():
         send(broker, "retry", headers={"eco2-replays": 2, "headers": {"baggage": "a=1"}})

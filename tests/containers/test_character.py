@@ -154,6 +154,7 @@ def test_repeated_task_keeps_decision_after_catalogue_change(
     assert other.dialog == "바뀐 대사"
 
 
+@pytest.mark.long
 def test_catalogue_change_reaches_all_containers_immediately(
     clients: list[CharacterClient], application: Application, broker: Broker, paper: str
 ) -> None:
@@ -179,6 +180,7 @@ def is_synced(application: Application, name: str) -> bool:
     return application.metric(name, "character_catalogue_synced") == 1
 
 
+@pytest.mark.long
 def test_catalogue_syncs_after_network_partition(
     clients: list[CharacterClient], application: Application, paper: str
 ) -> None:
@@ -194,6 +196,7 @@ def test_catalogue_syncs_after_network_partition(
     wait_for_version(application, changed["version"], far)
 
 
+@pytest.mark.long
 def test_rejected_catalogue_change_reports_reason(application: Application) -> None:
     rows = "SELECT * FROM characters ORDER BY code"
     before = application.query(rows)
@@ -204,6 +207,7 @@ def test_rejected_catalogue_change_reports_reason(application: Application) -> N
     assert application.query(rows) == before
 
 
+@pytest.mark.long
 def test_database_outage_fails_without_recording_decision(client: CharacterClient, application: Application) -> None:
     task = new_id()
     user = f"user-{new_id()}"
@@ -229,6 +233,7 @@ def read_only(application: Application) -> Iterator[None]:
         application.query("SELECT pg_reload_conf()")
 
 
+@pytest.mark.long
 def test_read_only_database_returns_existing_decisions(client: CharacterClient, application: Application) -> None:
     task = new_id()
     user = f"user-{new_id()}"
@@ -241,6 +246,7 @@ def test_read_only_database_returns_existing_decisions(client: CharacterClient, 
     wait_for("decisions again", client.is_serving)
 
 
+@pytest.mark.long
 def test_read_only_database_triggers_reconnect(client: CharacterClient, application: Application) -> None:
     """After a failover, the new primary has the same address."""
     address = application.exec(
@@ -261,6 +267,7 @@ def test_read_only_database_triggers_reconnect(client: CharacterClient, applicat
     wait_for("decisions again", client.is_serving)
 
 
+@pytest.mark.long
 def test_frozen_database_call_ends_at_deadline(client: CharacterClient, application: Application) -> None:
     task = new_id()
     user = f"user-{new_id()}"

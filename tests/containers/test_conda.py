@@ -10,6 +10,8 @@ from eco2._base.paths import get_cache_root
 from lab.builder import conda
 from lab.builder.images import RABBITMQ
 
+pytestmark = pytest.mark.long
+
 
 def test_conda_package_with_wrong_checksum_is_rejected() -> None:
     with pytest.raises(CliError, match=r"(?i)hash|checksum"):

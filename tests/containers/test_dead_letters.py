@@ -31,6 +31,7 @@ def store(application: Application) -> redis.Redis:
     return application.redis()
 
 
+@pytest.mark.long
 def test_dead_letter_consumer_uses_heartbeats(broker: Broker) -> None:
     """Without heartbeats, the broker would hold up to 100 letters for a node that failed silently."""
     consumers = broker.http.get(f"/api/consumers/{topology.VHOST}").json()
@@ -236,6 +237,7 @@ def test_scan_waits_for_missing_topology(
     assert scans.finish(task_id)["status"] == "completed"
 
 
+@pytest.mark.long
 def test_stale_dead_letter_changes_no_scan(
     scans: Scans, broker: Broker, model: ModelControl, application: Application
 ) -> None:

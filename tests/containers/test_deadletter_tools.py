@@ -163,6 +163,7 @@ def test_dead_letters_are_archived_restored_and_deleted(broker: Broker, cli: Dea
     assert not broker.messages(DEAD_VISION)
 
 
+@pytest.mark.long
 def test_show_finds_one_of_many_dead_letters(
     broker: Broker, cli: DeadLetterCli, rows: RewardRows, application: Application
 ) -> None:
@@ -178,6 +179,7 @@ def test_show_finds_one_of_many_dead_letters(
     assert (shown["task_id"], shown["queue"], shown["body"][0][0]["task_id"]) == (task_ids[-1], REWARD, task_ids[-1])
 
 
+@pytest.mark.long
 def test_replay_retries_rewards_and_archives_exhausted_ones(
     broker: Broker, rows: RewardRows, application: Application
 ) -> None:

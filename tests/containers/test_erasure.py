@@ -165,6 +165,7 @@ def test_erasure_drops_running_scan(
     assert rows_with(application, user) == {}
 
 
+@pytest.mark.long
 def test_erasure_removes_pending_webhooks(application: Application, scans: Scans, rows: RewardRows) -> None:
     """The entries are pending for another relay, so this API does not publish them."""
     user = rows.user_id_at(0)
@@ -183,6 +184,7 @@ def test_erasure_removes_pending_webhooks(application: Application, scans: Scans
             redis.xack(WEBHOOKS, "relay", *numbers)
 
 
+@pytest.mark.long
 @pytest.mark.rabbitmq
 @pytest.mark.parametrize("is_back", [False, True], ids=["gone", "back"])
 def test_late_messages_and_replays_do_not_restore_erased_user(
@@ -230,6 +232,7 @@ def test_late_messages_and_replays_do_not_restore_erased_user(
     assert (user, "char-paper") in rows.granted, "a late message prevented the new grant"
 
 
+@pytest.mark.long
 @pytest.mark.rabbitmq
 def test_future_dated_erasure_blocks_rewards_until_repeated(
     application: Application, scans: Scans, rows: RewardRows

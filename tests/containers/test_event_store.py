@@ -79,6 +79,7 @@ def test_killed_writers_lose_no_event(application: Application, scans: Scans, ro
     assert event_counts(rows) == {COMPLETED: BURST, GRANTED: BURST}
 
 
+@pytest.mark.long
 def test_me_lists_scans_and_characters(application: Application, scans: Scans, rows: RewardRows) -> None:
     user = rows.user_id_at(0)
     assert get_me(scans, user) == {"scans": [], "characters": [], "last_visit": None}
@@ -110,6 +111,7 @@ def replay(application: Application, *, since: datetime) -> str:
     return application.exec(CHARACTER, "python", "-m", "app.events", *words).stdout.splitlines()[-1]
 
 
+@pytest.mark.long
 def test_replay_restores_only_missing_rows(application: Application, scans: Scans, rows: RewardRows) -> None:
     start = datetime.now(UTC)
     tasks = submit(scans, rows, 5)
@@ -124,6 +126,7 @@ def test_replay_restores_only_missing_rows(application: Application, scans: Scan
     assert [get_me(scans, rows.user_id_at(position)) for position in range(5)] == before
 
 
+@pytest.mark.long
 def test_replay_reports_skipped_events(application: Application, scans: Scans, rows: RewardRows) -> None:
     """This happens after a rollback to the last release."""
     start = datetime.now(UTC)
@@ -140,6 +143,7 @@ def test_replay_reports_skipped_events(application: Application, scans: Scans, r
     ]
 
 
+@pytest.mark.long
 def test_retention_deletes_old_events(application: Application, scans: Scans, rows: RewardRows) -> None:
     scans.settle(scans.submit_url(UNKNOWN, user=rows.user_id_at(0)))
     wait_for("its event", lambda: event_counts(rows) == {COMPLETED: 1})
@@ -151,6 +155,7 @@ def test_retention_deletes_old_events(application: Application, scans: Scans, ro
         wait_for("the old one to go", lambda: event_counts(rows) == {COMPLETED: 1})
 
 
+@pytest.mark.long
 def test_kafka_outbox_table_stays_empty(application: Application, rows: RewardRows) -> None:
     """Debezium reads PostgreSQL's WAL. The topics' consumers update the projection."""
 

@@ -146,6 +146,7 @@ def test_valid_token_does_not_validate_second_token(gateway: httpx.Client, issue
         assert_refused(gateway.post(path, json={"image_url": CAN}, headers=headers))
 
 
+@pytest.mark.long
 def test_token_subject_reaches_reward_tables_unchanged(
     gateway: httpx.Client, issuer: Issuer, application: Application, model: ModelControl
 ) -> None:
@@ -178,6 +179,7 @@ def test_blocked_token_is_rejected_within_a_second(
     assert_refused(post(gateway, token))
 
 
+@pytest.mark.long
 def test_token_without_jti_is_blocked_via_stdin(
     gateway: httpx.Client, issuer: Issuer, application: Application
 ) -> None:
@@ -189,6 +191,7 @@ def test_token_without_jti_is_blocked_via_stdin(
     assert post(gateway, next_one).status_code == 202
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("groups", [350, 600])
 def test_gateway_accepts_large_tokens(
     gateway: httpx.Client, issuer: Issuer, application: Application, groups: int
@@ -199,6 +202,7 @@ def test_gateway_accepts_large_tokens(
     assert_refused(post(gateway, token, **too_much), 431, "head-too-large")
 
 
+@pytest.mark.long
 def test_authz_timeout_is_half_a_second(gateway: httpx.Client, issuer: Issuer, application: Application) -> None:
     with application.frozen(AUTHZ):
         response = post(gateway, issuer.token())
@@ -219,6 +223,7 @@ def test_gateway_denies_requests_when_authz_is_down(
     wait_for("it to be asked again", lambda: post(gateway, None).status_code == 401)
 
 
+@pytest.mark.long
 def test_gateway_closes_connections_to_dead_pods(
     gateway: httpx.Client, issuer: Issuer, application: Application
 ) -> None:
@@ -252,6 +257,7 @@ def test_gateway_times_out_post_before_client_does(
     assert response.elapsed.total_seconds() < CLIENTS_SECONDS
 
 
+@pytest.mark.long
 def test_key_rotation_rejects_no_valid_token(gateway: httpx.Client, issuer: Issuer) -> None:
     old = issuer.token()
     time.sleep(1)  # keys fetched because of a bad token are cached for this long
@@ -260,6 +266,7 @@ def test_key_rotation_rejects_no_valid_token(gateway: httpx.Client, issuer: Issu
     assert [post(gateway, token).status_code for token in (new, old) * 5] == [202] * 10
 
 
+@pytest.mark.long
 def test_cached_keys_work_during_issuer_outage(gateway: httpx.Client, issuer: Issuer, application: Application) -> None:
     known = issuer.token(key=issuer.published[0])
     with application.unreachable(issuer.port, CHECKING):
@@ -299,12 +306,14 @@ def test_me_identifies_user_only_by_token(gateway: httpx.Client, issuer: Issuer)
     assert gateway.get("/%6de", headers=other).status_code == 400, "an encoded path let the header set the user"
 
 
+@pytest.mark.long
 def test_items_need_no_token_and_follow_the_language(gateway: httpx.Client) -> None:
     response = gateway.get("/items", params={"q": "음료캔"}, headers={"Accept-Language": "en-US,en;q=0.9"})
     assert response.json()["items"][0]["name"] == "drink can"
     assert "Accept-Language" in response.headers["Vary"]
 
 
+@pytest.mark.long
 def test_abusive_requests_do_not_block_other_clients(gateway: httpx.Client, issuer: Issuer) -> None:
     # The gateway has cached the first key. It would fetch a newer one every second from this busy process.
     token = issuer.token(key=issuer.published[0])
@@ -345,6 +354,7 @@ def test_abusive_requests_do_not_block_other_clients(gateway: httpx.Client, issu
     assert 202 not in [future.result() for future in sending]
 
 
+@pytest.mark.long
 def test_event_stream_is_unbuffered_and_needs_no_token(
     gateway: httpx.Client, issuer: Issuer, model: ModelControl
 ) -> None:
@@ -367,6 +377,7 @@ def test_event_stream_outlasts_request_timeout(gateway: httpx.Client, issuer: Is
     assert time.monotonic() - start > ANSWER_SECONDS
 
 
+@pytest.mark.long
 def test_gateway_propagates_trace_context(gateway: httpx.Client, issuer: Issuer, application: Application) -> None:
     subject = f"user-{uuid.uuid4().hex}"
     token = issuer.token(subject)
@@ -387,6 +398,7 @@ def test_gateway_propagates_trace_context(gateway: httpx.Client, issuer: Issuer,
         assert not [body for body in collector.bodies if subject.encode() in body or token.encode() in body]
 
 
+@pytest.mark.long
 def test_gateway_limits_metrics_and_logs_only_failures(
     gateway: httpx.Client, issuer: Issuer, application: Application
 ) -> None:
@@ -413,6 +425,7 @@ def test_gateway_limits_metrics_and_logs_only_failures(
     assert len(of_spans) < application.metric(CHECKING, "envoy_server_uptime") / 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "settings",
     [
@@ -430,6 +443,7 @@ def test_envoy_accepts_every_configuration(
     application.exec(CHECKING, "envoy", "--mode", "validate", "--config-path", "/gateway/other.json")
 
 
+@pytest.mark.long
 def test_responses_do_not_contain_internal_hostname(gateway: httpx.Client, issuer: Issuer) -> None:
     """The gateway calls the API by a hostname that clients cannot reach."""
     answers = [post(gateway, issuer.token()), *map(gateway.get, ("/", "/docs", "/docs/", "/openapi.json", "/web"))]
@@ -437,6 +451,7 @@ def test_responses_do_not_contain_internal_hostname(gateway: httpx.Client, issue
     assert not [response.url for response in answers if f"{API}:8000" in f"{response.headers.raw}{response.text}"]
 
 
+@pytest.mark.long
 def test_gateway_drains_uploads_on_shutdown(
     gateway: httpx.Client, issuer: Issuer, application: Application, model: ModelControl
 ) -> None:
@@ -469,6 +484,7 @@ def test_gateway_drains_uploads_on_shutdown(
     assert Scans(gateway).finish(response.document["task_id"])["status"] == "completed"
 
 
+@pytest.mark.long
 def test_user_header_applies_without_issuer(application: Application) -> None:
     headers = {"X-User-ID": "minji"}
     url = f"{application.url(GATEWAY, HTTP_PORT)}/classify/async"

@@ -68,6 +68,7 @@ def test_make_run_prints_working_scan_command(run: Run) -> None:
     assert not re.search("[가-힣]", output)
 
 
+@pytest.mark.long
 def test_photos_are_scanned_in_korean_and_as_json(run: Run, checkout: Path, ports: dict[str, str]) -> None:
     assert "이미 가지고 있는 캐릭터 메탈리" in run("make scan PHOTO=examples/photos/pan.jpg OPTIONS=--language=ko")
     output = run_shell(
@@ -78,6 +79,7 @@ def test_photos_are_scanned_in_korean_and_as_json(run: Run, checkout: Path, port
     assert (cup["result"]["item"], cup["result"]["reward"]["status"]) == ("mug", "none")
 
 
+@pytest.mark.long
 def test_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
     with chromium() as browser:
         page = ScanPage(browser.new_page(locale="ko-KR"), f"http://localhost:{ports['API_PORT']}")
@@ -91,6 +93,7 @@ def test_real_photo_is_answered_in_the_page(ports: dict[str, str]) -> None:
         assert page.find("#thing").inner_text() == "머그잔"
 
 
+@pytest.mark.long
 def test_accuracy_command_scores_labelled_photos(run: Run, checkout: Path) -> None:
     for label, photos in {"금속류": ("can.jpg", "real/cup.jpg", "real/cat.jpg"), "미분류": ("real/cat.jpg",)}.items():
         (checkout / "photos" / label).mkdir(parents=True)
@@ -112,6 +115,7 @@ def test_scans_queue_and_complete_when_model_is_saturated(run: Run, ports: dict[
         assert {scans.settle(task_id, 600)["status"] for task_id in sent} == {"completed"}
 
 
+@pytest.mark.long
 def test_documented_inspection_commands_work(run: Run, checkout: Path, ports: dict[str, str]) -> None:
     assert run("make logs SERVICE=scan-worker")
     passwords = variables.read_variables(checkout / variables.NAME)
@@ -151,12 +155,14 @@ def test_token_authenticates_until_blocked(run: Run, ports: dict[str, str]) -> N
     wait_for("the refusal", lambda: "revoked" in run(ask.replace("TOKEN", token)), 5)
 
 
+@pytest.mark.long
 def test_broker_imports_definitions(run: Run) -> None:
     run("set -a && . ./.env && python3 -m app.definitions > definitions.json")
     inside = f"cd /tmp && cat > definitions.json && {IMPORT}"
     run(f"python3 -m eco2 compose exec -T rabbitmq sh -c '{inside}' < definitions.json")
 
 
+@pytest.mark.long
 def test_backup_is_restored_into_a_new_instance(run: Run) -> None:
     characters = "python3 -m eco2 compose exec character python -m app.character.catalogue"
     run(f"{characters} add char-cup --name=컵이 --type=컵 --dialog=안녕")

@@ -63,6 +63,7 @@ def test_transient_model_fault_is_retried_with_backoff(scans: Scans, model: Mode
     assert calls(model, marker) == 3
 
 
+@pytest.mark.long
 def test_rate_limited_scan_reports_waiting_and_completes(
     scans: Scans, model: ModelControl, application: Application
 ) -> None:
@@ -80,6 +81,7 @@ def test_rate_limited_scan_reports_waiting_and_completes(
     assert (last.data["status"], last.data["waiting"]) == ("completed", None)
 
 
+@pytest.mark.long
 def test_waiting_scan_fails_at_deadline(scans: Scans, model: ModelControl, application: Application) -> None:
     with application.env(WORKER, STATE_TTL_SECONDS="6"), model.set(fault="error429", retry_after_seconds=1):
         task_id, marker = submit(scans, "late")
@@ -88,6 +90,7 @@ def test_waiting_scan_fails_at_deadline(scans: Scans, model: ModelControl, appli
     assert calls(model, marker) > 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("fault", "cause"),
     [("error401", "key"), ("error403", "permission"), ("error404", "address"), ("quota", "quota")],
@@ -151,6 +154,7 @@ def test_persistent_model_fault_fails_scan_after_retries(
     ], "x-death does not record the last retry and the rejection"
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("short_model_timeout")
 def test_pending_retries_do_not_block_other_scans(scans: Scans, model: ModelControl) -> None:
     count = 10 * SLOTS

@@ -146,6 +146,7 @@ def test_broker_crash_loses_no_scan_reward_or_expiring_message(
     assert_all_granted_once(scans, rows, rewarded, 180)
 
 
+@pytest.mark.long
 def test_frozen_broker_only_delays_scans(
     application: Application, scans: Scans, photo: Path, model: ModelControl
 ) -> None:
@@ -167,6 +168,7 @@ def second_api(application: Application) -> Iterator[Scans]:
         yield Scans(http)
 
 
+@pytest.mark.long
 def test_outbox_is_bounded(application: Application, second_api: Scans, photo: Path, model: ModelControl) -> None:
     count = OUTBOX_MAX_ENTRIES + 1
     with application.healthy_afterwards(), frozen(application.processes("rabbitmq")):

@@ -10,6 +10,8 @@ import pytest
 from tests.common.clients import ROOT, ModelControl, Scans
 from tests.common.raw_http import raw_connection
 
+pytestmark = pytest.mark.long
+
 PHOTO = ROOT / "tests" / "data" / "can.jpg"
 JAVA = """
 import java.net.URI;

@@ -13,7 +13,7 @@ from lab import packages
 from lab.builder.archives import ImageConfig, write_archive, write_layer
 from lab.builder.project_image import build_project_image
 
-pytestmark = pytest.mark.privileged
+pytestmark = [pytest.mark.long, pytest.mark.privileged]
 
 Build = Callable[[str], tuple[str, Path]]
 

@@ -153,6 +153,7 @@ def test_message_is_redelivered_when_redis_is_unreachable(scans: Scans, photo: P
     assert state["status"] == "completed", state
 
 
+@pytest.mark.long
 def test_frozen_redis_fails_fast_without_repeating_model_calls(
     scans: Scans, photo: Path, model: ModelControl, application: Application
 ) -> None:

@@ -7,9 +7,13 @@ import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import pytest
+
 from app import topology
 from tests.common.clients import Broker, wait_for
 from tests.containers.application import Application
+
+pytestmark = pytest.mark.long
 
 RETRY = topology.SCAN_LADDER[0].name
 RESEND_SECONDS = 40

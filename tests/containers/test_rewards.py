@@ -55,6 +55,7 @@ def test_tables_store_provider_subject_as_user_id(scans: Scans, model: ModelCont
     assert {user for user, _ in rows.copies} == set(subjects)
 
 
+@pytest.mark.long
 @pytest.mark.rabbitmq
 def test_rewards_are_saved_promptly_in_batches(
     application: Application, scans: Scans, model: ModelControl, rows: RewardRows
@@ -140,6 +141,7 @@ def test_rewards_are_saved_once_after_read_only_postgres_recovers(
     assert_all_granted_once(scans, rows, tasks, 120)
 
 
+@pytest.mark.long
 def test_replay_skips_poison_messages(fast_replays: None, application: Application, broker: Broker) -> None:
     future = event("poisoner", type="reward.granted.v2")
     poison = {

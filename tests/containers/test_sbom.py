@@ -10,6 +10,8 @@ from cyclonedx.validation.json import JsonStrictValidator
 
 from lab.builder.sbom import SCHEMA
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 
 

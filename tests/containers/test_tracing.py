@@ -12,6 +12,8 @@ from tests.common.collector import NAMES, Collector, Span
 from tests.common.rewards import assert_granted
 from tests.containers.application import Application
 
+pytestmark = pytest.mark.long
+
 CAN = ROOT / "tests" / "data" / "can.jpg"
 CALLER = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 TRACE = CALLER[3:35]

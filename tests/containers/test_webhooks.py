@@ -118,6 +118,7 @@ def test_failed_webhook_is_retried(scans: Scans, receiver: Receiver, application
         assert secret not in log
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("clean_queues")
 def test_dead_lettered_webhook_can_be_requeued(
     scans: Scans, receiver: Receiver, application: Application, broker: Broker
@@ -131,6 +132,7 @@ def test_dead_lettered_webhook_can_be_requeued(
     assert not broker.messages(DEAD)
 
 
+@pytest.mark.long
 def test_unresponsive_receiver_does_not_delay_others(receiver: Receiver, application: Application) -> None:
     def end_scans(user: str, path: str, count: int) -> None:
         """Simulates the Redis script that ends a scan."""

@@ -7,6 +7,8 @@ import pytest
 from eco2._cli.preview.report import Section
 from tests.preview.repository import COMMIT, Repository, create_small_project, section
 
+pytestmark = pytest.mark.long
+
 PREVIEW = "eco2 preview --base main"
 PROGRAM = """
 from pathlib import Path
@@ -50,14 +52,12 @@ def test_only_edited_assets_are_updates(site: Repository) -> None:
     assert "Function resize\n    code: the content changes" in report
 
 
-@pytest.mark.long
 def test_assets_that_git_ignores_are_updates(site: Repository) -> None:
     site.write(".gitignore", "fn\nindex.html\n")
     report = site.shell(f"git rm --quiet -r --cached fn index.html && {COMMIT} && {PREVIEW}")
     assert report.splitlines()[0].endswith("Changes: 2 other.")
 
 
-@pytest.mark.long
 def test_changed_charts_and_manifests_need_a_review(site: Repository) -> None:
     site.append("manifests/a.yaml", "kind: ConfigMap")
     site.edit("__main__.py", '"1.0"', '"2.0"')
@@ -68,7 +68,6 @@ def test_changed_charts_and_manifests_need_a_review(site: Repository) -> None:
     assert "hunter" not in report
 
 
-@pytest.mark.long
 def test_deleted_or_moved_manifests_block(site: Repository) -> None:
     site.edit("__main__.py", 'k8s.kustomize.v2.Directory("overlay",', "dict(")
     site.edit("__main__.py", "blue", "green")

@@ -80,6 +80,7 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Repository:
     return create_small_project(tmp_path_factory.mktemp("cloud"), AWS, "config: {aws:region: eu-west-1}")
 
 
+@pytest.mark.long
 def test_routine_change_is_ok_and_names_the_unknown_values(cloud: Repository) -> None:
     report = preview_edit(cloud, "db.t4g.small", "db.t4g.large")
     assert report.startswith("OK")

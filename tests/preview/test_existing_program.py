@@ -12,6 +12,8 @@ from tests.preview.offline_stack import UP, OfflineStack, Result, offline_stack
 from tests.preview.test_change_effects import WITHOUT_CHECKS
 from tests.unit.conftest import ROOT
 
+pytestmark = pytest.mark.long
+
 PAGE = (ROOT / "docs" / "how-to" / "existing-program.md").read_text(encoding="utf-8")
 PLATFORM, BLOG, UNIT_TEST = re.findall(r"(?s)```python\n(.*?)```", PAGE)
 PREVIEW_WITH_POLICIES = f"preview --policy-pack={ROOT}/policies --policy-pack-config={ROOT}/policies/library.json"
@@ -48,7 +50,6 @@ def test_unknown_kubeconfig_image_and_hostname_pass_the_policies(stack: OfflineS
     assert all("::cluster::" in step["provider"] for step in objects)
 
 
-@pytest.mark.long
 def test_unknown_namespaces_pass_the_mandatory_policies(stack: OfflineStack) -> None:
     program = """
 cluster = replace(CLUSTER, prometheus_namespace=unknown, storage_class=unknown, api_cidrs=unknown)
@@ -98,14 +99,12 @@ def region(name):
 """
 
 
-@pytest.mark.long
 def test_switch_between_values_and_outputs_changes_nothing(stack: OfflineStack) -> None:
     stack.run(UP, SETUP + SHOP + "shop('eu')")
     assert changes(stack.run(UP, SETUP + SHOP + "shop('eu', wrap=pulumi.Output.from_input)")) == set()
     assert changes(stack.run("preview", SETUP + SHOP + "shop('eu')")) == set()
 
 
-@pytest.mark.long
 def test_refusals_skip_unknown_values_and_hide_secret_ones(stack: OfflineStack) -> None:
     for size in ("10Gi", "20Gi"):
         stack.run(UP, SETUP + SHOP + f"shop('eu', storage={size!r})")
@@ -119,7 +118,6 @@ def test_refusals_skip_unknown_values_and_hide_secret_ones(stack: OfflineStack) 
         assert refusal in str(stack.run("preview", SETUP + SHOP + f"shop('eu', {arguments})", fails=True).diagnostics)
 
 
-@pytest.mark.long
 def test_released_program_can_add_a_cluster_and_remove_the_first(stack: OfflineStack) -> None:
     stack.run(UP, SETUP + SHOP + "region('eu')", root=WITHOUT_CHECKS.root)
     upgrade = changes(stack.run(UP, SETUP + SHOP + "region('eu'); region('us')"))
@@ -130,7 +128,6 @@ def test_released_program_can_add_a_cluster_and_remove_the_first(stack: OfflineS
     assert {step["op"] for step in removal.steps if "::us::" in step["provider"]} == {"same"}
 
 
-@pytest.mark.long
 def test_second_broker_and_database_keep_the_operators_without_the_first(stack: OfflineStack) -> None:
     program = """
 opts = on("cluster")
@@ -144,14 +141,12 @@ for name in {}:
     stack.run("destroy --yes --skip-preview")
 
 
-@pytest.mark.long
 def test_protected_app_can_change_a_secret_with_its_own_provider(stack: OfflineStack) -> None:
     for value in ("old", "new"):
         result = stack.run(UP, SETUP + f"app(secret_env={{'KEY': {value!r}}}, opts=on('cluster', protect=True))")
     assert ("replace", "shop-worker-default") in changes(result)
 
 
-@pytest.mark.long
 def test_app_and_broker_may_render_to_different_folders(stack: OfflineStack) -> None:
     program = """
 broker = eco2.RabbitMQ("mq", install_operators=False, opts=on("eu"))

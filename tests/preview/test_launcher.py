@@ -11,7 +11,10 @@ import pytest
 from eco2._cli.preview import tracebacks
 from tests.common.clients import ROOT
 
-pytestmark = pytest.mark.skipif(not shutil.which("go"), reason="the launcher comes from a Go module")
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(not shutil.which("go"), reason="the launcher comes from a Go module"),
+]
 
 
 def launch(folder: Path, program: str) -> str:

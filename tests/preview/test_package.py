@@ -106,6 +106,7 @@ def install_pulumi(programs: Path, downloads: Path) -> None:
         shutil.copyfile(sources.rendered(MANIFESTS[key]), downloads / key)
 
 
+@pytest.mark.long
 def test_fresh_pulumi_previews_in_empty_folder_without_building(package: Package, tmp_path: Path) -> None:
     install_pulumi(tmp_path / "bin", tmp_path / "downloads")
     with Downloads(tmp_path / "downloads") as server:
@@ -301,6 +302,7 @@ def test_wheel_has_the_sample_photos_and_no_tests(wheel: Path) -> None:
             assert archive.read(f"eco2/{photo.relative_to(ROOT)}") == photo.read_bytes()
 
 
+@pytest.mark.long
 def test_wheel_contains_every_command_import(package: Package, python: Path) -> None:
     """Commands import their modules only when they run, and most need a lab or a cluster to run."""
     sources = "".join(file.read_text() for file in ROOT.glob("eco2/_cli/commands/*.py"))
@@ -320,6 +322,7 @@ def test_dir_lists_the_components(package: Package, python: Path) -> None:
     assert "os" not in names
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", ["--only none", "-- --only none"])
 def test_chaos_command_accepts_options(package: Package, options: str) -> None:
     assert "no such fault: none; choose from redis-" in package.run_shell(f"eco2 chaos {options}", check=False).stderr

@@ -15,6 +15,8 @@ from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
 from eco2._engine.workspace import Workspace
 from tests.unit.conftest import ROOT
 
+pytestmark = pytest.mark.long
+
 PROGRAM = """
 import pulumi
 import pulumi_kubernetes as k8s
@@ -84,7 +86,6 @@ def test_misspelt_rule_and_setting_fail_the_preview(failed_preview: Preview) -> 
     assert "Unknown setting 'close' of cover-workloads" in output
 
 
-@pytest.mark.long
 def test_routing_file_runs_only_its_rules_and_those_with_an_exemption(failed_preview: Preview) -> None:
     routing = json.loads((ROOT / "policies" / "routing.json").read_text())
     output = failed_preview(routing | {"forbid-privileges": {"exempt": {"Deployment tools/exempt": "For devices."}}})

@@ -7,6 +7,8 @@ import pytest
 
 from tests.preview.test_preview import ROOT
 
+pytestmark = pytest.mark.long
+
 STORES = ("elasticacheNodeType=cache.m7g.large", "rdsInstanceClass=db.m7g.large")
 
 
@@ -15,7 +17,6 @@ def preview(*settings: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.long
 def test_managed_stores_replace_in_cluster_stores() -> None:
     result = preview(*STORES)
     assert result.returncode == 0, result.stdout + result.stderr
@@ -33,7 +34,6 @@ def test_invalid_setting_fails_preview_with_reason() -> None:
     assert "awsSubnetIds must be 3 subnets or more" in result.stdout + result.stderr
 
 
-@pytest.mark.long
 def test_backups_pass_policies_with_unknown_bucket_name() -> None:
     result = preview("highAvailability=true", "awsBackups=true")
     assert result.returncode == 0, result.stdout + result.stderr

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from tests.render.checkers import checkov, kube_score, kubeconform
 from tests.render.schemas import LOCATION, write_schemas
 
@@ -37,5 +39,6 @@ def test_kube_score_finds_nothing_critical(tree: Path) -> None:
     assert kube_score(tree, KUBE_SCORE_SKIPS) == []
 
 
+@pytest.mark.long
 def test_checkov_finds_nothing(tree: Path) -> None:
     assert checkov(tree, CHECKOV_SKIPS) == []
