@@ -37,7 +37,7 @@ from app.tracing.spans import start_span
 from app.tracing.traceparent import read_traceparent
 from tests.common.collector import NAMES
 from tests.unit.app.brokers import FakeBroker, work
-from tests.unit.app.conftest import Api, SpanRecorder
+from tests.unit.app.conftest import Api, FakeSteps, SpanRecorder
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
 TRACE = "0af7651916cd43dd8448eb211c80319c"
@@ -128,6 +128,7 @@ class Messages:
         self._celery = celery
         self._step = Mock(return_value={"task_id": SCAN})
         monkeypatch.setattr(StepTask, "run_once", self._step)
+        monkeypatch.setattr(clients, "step_store", FakeSteps)
         monkeypatch.setattr(clients, "rewards", lambda: Mock(run=lambda _: clients.publish_reward(event())))
         self.sent = FakeBroker().serve(monkeypatch).sent
 
