@@ -23,7 +23,7 @@ smoke containers test-cluster test-long chaos: export ECO2_LAB_RABBITMQ = $(RABB
 # Keep the bytecode cache, because many processes each import hundreds of modules from Pulumi's SDKs.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help run dev scan stop logs accuracy install up down preview render test lint-quietly older-releases smoke test-cluster dev-cluster-tests journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
+.PHONY: help run dev scan stop logs accuracy install up down preview render test test-slow lint-quietly older-releases smoke test-cluster dev-cluster-tests journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -73,43 +73,47 @@ BASE :=
 render: $(VENV)/deployable ## Write a stack's Kubernetes objects as YAML: make render STACK=dev OUT=dir [SET="KEY=VALUE ..."]
 	@$(RUN)/python -m eco2 render --stack $(STACK) --out '$(OUT)' $(addprefix --set=,$(SET))
 
-test: python ## Run the linters, the type check and the unit tests, then `make smoke` if a container engine is available
+test: python ## Run ruff and the quick unit tests, then `make smoke` if a container engine is available
 	@[ -d $(VENV) ] || $(PYTHON) -m lab.wheels
-	@$(MAKE) --no-print-directory --silent $(VENV)/installed
-	@echo 'running the linters, the type check and the unit tests, which takes a few minutes ...'
-	@$(MAKE) --no-print-directory --jobs=2 unit lint-quietly WHICH='not privileged and not older_release'
+	@$(MAKE) --no-print-directory --silent lint-quietly
+	@echo 'running the quick unit tests, which takes a few minutes ...'
+	@$(MAKE) --no-print-directory unit FOLDERS=tests/unit WHICH='not privileged'
 	@problem=$$($(PYTHON) -m eco2._cli.containers.engine --check) && if [ -z "$$problem" ]; then $(SMOKE); else \
-	printf '%s\n' '' 'Passed: the linters, the type check and the unit tests.' \
+	printf '%s\n' '' 'Passed: ruff and the quick unit tests.' \
 	"Skipped: the end-to-end scan, because $$problem" 'To run it: make smoke'; fi
+	@printf '%s\n' '' 'Before a pull request, also run the type check and the slow unit tests: make lint test-slow'
 
-# Prints only failures, so that it does not interrupt the progress of the unit tests.
-lint-quietly:
-	@output=$$($(MAKE) --no-print-directory lint-python 2>&1) || { printf '\n%s\n' "$$output" >&2; exit 1; }
+lint-quietly: $(VENV)/installed
+	@$(RUN)/ruff check --quiet .
+	@$(RUN)/ruff format --quiet --check .
+
+test-slow: ## Run the unit tests that record further stacks or start many processes, which `make test` skips
+	@$(MAKE) --no-print-directory unit FOLDERS=tests/slow WHICH='not older_release and not privileged'
 
 older-releases: ## Test compatibility with earlier releases, which `make test` skips
-	@$(MAKE) --no-print-directory unit WHICH='older_release and not privileged'
+	@$(MAKE) --no-print-directory unit FOLDERS=tests/slow WHICH='older_release and not privileged'
 
 smoke: $(VENV)/installed ## Test scans from end to end, in containers
 	@$(SMOKE)
 SMOKE := $(RUN)/pytest tests/containers/test_scan.py
 
 test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=4.3]
-	@$(MAKE) --no-print-directory --jobs=2 images environment checkov $(if $(ONLY),,opentofu)
+	@$(MAKE) --no-print-directory --jobs=2 images environment $(if $(ONLY),,opentofu)
 	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
-	@$(MAKE) --no-print-directory dev-cluster-tests $(if $(ONLY),,$(SIDE_BY_SIDE) manifests)
-	@$(if $(ONLY),,$(MAKE) --no-print-directory $(SIDE_BY_SIDE) journey previews aws lint-workflows)
+	@$(MAKE) --no-print-directory dev-cluster-tests $(if $(ONLY),,$(SIDE_BY_SIDE) manifests previews aws)
+	@$(if $(ONLY)$(MARK),,$(MAKE) --no-print-directory journey)
 	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
 	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
 # A file in ONLY may have tests for only one stack. pytest exits with code 5 if it selects no test.
 OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
 
-# These two targets often wait for pods, so the tests that need no lab run beside them.
+# These tests often wait for pods, so the tests that need no lab run beside them.
 JOURNEY := tests/cluster/test_journey.py
 dev-cluster-tests: $(VENV)/installed
 	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
 
 journey: $(VENV)/installed
-	@$(RUN)/pytest --durations=5 $(MARK) $(JOURNEY)
+	@$(RUN)/pytest --durations=5 $(JOURNEY)
 
 # When called directly, `unit` and `containers` run every test that the current user has the privileges for.
 IS_ROOT := $(filter 0,$(shell id -u))
@@ -124,8 +128,8 @@ test-long: preflight $(VENV)/installed ## Run the long tests that have not passe
 # These are built first, so that they do not count towards the time limit of a piece.
 LONG_TOOLS := images application browser privileged-tools checkov opentofu $(VENV)-ministack/installed
 
-test-all: lint-macos ## Run all tests, including the long ones
-	@$(MAKE) --no-print-directory application test older-releases containers next-broker test-cluster test-long AGAIN=yes
+test-all: lint ## Run all tests, including the long ones
+	@$(MAKE) --no-print-directory application test test-slow older-releases containers next-broker test-cluster test-long AGAIN=yes
 
 # Expands to the folder's test files that ONLY names, or to the whole folder.
 files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)
@@ -142,19 +146,21 @@ environment: $(VENV)/installed browser ## Install the test tools into .venv, wit
 application: python
 	@$(PYTHON) -m eco2._cli.containers.engine
 
-# The tests of a file run in one process, because they share fixtures. tests/conftest.py orders the files.
-BY_FILE := --dist=loadfile --no-loadscope-reorder
+# The tests of a file run in one process, because they share fixtures.
+BY_FILE := --dist=loadfile
 
 # Every core has a process, so numpy's threads would only spin while they wait for each other.
-unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## Run the unit tests, which need no containers
-	@OPENBLAS_NUM_THREADS=1 $(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 $(BY_FILE) $(CHOSEN) tests/unit
+unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## Run all unit tests, quick and slow, which need no containers
+	@OPENBLAS_NUM_THREADS=1 $(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 $(BY_FILE) $(CHOSEN) $(FOLDERS)
+FOLDERS := tests/unit tests/slow
 
 privileged-tools: $(RUN)/promtool
 	@$(PYTHON) -m lab.packages iproute2 nftables
 
 # Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
+# tests/containers/conftest.py orders the files.
 containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page] [RABBITMQ=4.3]
-	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) $(CHOSEN) $(call files,containers)
+	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) --no-loadscope-reorder $(CHOSEN) $(call files,containers)
 # A file that ONLY names runs whole, because all of its tests may be long.
 MARK := $(if $(ONLY),,-m 'not long')
 
@@ -166,7 +172,7 @@ plans: previews manifests ## Test the previews and rendered objects of both stac
 previews: $(VENV)/installed
 	@$(RUN)/pytest $(MARK) tests/preview
 
-manifests: $(VENV)/installed checkov
+manifests: $(VENV)/installed $(if $(MARK),,checkov)
 	@$(RUN)/pytest $(MARK) tests/render
 
 aws: $(VENV)/installed opentofu $(if $(MARK),,$(VENV)-ministack/installed) ## Validate prod's AWS resources with Terraform's provider, as root; MARK= adds an emulator: make aws [MARK=]
@@ -196,11 +202,11 @@ compare: $(VENV)/installed ## Compare the CPU time of a scan with another commit
 	@$(RUN)/python -m tests.bench.compare $(WITH)
 WITH := HEAD
 
-lint: lint-python lint-macos lint-workflows ## Check style, types, import rules and the GitHub workflows (needs Go)
+HAS_GO := $(shell command -v go)
+lint: lint-python lint-macos $(if $(HAS_GO),lint-workflows) ## Check style, types, import rules and, if Go is installed, the GitHub workflows
+	@$(if $(HAS_GO),,echo 'Skipped: the check of the GitHub workflows, because Go is not installed.')
 
-lint-python: $(VENV)/installed
-	@$(RUN)/ruff check .
-	@$(RUN)/ruff format --check .
+lint-python: lint-quietly
 	@$(RUN)/mypy
 	@mkdir -p $(INSTALLED)/eco2 && ln -sf $(addprefix $(CURDIR)/,$(wildcard eco2/*.py) app infra) $(INSTALLED)/eco2
 	@[ -d $(INSTALLED)/.mypy_cache ] || cp -R .mypy_cache $(INSTALLED)  # saves a second analysis of Pulumi's SDKs

@@ -45,6 +45,7 @@ jobs:
           # The compatibility tests check out earlier releases.
           fetch-depth: 0
       - uses: ./.github/actions/setup
+      # This runs the quick and the slow unit tests.
       # Root is needed to download promtool with apt, and for the lab's privileged tests.
       - run: sudo env "PATH=$PATH" make unit
 
@@ -60,7 +61,7 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: make test
+      - run: make test test-slow
 
   # Compares each stack with the target branch. It needs no AWS account, so it also runs for forks.
   plan:

@@ -2,7 +2,8 @@
 
 import os
 import uuid
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -30,8 +31,8 @@ def pytest_configure() -> None:
     os.umask(0o022)
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None, object, object]:
     """Marks the tests that need root. With Kafka, deselects the tests of the RabbitMQ event queues."""
     for item in items:
         if item.path.parent == Path(__file__).parent and needs_root(item):
@@ -40,6 +41,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         unwanted = [item for item in items if item.get_closest_marker("rabbitmq")]
         config.hook.pytest_deselected(items=unwanted)
         items[:] = [item for item in items if item not in unwanted]
+    result = yield
+    if hasattr(config, "workerinput"):
+        put_slow_files_first(items)
+    return result
+
+
+def put_slow_files_first(items: list[pytest.Item]) -> None:
+    """Keeps a parallel run from ending with only one process at work.
+
+    The slowest files start their own containers. Next come the files with few tests, which mostly wait for restarts.
+    """
+    sharing = {item.path for item in items if "shared_application" in item.fixturenames}
+    counts = Counter(item.path for item in items)
+    items.sort(key=lambda item: (item.path in sharing, counts[item.path], item.path))
 
 
 @pytest.fixture(autouse=True)

@@ -80,7 +80,7 @@ def stack(sdks: Package, tmp_path: Path) -> Iterator[OfflineStack]:
 
 def test_hooks_read_secrets_and_log_in(sdks: Package, stack: OfflineStack) -> None:
     """One secret wraps the database's whole spec. The program also pretends that the CLI is too old."""
-    logins = ROOT / "tests/unit/infra/library/test_live_cluster.py"
+    logins = ROOT / "tests/slow/infra/library/test_live_cluster.py"
     sdks.run_shell(f"pytest --noconftest -p no:cacheprovider --basetemp=logins {logins}")
     assert "Before version 99.0" in str(stack.run(UP, WITH_SECRETS.format(storage="20Gi")).diagnostics)
     assert '"Config"' in stack.pulumi("stack", "output", "kubeconfig")

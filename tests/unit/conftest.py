@@ -320,9 +320,20 @@ IMAGES = {
 def run_stack(stack: str, mocks: type[EchoMocks] = EchoMocks, **overlay: Any) -> Recording:
     """Returns the recording of a stack, with ``overlay`` overriding its file.
 
-    Tests share the recording and must not change it. Each new combination of settings costs about a second, so prefer
-    one that another test uses.
+    Tests share the recording and must not change it. Each new combination of settings takes about two seconds. Tests in
+    tests/unit may therefore pass an ``overlay`` only if the program refuses it.
     """
+    recording = _recording_of(stack, mocks, **overlay)
+    if (overlay or mocks is not EchoMocks) and os.environ.get("PYTEST_CURRENT_TEST", "").startswith("tests/unit/"):
+        pytest.fail(
+            f"This test records another whole stack ({stack} with {overlay}), which is too slow for tests/unit. "
+            "Record only a component with `record`, add the setting to the `variant` fixture, or move the test to "
+            "tests/slow and use a stack from tests/slow/variants.py."
+        )
+    return recording
+
+
+def _recording_of(stack: str, mocks: type[EchoMocks] = EchoMocks, **overlay: Any) -> Recording:
     config = tuple(sorted((key, _text(value)) for key, value in stack_config(stack, **overlay).items()))
     return _shared_recording(stack, mocks, config)
 
@@ -352,7 +363,7 @@ def _record_stack(stack: str, mocks: type[EchoMocks], config: dict[str, str]) ->
 @pytest.fixture
 def variant() -> Recording:
     """Returns the dev stack with non-default options, combined in one recording to save time."""
-    return run_stack(
+    return _recording_of(
         "dev",
         clusterOperatorImage="registry.example/cluster-operator:x",
         prometheusConfigReloaderImage="registry.example/reloader:x",

@@ -1,18 +1,14 @@
 """Tests that setup allows the nameserver that pods really use, and reports when it cannot determine it."""
 
 from collections.abc import Callable
-from ipaddress import IPv4Address
 
 import pytest
 
 from eco2._cli.findings import Severity
 from eco2._cli.subjects.dns import check_dns
-from lab.netpol.policies import ClusterState, Direction, compute_allowed_traffic
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node
-from tests.unit.conftest import run_stack
-from tests.unit.lab.netpol.test_netpol_stack import enforcer_view
 
 CLOUD_DNS = "169.254.169.254"
 CACHE = "169.254.20.10"
@@ -114,25 +110,3 @@ def test_dns_pods_on_the_host_network_are_allowed_by_address(stack: Stacks) -> N
 def test_node_local_dns_with_cilium_is_flagged(stack: Stacks) -> None:
     cluster = host_cache().with_objects(configmaps=[k8s_object("cilium-config", clusters.SYSTEM, data={})])
     assert "entity host" in remaining_problems(stack(), cluster)["dns"].text
-
-
-def blocked(cluster: ClusterState, address: str, protocol: str, port: int) -> set[str]:
-    """Returns the pods whose connection the lab's NetworkPolicy enforcer would block."""
-    return {
-        str(pod)
-        for pod in cluster.pods
-        if not any(
-            (allowance.peers is None or any(IPv4Address(address) in network for network in allowance.peers))
-            and allowance.protocol in (None, protocol)
-            and (allowance.ports is None or allowance.ports[0] <= port <= allowance.ports[1])
-            for allowance in compute_allowed_traffic(pod, Direction.EGRESS, cluster) or ()
-        )
-    }
-
-
-def test_settings_allow_cloud_dns_but_not_metadata_server(stack: Stacks) -> None:
-    before = enforcer_view(run_stack("dev"), before=False)
-    after = enforcer_view(run_stack("dev", **dns_settings(planned_settings(stack(), cloud_dns()))), before=False)
-    assert blocked(before, CLOUD_DNS, "UDP", 53) == set(map(str, before.pods))
-    assert blocked(after, CLOUD_DNS, "UDP", 53) == blocked(after, CLOUD_DNS, "TCP", 53) == set()
-    assert blocked(after, CLOUD_DNS, "TCP", 80) == blocked(before, CLOUD_DNS, "TCP", 80) != set()

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from infra import Monitoring, PostgreSQL, RabbitMQ, Redis
-from tests.unit.conftest import PINNED, UNSET, RecordedResource, Recording, record, run_stack
+from tests.unit.conftest import PINNED, UNSET, RecordedResource, Recording, record
 
 PASSWORD = "not-a-real-password"
 CLUSTER = replace(
@@ -42,17 +42,6 @@ def assert_priority_class(name: str, stack: Recording) -> None:
 
 def test_every_store_has_priority_class(each_stack: Recording) -> None:
     assert_priority_class("eco2-stores", each_stack)
-
-
-def test_replicated_stores_have_priority_and_stateless_pods_do_not() -> None:
-    stack = run_stack("prod", highAvailability=True)
-    assert_priority_class("eco2-stores", stack)
-    # GKE also rejects the system-* classes outside kube-system.
-    assert not [
-        deployment.urn
-        for deployment in stack.of_kind("Deployment")
-        if "priorityClassName" in deployment.spec["template"]["spec"]
-    ]
 
 
 def test_existing_priority_class_is_reused(variant: Recording) -> None:

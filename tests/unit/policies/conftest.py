@@ -28,12 +28,6 @@ TOKENS = {
     ),
 }
 """The API group and version of each kind outside the core group."""
-HA_SETTINGS = {
-    "highAvailability": "true",
-    "backupUrl": "s3://eco2-backups/prod",
-    "alertSlackUrl": "https://hooks.slack.example/services/1",
-}
-"""The settings that give a stack replicated stores, backups and an Alertmanager."""
 
 
 def aws(kind: str, properties: Mapping[str, Any]) -> Resource:

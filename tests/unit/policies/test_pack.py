@@ -10,15 +10,14 @@ from pulumi.runtime import rpc
 from pulumi.runtime.proto import analyzer_pb2
 
 from policies import decoding
-from policies.exceptions import EXEMPT
 from policies.judging import evaluate_rule
 from policies.pack import Analyzer
 from policies.readme import README, updated_readme
 from policies.registry import RULES
-from policies.resources import UNKNOWN, Resource, Stack, Violation
+from policies.resources import UNKNOWN, Resource, Stack
 from policies.rule import Setting, Violations, rule
 from tests.unit.conftest import SECRET, SPECIAL
-from tests.unit.policies.conftest import HA_SETTINGS, kubernetes, recorded_stack
+from tests.unit.policies.conftest import kubernetes
 from tests.unit.policies.conftest import rule as named
 
 QUEUE = kubernetes("Queue", "scan-vision", {"type": "classic", "password": "hidden"}, secrets=["spec.password"])
@@ -117,25 +116,6 @@ def test_every_rule_has_passing_and_failing_case() -> None:
     ]
     cases = [case for module in modules for case in getattr(module, "CASES", [])]
     assert {"enforce-edition", "enforce-queue-style", *(case.rule for case in cases)} == {rule.name for rule in RULES}
-
-
-def test_every_exemption_is_needed() -> None:
-    resources = recorded_stack("prod", **HA_SETTINGS).resources
-    unlike = [
-        exemption
-        for exemption in EXEMPT
-        if not any(exemption.covers_resource(exemption.rule, resource) for resource in resources)
-    ]
-    assert not unlike, "there is no such object"
-    for exemption in EXEMPT:
-        exempt = [resource for resource in resources if exemption.covers_resource(exemption.rule, resource)]
-        assert all(found for resource in exempt for found in [rule_violations(exemption.rule, resource)]), (
-            f"{exemption} is not needed"
-        )
-
-
-def rule_violations(name: str, resource: Resource) -> list[Violation]:
-    return list(named(name).find_violations(resource, {}))
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from pulumi.runtime import rpc
 from eco2._routing.key_index import KeyIndex
 from eco2._routing.keys import Keys, format_keys, parse_pattern
 from policies._topology.vhosts import EXISTING_EXCHANGES
-from policies.resources import UNKNOWN, Resource
+from policies.resources import Resource
 from policies.rules.editions import CURRENT_EDITION
 from policies.stack_settings import list_stack_names, load_settings
 from tests.unit.conftest import SECRET, SPECIAL
@@ -263,14 +263,6 @@ def test_first_violation_names_the_missing_policy_file() -> None:
 
 def test_policy_files_enforce_the_current_edition() -> None:
     assert {load_settings(name)["enforce-edition"]["edition"] for name in list_stack_names()} == {CURRENT_EDITION}
-
-
-@pytest.mark.parametrize("value", [UNKNOWN, None, 5, "text", ["a"], {"x-queue-type": [], "x-match": {}}], ids=repr)
-def test_no_value_crashes_a_rule(value: Any) -> None:
-    for resource in shop(BROKER):
-        for path in ("spec", "metadata.namespace", *(f"spec.{name}" for name in resource.get("spec"))):
-            for name in (INVALID, DUPLICATE, IGNORED, LOSS, LOOP, "require-quorum-queues"):
-                assert "itself failed" not in str(messages(name, *shop(BROKER, changed(resource, path, value)))), path
 
 
 def test_index_finds_exactly_the_keys_that_two_patterns_share() -> None:

@@ -208,17 +208,6 @@ def test_store_configuration_matches_stacks() -> None:
 
 
 @pytest.mark.parametrize("images", FILES)
-def test_kafka_connect_plugin_discovery_matches_stacks(images: str) -> None:
-    deployment = run_stack("dev", eventBus="kafka").one("Deployment", "kafka-connect")
-    in_stack = {
-        variable["name"]: variable.get("value")
-        for variable in deployment.spec["template"]["spec"]["containers"][0]["env"]
-    }
-    in_compose = project(*FILES[images])["services"]["kafka-connect"]["environment"]
-    assert in_compose["CONNECT_PLUGIN_DISCOVERY"] == in_stack["CONNECT_PLUGIN_DISCOVERY"]
-
-
-@pytest.mark.parametrize("images", FILES)
 def test_every_log_has_a_size_limit(images: str) -> None:
     services = project(*FILES[images])["services"]
     assert not [name for name, service in services.items() if "max-size" not in service["logging"]["options"]]

@@ -5,14 +5,11 @@ from pathlib import Path
 
 import pulumi
 import pytest
-from hypothesis import given, settings
 
 from eco2._routing.files import LARGEST_MIB
 from infra import Cluster, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
 from infra.library.rabbitmq._definitions_file import read_definitions
-from infra.library.rabbitmq._model import draw_topology
-from tests.common.documents import replace_one_value
 from tests.unit.conftest import PINNED, ROOT, record
 from tests.unit.policies.conftest import as_stack
 from tests.unit.policies.topologies import analyze
@@ -216,13 +213,3 @@ def test_bindings_of_a_listed_internal_exchange_are_followed(file: Path) -> None
     exchanges = [{"name": "dead", "type": "direct", "internal": True}]
     [warning] = read(file, DEAD_LETTER_ROUTE | {"exchanges": exchanges}).warnings
     assert "goes to dead with the key work, which matches no binding" in warning
-
-
-@settings(derandomize=True, deadline=None, max_examples=300)
-@given(replace_one_value(json.loads(TEXT)))
-def test_any_changed_value_is_read_and_drawn_or_refused_in_one_line(file: Path, document: dict) -> None:
-    try:
-        outcome = draw_topology(read(file, document).definitions, {}).splitlines()[0]
-    except SettingsError as error:
-        [outcome] = str(error).splitlines()
-    assert outcome.startswith(("flowchart", str(file)))

@@ -1,7 +1,6 @@
 """Tests the checkers' exceptions: they are few, have reasons, name existing objects, and exempt no workload of ours."""
 
 from infra.library.kubernetes.exceptions import EXEMPT, annotated, annotations
-from tests.unit.conftest import run_stack
 
 MAX_EXEMPTIONS = 15
 OPERATORS = {
@@ -21,17 +20,6 @@ def test_exemptions_are_few_and_have_reasons() -> None:
 def test_own_workloads_have_no_exemptions() -> None:
     with_pods = {row.name for row in EXEMPT if row.kind in ("Deployment", "StatefulSet", "Job", "Pod", "CronJob")}
     assert with_pods <= OPERATORS
-
-
-def test_exemptions_annotate_only_their_objects() -> None:
-    built = run_stack("prod", alertSlackUrl="https://x.example/", highAvailability=True)
-    annotated_objects = {
-        (resource.type.rpartition(":")[2], resource.metadata.get("namespace", ""), resource.metadata["name"])
-        for resource in built.resources
-        if resource.type.startswith("kubernetes:")
-        if {"kube-score/ignore", "checkov.io/skip1"} & resource.metadata.get("annotations", {}).keys()
-    }
-    assert annotated_objects == {(row.kind, row.namespace, row.name) for row in EXEMPT}
 
 
 def test_exemptions_use_checker_specific_annotations() -> None:

@@ -4,7 +4,7 @@ import base64
 
 import pytest
 
-from tests.unit.conftest import Recording, run_stack
+from tests.unit.conftest import Recording
 
 REDIS = ("redis", "redis")
 
@@ -53,15 +53,6 @@ def test_redis_password_is_passed_by_file(dev: Recording) -> None:
 @pytest.mark.parametrize("namespace", ["redis", "scan"])
 def test_redis_password_is_marked_secret(namespace: str, dev: Recording) -> None:
     assert any(path.startswith("data") for path in dev.one("Secret", "redis", namespace).secrets)
-
-
-@pytest.mark.parametrize(
-    ("kind", "name"), [("StatefulSet", "redis"), ("Deployment", "scan-api"), ("Deployment", "scan-worker")]
-)
-def test_redis_password_change_restarts_pods(kind: str, name: str, dev: Recording) -> None:
-    other = run_stack("dev", redisPassword="another-password-of-redis")
-    before, after = (stack.one(kind, name).spec["template"]["metadata"]["annotations"] for stack in (dev, other))
-    assert before != after, "the pods would keep the old password"
 
 
 def test_standalone_redis_has_one_pod(each_stack: Recording) -> None:

@@ -7,7 +7,7 @@ import pytest
 from infra.library.checks import SettingsError
 from infra.library.cluster import Cluster
 from infra.library.stores.component import Redis
-from tests.unit.conftest import RecordedResource, Recording, record, run_stack
+from tests.unit.conftest import RecordedResource, Recording, record
 
 PASSWORD = "not-a-real-password"
 POD_NAME = "statefulset.kubernetes.io/pod-name"
@@ -27,11 +27,6 @@ def replicated() -> Recording:
 @pytest.fixture(scope="module")
 def standalone() -> Recording:
     return record_redis(high_availability=False)
-
-
-@pytest.fixture(scope="module")
-def ha_stack() -> Recording:
-    return run_stack("prod", highAvailability=True)
 
 
 def pod(resource: RecordedResource) -> dict[str, Any]:
@@ -149,16 +144,3 @@ def test_ingress_allows_only_clients_and_prometheus(standalone: Recording) -> No
 def test_invalid_redis_argument_is_rejected(arguments: dict[str, Any], message: str) -> None:
     with pytest.raises(SettingsError, match=message):
         record_redis(**arguments)
-
-
-def test_clients_get_sentinel_addresses_and_wait_for_them(ha_stack: Recording, prod: Recording) -> None:
-    clients = [resource for resource in ha_stack.of_kind("Deployment") if "REDIS_HOST" in env(resource)]
-    assert {resource.metadata["name"] for resource in clients} == {"scan-api", "scan-worker", "reward-worker", "authz"}
-    servers = ha_stack.one("StatefulSet", "redis")
-    for client in clients:
-        assert env(client)["REDIS_SENTINELS"].split(",") == env(servers)["SENTINELS"].split()
-        assert env(client)["REDIS_PRIMARY_NAME"] == env(servers)["PRIMARY_NAME"]
-        assert servers in ha_stack.dependencies_of(client)
-    assert {("scan", 26379), ("auth", 26379)} <= allowed_ingress(ha_stack, "redis-sentinel")
-    assert servers.urn == prod.one("StatefulSet", "redis").urn
-    assert "REDIS_SENTINELS" not in env(prod.one("Deployment", "scan-api"))

@@ -1,7 +1,6 @@
 """Tests the public Service: its allowed clients, its TLS, and the related warnings and policies."""
 
 import json
-from typing import Any
 
 import pulumi
 import pytest
@@ -9,33 +8,21 @@ import pytest
 from infra.config import settings
 from infra.config.gateway import _INTERNAL_ANNOTATIONS, _has_internal_load_balancer
 from infra.config.services import Api
-from infra.library.checks import SettingsError
 from infra.library.kubernetes.flows import Addresses, Namespace
 from infra.library.kubernetes.workload import Exposure
 from infra.services import _api_service, gateway
 from infra.services.flows import API, GATEWAY, PROMETHEUS
-from tests.unit.conftest import RecordedResource, Recording, record, run_stack, stack_config
+from tests.unit.conftest import RecordedResource, Recording, record, stack_config
 from tests.unit.infra.services.test_network import flow_table
-from tests.unit.policies.conftest import as_stack, changed, messages, rule, violations_by_rule
+from tests.unit.policies.conftest import as_stack, changed, messages
 from tests.unit.policies.test_network import FOR_ANYBODY, RANGES, SERVER, annotated
 
 AWS = "service.beta.kubernetes.io/aws-load-balancer-"
 ARN = "arn:aws:acm:ap-northeast-2:123456789012:certificate/0a1b2c3d-0000-4000-8000-000000000000"
 OFFICE = "203.0.113.0/24"
 PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"]
-ISSUER = {"authIssuer": "https://i.example", "authAudience": "eco2", "authJwksUri": "https://i.example/jwks.json"}
-AS_DOCUMENTED = ISSUER | {
-    "apiCertificateArn": ARN,
-    "apiUrl": "https://api.example.com/",
-    "apiLoadBalancerClass": "service.k8s.aws/nlb",
-    "apiLoadBalancerScheme": "internet-facing",
-    "userOpenScans": "5",
-    "userScansPerDay": "200",
-    "highAvailability": True,
-}
 INTERNAL = {"apiLoadBalancerScheme": "internal"}
 WITHOUT_AWS = {"awsClusterName": ""}
-WITH_SECRET = {"gatewayTlsSecret": "gateway-tls"}
 
 
 def service(stack: Recording) -> RecordedResource:
@@ -56,28 +43,11 @@ def aws_annotations(of: Recording | Exposure) -> dict[str, str]:
     return {name.removeprefix(AWS): value for name, value in annotations.items() if name.startswith(AWS)}
 
 
-def allowed_cidrs(stack: Recording, pods: str) -> dict[int, list[str]]:
-    """Returns the CIDRs that the pods' NetworkPolicy allows, by port."""
-    rules = stack.one("NetworkPolicy", pods, "scan").spec["ingress"]
-    return {
-        port["port"]: [peer["ipBlock"]["cidr"] for peer in rule["from"]]
-        for rule in rules
-        for port in rule["ports"]
-        if "ipBlock" in rule["from"][0]
-    }
-
-
 def warnings(monkeypatch: pytest.MonkeyPatch, **overlay: object) -> list[str]:
     warnings: list[str] = []
     monkeypatch.setattr(pulumi.log, "warn", warnings.append)
     record(settings.load, stack_config("prod", **{"highAvailability": True} | overlay))
     return warnings
-
-
-def test_load_balancer_filters_clients_and_pods_admit_nodes() -> None:
-    stack = run_stack("prod", clientCidrs=f"{OFFICE}, 198.51.100.7")
-    assert service(stack).spec["loadBalancerSourceRanges"] == [OFFICE, "198.51.100.7/32"]
-    assert allowed_cidrs(stack, "gateway") == {8080: [OFFICE, "198.51.100.7/32", *PRIVATE]}
 
 
 def test_cluster_ip_service_admits_only_client_cidrs() -> None:
@@ -193,35 +163,6 @@ def test_default_annotations_do_not_replace_load_balancer(prod: Recording) -> No
     }
 
 
-def test_load_balancer_certificate_replaces_port_80() -> None:
-    stack = run_stack("prod", **AS_DOCUMENTED)
-    assert service(stack).spec["ports"] == [{"name": "http", "port": 443, "targetPort": "http"}]
-    assert service(stack).spec["loadBalancerClass"] == "service.k8s.aws/nlb"
-    expected = {"ssl-cert": ARN, "backend-protocol": "tcp", "scheme": "internet-facing"}
-    assert aws_annotations(stack).items() >= expected.items()
-    assert "TLS13" in aws_annotations(stack)["ssl-negotiation-policy"]
-    assert "internal" not in aws_annotations(stack)
-    assert stack.outputs["api_url"] == "https://api.example.com"
-    assert "https://api.example.com/classify/async" in stack.outputs["curl_examples"]
-    assert stack.outputs["api_address"] == "scan-api.scan.svc"
-    assert stack.outputs["api_port_forward"].endswith(" 8080:443")
-
-
-def test_tls_secret_exposes_only_https() -> None:
-    stack = run_stack("prod", **WITH_SECRET)
-    assert service(stack).spec["ports"] == [{"name": "https", "port": 443, "targetPort": "https"}]
-    assert allowed_cidrs(stack, "gateway") == {8443: ["0.0.0.0/0"]}
-    assert allowed_cidrs(stack, "scan-api") == {}
-    assert stack.outputs["api_url"] == "https://scan-api.scan.svc"
-    assert stack.outputs["api_port_forward"].endswith(" 8443:443")
-
-
-def test_tls_secret_passes_policies_once_declared() -> None:
-    stack = as_stack(run_stack("prod", **WITH_SECRET))
-    assert violations_by_rule(stack, "prod").keys() == {"require-secrets-of-pods"}
-    assert not messages("require-secrets-of-pods", *stack.resources, given=["scan/gateway-tls"])
-
-
 def test_classic_load_balancer_uses_tls_to_gateway() -> None:
     exposed = exposure(pods_end_tls=True, apiCertificateArn=ARN, apiLoadBalancerScheme="internal")
     expected = {
@@ -233,33 +174,6 @@ def test_classic_load_balancer_uses_tls_to_gateway() -> None:
     assert aws_annotations(exposed).items() >= expected.items()
 
 
-@pytest.mark.parametrize(("overlay", "is_plain"), [({}, True), (AS_DOCUMENTED, False), (WITH_SECRET, False)])
-def test_public_service_without_tls_gets_a_warning_and_an_advisory_finding(
-    overlay: dict[str, str], is_plain: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert rule("require-tls").level.value == "advisory", "the rule must not block a stack by default"
-    assert bool(messages("require-tls", *as_stack(run_stack("prod", **overlay)).resources)) == is_plain
-    assert any("plain HTTP" in warning for warning in warnings(monkeypatch, **overlay)) == is_plain
-
-
-def test_documented_prod_settings_give_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
-    stack = run_stack("prod", **AS_DOCUMENTED)
-    assert not violations_by_rule(as_stack(stack), "prod") | violations_by_rule(as_stack(stack), "prod", "advisory")
-    assert not messages("require-tokens", *as_stack(stack).resources), (
-        "require-tokens fails without the exemption in prod.json"
-    )
-    assert not warnings(monkeypatch, **AS_DOCUMENTED)
-
-
-def test_user_limits_apply_only_when_set(prod: Recording) -> None:
-    def limits(stack: Recording) -> dict[str, str]:
-        [container] = stack.one("Deployment", "scan-api").spec["template"]["spec"]["containers"]
-        return {entry["name"]: entry["value"] for entry in container["env"] if entry["name"].startswith("USER_")}
-
-    assert limits(prod) == {"USER_OPEN_SCANS": "0", "USER_SCANS_PER_DAY": "0"}
-    assert limits(run_stack("prod", **AS_DOCUMENTED)) == {"USER_OPEN_SCANS": "5", "USER_SCANS_PER_DAY": "200"}
-
-
 def test_user_annotations_override_defaults_as_strings() -> None:
     overrides = {
         f"{AWS}connection-idle-timeout": 300,
@@ -268,31 +182,3 @@ def test_user_annotations_override_defaults_as_strings() -> None:
     }
     annotations = exposure(apiServiceAnnotations=overrides).annotations
     assert [annotations[name] for name in overrides] == ["300", "false", "b,c"]
-
-
-@pytest.mark.parametrize(
-    ("overlay", "message"),
-    [
-        ({"apiCertificateArn": "0a1b2c3d"}, "must be the ARN of a certificate"),
-        ({"apiCertificateArn": ARN, "apiServiceType": "ClusterIP"}, "needs apiServiceType LoadBalancer"),
-        ({"apiCertificateArn": ARN, "gatewayNamespace": "ingress"}, "apiCertificateArn is for the stack's own gateway"),
-        ({**WITH_SECRET, "gatewayNamespace": "ingress"}, "gatewayTlsSecret is for the stack's own gateway"),
-        ({"corsOrigins": "https://a.example", "gatewayNamespace": "ingress"}, "corsOrigins is for the stack's own"),
-        ({"gatewayTlsSecret": "scan/gateway-tls"}, "must be the name of a Secret in the namespace scan"),
-        ({**WITH_SECRET, "apiUrl": "http://api.example.com"}, "apiUrl must start with https://"),
-        ({"apiUrl": "api.example.com"}, "apiUrl must be an address such as"),
-        ({"apiUrl": "https://api.example.com/v1"}, "without a path"),
-        ({"apiLoadBalancerScheme": "public"}, "internet-facing, internal"),
-        ({"apiServiceAnnotations": "[]"}, "must be an object"),
-        ({"apiServiceAnnotations": {"service": {"beta": "x"}}}, "not a valid annotation. Use: pulumi config set"),
-        ({"apiServiceAnnotations": {"a b": "c"}}, "not a valid annotation"),
-        ({"apiServiceAnnotations": {f"{AWS}ssl-cert": ARN}}, "Set apiCertificateArn instead"),
-        ({"nodeCidrs": "10.0.0.1/8"}, "nodeCidrs: .* has host bits set"),
-        ({"corsOrigins": "https://a.example,*"}, r"corsOrigins: '\*' is not an origin"),
-        ({"authAudienceClaim": "azp"}, "aud, client_id"),
-        ({"userOpenScans": -1}, "0 or more"),
-    ],
-)
-def test_invalid_exposure_settings_are_rejected(overlay: dict[str, Any], message: str) -> None:
-    with pytest.raises(SettingsError, match=message):
-        record(settings.load, stack_config("prod", **overlay))

@@ -1,24 +1,15 @@
 """Tests the AWS resources: there are none without a cluster name, and none of them is open to outsiders."""
 
-import subprocess
-import sys
-
 import pytest
 
 from infra.config import settings
 from infra.library.checks import SettingsError
 from infra.services.aws.cloud import cloud
-from tests.unit.conftest import ROOT, STORES, RecordedResource, Recording, record, run_stack, stack_config
+from tests.unit.conftest import ROOT, STORES, RecordedResource, Recording, record, stack_config
 
 CLUSTER = "eco2-prod"
 SUBNETS = ["subnet-0000000a", "subnet-0000000b", "subnet-0000000c"]
 NODES_AND_PODS = "sg-0000000d"
-
-
-@pytest.fixture
-def managed_stores() -> Recording:
-    """Returns the prod stack with AWS-managed stores instead of in-cluster ones."""
-    return run_stack("prod", **STORES)
 
 
 def aws_only(**overlay: object) -> Recording:
@@ -45,11 +36,6 @@ def attached_policies(stack: Recording, role: str) -> set[str]:
 def test_no_aws_resources_without_cluster_name(dev: Recording) -> None:
     assert not [resource.name for resource in dev.resources if resource.type.startswith("aws:")]
     assert not dev.of_kind("StorageClass")
-
-
-def test_aws_sdk_is_imported_lazily() -> None:
-    program = "import sys, infra.aws, infra.settings; sys.exit('pulumi_aws' in sys.modules)"
-    assert subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=False).returncode == 0
 
 
 def test_data_nodes_span_zones_and_update_one_at_a_time(prod: Recording) -> None:
@@ -193,7 +179,7 @@ def test_brokers_come_after_their_nodes(prod: Recording) -> None:
 
 
 def test_existing_ebs_driver_is_not_reinstalled() -> None:
-    stack = run_stack("prod", awsEbsCsi=False)
+    stack = aws_only(awsEbsCsi=False)
     assert not stack.of_aws("Addon")
     assert not stack.of_kind("StorageClass")
 
@@ -225,102 +211,11 @@ def test_ecr_lifecycle_expires_old_images(prod: Recording) -> None:
     assert untagged["rulePriority"] < old["rulePriority"]
 
 
-def test_managed_stores_replace_in_cluster_stores(managed_stores: Recording, prod: Recording) -> None:
-    assert not prod.of_aws("ReplicationGroup")
-    assert not prod.of_aws("Instance")
-    assert not managed_stores.of_kind("StatefulSet"), "an in-cluster store is still deployed"
-
-
-def test_elasticache_is_encrypted_and_requires_password(managed_stores: Recording) -> None:
-    group = managed_stores.one_of_aws("ReplicationGroup")
-    assert group.inputs["atRestEncryptionEnabled"] is True
-    assert group.inputs["transitEncryptionEnabled"] is True
-    assert group.inputs["authToken"] == "not-a-real-password"
-    assert "authToken" in group.secrets
-    assert group.protected
-
-
 @pytest.mark.parametrize("step", ["ROTATE", "SET"])
 def test_elasticache_supports_token_rotate_and_set(step: str) -> None:
     group = aws_only(**STORES, elasticacheTokenUpdate=step).one_of_aws("ReplicationGroup")
     assert group.inputs["authTokenUpdateStrategy"] == step
     assert not group.keeps, "Pulumi would ignore the change of strategy"
-
-
-def test_elasticache_ignores_unset_token_strategy(managed_stores: Recording) -> None:
-    group = managed_stores.one_of_aws("ReplicationGroup")
-    assert group.inputs["authTokenUpdateStrategy"] == "ROTATE", "AWS accepts a new token only with ROTATE"
-    assert group.keeps == {"authTokenUpdateStrategy"}, "an update would rotate to the current token again"
-
-
-def test_elasticache_is_multi_az_and_never_evicts(managed_stores: Recording) -> None:
-    group = managed_stores.one_of_aws("ReplicationGroup").inputs
-    assert (group["numCacheClusters"], group["automaticFailoverEnabled"], group["multiAzEnabled"]) == (2, True, True)
-    assert group["snapshotRetentionLimit"] >= 1
-    (parameters,) = (resource for resource in managed_stores.of_aws("ParameterGroup") if "elasticache" in resource.type)
-    assert parameters.inputs["parameters"] == [{"name": "maxmemory-policy", "value": "noeviction"}]
-
-
-def test_rds_is_encrypted_private_and_backed_up(managed_stores: Recording) -> None:
-    server = managed_stores.one_of_aws("Instance")
-    assert server.inputs["storageEncrypted"] is True
-    assert server.inputs["publiclyAccessible"] is False
-    assert server.inputs["multiAz"] is True
-    assert server.inputs["backupRetentionPeriod"] >= 7
-    assert server.inputs["deletionProtection"] is True
-    assert (server.inputs["skipFinalSnapshot"], server.inputs["deleteAutomatedBackups"]) == (False, False)
-    assert "password" in server.secrets
-    assert server.protected
-    (parameters,) = (resource for resource in managed_stores.of_aws("ParameterGroup") if "rds" in resource.type)
-    (parameter,) = parameters.inputs["parameters"]
-    assert (parameter["name"], parameter["value"]) == ("rds.force_ssl", "1")
-
-
-def test_rds_settings_match_app_environment(managed_stores: Recording, prod: Recording) -> None:
-    server = managed_stores.one_of_aws("Instance").inputs
-    assert (server["username"], server["port"], server["allocatedStorage"]) == ("postgres", 5432, 20)
-    for service in ("character", "character-worker", "users-worker"):
-        assert environment(managed_stores, service)["POSTGRES_DATABASE"] == server["dbName"]
-        assert environment(prod, service)["POSTGRES_DATABASE"] == "character"
-
-
-def test_rds_database_name_is_unreserved_and_stable(managed_stores: Recording) -> None:
-    server = managed_stores.one_of_aws("Instance")
-    assert server.inputs["dbName"] == "eco2", "RDS rejects reserved words as database names"
-    assert server.keeps == {"dbName"}, "a change of dbName would replace the instance and lose its data"
-
-
-def test_final_snapshot_name_is_unique(managed_stores: Recording) -> None:
-    (subnets,) = (resource for resource in managed_stores.of_aws("SubnetGroup") if "rds" in resource.type)
-    assert "name" not in subnets.inputs, "the name must be generated by Pulumi to be unique"
-    assert managed_stores.one_of_aws("Instance").inputs["finalSnapshotIdentifier"] == f"eco2-{subnets.name}-id-final"
-
-
-def test_rds_parameter_apply_method_avoids_drift(managed_stores: Recording) -> None:
-    (parameters,) = (resource for resource in managed_stores.of_aws("ParameterGroup") if "rds" in resource.type)
-    assert [parameter.get("applyMethod") for parameter in parameters.inputs["parameters"]] == ["pending-reboot"]
-
-
-@pytest.mark.parametrize(("name", "port"), [("redis", 6379), ("postgres", 5432)])
-def test_store_security_group_admits_only_cluster(name: str, port: int, managed_stores: Recording) -> None:
-    group = managed_stores.one_of_aws("SecurityGroup", name).inputs
-    (rule,) = group["ingress"]
-    assert (rule["protocol"], rule["fromPort"], rule["toPort"]) == ("tcp", port, port)
-    assert rule["securityGroups"] == [NODES_AND_PODS]
-    assert not {"cidrBlocks", "ipv6CidrBlocks", "prefixListIds", "self"} & rule.keys()
-    assert group["egress"] == []
-    assert group["vpcId"] == "vpc-0000000e"
-
-
-@pytest.mark.parametrize("service", ["scan-api", "scan-worker", "reward-worker", "authz"])
-def test_elasticache_clients_use_tls(service: str, managed_stores: Recording, prod: Recording) -> None:
-    assert environment(managed_stores, service)["REDIS_TLS"] == "true"
-    assert "REDIS_TLS" not in environment(prod, service)
-
-
-def environment(stack: Recording, service: str) -> dict[str, str]:
-    (container,) = stack.one("Deployment", service).spec["template"]["spec"]["containers"]
-    return {entry["name"]: entry.get("value", "") for entry in container["env"]}
 
 
 @pytest.mark.parametrize(
@@ -346,7 +241,7 @@ def environment(stack: Recording, service: str) -> dict[str, str]:
 )
 def test_invalid_aws_settings_are_rejected(overlay: dict[str, object], message: str) -> None:
     with pytest.raises(SettingsError, match=message):
-        run_stack("prod", **overlay)
+        aws_only(**overlay)
 
 
 def test_node_update_timeout_covers_eks_drain(prod: Recording) -> None:

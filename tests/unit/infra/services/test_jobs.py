@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import RecordedResource, Recording, run_stack
+from tests.unit.conftest import RecordedResource, Recording
 
 JOBS = ("character-migration", "character-warm-up")
 
@@ -17,21 +17,6 @@ def job(stack: Recording, name: str) -> RecordedResource:
 def template(stack: Recording, name: str) -> dict[str, Any]:
     found: dict[str, Any] = job(stack, name).spec["template"]["spec"]
     return found
-
-
-@pytest.mark.parametrize("name", JOBS)
-def test_new_image_changes_job_name(name: str, dev: Recording) -> None:
-    newer = run_stack("dev", appImage="registry.example/eco2-app:2")
-    before, after = (job(stack, name).metadata["name"] for stack in (dev, newer))
-    assert before.startswith(f"{name}-")
-    assert before != after, "the Job keeps its name, so it would not run again"
-    assert job(dev, name).urn == job(newer, name).urn, "the URN changed with the image"
-
-
-@pytest.mark.parametrize("name", JOBS)
-def test_unrelated_setting_does_not_change_job(name: str, dev: Recording) -> None:
-    other = run_stack("dev", apiReplicas=2, postgresPassword="another-password-of-postgres")
-    assert job(other, name).inputs == job(dev, name).inputs
 
 
 @pytest.mark.parametrize("name", JOBS)

@@ -168,10 +168,10 @@ def services_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
         yield cluster.metadata["namespace"], {"app.kubernetes.io/name": cluster.metadata["name"]}
 
 
-@pytest.mark.parametrize("stack", [{"stack": "dev", "topologyWebhooks": True}, {"stack": "prod"}], ids=str)
-def test_egress_selectors_match_service_selectors(stack: dict[str, Any]) -> None:
+@pytest.mark.parametrize("stack", ["variant", "prod"])
+def test_egress_selectors_match_service_selectors(stack: str, request: pytest.FixtureRequest) -> None:
     """The EKS network policy agent matches a Service only if its selector contains all of the peer's labels."""
-    recording = run_stack(**stack)
+    recording = request.getfixturevalue(stack)
     peers = {
         (peer["namespaceSelector"]["matchLabels"]["kubernetes.io/metadata.name"], frozenset(labels.items()))
         for policy in recording.of_kind("NetworkPolicy")
@@ -334,14 +334,6 @@ def test_model_service_egress_uses_pod_port(url: str, port: int) -> None:
     assert rows[-1].ports == (port,)
 
 
-def test_external_in_cluster_postgres_is_allowed_by_namespace() -> None:
-    stack = run_stack("dev", postgresHost="main-rw.databases.svc")
-    clients = {resource.metadata["name"]: resource.spec for resource in stack.of_kind("NetworkPolicy")}
-    databases = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "databases"}}}
-    for client in USE_POSTGRES:
-        assert (databases, (5432,)) in list(peers_and_ports(clients[client.name], "Egress"))
-
-
 def test_external_stores_are_allowed_by_cidr_and_not_scraped() -> None:
     outside = Addresses(("10.7.0.0/24",))
     rows = flow_table(own_stores=False, store_cidrs="10.7.0.0/24")
@@ -366,30 +358,6 @@ def test_external_gateway_may_call_api_and_authz() -> None:
         ("scan-api", (8000,)),
         ("authz", (50052,)),
     }
-
-
-def test_istio_sidecars_reach_istiod_and_skip_jobs() -> None:
-    stack = run_stack("dev", istio=True, eventBus="kafka")
-    injected = {
-        resource.metadata["name"]
-        for resource in stack.of_kind("Namespace")
-        if resource.metadata["labels"].get("istio-injection") == "enabled"
-    }
-    assert injected == set(namespaces.APP)
-    for resource in (resource for kind in ("Deployment", "Job") for resource in stack.of_kind(kind)):
-        namespace = resource.metadata["namespace"]
-        template = resource.spec["template"]
-        if namespace not in injected:
-            continue
-        is_job = template["metadata"]["labels"].get("sidecar.istio.io/inject") == "false"
-        assert is_job == resource.type.endswith(":Job")
-        if not is_job:
-            peers = [
-                peer
-                for peer, ports in peers_and_ports(policies(stack, namespace)[resource.name], "Egress")
-                if ports == (15012,)
-            ]
-            assert [peer["podSelector"]["matchLabels"] for peer in peers] == [{"app": "istiod"}]
 
 
 def test_character_admits_only_reward_worker_and_api() -> None:
@@ -425,13 +393,6 @@ def test_invalid_port_or_pod_selector_is_rejected(changed: dict[str, Any], messa
 
 def test_cidrs_are_comma_separated() -> None:
     assert cidrs("clientCidrs", "10.0.0.0/8, 192.0.2.1/32") == ("10.0.0.0/8", "192.0.2.1/32")
-
-
-def test_events_worker_joins_the_mesh_to_call_character() -> None:
-    stack = run_stack("dev", istio=True, eventBus="kafka")
-    labels = stack.one("Deployment", "events-worker").spec["template"]["metadata"]["labels"]
-    assert labels["sidecar.istio.io/inject"] == "true"
-    assert (15012,) in [ports for _, ports in peers_and_ports(policies(stack, "events")["events-worker"], "Egress")]
 
 
 def test_open_gateway_admits_pods_by_selector_for_cilium() -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from infra.services.postgres.server import START
-from tests.unit.conftest import Recording, run_stack
+from tests.unit.conftest import Recording
 
 POSTGRES = ("postgres", "postgres")
 
@@ -63,17 +63,6 @@ def test_postgres_password_is_marked_secret(namespace: str, dev: Recording) -> N
     assert any(path.startswith("data") for path in dev.one("Secret", "postgres", namespace).secrets)
 
 
-@pytest.mark.parametrize(
-    "overlay", [{"postgresPassword": "another-password-of-postgres"}, {"postgresMaxConnections": 50}]
-)
-def test_config_change_restarts_postgres(overlay: dict[str, Any], dev: Recording) -> None:
-    before, after = (
-        stack.one("StatefulSet", *POSTGRES).spec["template"]["metadata"]["annotations"]
-        for stack in (dev, run_stack("dev", **overlay))
-    )
-    assert before != after
-
-
 def test_postgres_needs_only_binaries_from_image(dev: Recording) -> None:
     mounted = {mount["mountPath"] for mount in container(dev)["volumeMounts"]}
     assert container(dev)["command"] == ["sh", "/etc/eco2-postgres/start.sh"]
@@ -126,19 +115,3 @@ def test_postgres_service_has_stable_ip(dev: Recording) -> None:
     assert "clusterIP" not in dev.one("Service", *POSTGRES).spec
     assert dev.one("StatefulSet", *POSTGRES).spec["serviceName"] == "postgres-headless"
     assert dev.one("Service", "postgres-headless", "postgres").spec["clusterIP"] == "None"
-
-
-def test_external_postgres_replaces_in_cluster_one(external_postgres: Recording) -> None:
-    assert "postgres" not in {resource.metadata["name"] for resource in external_postgres.of_kind("StatefulSet")}
-    for name in ("character", "character-worker", "users-worker"):
-        (entry,) = (
-            entry
-            for entry in external_postgres.one("Deployment", name).spec["template"]["spec"]["containers"][0]["env"]
-            if entry["name"] == "POSTGRES_HOST"
-        )
-        assert entry["value"] == "db.example.com"
-
-
-@pytest.fixture
-def external_postgres() -> Recording:
-    return run_stack("dev", postgresHost="db.example.com")

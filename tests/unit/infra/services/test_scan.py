@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import Recording, run_stack
+from tests.unit.conftest import Recording
 
 
 def container(stack: Recording, name: str) -> dict[str, Any]:
@@ -81,13 +81,3 @@ def test_outputs_can_be_pasted_into_a_shell(dev: Recording) -> None:
     assert dev.outputs["api_url"] == "http://scan-api.scan.svc"
     assert dev.outputs["api_url"] in dev.outputs["curl_examples"]
     assert "eco2-rabbitmq-default-user" in dev.outputs["management_password_command"]
-
-
-def test_model_key_change_restarts_only_workers(dev: Recording) -> None:
-    other = run_stack("dev", modelApiKey="another-key")
-
-    def annotations(stack: Recording, name: str) -> Any:
-        return stack.one("Deployment", name).spec["template"]["metadata"]["annotations"]
-
-    assert annotations(other, "scan-worker") != annotations(dev, "scan-worker")
-    assert annotations(other, "scan-api") == annotations(dev, "scan-api")

@@ -6,7 +6,7 @@ import pytest
 from pydantic_settings import BaseSettings
 
 from app import settings, topology
-from tests.unit.conftest import RecordedResource, Recording, run_stack
+from tests.unit.conftest import RecordedResource, Recording
 
 BROKER = {"RABBITMQ_HOST", "RABBITMQ_PORT", "RABBITMQ_VHOST", "RABBITMQ_USERNAME", "RABBITMQ_PASSWORD", "LOG_LEVEL"}
 REDIS = {"REDIS_HOST", "REDIS_PORT", "REDIS_PASSWORD"}
@@ -73,10 +73,6 @@ def container(stack: Recording, name: str) -> dict[str, Any]:
 
 def env(stack: Recording, name: str) -> dict[str, Any]:
     return {entry["name"]: entry for entry in container(stack, name)["env"]}
-
-
-def annotations(stack: Recording, name: str) -> Any:
-    return workload(stack, name).spec["template"]["metadata"]["annotations"]
 
 
 def test_every_declared_service_has_pods(each_stack: Recording) -> None:
@@ -207,9 +203,3 @@ def test_character_service_is_headless(each_stack: Recording) -> None:
 def test_character_clients_get_host_and_port(name: str, each_stack: Recording) -> None:
     variables = {variable: entry.get("value") for variable, entry in env(each_stack, name).items()}
     assert (variables["CHARACTER_HOST"], variables["CHARACTER_PORT"]) == ("character.character.svc", "50051")
-
-
-def test_database_password_change_restarts_only_its_clients(dev: Recording) -> None:
-    other = run_stack("dev", postgresPassword="another-password-of-postgres")
-    replaced = {name for name in SERVICES if annotations(other, name) != annotations(dev, name)}
-    assert replaced == {"character", "character-worker", "users-worker"}

@@ -1,0 +1,3 @@
+from tests.unit.app.conftest import environment
+
+__all__ = ["environment"]

@@ -1,0 +1,24 @@
+"""Tests how a stack's clients find Redis through its Sentinels."""
+
+import pytest
+
+from tests.unit.conftest import Recording, run_stack
+from tests.unit.infra.library.test_redis_replicated import allowed_ingress, env
+
+
+@pytest.fixture(scope="module")
+def ha_stack() -> Recording:
+    return run_stack("prod", highAvailability=True)
+
+
+def test_clients_get_sentinel_addresses_and_wait_for_them(ha_stack: Recording, prod: Recording) -> None:
+    clients = [resource for resource in ha_stack.of_kind("Deployment") if "REDIS_HOST" in env(resource)]
+    assert {resource.metadata["name"] for resource in clients} == {"scan-api", "scan-worker", "reward-worker", "authz"}
+    servers = ha_stack.one("StatefulSet", "redis")
+    for client in clients:
+        assert env(client)["REDIS_SENTINELS"].split(",") == env(servers)["SENTINELS"].split()
+        assert env(client)["REDIS_PRIMARY_NAME"] == env(servers)["PRIMARY_NAME"]
+        assert servers in ha_stack.dependencies_of(client)
+    assert {("scan", 26379), ("auth", 26379)} <= allowed_ingress(ha_stack, "redis-sentinel")
+    assert servers.urn == prod.one("StatefulSet", "redis").urn
+    assert "REDIS_SENTINELS" not in env(prod.one("Deployment", "scan-api"))

@@ -1,0 +1,135 @@
+"""Tests the stack with the built-in model, and that a stack with an external model is unaffected."""
+
+from dataclasses import replace
+from typing import Any
+
+import pulumi
+import pytest
+
+from infra.config import settings
+from infra.config.keys import defaults
+from infra.config.services import Model
+from infra.library.checks import SettingsError
+from infra.library.kubernetes.flows import Addresses, Flow
+from infra.services.flows import SCAN_WORKER, flows
+from tests.unit.conftest import Recording, record, run_stack, stack_config
+from tests.unit.policies.conftest import recorded_stack, violations_by_rule
+
+NAME = "builtin-model"
+IMAGE = f"registry.example/eco2-app:model-1@sha256:{'2' * 64}"
+NO_KEY = {"modelApiKey": defaults()["modelApiKey"]}
+BUILTIN: dict[str, Any] = {"model": "builtin", "modelImage": IMAGE, **NO_KEY}
+
+
+@pytest.fixture
+def builtin() -> Recording:
+    return run_stack("prod", **BUILTIN)
+
+
+def container(stack: Recording, name: str) -> Any:
+    return stack.one("Deployment", name).spec["template"]["spec"]["containers"][0]
+
+
+def environment(stack: Recording, name: str) -> dict[str, str | None]:
+    return {variable["name"]: variable.get("value") for variable in container(stack, name)["env"]}
+
+
+def load_settings(config: dict[str, Any]) -> settings.Settings:
+    found: list[settings.Settings] = []
+    record(lambda: found.append(settings.load()), config)
+    return found[0]
+
+
+def test_builtin_model_adds_service_and_drops_key_secret(builtin: Recording, prod: Recording) -> None:
+    ours, others = (
+        {(resource.inputs["kind"], resource.metadata["name"]) for resource in stack.resources if resource.metadata}
+        for stack in (builtin, prod)
+    )
+    kinds = ("ServiceAccount", "Deployment", "Service", "PodDisruptionBudget", "NetworkPolicy", "ServiceMonitor")
+    watching = {("Service", f"{NAME}-metrics"), ("ConfigMap", "dashboard-model")}
+    assert ours - others == {(kind, NAME) for kind in kinds} | watching
+    assert others - ours == {("Secret", "model")}
+
+
+def test_builtin_model_has_own_image_and_no_secrets(builtin: Recording) -> None:
+    assert container(builtin, NAME)["image"] == IMAGE != container(builtin, "scan-worker")["image"]
+    assert environment(builtin, NAME) == {"MODEL_THREADS": "1", "LOG_LEVEL": "INFO"}
+
+
+def test_api_gets_builtin_model_kind(builtin: Recording) -> None:
+    assert environment(builtin, "scan-api")["MODEL_KIND"] == "builtin"
+
+
+def test_workers_depend_on_model_and_need_no_key(builtin: Recording) -> None:
+    variables = environment(builtin, "scan-worker")
+    assert variables["MODEL_BASE_URL"] == "http://builtin-model.scan.svc:8000/v1"
+    assert "MODEL_API_KEY" not in variables
+    assert builtin.one("Service", NAME) in builtin.dependencies_of(builtin.one("Deployment", "scan-worker"))
+
+
+def test_model_admits_only_workers_and_takes_over_their_egress(builtin: Recording) -> None:
+    policy = builtin.one("NetworkPolicy", NAME).spec
+    clients = {
+        (peer["podSelector"]["matchLabels"]["app.kubernetes.io/component"], port["port"])
+        for rule in policy["ingress"]
+        for peer in rule["from"]
+        for port in rule["ports"]
+    }
+    assert clients == {("scan-worker", 8000), ("prometheus", 9000)}
+    of_webhooks = builtin.one("NetworkPolicy", "webhook-worker").spec["egress"]
+    assert policy["egress"] == [rule for rule in of_webhooks if "ipBlock" in rule["to"][0]]
+    assert "ipBlock" not in str(builtin.one("NetworkPolicy", "scan-worker").spec)
+
+
+def test_builtin_model_passes_mandatory_policies() -> None:
+    violations = violations_by_rule(recorded_stack("prod", **BUILTIN), "prod")
+    assert not violations, "\n".join(report.message for reports in violations.values() for report in reports)
+
+
+@pytest.mark.parametrize(
+    ("overlay", "message"),
+    [
+        (NO_KEY, "modelApiKey is not set.*--secret eco2:modelApiKey"),
+        ({**NO_KEY, "model": "built-in"}, "model must be one of external, builtin"),
+        ({"model": "builtin"}, "model builtin needs modelImage"),
+        ({**BUILTIN, "modelImage": "model:1"}, r"have no digest: modelImage \(model:1\)"),
+        ({**BUILTIN, "modelThreads": 0}, "modelThreads must be 1 or more"),
+    ],
+)
+def test_invalid_model_settings_are_rejected(overlay: dict[str, Any], message: str) -> None:
+    with pytest.raises(SettingsError, match=message):
+        load_settings(stack_config("prod", **overlay))
+
+
+def test_empty_model_key_is_accepted() -> None:
+    load_settings(stack_config("dev", modelApiKey=""))
+
+
+def test_plaintext_model_key_gets_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    warnings: list[str] = []
+    monkeypatch.setattr(pulumi.log, "warn", warnings.append)
+    monkeypatch.setattr("infra.config.services.is_config_secret", lambda key: False)
+    load_settings(stack_config("dev"))
+    [warning] = warnings
+    assert "--secret eco2:modelApiKey" in warning
+
+
+def test_model_settings_default_without_schema_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+    config = stack_config("dev")
+    keys = ("model", "modelImage", "modelReplicas", "modelThreads", "modelResources")
+    for key in keys:
+        del config[f"eco2:{key}"]
+    declared = load_settings(config).model
+    for key in keys:
+        monkeypatch.delitem(defaults(), key)
+    assert replace(load_settings(config).model, api_key=declared.api_key) == declared
+    assert declared == Model(**{name: getattr(declared, name) for name in ("base_url", "api_key", "vision", "answer")})
+
+
+def test_model_url_may_have_query() -> None:
+    url = "https://models.example/openai/deployments/gpt?api-version=2024-10-21"
+    config = load_settings(stack_config("dev", modelBaseUrl=url))
+    options: dict[str, Any] = dict.fromkeys(("own_redis", "own_postgres", "own_prometheus"), True)
+    rows = flows(config.network, config.model, config.tracing, amqp_port=5672, keda=False, **options)
+    assert config.model.base_url == url
+    assert Flow(SCAN_WORKER, Addresses(("0.0.0.0/0",)), (443,)) in rows
