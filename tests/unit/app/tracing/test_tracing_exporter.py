@@ -2,6 +2,7 @@
 
 import logging
 import socket
+import threading
 import time
 from collections.abc import Iterator
 from http import HTTPStatus
@@ -90,7 +91,7 @@ def test_export_error_log_hides_password(caplog: pytest.LogCaptureFixture, span_
 
 
 def test_unresponsive_collector_does_not_block() -> None:
-    """Keep this test last: its exporter retries for several seconds, and shares its logger with the other tests."""
+    threads = set(threading.enumerate())
     with socket.create_server(("127.0.0.1", 0)) as silent:
         tracing.configure_tracing("scan-api", f"http://127.0.0.1:{silent.getsockname()[1]}")
         start = time.monotonic()
@@ -99,3 +100,7 @@ def test_unresponsive_collector_does_not_block() -> None:
                 pass
         tracing.close()
         assert time.monotonic() - start < 5, "the full export queue blocked the caller"
+    # The exporter still retries in the background, where its logging and its use of `random` would disturb other tests.
+    for thread in set(threading.enumerate()) - threads:
+        thread.join(60)
+        assert not thread.is_alive()
