@@ -44,6 +44,8 @@ class _Exception(BaseModel, extra="forbid"):
     """The thing must have one of these tags."""
     cases: frozenset[str] = frozenset()
     """The item must have one of these cases, which say that it is also made of another material."""
+    names_material: bool = False
+    """Whether the name must state the rule's material, as in "plastic chair"."""
     is_safe: bool = False
     """Whether it also applies to dangerous items."""
 
@@ -53,11 +55,13 @@ class _Exception(BaseModel, extra="forbid"):
         return rules - {"materials"} | _MATERIAL_RULES if "materials" in rules else rules
 
     def applies_to(self, item: Item, tags: frozenset[str], name: str) -> bool:
+        stated = _list_rules_of_materials(name)
         return (
             (self.is_safe or not item.all_warnings)
             and (not self.instead_of or item.rule in self.instead_of)
             and (not self.tags or bool(self.tags & tags))
-            and (not self.cases or (bool(self.cases & set(item.all_cases)) and _may_be_made_for(self.rule, name)))
+            and (not self.cases or (bool(self.cases & set(item.all_cases)) and (not stated or self.rule in stated)))
+            and (not self.names_material or self.rule in stated)
         )
 
 
@@ -160,12 +164,12 @@ def _collect_tags(name: str, tags: Iterable[str]) -> frozenset[str]:
     return frozenset((*tags, *(tag for tag, words in CONDITIONS.words.items() if words.search(text))))
 
 
-def _may_be_made_for(rule: str, name: str) -> bool:
-    """Returns False if the name states a material that the rule does not take."""
+def _list_rules_of_materials(name: str) -> set[str]:
+    """Returns the rules that take the materials which the name states."""
     text = normalize_text(name)
     words = split_known(split_units(text), {split_units(word) for word in text.split()})
-    stated = [material for word, material in MATERIALS.items() if any(run[: len(word)] == word for run in words)]
-    return not stated or any(ITEMS[material.item].rule == rule for material in stated)
+    stated = (material for word, material in MATERIALS.items() if any(run[: len(word)] == word for run in words))
+    return {ITEMS[material.item].rule for material in stated}
 
 
 def _is_excluded(danger: Item, rule: str | None) -> bool:

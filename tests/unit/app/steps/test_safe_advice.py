@@ -169,6 +169,7 @@ def test_harmless_name_gets_no_warning_and_keeps_its_rule(rule, names):
         (PLASTICS, "숟가락", []),
         (PLASTICS, "컵", ["깨짐"]),
         (METAL, "양동이", []),
+        ("재활용폐기물_발포합성수지", "styrofoam cooler", []),
         (GENERAL, "장난감 냄비", []),
         (BULKY, "수납함", ["봉투보다_큼"]),
         (HAZARDOUS, "락스", ["약품_남음"]),
