@@ -79,9 +79,10 @@ def read_name(name: str) -> Reading:
     reading = _read_phrase(_search.extract_name(name))
     parts = PHRASES.connectors.sub("\n", PHRASES.lookalikes.sub("?", name.casefold())).splitlines()
     others = [read_name(part) for part in parts if len(parts) > 1]
-    if not reading.items or not reading.items[0].all_warnings:
+    has_condition = any(condition.words.search(text) for condition in VOCABULARY.conditions)
+    if has_condition and not any(item.all_warnings for item in reading.items):
         # The search drops the words for a condition, but some are part of a name: "broken crockery".
-        others += [_read_phrase(text) for condition in VOCABULARY.conditions if condition.words.search(text)][:1]
+        others.append(_read_phrase(text))
     listed = [item for other in others for item in (*other.items, *other.dangers) if item.all_warnings]
     mentioned = [] if reading.is_certain or PHRASES.accessories.search(text) else _find_mentions(text)
     return reading._replace(dangers=(*reading.dangers, *listed, *mentioned))

@@ -238,7 +238,7 @@ def test_model_call_span_records_outcome(span_recorder: SpanRecorder) -> None:
         model.complete(model="m", name="disposal", messages=[{"role": "user", "content": "hidden"}], answer=Advice)
     call = span_recorder.finished()["ask the model"]
     assert call.kind is SpanKind.CLIENT
-    assert call.attributes == {names.STEP: "disposal", names.OUTCOME: "ModelUnavailable"}
+    assert call.attributes == {names.STEP: "disposal", names.OUTCOME: "ModelUnreachable"}
 
 
 @contextmanager
