@@ -240,7 +240,14 @@ def record(
         monitor = _Monitor(recording, mocks())
         pulumi.runtime.set_mocks(monitor.mocks, project="eco2", stack=stack, preview=False, monitor=monitor)
         pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()}, ENCRYPTED)
-        pulumi.runtime.test(program_then_outputs)()
+        try:
+            pulumi.runtime.test(program_then_outputs)()
+        except Exception:
+            # A failed program can leave tasks that never started, and Python would warn of them in a later test.
+            for task in asyncio.all_tasks(loop):
+                task.cancel()
+            loop.run_until_complete(asyncio.sleep(0))
+            raise
 
     # Pulumi sends a stack trace with each resource. The tests do not use it, and it takes a third of the time.
     with ThreadPoolExecutor(1) as engine, patch("pulumi.runtime.resource._get_stack_trace", source_pb2.StackTrace):
