@@ -12,13 +12,12 @@ from typing import NamedTuple
 from pydantic import BaseModel, field_validator
 
 from app.rules import NO_WASTE_TAG, RECYCLABLE, RULE_NAMES
-from app.rules._search.compounds import BATTERIES, MATERIALS, split_known
+from app.rules._search.compounds import BATTERIES, HAZARDOUS, MATERIALS, split_known
 from app.rules._search.phrases import Reading, read_name
 from app.rules._search.text import normalize_text, split_units
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.catalogue import ITEMS, RULES, Item, Language, Text
 
-_HAZARDOUS = "생활계유해폐기물"
 _APPLIANCES = "재활용폐기물_전기전자제품"
 _MATERIAL_RULES = frozenset(rule for rule in RULE_NAMES if rule.startswith(RECYCLABLE)) - {
     BATTERIES,
@@ -174,4 +173,4 @@ def _list_rules_of_materials(name: str) -> set[str]:
 
 def _is_excluded(danger: Item, rule: str | None) -> bool:
     """The steps for hazardous waste are safe for anything, and appliances are collected with their batteries."""
-    return rule not in (danger.rule, _HAZARDOUS) and (danger.rule, rule) != (BATTERIES, _APPLIANCES)
+    return rule not in (danger.rule, HAZARDOUS) and (danger.rule, rule) != (BATTERIES, _APPLIANCES)

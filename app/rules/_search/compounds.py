@@ -15,7 +15,7 @@ _PACKAGING = frozenset({"재활용폐기물_플라스틱류", "재활용폐기�
 _LONGEST_NAME = 10
 """The maximum number of units of a name inside a query."""
 _DANGEROUS_CONTENTS = frozenset({"gas", "chemical", "medicine", "needle", "mercury", "asbestos"})
-_HAZARDOUS = "생활계유해폐기물"
+HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"
 _APPLIANCES_AND_FURNITURE = frozenset({"재활용폐기물_전기전자제품", "대형폐기물"})
 _ANY_MATERIAL = _APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "공사장생활폐기물", "음식물류폐기물"}
@@ -103,4 +103,4 @@ def _takes_precedence(danger: Item, head: Item) -> bool:
         return head.method == "dry-cell" and danger.rule == BATTERIES
     if head.rule == danger.rule:
         return not head.all_warnings
-    return head.rule not in (*_APPLIANCES_AND_FURNITURE, _HAZARDOUS)
+    return head.rule not in (*_APPLIANCES_AND_FURNITURE, HAZARDOUS)
