@@ -71,6 +71,8 @@ class Application(Celery):
         sender = self.current_worker_task
         if sender and (delivery := sender.request.get("step_delivery")):
             delivery.record_publish([route, *following], args)
+        if sender and sender.name == name:
+            sender.request.resent_after_seconds = options.get("expiration")
         return result
 
     @cached_property

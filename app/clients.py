@@ -23,6 +23,7 @@ from app.settings import (
     Settings,
     WebhookWorkerSettings,
 )
+from app.state._resuming import ResumingStore
 from app.state.connection import connect_redis
 from app.state.steps import LEASE_SECONDS, StepStore
 from app.tracing.messages import publish_span
@@ -85,6 +86,10 @@ def step_store() -> StepStore:
     # Heartbeats use their own connection, because a wait for a pooled one could outlast the steps' leases.
     threading.Thread(target=connect(1).send_heartbeats, name="heartbeats", daemon=True).start()
     return connect(_REDIS_CONNECTIONS)
+
+
+def resuming_store() -> ResumingStore:
+    return ResumingStore(connect_redis(_read_settings(Settings), connections=1))
 
 
 @cache

@@ -290,6 +290,8 @@ ALL_SERVICES = (
         uses=(Server.REDIS, Server.CHARACTER),
         publishes=(SCAN.name, WEBHOOK.name),
         consumes=(DEAD_SCANS,),
+        # It compares their lengths with the unfinished scans, to find lost messages.
+        counts=tuple(task.queue for task in CHAIN),
     ),
     celery_worker("scan-worker", uses=(Server.REDIS, Server.MODEL)),
     _with_dead_letter_permissions(

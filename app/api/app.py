@@ -11,6 +11,7 @@ from fastapi import FastAPI
 
 from app._version import VERSION
 from app.api import _items, classify, me, metrics, openapi, page, progress
+from app.api._resumer import Resumer
 from app.api.dead_letters import HEARTBEAT_SECONDS, DeadLetterConsumer, FailScan
 from app.api.event_stream import StreamingApp
 from app.api.hub import Hub
@@ -26,6 +27,7 @@ from app.messaging.broker import broker_connection
 from app.messaging.publishing import Publisher
 from app.runtime.startup import freeze_gc
 from app.settings import ApiSettings
+from app.state._resuming import ResumingStore
 from app.state.connection import connect_async, connect_redis
 from app.state.erasure import ErasureStore
 from app.state.record import FinishResult
@@ -89,7 +91,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
         )
         app.state.hub = services.hub
         celery.use_publisher(Publisher(settings, _BROKER_CONNECTIONS))
-        outbox = connect_redis(settings, 2, repeats=False)
+        outbox = connect_redis(settings, 3, repeats=False)
         relays = [Relay(outbox, threads=settings.publisher_threads)]
         if services.webhooks.is_enabled:
             relays.append(WebhookRelay(outbox, threads=_WEBHOOK_THREADS))
@@ -97,15 +99,18 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             broker_connection(settings, heartbeat_seconds=HEARTBEAT_SECONDS, awaits_confirms=False),
             _threadsafe_fail_scan(scans),
         )
+        resumer = Resumer(ResumingStore(outbox), broker_connection(settings, heartbeat_seconds=0))
         runs = (services.hub.run, services.hub.send_keepalives, services.memory.run)
         loops = [asyncio.create_task(_run_forever(run)) for run in runs]
         for relay in relays:
             relay.start()
         dead_letters.start()
+        resumer.start()
         freeze_gc()
         try:
             yield {"services": services}
         finally:
+            resumer.stop()
             dead_letters.stop()
             for loop in loops:
                 loop.cancel()

@@ -15,12 +15,13 @@ from app.db.database import create_database
 from app.db.tables import events
 from app.events import FORMS, Event
 from app.events.my import update_projection
+from app.events.saving import restore_ownerships
 from app.events.store import PIECE, read_event_batch, resend_events
 from app.settings import PostgresSettings
 
 Project = Callable[[Connection, Sequence[Event]], int]
 
-CONSUMERS: dict[str, Project] = {"my": update_projection, "kafka": resend_events}
+CONSUMERS: dict[str, Project] = {"my": update_projection, "ownerships": restore_ownerships, "kafka": resend_events}
 
 _PROGRESS_SECONDS = 5.0
 
@@ -60,7 +61,10 @@ def _build_parser() -> argparse.ArgumentParser:
         help="replay events from this time on (UTC by default), such as 2026-01-31 or 2026-01-31T09:00+09:00",
     )
     replayed.add_argument(
-        "--consumer", choices=CONSUMERS, required=True, help="my: the data behind GET /me; kafka: the topics"
+        "--consumer",
+        choices=CONSUMERS,
+        required=True,
+        help="my: the data behind GET /me; ownerships: the table character_ownerships; kafka: the topics",
     )
     described = actions.add_parser("schema", help="print the JSON Schema of an event type")
     described.add_argument("type", choices=FORMS)

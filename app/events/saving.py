@@ -15,7 +15,7 @@ from sqlalchemy.dialects.postgresql import Insert, insert
 from sqlalchemy.exc import DataError, DBAPIError, IntegrityError, SQLAlchemyError, StatementError
 
 from app.db.tables import character_ownerships, ownership_id, user_characters
-from app.events import RewardGranted
+from app.events import Event, RewardGranted
 from app.events.batch import Outage, Save
 from app.tracing.messages import create_batch_span
 
@@ -41,6 +41,15 @@ def save_ownerships(database: Engine) -> Save:
 def save_user_characters(database: Engine) -> Save:
     """Returns a ``Save`` function for the users' copies of their characters."""
     return partial(_save_rows, database, user_characters, build_user_character_rows, update_if_newer)
+
+
+def restore_ownerships(connection: Connection, events: Sequence[Event]) -> int:
+    """Inserts the missing ownerships of these events in the caller's transaction, and returns their number."""
+    rows = build_ownership_rows([event for event in events if isinstance(event, RewardGranted)])
+    if not rows:
+        return 0
+    statement = insert(character_ownerships).on_conflict_do_nothing()
+    return connection.execute(statement, rows, execution_options=_COUNTED).rowcount
 
 
 def update_if_newer(statement: Insert) -> Insert:

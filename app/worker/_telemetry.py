@@ -56,7 +56,7 @@ def _start_attempt(task: BaseTask, **_: Any) -> None:
     request = task.request
     if request.is_eager:
         return
-    scan_id = _get_scan_id(request.args[0]) if request.args else None
+    scan_id = get_scan_id(request.args[0]) if request.args else None
     STARTED.labels(task.name).inc()
     published_at = request.headers.get(PUBLISHED_AT)
     if isinstance(published_at, int | float) and request.retries == 0:
@@ -113,7 +113,7 @@ def _log_exception(task: BaseTask, exception: object) -> str:
     return "error"
 
 
-def _get_scan_id(argument: object) -> str | None:
+def get_scan_id(argument: object) -> str | None:
     """Returns the scan ID in a task's first argument, or None. Any other text may be user data."""
     scan_id = argument.get("task_id") if isinstance(argument, dict) else argument
     return scan_id if isinstance(scan_id, str) and _SCAN_ID.fullmatch(scan_id) else None

@@ -3,18 +3,20 @@
 import logging
 import os
 import threading
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from celery import signals
 from celery.apps import worker
 
-from app import tracing
+from app import clients, tracing
 from app.messaging import command_line
 from app.messaging._start_checks import check_application
 from app.messaging.configuration import build_broker_config, check_config
 from app.messaging.publishing import WorkerPublisher
 from app.runtime import startup
 from app.runtime.health import serve
+from app.worker._absences import CHAIN_TASKS, AbsenceReporter
 from app.worker._subscriptions import WorkerHealth
 from app.worker.consumer import ReportingConsumer
 from app.worker.kinds import choose_kind_and_queues
@@ -60,8 +62,14 @@ class Worker(worker.Worker):
         serve(self.health, self.settings.metrics_port)
         signals.worker_shutting_down.connect(self._start_shutdown_timer, weak=False)
         startup.freeze_gc()
-        super().start()
+        with self._report_absences():
+            super().start()
         tracing.close()
+
+    def _report_absences(self) -> AbstractContextManager[object]:
+        if CHAIN_TASKS.isdisjoint(task.name for task in self.own_tasks):
+            return nullcontext()
+        return AbsenceReporter(clients.resuming_store(), self.pool.list_requests)
 
     def _start_shutdown_timer(self, **_: Any) -> None:
         """Limits the shutdown time. On SIGTERM, Celery stops consuming and would wait forever for a hung thread."""

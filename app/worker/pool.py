@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
@@ -43,7 +43,8 @@ class DrainingPool(TaskPool):
         self.state_lock = threading.Lock()
         """Guards Celery's sets of running requests, over which the consumer iterates when it loses its connection."""
         self._hub: Hub = None
-        self._running: set[Future[Any]] = set()
+        self._running: dict[Future[Any], Mapping[str, Any]] = {}
+        """The request of each task that is running or waiting for a thread."""
         self._done: deque[Message] = deque()
         self._has_timer = False
         self._is_stopping = False
@@ -58,8 +59,13 @@ class DrainingPool(TaskPool):
         """Runs a task in a thread. During shutdown it does nothing, and the message returns to its queue."""
         if not self._is_stopping:
             running = self.executor.submit(self._run, partial(target, *args, **kwargs), **options)
-            self._running.add(running)
-            running.add_done_callback(self._running.discard)
+            _task_name, _task_id, request, *_ = args
+            self._running[running] = request
+            running.add_done_callback(self._running.pop)
+
+    def list_requests(self) -> list[Mapping[str, Any]]:
+        """Returns the requests of the tasks that are running or waiting. Any thread may call it."""
+        return list(self._running.values())
 
     def _run(
         self, trace: Callable[[], object], *, accept_callback: Any, callback: Any, error_callback: Any, **_: Any

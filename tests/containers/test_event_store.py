@@ -105,10 +105,20 @@ def test_me_lists_scans_and_characters(application: Application, scans: Scans, r
     wait_for("the page again", lambda: scans.http.get("/me", headers={"X-User-ID": user}).status_code == 200)
 
 
-def replay(application: Application, *, since: datetime) -> str:
+def replay(application: Application, *, since: datetime, consumer: str = "my") -> str:
     """Runs the replay command and returns its final output."""
-    words = ("replay", f"--from={since.isoformat()}", "--consumer=my")
+    words = ("replay", f"--from={since.isoformat()}", f"--consumer={consumer}")
     return application.exec(CHARACTER, "python", "-m", "app.events", *words).stdout.splitlines()[-1]
+
+
+@pytest.mark.long
+def test_replay_restores_lost_ownerships(application: Application, scans: Scans, rows: RewardRows) -> None:
+    start = datetime.now(UTC)
+    assert_all_granted_once(scans, rows, submit(scans, rows, 3), 60)
+    rows.query(f"DELETE FROM character_ownerships WHERE user_id <> '{rows.user_id_at(1)}' AND granted_at >= '{start}'")
+    assert replay(application, since=start, consumer="ownerships").endswith("6 events, 2 rows changed")
+    assert rows.are_complete()
+    assert replay(application, since=start, consumer="ownerships").endswith("6 events, 0 rows changed")
 
 
 @pytest.mark.long

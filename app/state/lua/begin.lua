@@ -21,6 +21,9 @@ local output, before, losses, fence, expiry =
   unpack(redis.call('HMGET', step, 'output', 'owner', 'losses', 'fence', 'until'))
 losses, fence = tonumber(losses or 0), (fence or 0) + 1
 if output then
+  if redis.call('HDEL', step, 'to_pass') == 1 then
+    redis.call('HSET', task, 'moved_at', now_ms())
+  end
   return {'done'}
 end
 -- The caller's own lease is a leftover that it failed to release: it asks for a step that it is running only after the

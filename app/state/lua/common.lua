@@ -63,6 +63,13 @@ local function end_lease(step, fence)
   return true
 end
 
+-- Marks a finished step that a new message of its scan has to pass, so that positions.lua knows where that message is.
+local function mark_to_pass(step)
+  if redis.call('HEXISTS', step, 'output') == 1 then
+    redis.call('HSET', step, 'to_pass', 1)
+  end
+end
+
 -- Adds a scan to the outbox. `trace` is a traceparent, or false or nil if there is none. `relation` is 'traceparent' to
 -- continue that trace, or 'trace_link' to start a new one that links to it.
 local function into_outbox(outbox, id, relation, trace)

@@ -19,6 +19,7 @@ end
 for i = 4, #KEYS do
   -- The fencing number stays, so that a copy that is still running is not mistaken for a new one.
   redis.call('HDEL', KEYS[i], 'owner', 'until', 'losses')
+  mark_to_pass(KEYS[i])
   redis.call('EXPIRE', KEYS[i], ttl)
 end
 redis.call('HDEL', task, 'error')

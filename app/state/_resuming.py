@@ -1,0 +1,70 @@
+"""Tracks where the message of each unfinished scan should be, and resumes scans whose message is lost.
+
+There is no index of unfinished scans, so a search reads all records in batches. This adds no work to a scan, and also
+finds scans that an earlier release accepted.
+"""
+
+import json
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from redis import Redis
+
+from app.state.connection import load_script
+from app.state.record import OUTBOX, OUTBOX_FIELD, WORKER_STEPS, task_key
+from app.topology import CHAIN
+
+SEARCH_LOCK = "lost-scans-search"
+"""This key exists while no new search for lost messages may start."""
+
+MAX_RESUMPTIONS = 3
+"""The limit for one scan. It bounds the duplicates if a message only seems to be lost."""
+
+_STEPS = json.dumps(WORKER_STEPS)
+
+
+class QueuedScan(NamedTuple):
+    """A scan whose message should be in the queue of ``CHAIN[position - 1]``. These tuples sort oldest first."""
+
+    since_ms: int
+    position: int
+    task_id: str
+
+    @property
+    def queue(self) -> str:
+        return CHAIN[self.position - 1].queue
+
+
+class ResumingStore:
+    """Unfinished scans in Redis. All calls raise ``redis.RedisError`` if Redis is unavailable or full."""
+
+    def __init__(self, redis: Redis) -> None:
+        self._redis = redis
+        self._find_queued = redis.register_script(load_script("positions", "find_queued"))
+        self._report_absences = redis.register_script(load_script("positions", "report_absences"))
+        self._resume = redis.register_script(load_script("positions", "resume"))
+
+    def report_absences(self, seconds_by_scan: Mapping[str, float]) -> None:
+        """Records for how long each scan's message will stay outside its work queue."""
+        pairs = [part for task_id, seconds in seconds_by_scan.items() for part in (task_id, int(seconds * 1000))]
+        self._report_absences(args=[_STEPS, *pairs])
+
+    def claim_search(self, seconds: int) -> bool:
+        """Returns True for one caller every ``seconds``."""
+        return bool(self._redis.set(SEARCH_LOCK, 1, nx=True, ex=seconds))
+
+    def list_queued(self) -> list[QueuedScan]:
+        """Returns the scans whose message should be in a work queue, oldest first."""
+        found: dict[bytes, QueuedScan] = {}
+        cursor = None
+        while cursor != b"0":
+            cursor, batch = self._find_queued(args=[_STEPS, cursor or 0])
+            found |= {task_id: QueuedScan(since, position, task_id.decode()) for task_id, position, since in batch}
+        entries: Any = self._redis.xrange(OUTBOX)
+        unpublished = {fields[OUTBOX_FIELD.encode()] for _, fields in entries}
+        return sorted(scan for task_id, scan in found.items() if task_id not in unpublished)
+
+    def resume(self, scan: QueuedScan) -> bool:
+        """Adds the scan to the outbox again. Returns False if it has moved since, or has been resumed too often."""
+        args = [_STEPS, scan.task_id, scan.position, scan.since_ms, MAX_RESUMPTIONS]
+        return bool(self._resume(keys=[task_key(scan.task_id), OUTBOX], args=args))
