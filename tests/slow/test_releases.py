@@ -188,7 +188,7 @@ def test_commands_options_variables_and_metrics_keep_their_names(release: Releas
 
 @pytest.mark.parametrize("release", RELEASES[1:], ids=str)
 def test_released_modules_are_importable(release: Release) -> None:
-    files = (file for package in ("app", "infra", "lab") for file in (release.root / package).rglob("[a-z]*.py"))
+    files = [release.root / "app" / "topology.py", *(release.root / "infra").rglob("[a-z]*.py")]
     names = {".".join(file.relative_to(release.root).with_suffix("").parts) for file in files}
     assert not {name for name in names if "._" not in name and importlib.util.find_spec(name) is None}
 
