@@ -5,16 +5,19 @@ message keeps its place in the queue. A redelivered message is replaced by a cop
 """
 
 import logging
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from celery.exceptions import Reject
 
-if TYPE_CHECKING:
-    from app.worker._request import SettlingRequest
-
 logger = logging.getLogger(__name__)
 
-REDELIVERED: set["SettlingRequest"] = set()
+
+class Resendable(Protocol):
+    def resend(self) -> None:
+        """Replaces the message with a copy. Raises ``Reject``."""
+
+
+REDELIVERED: set[Resendable] = set()
 """The redelivered messages of the current connection that are neither running nor settled."""
 
 
