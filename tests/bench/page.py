@@ -10,7 +10,7 @@ from tests.bench import advice, capacity
 from tests.bench.chains import FASTSTREAM, PLAIN
 from tests.bench.pipeline import HALF_RATE, SCANS_A_SECOND
 from tests.bench.posts import BASELINE, POSTS_A_SECOND
-from tests.bench.previews import CONFIG_MAPS, PREVIEW
+from tests.bench.previews import CONFIG_MAPS, LITERALS, PREVIEW
 from tests.bench.recognition import MODEL_TIME, PHOTOS
 from tests.bench.record import MAX_STEAL
 from tests.bench.usage import COST, MACHINE, STACK
@@ -80,7 +80,8 @@ SECTIONS = (
         "Pulumi",
         "Plain `pulumi preview` plans the dev stack with the policy pack, from an empty state and without a cluster. "
         "The figure is the CPU time of all processes, with the engine's logs, an unchanged SDK, and the lab's language "
-        "host. The baseline is a program with the same number of empty ConfigMaps. To measure only this figure, run "
+        "host. One baseline declares the same resources and dependencies from literal values, so Pulumi and the "
+        "policies do the same work. The other declares as many empty ConfigMaps. To measure only this figure, run "
         "`make bench ONLY=preview`.",
         {PREVIEW: "`pulumi preview` (CPU s)"},
     ),
@@ -90,7 +91,8 @@ RIVALS = {
     FASTSTREAM: "FastStream",
     PLAIN.name: "Celery with its defaults",
     BASELINE: "FastAPI with Pillow",
-    CONFIG_MAPS: "Baseline",
+    LITERALS: "Literal values",
+    CONFIG_MAPS: "Empty resources",
 }
 
 
