@@ -1,4 +1,4 @@
-# Covers requirements 1 to 3 under "Use your own gateway" in docs/how-to/authentication.md.
+# Covers items 1 to 3 of docs/reference/api.md#requirements-for-your-own-gateway.
 # This example follows the Envoy Gateway documentation and has not been tested with this stack.
 #
 # The Gateway API has no fields for tokens, so Envoy Gateway's SecurityPolicy adds the checks to one route.

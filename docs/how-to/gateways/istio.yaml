@@ -1,4 +1,4 @@
-# Covers requirements 1 to 3 under "Use your own gateway" in docs/how-to/authentication.md.
+# Covers items 1 to 3 of docs/reference/api.md#requirements-for-your-own-gateway.
 # This example follows the Istio documentation and has not been tested with this stack.
 #
 # First, register authz in the mesh configuration:
