@@ -46,7 +46,7 @@ They differ from the reward delays, so that the lengths of those queues count on
 """
 REWARD_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (10, 60, 300))
 _REWARD_RETRIES = tuple(retry for retry, times in zip(REWARD_LADDER, (12, 3, 1), strict=True) for _ in range(times))
-"""Retries every 10 s for two minutes, which covers a PostgreSQL failover, and then less often."""
+"""Retries every 10 s for two minutes, about the time of a PostgreSQL failover, and then less often."""
 WEBHOOK_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (5, 120, 900, 3600, 10800, 21600, 50400))
 """The delays add up to about a day, which is how long a receiver may be unavailable."""
 
