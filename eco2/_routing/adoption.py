@@ -8,7 +8,7 @@ from .files import InputError
 from .findings import Finding, group_problems, list_problems
 from .objects import Problems, format_names
 from .refusals import find_missing_ends
-from .vhost import Vhost
+from .vhost import VhostModel
 
 MISTAKE_HINT = "Run `eco2 check` on the file."
 """Ends the warning about a certain mistake. The report of a pull request repeats such warnings."""
@@ -39,7 +39,7 @@ def list_adoption_warnings(contents: VhostContents) -> list[str]:
     return warnings
 
 
-def _follow_internal_exchanges(contents: VhostContents, vhost: Vhost) -> Problems:
+def _follow_internal_exchanges(contents: VhostContents, vhost: VhostModel) -> Problems:
     """Yields the problems that vanish without the internal exchanges, which the operator cannot declare."""
     if internal := {vhost.exchanges[name] for name in contents.internal_exchanges}:
         declarable = [item for item in vhost.objects if item not in internal]

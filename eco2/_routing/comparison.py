@@ -5,12 +5,12 @@ from dataclasses import replace
 
 from .objects import Problem, Problems
 from .series import BEHAVIOURS, OLDEST, Behaviour, format_series, is_modelled
-from .vhost import Vhost
+from .vhost import VhostModel
 
 OTHER_SERIES = "the broker runs a series that supports it"
 
 
-def check_with_series(vhost: Vhost, check: Callable[[Vhost], Problems]) -> Problems:
+def check_with_series(vhost: VhostModel, check: Callable[[VhostModel], Problems]) -> Problems:
     """Yields each problem once. One that depends on a series which is unknown, or newer than the table, has a doubt."""
     own = list(dict.fromkeys(check(vhost))) if vhost.series else []
     if vhost.series and (vhost.behaviour is OLDEST or not own):

@@ -8,7 +8,7 @@ from .objects import Binding, Declared, Exchange, Problem, Problems, Queue
 from .refusals import DECLARED_ELSEWHERE
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route
 from .traffic import Traffic
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 _BOUND_ELSEWHERE = "another stack or a client adds a binding"
 _OTHER_KEYS = "publishers use only keys that do match"
@@ -91,7 +91,7 @@ def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
         yield dead_end.to_problem(binding, f"a message from {binding.source}", doubt=_BOUND_ELSEWHERE)
 
 
-def _find_unbound(vhost: Vhost) -> Problems:
+def _find_unbound(vhost: VhostModel) -> Problems:
     for name, exchange in vhost.exchanges.items():
         has_route = name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange")
         if not has_route and name not in BUILT_IN and exchange.type != "fanout":
@@ -109,7 +109,7 @@ def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
     return _explain_dead_end(traffic.vhost, message, route)
 
 
-def _find_diversion_by_headers(vhost: Vhost, route: Route) -> _DeadEnd | None:
+def _find_diversion_by_headers(vhost: VhostModel, route: Route) -> _DeadEnd | None:
     """A message whose headers match a binding misses the alternate exchange, and the model does not follow it."""
     for exchange in (vhost.exchanges[name] for name in route.exchanges):
         if exchange.routing_type != "headers" or "alternate-exchange" not in vhost.settings[exchange]:
@@ -122,7 +122,7 @@ def _find_diversion_by_headers(vhost: Vhost, route: Route) -> _DeadEnd | None:
     return None
 
 
-def _explain_dead_end(vhost: Vhost, message: Message, route: Route) -> _DeadEnd:
+def _explain_dead_end(vhost: VhostModel, message: Message, route: Route) -> _DeadEnd:
     stops = list(dict.fromkeys(route.exchanges))
     root = message.exchange or "amq.default"
     path = f"goes to {_describe_stops(stops)} with {_describe_keys(message.keys)}"

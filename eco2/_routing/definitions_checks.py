@@ -13,7 +13,7 @@ from .refusals import DECLARED_ELSEWHERE, format_suggestion
 from .series import NEWEST, Series, find_behaviour
 from .settings import SETTINGS, find_intended
 from .typos import confirm_typos
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 _Named = TypeVar("_Named", bound=Destination | Policy)
 _OMITTED = {
@@ -22,11 +22,11 @@ _OMITTED = {
 }
 
 
-def build_model(contents: VhostContents, series: Series | None = None) -> Vhost:
+def build_model(contents: VhostContents, series: Series | None = None) -> VhostModel:
     """``series`` defaults to that of the file, or else to the newest."""
     is_only_policies = not (contents.queues or contents.exchanges or contents.bindings)
     undeclared = list_omitted_exchanges(contents) | _list_omitted_queues(contents) | contents.shovel_queues
-    return Vhost(
+    return VhostModel(
         objects=[
             *_keep_first(contents.exchanges),
             *_keep_first(contents.queues),
@@ -43,7 +43,7 @@ def build_model(contents: VhostContents, series: Series | None = None) -> Vhost:
     )
 
 
-def find_problems(contents: VhostContents, vhost: Vhost) -> Problems:
+def find_problems(contents: VhostContents, vhost: VhostModel) -> Problems:
     yield from _check_vhost_names(contents, vhost)
     yield from find_ignored_types(contents, vhost)
     for section in FIELDS:
@@ -71,7 +71,7 @@ def _list_omitted_queues(contents: VhostContents) -> set[str]:
     return names - {queue.name for queue in contents.queues} if contents.file.may_be_export else set()
 
 
-def explain_missing_names(contents: VhostContents, vhost: Vhost, problems: Iterable[Problem]) -> Problems:
+def explain_missing_names(contents: VhostContents, vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
     """Separates typos from what an export omits, and skips what the broker declares itself."""
     omitted = list_omitted_exchanges(contents) | _list_omitted_queues(contents)
     for problem in confirm_typos(vhost, problems):
@@ -89,7 +89,7 @@ def _is_generated_binding(contents: VhostContents, problem: Problem) -> bool:
     return problem.root in contents.generated_names
 
 
-def find_ignored_types(contents: VhostContents, vhost: Vhost) -> Problems:
+def find_ignored_types(contents: VhostContents, vhost: VhostModel) -> Problems:
     for queue in vhost.queues.values():
         stated = contents.get_stated_type(queue)
         if stated != (imported := vhost.get_type(queue)):
@@ -113,7 +113,7 @@ def _find_conflicts(items: Sequence[Destination | Policy]) -> Problems:
             yield Problem(Cause.DUPLICATE, item, text)
 
 
-def _check_vhost_names(contents: VhostContents, vhost: Vhost) -> Problems:
+def _check_vhost_names(contents: VhostContents, vhost: VhostModel) -> Problems:
     listed = contents.file.listed_vhosts
     for item in vhost.objects if contents.file.vhost_names else ():
         if not item.origin.fields.get("vhost"):
@@ -138,7 +138,7 @@ def _check_unknown_fields(item: Declared, known: set[str]) -> Problems:
             yield Problem(Cause.IGNORED_SETTING, item, f"{text}, which belongs in {container}")
 
 
-def _check_binding_fields(vhost: Vhost, binding: Binding) -> Problems:
+def _check_binding_fields(vhost: VhostModel, binding: Binding) -> Problems:
     if "destination_type" not in binding.origin.fields:
         text = "it has no field destination_type, so RabbitMQ does not import it"
         yield Problem(Cause.MISSING_FIELD, binding, text, "only Vhost.from_definitions reads the file")

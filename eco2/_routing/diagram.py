@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
 from .objects import Binding, Exchange, Queue
-from .vhost import Vhost
+from .vhost import VhostModel
 
 _ROUTE = "-->"
 _DETOUR = "-.->"
@@ -13,7 +13,7 @@ _MISSING = "not declared"
 _UNITS = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000}
 
 
-def draw_vhost(vhost: Vhost, retries: Mapping[str, Sequence[str]]) -> str:
+def draw_vhost(vhost: VhostModel, retries: Mapping[str, Sequence[str]]) -> str:
     """Returns Mermaid text. ``retries`` lists, for each queue, the exchanges to which its consumers send retries."""
     chart = _Chart(vhost)
     for name, exchanges in retries.items():
@@ -21,7 +21,7 @@ def draw_vhost(vhost: Vhost, retries: Mapping[str, Sequence[str]]) -> str:
     return _format_flowchart(chart.list_lines())
 
 
-def draw_vhosts(vhosts: Sequence[tuple[str, Vhost]]) -> str:
+def draw_vhosts(vhosts: Sequence[tuple[str, VhostModel]]) -> str:
     """Returns one flowchart, with a titled box for each vhost."""
     lines = []
     for number, (title, vhost) in enumerate(vhosts):
@@ -38,7 +38,7 @@ def _format_flowchart(lines: list[str]) -> str:
 class _Chart:
     """Exchanges are hexagons, and queues are boxes. Bindings are solid arrows, and all other routes are dotted."""
 
-    def __init__(self, vhost: Vhost, prefix: str = "") -> None:
+    def __init__(self, vhost: VhostModel, prefix: str = "") -> None:
         self._vhost = vhost
         self._prefix = prefix
         self._nodes: list[str] = []

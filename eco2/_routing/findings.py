@@ -11,7 +11,7 @@ from .losses import find_losses
 from .objects import Declared, Problem, Problems, format_names
 from .refusals import find_missing_ends, find_refusals
 from .traffic import Traffic
-from .vhost import Vhost
+from .vhost import VhostModel
 
 _UNREAD = "an object that could not be checked solves it"
 
@@ -45,13 +45,13 @@ class Finding:
         return f"{example}. The same applies to {format_names(others)}" if others else example
 
 
-def list_problems(vhost: Vhost) -> list[Problem]:
+def list_problems(vhost: VhostModel) -> list[Problem]:
     traffic = Traffic(vhost)
     compared = (*find_missing_ends(vhost), *find_ignored(traffic), *find_losses(traffic), *find_loops(traffic))
     return [*find_refusals(vhost), *doubt_if_incomplete(vhost, compared)]
 
 
-def doubt_if_incomplete(vhost: Vhost, problems: Iterable[Problem]) -> Problems:
+def doubt_if_incomplete(vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
     """A check that compares objects proves nothing if some of them are missing."""
     for problem in problems:
         yield problem if vhost.is_complete or problem.doubt else replace(problem, doubt=_UNREAD)

@@ -12,7 +12,7 @@ from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion
 from .series import describe_first_series
 from .settings import APPLY_TO, QUORUM, STREAM, find_intended
 from .traffic import Traffic
-from .vhost import Vhost
+from .vhost import VhostModel
 
 INTENDED = "that is intended"
 _FOR_OTHER_QUEUES = "the key is meant for other queues"
@@ -25,7 +25,7 @@ def find_ignored(traffic: Traffic) -> Problems:
     return check_with_series(traffic.vhost, lambda vhost: _check_vhost(vhost, traffic.keepers))
 
 
-def _check_vhost(vhost: Vhost, keepers: set[Queue]) -> Problems:
+def _check_vhost(vhost: VhostModel, keepers: set[Queue]) -> Problems:
     yield from _check_policies(vhost, keepers)
     for queue in vhost.queues.values():
         yield from _check_queue_arguments(vhost, queue)
@@ -41,7 +41,7 @@ def _check_vhost(vhost: Vhost, keepers: set[Queue]) -> Problems:
                 yield from _check_binding_key(exchange, binding)
 
 
-def _check_policies(vhost: Vhost, keepers: set[Queue]) -> Problems:
+def _check_policies(vhost: VhostModel, keepers: set[Queue]) -> Problems:
     cases = [(target, is_operator) for target in vhost.destinations for is_operator in (False, True)]
     applied = {vhost.find_policy(target, is_operator=is_operator) for target, is_operator in cases}
     matched = set()
@@ -61,7 +61,7 @@ def _check_policies(vhost: Vhost, keepers: set[Queue]) -> Problems:
             )
 
 
-def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_used: bool) -> Problems:
+def _check_unsupported(vhost: VhostModel, target: Destination, policy: Policy, *, is_used: bool) -> Problems:
     """A wide policy may be meant for queues of another type, so it is a mistake only if this queue misses something."""
     kind = vhost.get_type(target)
     winner = vhost.find_policy(target, is_operator=policy.is_operator)
@@ -81,7 +81,7 @@ def _check_unsupported(vhost: Vhost, target: Destination, policy: Policy, *, is_
 
 
 def _check_overridden(
-    vhost: Vhost, keepers: set[Queue], target: Destination, policy: Policy, winner: Policy, *, is_used: bool
+    vhost: VhostModel, keepers: set[Queue], target: Destination, policy: Policy, winner: Policy, *, is_used: bool
 ) -> Problems:
     kind = vhost.get_type(target)
     wanted = vhost.behaviour.select_effective(policy.definition, kind)
@@ -102,7 +102,7 @@ def _check_overridden(
         yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=root, target=target.name)
 
 
-def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
+def _check_scope(vhost: VhostModel, policy: Policy) -> Problems:
     for key in policy.definition:
         setting = vhost.behaviour.policy_keys.get(key)
         if setting and not set(setting.types) & set(APPLY_TO[policy.apply_to]):
@@ -111,7 +111,7 @@ def _check_scope(vhost: Vhost, policy: Policy) -> Problems:
                 yield Problem(Cause.IGNORED_SETTING, policy, f"{key} has no effect on {policy.apply_to}")
 
 
-def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> list[Problem]:
+def _explain_unused(vhost: VhostModel, policy: Policy, named: Destination | None) -> list[Problem]:
     if named and policy.is_for_one_name:
         text = f"it applies only to {policy.apply_to}, but the type of {named.name} is {vhost.get_type(named)}"
         return [Problem(Cause.UNUSED_POLICY, policy, text, vhost.get_type_doubt(named))]
@@ -124,7 +124,7 @@ def _explain_unused(vhost: Vhost, policy: Policy, named: Destination | None) -> 
     return [Problem(Cause.UNUSED_POLICY, policy, text, DECLARED_ELSEWHERE)]
 
 
-def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
+def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
     policy = vhost.find_policy(queue)
     known = vhost.behaviour.arguments
     for name, value in queue.arguments.items():
@@ -153,7 +153,7 @@ def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
             )
 
 
-def _check_exchange_arguments(vhost: Vhost, exchange: Exchange) -> Problems:
+def _check_exchange_arguments(vhost: VhostModel, exchange: Exchange) -> Problems:
     known = ["alternate-exchange", *(HASH_ARGUMENTS if exchange.routing_type == "x-consistent-hash" else ())]
     for name in sorted(exchange.arguments.keys() - known):
         intended = find_intended(name, known)
@@ -170,7 +170,7 @@ def _check_exchange_arguments(vhost: Vhost, exchange: Exchange) -> Problems:
             yield Problem(Cause.IGNORED_ARGUMENT, exchange, text, "a plugin or a client reads it")
 
 
-def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
+def _check_combinations(vhost: VhostModel, queue: Queue) -> Problems:
     settings = vhost.settings[queue]
     reasons = {}
     if vhost.get_type(queue) == QUORUM and settings.get("overflow") == "reject-publish-dlx":
@@ -195,7 +195,7 @@ def _check_combinations(vhost: Vhost, queue: Queue) -> Problems:
             )
 
 
-def _check_delayed_retry(vhost: Vhost, queue: Queue) -> Problems:
+def _check_delayed_retry(vhost: VhostModel, queue: Queue) -> Problems:
     settings = vhost.settings[queue]
     if settings.get("delayed-retry-type") == "disabled":
         return
@@ -216,7 +216,7 @@ def _is_shared(source: Declared) -> bool:
     return isinstance(source, Policy) and not source.is_for_one_name
 
 
-def _check_quorum_keys(vhost: Vhost, queue: Queue) -> Problems:
+def _check_quorum_keys(vhost: VhostModel, queue: Queue) -> Problems:
     """Reports the keys for quorum queues that a queue of another type skips, while it applies the rest of a policy."""
     kind = vhost.get_type(queue)
     policy = vhost.find_policy(queue)

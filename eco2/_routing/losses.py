@@ -7,7 +7,7 @@ from .objects import Destination, Problem, Problems, Queue
 from .settings import CLASSIC, STREAM
 from .traffic import Traffic
 from .unused_routes import find_unused_routes
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 CHECKED_BY_HAND = "you have checked them yourself"
 _SHORTEST_RETENTION = 3_600_000
@@ -27,7 +27,7 @@ def find_losses(traffic: Traffic) -> Problems:
     yield from _find_unchecked(traffic)
 
 
-def list_discards(vhost: Vhost, target: Destination) -> dict[str, str]:
+def list_discards(vhost: VhostModel, target: Destination) -> dict[str, str]:
     """Describes what a queue or an exchange is configured to drop, by cause. A new cause needs a review."""
     settings = vhost.settings[target]
     if not isinstance(target, Queue):
@@ -41,7 +41,7 @@ def list_discards(vhost: Vhost, target: Destination) -> dict[str, str]:
     return discards
 
 
-def _find_transient_exchanges(vhost: Vhost) -> Problems:
+def _find_transient_exchanges(vhost: VhostModel) -> Problems:
     for exchange in vhost.exchanges.values():
         if not exchange.durable and exchange.name in vhost.bindings and not vhost.behaviour.requires_khepri:
             text = f"{exchange.name} is not durable, so a restart can delete it with its bindings"
@@ -65,12 +65,12 @@ def _find_last_keepers(traffic: Traffic) -> set[Queue]:
     return {queue for group in traffic.keeper_groups if group <= temporary for queue in group}
 
 
-def _is_temporary(vhost: Vhost, queue: Queue) -> bool:
+def _is_temporary(vhost: VhostModel, queue: Queue) -> bool:
     settings = vhost.settings[queue]
     return queue.auto_delete or "expires" in settings or settings.get("overflow") == "drop-head"
 
 
-def _check_lifetime(vhost: Vhost, queue: Queue, *, is_last_keeper: bool) -> Problems:
+def _check_lifetime(vhost: VhostModel, queue: Queue, *, is_last_keeper: bool) -> Problems:
     """Nobody is expected to consume a queue of dead letters continuously."""
     doubt = "" if is_last_keeper else "it always has a consumer, or its messages are disposable"
     if source := vhost.find_source(queue, "expires"):
@@ -118,7 +118,7 @@ def _check_default_limit(traffic: Traffic, queue: Queue) -> Problems:
     yield Problem(Cause.DEFAULT_DELIVERY_LIMIT, queue, text, INTENDED, root="delivery-limit")
 
 
-def _describe_limits(vhost: Vhost, queue: Queue) -> dict[str, str]:
+def _describe_limits(vhost: VhostModel, queue: Queue) -> dict[str, str]:
     """Returns a description of each limit at which the queue drops messages."""
     if "dead-letter-exchange" in vhost.settings[queue]:
         return {}

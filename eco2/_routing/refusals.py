@@ -19,19 +19,19 @@ from .series import (
     is_newer_than_model,
 )
 from .settings import APPLY_TO, QUEUE_TYPES, QUORUM, STREAM, find_intended
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 DECLARED_ELSEWHERE = "another stack or a client declares it"
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
 _NAME_BYTES = 255
 
 
-def find_refusals(vhost: Vhost) -> Problems:
+def find_refusals(vhost: VhostModel) -> Problems:
     """Yields the problems of single declarations."""
     return check_with_series(vhost, _check_declarations)
 
 
-def _check_declarations(vhost: Vhost) -> Problems:
+def _check_declarations(vhost: VhostModel) -> Problems:
     for item in vhost.objects:
         if isinstance(item, Destination):
             yield from _check_name(item)
@@ -46,7 +46,7 @@ def _check_declarations(vhost: Vhost) -> Problems:
                 yield from _check_policy(vhost, item)
 
 
-def find_missing_ends(vhost: Vhost) -> Problems:
+def find_missing_ends(vhost: VhostModel) -> Problems:
     """Yields the bindings whose source or destination does not exist."""
     for binding in vhost.list_objects(Binding):
         for name, is_queue in ((binding.source, False), (binding.destination, binding.to_queue)):
@@ -55,7 +55,7 @@ def find_missing_ends(vhost: Vhost) -> Problems:
                 yield _explain_missing_end(vhost, binding, name, is_queue=is_queue)
 
 
-def _explain_missing_end(vhost: Vhost, binding: Binding, name: str, *, is_queue: bool) -> Problem:
+def _explain_missing_end(vhost: VhostModel, binding: Binding, name: str, *, is_queue: bool) -> Problem:
     text = f"it binds the {'queue' if is_queue else 'exchange'} {name}, which is not declared"
     if not binding.to_queue and name == binding.destination and name in vhost.queues:
         return Problem(Cause.INVALID_BINDING, binding, f"{text}: set its destination type to queue", root="type")
@@ -63,7 +63,7 @@ def _explain_missing_end(vhost: Vhost, binding: Binding, name: str, *, is_queue:
     return Problem(cause, binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "", root=name)
 
 
-def check_plugin(vhost: Vhost, subject: Declared, feature: str, plugin: str) -> Problems:
+def check_plugin(vhost: VhostModel, subject: Declared, feature: str, plugin: str) -> Problems:
     """A plugin such as ``rabbitmq_shovel_management`` also enables the plugin that its name contains."""
     if plugin and not any(plugin in name for name in vhost.plugins or ()):
         doubt = "the broker has that plugin" if vhost.plugins is None else ""
@@ -84,7 +84,7 @@ def _check_name(target: Destination) -> Problems:
         yield Problem(Cause.INVALID_NAME, target, f"the name {target.name} has the reserved prefix 'amq.'")
 
 
-def _check_deprecated(vhost: Vhost, subject: Declared, feature: str, usage: str, advice: str) -> Problems:
+def _check_deprecated(vhost: VhostModel, subject: Declared, feature: str, usage: str, advice: str) -> Problems:
     permit = vhost.permits.get(feature)
     if permit is False or (not permit and feature in vhost.behaviour.denied_features):
         text = f"{usage} needs '{PERMIT_KEYS[feature]} = true' in rabbitmq.conf. {advice}"
@@ -92,11 +92,11 @@ def _check_deprecated(vhost: Vhost, subject: Declared, feature: str, usage: str,
         yield Problem(Cause.DEPRECATED_FEATURE, subject, text, doubt, depends_on_broker=True)
 
 
-def _check_master_locator(vhost: Vhost, subject: Declared, name: str) -> Problems:
+def _check_master_locator(vhost: VhostModel, subject: Declared, name: str) -> Problems:
     return _check_deprecated(vhost, subject, MASTER_LOCATOR, name, f"Use {name.replace('master', 'leader')} instead")
 
 
-def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
+def _check_queue(vhost: VhostModel, queue: Queue) -> Problems:
     kind = vhost.get_type(queue)
     if kind in (QUORUM, STREAM) and (queue.auto_delete or not queue.durable):
         text = f"a {kind} queue must be durable, and cannot be auto-deleted"
@@ -115,7 +115,7 @@ def _check_queue(vhost: Vhost, queue: Queue) -> Problems:
         )
 
 
-def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
+def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
     kind = vhost.get_type(queue)
     for name, value in queue.arguments.items():
         setting = vhost.behaviour.arguments.get(name)
@@ -143,7 +143,7 @@ def _check_queue_arguments(vhost: Vhost, queue: Queue) -> Problems:
         )
 
 
-def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
+def _check_exchange(vhost: VhostModel, exchange: Exchange) -> Problems:
     types = vhost.behaviour.exchange_types
     if exchange.type in types:
         yield from check_plugin(vhost, exchange, f"the type {exchange.type}", types[exchange.type])
@@ -167,7 +167,7 @@ def _check_exchange(vhost: Vhost, exchange: Exchange) -> Problems:
         yield Problem(Cause.INVALID_EXCHANGE, exchange, "the argument alternate-exchange must be a string")
 
 
-def _check_binding(vhost: Vhost, binding: Binding) -> Problems:
+def _check_binding(vhost: VhostModel, binding: Binding) -> Problems:
     if not binding.source or not binding.destination:
         yield Problem(
             Cause.INVALID_BINDING,
@@ -192,7 +192,7 @@ def _check_binding(vhost: Vhost, binding: Binding) -> Problems:
         )
 
 
-def _check_policy(vhost: Vhost, policy: Policy) -> Problems:
+def _check_policy(vhost: VhostModel, policy: Policy) -> Problems:
     if is_invalid_pattern(policy.pattern):
         yield Problem(Cause.INVALID_POLICY, policy, f"the pattern {policy.pattern} is not a regular expression")
     if policy.apply_to not in APPLY_TO:
@@ -207,7 +207,7 @@ def _check_policy(vhost: Vhost, policy: Policy) -> Problems:
     yield from _check_delayed_retry(vhost, policy)
 
 
-def _check_policy_keys(vhost: Vhost, policy: Policy) -> Problems:
+def _check_policy_keys(vhost: VhostModel, policy: Policy) -> Problems:
     for key, value in policy.definition.items():
         if key.startswith("ha-"):
             yield from _check_mirroring(vhost, policy, key)
@@ -225,14 +225,14 @@ def _check_policy_keys(vhost: Vhost, policy: Policy) -> Problems:
             yield from check_plugin(vhost, policy, f"the key {key}", setting.plugin)
 
 
-def _check_mirroring(vhost: Vhost, policy: Policy, key: str) -> Problems:
+def _check_mirroring(vhost: VhostModel, policy: Policy, key: str) -> Problems:
     if not is_before_4(vhost.series):
         text = f"there is no policy key {key}, because RabbitMQ 4.0 removed the mirroring of classic queues"
         doubt = "" if vhost.series else "the broker runs RabbitMQ 3"
         yield Problem(Cause.QUEUE_MIRRORING, policy, text, doubt, root="ha-")
 
 
-def _explain_unknown_key(vhost: Vhost, policy: Policy, key: str) -> Problem:
+def _explain_unknown_key(vhost: VhostModel, policy: Policy, key: str) -> Problem:
     intended = find_intended(key, vhost.behaviour.policy_keys)
     remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
     may_be_new = is_newer_than_model(vhost.series) and not intended
@@ -242,7 +242,7 @@ def _explain_unknown_key(vhost: Vhost, policy: Policy, key: str) -> Problem:
     return Problem(Cause.INVALID_POLICY, policy, text, OTHER_SERIES if may_exist else "", root=root)
 
 
-def _check_delayed_retry(vhost: Vhost, policy: Policy) -> Problems:
+def _check_delayed_retry(vhost: VhostModel, policy: Policy) -> Problems:
     valid = vhost.behaviour.select_effective(policy.definition, QUORUM)
     if valid.get("delayed-retry-type", "disabled") != "disabled" and "delayed-retry-min" not in policy.definition:
         yield Problem(Cause.INVALID_POLICY, policy, "delayed-retry-type needs delayed-retry-min in the same policy")

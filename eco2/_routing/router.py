@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from .key_index import KeyIndex
 from .keys import ANY, Keys, list_samples, parse_key, parse_pattern
 from .objects import Binding, Exchange, Queue
-from .vhost import Vhost
+from .vhost import VhostModel
 
 DEFAULT_EXCHANGE = ""
 _CHOOSING = ("x-consistent-hash", "x-modulus-hash", "x-random")
@@ -47,7 +47,7 @@ class Route:
 
 
 class Router:
-    def __init__(self, vhost: Vhost) -> None:
+    def __init__(self, vhost: VhostModel) -> None:
         self._vhost = vhost
         self._by_name = KeyIndex((parse_key(name), queue) for name, queue in vhost.queues.items())
         self._bindings = {

@@ -7,7 +7,7 @@ from functools import cache
 from .keys import ANY, Keys, has_wildcard, parse_key
 from .objects import Binding, Queue
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route, Router
-from .vhost import Vhost
+from .vhost import VhostModel
 
 _MOST_OVERLAPS = 2
 """How many overlaps of patterns are followed from each queue. Binary delay queues double them at each of 28 levels."""
@@ -16,7 +16,7 @@ _MOST_OVERLAPS = 2
 class Traffic:
     """Assumes that each binding is meant to be used, and that a queue without one is addressed by its name."""
 
-    def __init__(self, vhost: Vhost) -> None:
+    def __init__(self, vhost: VhostModel) -> None:
         self.vhost = vhost
         self.router = Router(vhost)
         self.route = cache(self.router.route)

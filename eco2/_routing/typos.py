@@ -7,13 +7,13 @@ from dataclasses import replace
 from .causes import Cause
 from .objects import Problem, Problems
 from .refusals import DECLARED_ELSEWHERE, format_suggestion
-from .vhost import Vhost
+from .vhost import VhostModel
 
 _WORD = re.compile(r"[^\W\d_]{3,}")
 _LONGEST_NAME = 255
 
 
-def confirm_typos(vhost: Vhost, problems: Iterable[Problem]) -> Problems:
+def confirm_typos(vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
     """Makes a missing name a certain mistake if it is a typo of a declared one."""
     indexes = {Cause.MISSING_QUEUE: _NameIndex(vhost.queues), Cause.MISSING_EXCHANGE: _NameIndex(vhost.exchanges)}
     for problem in problems:

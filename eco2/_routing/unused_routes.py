@@ -7,7 +7,7 @@ from .causes import Cause
 from .objects import Binding, Exchange, Policy, Problem, Problems
 from .settings import find_intended
 from .traffic import Traffic
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _DEAD_LETTER_WORDS = {"dlx", "dlq", "dle", "dead", "deadletter", "deadletters"}
@@ -45,7 +45,7 @@ def _find_unused_queues(traffic: Traffic, broken: Collection[str]) -> Problems:
                 yield Problem(Cause.UNUSED_DEAD_LETTER_ROUTE, queue, text, _USED_BY_CLIENTS, root="queue")
 
 
-def _list_mentioned_names(vhost: Vhost) -> set[str]:
+def _list_mentioned_names(vhost: VhostModel) -> set[str]:
     """Includes the settings that the broker ignores, because other checks report those."""
     settings = [target.arguments for target in vhost.destinations]
     settings += [policy.definition for policy in vhost.list_objects(Policy)]
@@ -53,7 +53,7 @@ def _list_mentioned_names(vhost: Vhost) -> set[str]:
     return names | {binding.destination for binding in vhost.list_objects(Binding) if not binding.to_queue}
 
 
-def _is_for_dead_letters(vhost: Vhost, exchange: Exchange) -> bool:
+def _is_for_dead_letters(vhost: VhostModel, exchange: Exchange) -> bool:
     destinations = [binding.destination for binding in vhost.bindings.get(exchange.name, ())]
     if not destinations or exchange.name in BUILT_IN:
         return False

@@ -26,7 +26,7 @@ _POLICY_FIRST = ("overflow", "delayed-retry-type")
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class Vhost:
+class VhostModel:
     objects: Sequence[Declared]
     default_queue_type: str | None = CLASSIC
     """None if it is unknown. The model then assumes classic queues."""

@@ -13,9 +13,9 @@ from eco2._routing.traffic import Traffic
 from ..resources import Resource, Stack
 from ..workloads import CLUSTER
 from . import operators
-from .vhosts import Topology, read_series, read_topologies
+from .vhosts import DeclaredVhost, read_series, read_topologies
 
-_Topologies = Collection[Topology] | None
+_Topologies = Collection[DeclaredVhost] | None
 """Replaces the stack's own vhosts, for example to check them with another series."""
 
 
@@ -67,7 +67,7 @@ def _check_series(broker: Resource) -> Problems:
         yield replace(operators.make_problem(broker, text, doubt, Cause.NOT_CHECKED), depends_on_broker=True)
 
 
-def _find_unread(topology: Topology) -> Problems:
+def _find_unread(topology: DeclaredVhost) -> Problems:
     for resource in topology.unread:
         text = "its routes were not checked, because a value is unknown, secret or of the wrong type"
         yield operators.make_problem(resource, text, losses.CHECKED_BY_HAND, Cause.NOT_CHECKED)
@@ -85,7 +85,7 @@ def _check_traffic(stack: Stack, topologies: _Topologies, check: Callable[[Traff
     return _check_each(stack, topologies, lambda topology: doubt_if_incomplete(topology.vhost, check(topology.traffic)))
 
 
-def _check_each(stack: Stack, topologies: _Topologies, check: Callable[[Topology], Problems]) -> Problems:
+def _check_each(stack: Stack, topologies: _Topologies, check: Callable[[DeclaredVhost], Problems]) -> Problems:
     for topology in topologies or read_topologies(stack).values():
         for problem in check(topology):
             yield replace(problem, scope=topology.location)

@@ -13,7 +13,7 @@ from ..resources import Resource, Stack, as_mapping, known_or_none
 from ..workloads import CLUSTER
 from .provider import ProviderResource
 from .specs import DEFAULTS, REFERENCE, first_text, get_field, is_hidden
-from .vhosts import Topology, is_retained, list_plugins, locate_broker
+from .vhosts import DeclaredVhost, is_retained, list_plugins, locate_broker
 
 _ALLOWED_NAMESPACES = "rabbitmq.com/topology-allowed-namespaces"
 _OFFICIAL_IMAGE = re.compile(r"$|(docker\.io/)?(library/)?rabbitmq[:@]")
@@ -48,7 +48,7 @@ def check_plugin_names(broker: Resource) -> Problems:
             )
 
 
-def check_resources(stack: Stack, topology: Topology) -> Problems:
+def check_resources(stack: Stack, topology: DeclaredVhost) -> Problems:
     if isinstance(topology.resources[0], ProviderResource):
         return
     yield from _check_location(stack, topology)
@@ -62,7 +62,7 @@ def check_resources(stack: Stack, topology: Topology) -> Problems:
                 yield make_problem(resource, problem.text, problem.doubt, problem.cause)
 
 
-def _check_location(stack: Stack, topology: Topology) -> Problems:
+def _check_location(stack: Stack, topology: DeclaredVhost) -> Problems:
     if None in topology.location:
         return
     contents = [resource for resource in topology.resources if resource.kind != "User"]
@@ -110,7 +110,7 @@ def _check_unknown_field(resource: Resource, name: str) -> Problems:
         yield make_problem(resource, text, "the operator's release has it")
 
 
-def find_overridden_types(topology: Topology) -> Problems:
+def find_overridden_types(topology: DeclaredVhost) -> Problems:
     for queue in topology.vhost.queues.values():
         kind = topology.vhost.get_type(queue)
         argument = get_field(queue.origin, "arguments").get("x-queue-type", kind)
@@ -137,7 +137,7 @@ def _check_namespace(resource: Resource, broker: Resource) -> Problems:
         yield make_problem(resource, f"{broker.title} does not accept objects from the namespace {namespace}: {fix}")
 
 
-def find_duplicates(topology: Topology) -> Problems:
+def find_duplicates(topology: DeclaredVhost) -> Problems:
     """The operator applies each resource on its own, and deletes the broker's object with any one of them."""
     if None in topology.location:
         return

@@ -8,14 +8,14 @@ from eco2._routing.router import DEFAULT_EXCHANGE, Arrival
 
 from ..celery_apps import TASKS
 from ..resources import UNKNOWN, Part, Resource, Stack
-from .vhosts import Topology, read_topologies
+from .vhosts import DeclaredVhost, read_topologies
 
 DEAD = "dlq."
 ARCHIVE = "archive."
 DELAY = "retry."
 
 
-def list_styled(stack: Stack) -> Iterator[Topology]:
+def list_styled(stack: Stack) -> Iterator[DeclaredVhost]:
     """Yields the vhosts that follow the style, unless their routes are unknown, which forbid-message-loss reports."""
     for topology in read_topologies(stack).values():
         unread = (*topology.unread, *(policy.origin for policy in topology.vhost.unreadable_policies))
@@ -26,11 +26,11 @@ def list_styled(stack: Stack) -> Iterator[Topology]:
             yield topology
 
 
-def list_styled_queues(stack: Stack) -> Iterator[tuple[Topology, Queue]]:
+def list_styled_queues(stack: Stack) -> Iterator[tuple[DeclaredVhost, Queue]]:
     return ((topology, queue) for topology in list_styled(stack) for queue in topology.vhost.queues.values())
 
 
-def list_work_queues(stack: Stack) -> Iterator[tuple[Topology, Queue]]:
+def list_work_queues(stack: Stack) -> Iterator[tuple[DeclaredVhost, Queue]]:
     """Yields the queues that are meant to be consumed: all except dead-letter, archive and delay queues."""
     for topology in list_styled(stack):
         queues = topology.vhost.queues.values()
@@ -41,19 +41,19 @@ def list_work_queues(stack: Stack) -> Iterator[tuple[Topology, Queue]]:
                 yield topology, queue
 
 
-def list_policies(topology: Topology, target: Destination) -> list[Resource]:
+def list_policies(topology: DeclaredVhost, target: Destination) -> list[Resource]:
     """Returns the matching policies by priority. The first edition did not count a user's policy without applyTo."""
     policies = (policy.origin for policy in topology.vhost.list_matching_policies(target))
     return [policy for policy in policies if policy.has_queue_style or policy.get("spec.applyTo")]
 
 
-def get_definition(topology: Topology, target: Destination) -> Part:
+def get_definition(topology: DeclaredVhost, target: Destination) -> Part:
     """Returns the definition of the target's policy. Without a policy, it is an empty part of the target."""
     holder: Resource = next(iter(list_policies(topology, target)), target.origin)
     return holder.get_part("spec.definition")
 
 
-def list_keepers(topology: Topology, queue: Queue) -> list[Queue]:
+def list_keepers(topology: DeclaredVhost, queue: Queue) -> list[Queue]:
     """Returns the queues that keep a queue's dead letters. A route through an alternate exchange does not count."""
     if is_delay(get_definition(topology, queue)) or _misses_all_bindings(topology, queue):
         return []
@@ -61,7 +61,7 @@ def list_keepers(topology: Topology, queue: Queue) -> list[Queue]:
     return [target for target in targets if not has_copies(get_definition(topology, target))]
 
 
-def _misses_all_bindings(topology: Topology, queue: Queue) -> bool:
+def _misses_all_bindings(topology: DeclaredVhost, queue: Queue) -> bool:
     message = topology.traffic.router.dead_letter(Arrival(queue, ANY))
     if not message or message.exchange == DEFAULT_EXCHANGE:
         return False
@@ -78,6 +78,6 @@ def is_delay(definition: Part) -> bool:
     return definition.get("dead-letter-exchange") == "" and definition.get("dead-letter-routing-key") is None
 
 
-def is_celery(topology: Topology) -> bool:
+def is_celery(topology: DeclaredVhost) -> bool:
     tasks = topology.vhost.exchanges.get(TASKS)
     return tasks is not None and tasks.type == "topic"

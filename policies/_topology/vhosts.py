@@ -11,7 +11,7 @@ from eco2._routing.series import PERMIT_KEYS, Series, to_series
 from eco2._routing.settings import CLASSIC
 from eco2._routing.traffic import Traffic
 from eco2._routing.versions import image_version
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 
 from ..resources import Resource, Stack, as_mapping, as_sequence, known_or_none
 from ..workloads import CLUSTER
@@ -27,7 +27,7 @@ _CONTAINERS = "spec.override.statefulSet.spec.template.spec.containers"
 
 
 @dataclass(frozen=True, eq=False)
-class Topology:
+class DeclaredVhost:
     """What a stack declares in one vhost."""
 
     location: Location
@@ -42,8 +42,8 @@ class Topology:
         return [read_object(resource) for resource in self.resources]
 
     @cached_property
-    def vhost(self) -> Vhost:
-        return Vhost(
+    def vhost(self) -> VhostModel:
+        return VhostModel(
             objects=list(filter(None, self._objects)),
             default_queue_type=self._find_default_queue_type(),
             plugins=list_plugins(self.broker) if self.broker else None,
@@ -150,7 +150,7 @@ def locate_broker(broker: Resource) -> tuple[str | None, str | None]:
 
 
 @lru_cache(maxsize=8)
-def read_topologies(stack: Stack) -> Mapping[Location, Topology]:
+def read_topologies(stack: Stack) -> Mapping[Location, DeclaredVhost]:
     """Returns the stack's vhosts. All rules share the result."""
     groups = defaultdict(list)
     for resource in (*stack.resources_of_kind(*DEFAULTS), *list_provider_resources(stack)):
@@ -161,7 +161,7 @@ def read_topologies(stack: Stack) -> Mapping[Location, Topology]:
     unknown = [location for location in groups if None in location]
     has_patches = bool(stack.find_patches(*DEFAULTS))
     return {
-        location: Topology(
+        location: DeclaredVhost(
             location,
             resources,
             broker=None if None in location[:2] else brokers.get(location[:2]),

@@ -11,7 +11,7 @@ from eco2._routing.router import Message
 
 from .._topology.specs import Location, locate
 from .._topology.style import ARCHIVE, DEAD, DELAY, list_styled, list_work_queues
-from .._topology.vhosts import Topology, read_topologies
+from .._topology.vhosts import DeclaredVhost, read_topologies
 from ..resources import UNKNOWN, Part, Resource, Stack
 from ..rule import Setting, Violations, is_named, rule
 from ..workloads import Pods
@@ -60,7 +60,7 @@ def find_rabbitmq_user(stack: Stack, service: Resource) -> tuple[str, Resource |
     return user, own.get(user)
 
 
-def list_service_topologies(stack: Stack, service: Resource) -> list[Topology]:
+def list_service_topologies(stack: Stack, service: Resource) -> list[DeclaredVhost]:
     """Returns the vhost in the service's Permission, or else all vhosts. An incomplete one makes the rule undecided."""
     topologies = read_topologies(stack)
     _, permission = find_rabbitmq_user(stack, service)

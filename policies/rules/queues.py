@@ -24,7 +24,7 @@ from .._topology.style import (
     list_styled_queues,
     list_work_queues,
 )
-from .._topology.vhosts import Topology, read_topologies
+from .._topology.vhosts import DeclaredVhost, read_topologies
 from ..celery_apps import TASKS
 from ..resources import Resource, Stack, known_or_none
 from ..rule import Setting, Violations, is_named, rule
@@ -223,7 +223,7 @@ def require_own_routing_keys(stack: Stack, copies: list[str]) -> Violations:
                 yield from _check_copy_binding(topology, binding, copies)
 
 
-def _check_copy_binding(topology: Topology, binding: Binding, copies: list[str]) -> Violations:
+def _check_copy_binding(topology: DeclaredVhost, binding: Binding, copies: list[str]) -> Violations:
     name = binding.destination
     queue = topology.vhost.queues.get(name)
     key = binding.origin.get_part("spec.routingKey")
@@ -246,7 +246,7 @@ def require_alternate_exchanges(stack: Stack) -> Violations:
             yield from _check_alternate_exchange(topology, exchange)
 
 
-def _check_alternate_exchange(topology: Topology, exchange: Exchange) -> Violations:
+def _check_alternate_exchange(topology: DeclaredVhost, exchange: Exchange) -> Violations:
     definition = get_definition(topology, exchange)
     alternate = definition.get("alternate-exchange")
     arrivals = topology.traffic.route(Message(str(alternate), ANY)).arrivals if alternate else []

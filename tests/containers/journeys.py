@@ -8,7 +8,7 @@ from eco2._routing.findings import list_problems
 from eco2._routing.objects import Binding, Queue
 from eco2._routing.router import DEFAULT_EXCHANGE, Arrival, Message, Router
 from eco2._routing.settings import STREAM
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 from tests.containers.random_topologies import SHORT_TTL
 
 ANNOUNCEMENTS = {
@@ -28,14 +28,14 @@ class Drop(NamedTuple):
     """The last queue of the message, or those of its cycle."""
 
 
-def keeps_messages(model: Vhost, queue: Queue) -> bool:
+def keeps_messages(model: VhostModel, queue: Queue) -> bool:
     return model.get_type(queue) != STREAM and model.settings[queue].get("message-ttl") != SHORT_TTL
 
 
 class Journey:
     """Each method returns where the message stays, except for streams."""
 
-    def __init__(self, model: Vhost, message: Message, headers: dict[str, Any]) -> None:
+    def __init__(self, model: VhostModel, message: Message, headers: dict[str, Any]) -> None:
         self.model = model
         self.message = message
         self.headers = headers

@@ -25,7 +25,7 @@ from eco2._routing.refusals import find_missing_ends, find_refusals
 from eco2._routing.router import Arrival, Message
 from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, parse_series
 from eco2._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 from lab.clients.apis import open_management_client
 from tests.common.clients import wait_for
 from tests.containers.application import Application
@@ -49,7 +49,7 @@ COMPOSE_PERMITS = {TRANSIENT_QUEUES: True}
 class Mirror:
     """Declares objects both in the broker, as the topology operator does, and in the model."""
 
-    def __init__(self, http: httpx.Client, vhost: str, model: Vhost) -> None:
+    def __init__(self, http: httpx.Client, vhost: str, model: VhostModel) -> None:
         self._http = http
         self.vhost = vhost
         self.model = model
@@ -95,7 +95,7 @@ def open_mirror(
     http.put(f"/api/vhosts/{vhost}", json={"default_queue_type": default_queue_type}).raise_for_status()
     try:
         yield Mirror(
-            http, vhost, Vhost(objects=[], default_queue_type=default_queue_type, series=series, permits=permits)
+            http, vhost, VhostModel(objects=[], default_queue_type=default_queue_type, series=series, permits=permits)
         )
     finally:
         http.delete(f"/api/vhosts/{vhost}").raise_for_status()

@@ -11,10 +11,10 @@ from eco2._routing.json_file import Entry, check_values
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 from policies._topology.checks import find_problems
 from policies._topology.specs import DEFAULTS
-from policies._topology.vhosts import Topology, read_topologies
+from policies._topology.vhosts import DeclaredVhost, read_topologies
 from policies.resources import Properties, Resource, Stack
 
 _GROUP = "rabbitmq.com"
@@ -78,11 +78,11 @@ class _Manifest(Resource):
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
-class _FileTopology(Topology):
+class _FileTopology(DeclaredVhost):
     series: Series | None
     """Overrides the series in the broker's image."""
 
     @cached_property
-    def vhost(self) -> Vhost:
+    def vhost(self) -> VhostModel:
         declared = super().vhost
         return replace(declared, series=self.series or declared.series or NEWEST.series)

@@ -8,7 +8,7 @@ from eco2._cli.check.acceptance import identify
 from eco2._routing.findings import Finding
 from eco2._routing.objects import Binding, Declared, Destination, Exchange, Policy, Problem, Queue
 from eco2._routing.series import find_behaviour, format_series, is_modelled
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 
 
 class Scope(NamedTuple):
@@ -20,7 +20,7 @@ class Scope(NamedTuple):
 
 @dataclass
 class Results:
-    vhosts: list[tuple[str, Vhost]] = field(default_factory=list)
+    vhosts: list[tuple[str, VhostModel]] = field(default_factory=list)
     """The name and the model of each vhost."""
     problems: list[Problem] = field(default_factory=list)
     """The origin of each subject has a ``position``."""
@@ -68,7 +68,7 @@ def _describe_subject(subject: Declared) -> str:
     return str(subject.origin.title)
 
 
-def _count_objects(vhosts: Sequence[Vhost]) -> str:
+def _count_objects(vhosts: Sequence[VhostModel]) -> str:
     *others, last = (
         _count(sum(len(vhost.list_objects(kind)) for vhost in vhosts), kind.__name__.lower())
         for kind in (Exchange, Queue, Binding, Policy)

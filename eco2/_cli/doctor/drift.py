@@ -15,7 +15,7 @@ from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._engine.kubectl import Object, namespace_of
 from eco2._routing.objects import Exchange, Policy, Queue, compile_pattern
 from eco2._routing.series import parse_series
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 
 _SECTIONS = {
     "vhosts": "vhost",
@@ -226,7 +226,7 @@ def _may_bind(rights: Object, binding: Object) -> bool:
     return is_in_vhost and permits("read", binding["source"]) and permits("write", binding["destination"])
 
 
-def _build_model(vhost: str, export: Object) -> Vhost:
+def _build_model(vhost: str, export: Object) -> VhostModel:
     """Returns what the routing model needs to choose policies. Each object's origin is its key."""
 
     def select(section: str) -> Iterator[tuple[_Key, Object]]:
@@ -245,10 +245,10 @@ def _build_model(vhost: str, export: Object) -> Vhost:
         )
         for key, entry in select("policies")
     ]
-    return Vhost(objects=[*queues, *exchanges, *policies], series=parse_series(export["rabbit_version"]))
+    return VhostModel(objects=[*queues, *exchanges, *policies], series=parse_series(export["rabbit_version"]))
 
 
-def _find_outranked_policies(model: Vhost, declared: _Entries, expected: _Entries) -> Iterator[Difference]:
+def _find_outranked_policies(model: VhostModel, declared: _Entries, expected: _Entries) -> Iterator[Difference]:
     for target in model.destinations:
         winner = model.find_policy(target)
         if target.origin in declared and winner and winner.origin not in expected:

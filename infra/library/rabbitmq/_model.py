@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from eco2._routing import objects
 from eco2._routing.diagram import draw_vhost
 from eco2._routing.settings import APPLY_TO
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 
@@ -17,7 +17,7 @@ POLICY_TARGETS = (*QUEUE_TARGETS.values(), "queues", "exchanges", "all")
 def find_policy(policies: Iterable[Policy], item: Queue | Exchange) -> Policy | None:
     """Returns the policy that the broker applies. It skips unreadable patterns."""
     target = _convert_destination(item)
-    applied = Vhost(objects=[target, *map(_convert_policy, filter(_is_readable, policies))]).find_policy(target)
+    applied = VhostModel(objects=[target, *map(_convert_policy, filter(_is_readable, policies))]).find_policy(target)
     return applied.origin if applied else None
 
 
@@ -40,8 +40,8 @@ def _is_readable(policy: Policy) -> bool:
     return isinstance(policy.pattern, str) and objects.compile_pattern(policy.pattern) is not None
 
 
-def _build_model(definitions: Definitions) -> Vhost:
-    return Vhost(
+def _build_model(definitions: Definitions) -> VhostModel:
+    return VhostModel(
         objects=[
             *map(_convert_destination, definitions.exchanges),
             *map(_convert_destination, definitions.queues),

@@ -8,14 +8,14 @@ import pytest
 from eco2._routing.keys import parse_key
 from eco2._routing.refusals import find_missing_ends, find_refusals
 from eco2._routing.router import Message
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 from tests.containers.journeys import Journey
 from tests.containers.random_topologies import EXCHANGES, generate_headers, generate_key, generate_objects
 
 
 def follow_random_messages(seed: int) -> None:
     random = Random(seed)
-    model = Vhost(objects=generate_objects(random), series=(4, 3))
+    model = VhostModel(objects=generate_objects(random), series=(4, 3))
     for find_problems in (find_refusals, find_missing_ends):
         refused = {problem.subject for problem in find_problems(model)}
         model = replace(model, objects=[item for item in model.objects if item not in refused])

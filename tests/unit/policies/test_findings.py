@@ -8,7 +8,7 @@ import pytest
 from eco2._routing.findings import group_problems, list_problems
 from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
 from eco2._routing.traffic import Traffic
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 
 EVENTS = Exchange(name="events", type="topic")
 
@@ -28,7 +28,7 @@ def subscriber(name: str) -> list[Declared]:
 
 
 def check(*objects: Declared) -> list[str]:
-    findings = group_problems(list_problems(Vhost(objects=objects, series=(4, 2), plugins=["random_exchange"])))
+    findings = group_problems(list_problems(VhostModel(objects=objects, series=(4, 2), plugins=["random_exchange"])))
     return [f"{'certain' if found.is_certain else 'advisory'} {found.cause.id}: {found.text}" for found in findings]
 
 
@@ -119,6 +119,6 @@ def test_search_of_overlaps_is_bounded_and_says_so() -> None:
     keys = [pattern.format(number) for number in range(70) for pattern in ("a{}.#", "*.b{}.*", "#.c{}")]
     work = [part for key in keys for part in queue(key, "events", key, dead_letter_exchange="amq.fanout")]
     objects = [EVENTS, *SHARED_RETRY, *work, *queue("lost", "amq.direct", "x", dead_letter_exchange="amq.fanout")]
-    assert sum(map(len, Traffic(Vhost(objects=objects)).receivers.values())) < len(keys) ** 2 / 8
+    assert sum(map(len, Traffic(VhostModel(objects=objects)).receivers.values())) < len(keys) ** 2 / 8
     causes = [line.partition(":")[0] for line in check(*objects)]
     assert causes == ["certain no-route", "advisory not-checked", "advisory copied-retry"]
