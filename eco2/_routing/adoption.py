@@ -8,6 +8,7 @@ from .files import InputError
 from .findings import Finding, group_problems, list_problems
 from .objects import Problems, format_names
 from .refusals import find_missing_ends
+from .unknown_sections import find_unknown_sections
 from .vhost import VhostModel
 
 MISTAKE_HINT = "Run `eco2 check` on the file."
@@ -23,6 +24,8 @@ def list_adoption_warnings(contents: VhostContents) -> list[str]:
     hidden = [*find_missing_ends(vhost), *_follow_internal_exchanges(contents, vhost)]
     findings = group_problems(explain_missing_names(contents, vhost, hidden))
     warnings = [f"{_describe(finding)} {MISTAKE_HINT}" for finding in findings if finding.is_certain]
+    sections = find_unknown_sections(contents.file.root)
+    warnings += [f"{problem.text}. {MISTAKE_HINT}" for problem in sections if not problem.doubt]
     for finding in group_problems(find_ignored_types(contents, vhost)):
         warnings.append(f"{_describe(finding)} The component declares the stated type, which a broker may not have.")
     if temporary := [queue.name for queue in vhost.queues.values() if queue.auto_delete]:

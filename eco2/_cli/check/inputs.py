@@ -15,6 +15,7 @@ from eco2._routing.files import InputError, read_file, read_stream
 from eco2._routing.json_file import Entry, parse_json
 from eco2._routing.objects import format_names
 from eco2._routing.series import Series
+from eco2._routing.unknown_sections import find_unknown_sections
 
 _STANDARD_INPUT = "-"
 _JSON_START = re.compile(r'\s*(\[|/[/*]|\{\s*["}/]|\Z)')
@@ -70,6 +71,7 @@ def _is_json(path: str, text: str) -> bool:
 def _check_definitions(results: Results, file: DefinitionsFile, series: Series | None) -> bool:
     """Returns whether the file has a topology."""
     before = len(results.vhosts)
+    results.problems += find_unknown_sections(file.root)
     for name in sorted(file.vhost_names) or [file.original_vhost]:
         contents = VhostContents(file, name)
         vhost = build_model(contents, series)
