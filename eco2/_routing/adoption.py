@@ -51,4 +51,4 @@ def _follow_internal_exchanges(contents: VhostContents, vhost: VhostModel) -> Pr
 
 
 def _describe(finding: Finding) -> str:
-    return f"{finding.subject.origin.place}: {finding.text}. {finding.cause.fix}."
+    return f"{finding.subject.origin.place}: {finding.text}. {finding.fix}."

@@ -35,6 +35,10 @@ class Finding:
         return self.problems[0].doubt
 
     @property
+    def fix(self) -> str:
+        return self.problems[0].fix
+
+    @property
     def is_certain(self) -> bool:
         return not self.doubt
 

@@ -55,7 +55,7 @@ def _check_policies(vhost: VhostModel, keepers: set[Queue]) -> Problems:
                 yield from _check_overridden(vhost, keepers, target, policy, winner, is_used=policy in applied)
     named = {policy: target for target in vhost.destinations for policy in vhost.policies_by_name[target.name]}
     for policy in vhost.list_objects(Policy):
-        if policy.apply_to in APPLY_TO and compile_pattern(policy.pattern):
+        if policy.apply_to in APPLY_TO and compile_pattern(policy.pattern) and policy not in vhost.slow_policies:
             yield from (
                 _check_scope(vhost, policy) if policy in matched else _explain_unused(vhost, policy, named.get(policy))
             )

@@ -3,13 +3,14 @@
 from .causes import Cause
 from .dead_ends import list_dead_ends
 from .ignored import INTENDED
-from .objects import Destination, Problem, Problems, Queue
+from .objects import Destination, Problem, Problems, Queue, format_names
 from .settings import CLASSIC, STREAM
 from .traffic import Traffic
 from .unused_routes import find_unused_routes
 from .vhost import BUILT_IN, VhostModel
 
 CHECKED_BY_HAND = "you have checked them yourself"
+SIMPLIFY = "Simplify the pattern, for example by removing a repetition inside a repetition"
 _SHORTEST_RETENTION = 3_600_000
 """A shorter TTL on a queue of dead letters suggests a retry delay."""
 
@@ -53,6 +54,10 @@ def _find_unchecked(traffic: Traffic) -> Problems:
     for policy in traffic.vhost.unreadable_policies:
         text = "its routes were not checked, because its pattern has an unsupported syntax"
         yield Problem(Cause.NOT_CHECKED, policy, text, CHECKED_BY_HAND)
+    for policy, targets in traffic.vhost.slow_policies.items():
+        names = format_names([target.name for target in targets])
+        text = f"its routes were not checked, because its pattern takes too long on {names}"
+        yield Problem(Cause.NOT_CHECKED, policy, text, CHECKED_BY_HAND, own_fix=SIMPLIFY)
     for exchange in traffic.router.list_incomplete_exchanges():
         text = f"{exchange.name} has too many overlapping patterns, so some keys that match several were not followed"
         subject = traffic.vhost.bindings[exchange.name][0] if exchange.name in BUILT_IN else exchange

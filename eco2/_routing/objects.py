@@ -8,8 +8,11 @@ from functools import cache
 from typing import Any
 
 from .causes import Cause
+from .patterns import search
 
 MOST_NAMES = 3
+_MOST_SLOW_NAMES = 10
+"""After this many, a pattern counts as too slow for all further names."""
 _EXACT = re.compile(r"\^(?:[\w.:/-]|\\\W)+\$")
 _LITERAL = re.compile(r"\^((?:[\w:/-]|\\\W)+)\$")
 _ONLY_PCRE = re.compile(r"\\[CEGHKNPQRVXceghkopz]|\\x\{|\[:\^?\w+:\]|\(\*[A-Z]|\(\?[<'|&R\d]|.\(\?[a-zA-Z-]+\)")
@@ -86,13 +89,25 @@ class Policy(Declared):
     def is_for_one_name(self) -> bool:
         return bool(_EXACT.fullmatch(self.pattern))
 
-    def select(self, names: Collection[str]) -> list[str]:
-        """Returns the names that the pattern matches. A literal one is looked up, as each queue may have its own."""
+    def select(self, names: Collection[str]) -> dict[str, bool]:
+        """Maps the names that the pattern matches to True, and those for which it takes too long to False.
+
+        A literal pattern is looked up, because each queue may have its own policy.
+        """
         if literal := _LITERAL.fullmatch(self.pattern):
             name = re.sub(r"\\(.)", r"\1", literal[1])
-            return [name] if name in names else []
+            return {name: True} if name in names else {}
         pattern = compile_pattern(self.pattern)
-        return list(filter(pattern.search, names)) if pattern else []
+        if not pattern:
+            return {}
+        found: dict[str, bool] = {}
+        failures = 0
+        for name in names:
+            result = search(pattern, name) if failures < _MOST_SLOW_NAMES else None
+            failures += result is None
+            if result is not False:
+                found[name] = bool(result)
+        return found
 
 
 @dataclass(frozen=True)
@@ -113,6 +128,12 @@ class Problem:
     """Whether it is certain only because the subject's declaration must list the exchanges of others."""
     depends_on_broker: bool = False
     """Whether it is reported because the broker differs, or may differ, from RabbitMQ 4.2 with its defaults."""
+    own_fix: str = ""
+    """Replaces the fix of its cause."""
+
+    @property
+    def fix(self) -> str:
+        return self.own_fix or self.cause.fix
 
     @property
     def name(self) -> str:
@@ -124,7 +145,8 @@ class Problem:
 
     @property
     def group(self) -> Hashable:
-        return self.scope, self.cause, self.root or self.text, self.doubt, self.is_strict, self.depends_on_broker
+        verdict = self.doubt, self.fix, self.is_strict, self.depends_on_broker
+        return self.scope, self.cause, self.root or self.text, verdict
 
 
 Problems = Iterator[Problem]
@@ -143,7 +165,7 @@ def compile_pattern(pattern: str) -> re.Pattern[str] | None:
     try:
         with warnings.catch_warnings(action="error"):
             return re.compile(pattern, re.ASCII)
-    except (re.error, OverflowError, FutureWarning):
+    except (re.error, OverflowError, RecursionError, FutureWarning):
         return None
 
 

@@ -84,9 +84,24 @@ class VhostModel:
         unread = (policy for policy in self.list_objects(Policy) if not compile_pattern(policy.pattern))
         return [policy for policy in unread if not is_invalid_pattern(policy.pattern)]
 
+    @cached_property
+    def slow_policies(self) -> Mapping[Policy, list[Destination]]:
+        """The targets for which each pattern takes too long. The model does not apply the policy to them."""
+        found = defaultdict(list)
+        for policy, names in self._selections.items():
+            for target in () if all(names.values()) else self.destinations:
+                if names.get(target.name) is False and self.get_type(target) in APPLY_TO.get(policy.apply_to, ()):
+                    found[policy].append(target)
+        return dict(found)
+
+    @cached_property
+    def _selections(self) -> Mapping[Policy, Mapping[str, bool]]:
+        names = dict.fromkeys(target.name for target in self.destinations)
+        return {policy: policy.select(names) for policy in self.list_objects(Policy)}
+
     @property
     def is_complete(self) -> bool:
-        return not self.has_unread_objects and not self.unreadable_policies
+        return not (self.has_unread_objects or self.unreadable_policies or self.slow_policies)
 
     def get_type(self, target: Destination) -> str:
         if isinstance(target, Exchange):
@@ -104,8 +119,9 @@ class VhostModel:
         """The policies whose patterns match each name, with the highest priority first."""
         found: dict[str, list[Policy]] = {target.name: [] for target in self.destinations}
         for policy in sorted(self.list_objects(Policy), key=lambda policy: -policy.priority):
-            for name in policy.select(found):
-                found[name].append(policy)
+            for name, matches in self._selections[policy].items():
+                if matches:
+                    found[name].append(policy)
         return found
 
     def list_matching_policies(self, target: Destination, *, is_operator: bool = False) -> list[Policy]:

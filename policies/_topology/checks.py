@@ -54,7 +54,7 @@ def find_loops(stack: Stack, topologies: _Topologies = None) -> Problems:
 
 
 def format_finding(finding: Finding) -> str:
-    fix = finding.cause.fix
+    fix = finding.fix
     if finding.is_certain:
         return f"{finding.text}. {fix}"
     return f"{finding.text}. Undecided: this is fine if {finding.doubt}. Otherwise, {fix[0].lower()}{fix[1:]}"

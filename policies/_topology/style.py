@@ -19,7 +19,7 @@ def list_styled(stack: Stack) -> Iterator[DeclaredVhost]:
     """Yields the vhosts that follow the style, unless their routes are unknown, which forbid-message-loss reports."""
     for topology in read_topologies(stack).values():
         unread = (*topology.unread, *(policy.origin for policy in topology.vhost.unreadable_policies))
-        is_known = not any(resource.has_queue_style for resource in unread)
+        is_known = not topology.vhost.slow_policies and not any(resource.has_queue_style for resource in unread)
         if is_known and any(resource.has_queue_style for resource in topology.resources):
             if None in topology.location:
                 UNKNOWN.record_use()

@@ -55,7 +55,7 @@ def _format_finding(finding: Finding, *, shows_vhost: bool) -> Iterator[str]:
     yield f"  Problem: {finding.text}."
     if finding.doubt:
         yield f"  Fine if: {finding.doubt}."
-    yield f"  Fix: {finding.cause.fix}."
+    yield f"  Fix: {finding.fix}."
     yield ""
 
 

@@ -14,6 +14,7 @@ from eco2._cli.doctor.snapshot import join_names, namespaced_name
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._engine.kubectl import Object, namespace_of
 from eco2._routing.objects import Exchange, Policy, Queue, compile_pattern
+from eco2._routing.patterns import search
 from eco2._routing.series import parse_series
 from eco2._routing.vhost import VhostModel
 
@@ -220,7 +221,7 @@ def _may_bind(rights: Object, binding: Object) -> bool:
 
     def permits(right: str, name: str) -> bool:
         pattern = compile_pattern(rights[right] or "^$")
-        return bool(pattern and pattern.search(name))
+        return bool(pattern and search(pattern, name))
 
     is_in_vhost = bool(rights["vhost"] == binding["vhost"])
     return is_in_vhost and permits("read", binding["source"]) and permits("write", binding["destination"])

@@ -5,6 +5,7 @@ import re
 from eco2._cli.preview.differences import Difference, get_value_at_path, list_added_values
 from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
+from eco2._routing.patterns import search
 
 _WORDS = Names(
     backups="backup backups snapshot snapshots recovery versioning synchronous",
@@ -89,7 +90,7 @@ def _matches_only_new_queues(policy: Step, stack: list[Step]) -> bool:
         for step in stack
         if step.kind == "rabbitmq.com/Queue"
         and get_value_at_path(step.new, "spec.vhost") == vhost
-        and pattern.search(str(get_value_at_path(step.new, "spec.name")))
+        and search(pattern, str(get_value_at_path(step.new, "spec.name"))) is not False
     }
     return operations == {"create"}
 

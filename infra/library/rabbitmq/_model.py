@@ -4,9 +4,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from eco2._routing import objects
 from eco2._routing.diagram import draw_vhost
+from eco2._routing.losses import SIMPLIFY
 from eco2._routing.settings import APPLY_TO
 from eco2._routing.vhost import VhostModel
 
+from .._errors import warn_once
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 
 QUEUE_TARGETS = {"quorum": "quorum_queues", "classic": "classic_queues", "stream": "streams"}
@@ -15,15 +17,21 @@ POLICY_TARGETS = (*QUEUE_TARGETS.values(), "queues", "exchanges", "all")
 
 
 def find_policy(policies: Iterable[Policy], item: Queue | Exchange) -> Policy | None:
-    """Returns the policy that the broker applies. It skips unreadable patterns."""
+    """Returns the policy that the broker applies. It skips patterns that are unreadable or take too long."""
     target = _convert_destination(item)
     applied = VhostModel(objects=[target, *map(_convert_policy, filter(_is_readable, policies))]).find_policy(target)
     return applied.origin if applied else None
 
 
 def list_policy_targets(definitions: Definitions) -> Iterator[tuple[Policy, Queue | Exchange]]:
-    """Pairs each policy with everything that it may match. An unreadable pattern may match any name."""
+    """Pairs each policy with everything that it may match. An unreadable pattern may match any name.
+
+    It warns about a pattern that takes too long.
+    """
     vhost = _build_model(definitions)
+    for slow, targets in vhost.slow_policies.items():
+        warn_once(f"The policy {slow.name!r} was not checked, because its pattern takes too long. {SIMPLIFY}.")
+        yield from ((slow.origin, target.origin) for target in targets if target.origin)
     unreadable = [policy for policy in definitions.policies if not _is_readable(policy)]
     for target in vhost.list_objects(objects.Destination):
         matching = [policy.origin for policy in vhost.list_matching_policies(target)]

@@ -231,6 +231,12 @@ def test_ignored_limit_gets_a_warning(program, message: str, warnings: list[str]
     assert [message in warning for warning in warnings] == [True]
 
 
+def test_pattern_that_takes_too_long_gets_a_warning(warnings: list[str]) -> None:
+    slow = Policy(name="slow", pattern=r"^(\w+\.?)+\.dlq$", priority=200, definition={"max-length": 5})
+    record(lambda: shop(Queue(name="notifications_for_customers_in_the_european_union"), policies=[slow]))
+    assert ["'slow' was not checked" in warning for warning in warnings] == [True]
+
+
 def test_policy_that_the_broker_ignores_does_not_compete(warnings: list[str]) -> None:
     classic_only = Policy(name="lazy", pattern=".*", apply_to="queues", definition={"queue-mode": "lazy"}, priority=100)
     stack = record(lambda: shop(policies=[classic_only]))
