@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from unicodedata import normalize
 
+from eco2._cli.check.object_names import find_invalid_names, separate_repeated
 from eco2._cli.check.report import Results, Scope
 from eco2._routing.json_file import Entry, check_values
 from eco2._routing.series import NEWEST, Series
@@ -42,7 +43,9 @@ def _check_kind(document: Entry) -> None:
 
 def check_manifests(results: Results, manifests: Sequence[Entry], series: Series | None) -> None:
     namespace = _guess_namespace(manifests)
-    stack = Stack(tuple(_Manifest(entry, namespace) for entry in manifests))
+    resources, repeated = separate_repeated(_Manifest(entry, namespace) for entry in manifests)
+    results.problems += [*repeated, *find_invalid_names(resources)]
+    stack = Stack(tuple(resources))
     topologies = {
         location: _FileTopology(
             location, found.resources, found.broker, may_have_more=bool(results.errors), series=series
@@ -74,7 +77,8 @@ class _Manifest(Resource):
         metadata = entry.get("metadata", dict, {})
         fields = entry.fields | {"metadata": metadata | {"namespace": metadata.get("namespace") or namespace}}
         urn = f"urn:pulumi:check::check::{token}::{entry.position}{entry.place}"
-        super().__init__(token, "unnamed", urn, Properties(lambda: (fields, frozenset())))
+        name = str(metadata.get("name") or metadata.get("generateName") or "unnamed")
+        super().__init__(token, name, urn, Properties(lambda: (fields, frozenset())))
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
