@@ -109,7 +109,9 @@ def _find_conflicts(items: Sequence[Destination | Policy]) -> Problems:
     for item in items:
         first = by_name[item.name]
         if vars(replace(item, origin=None)) != vars(replace(first, origin=None)):
-            text = f"line {first.origin.position.line} declares {item.name} differently, and the broker keeps only one"
+            file, line = first.origin.position
+            place = f"line {line}" if file == item.origin.position.file else f"{file}:{line}"
+            text = f"{place} declares {item.name} differently, and the broker keeps only one"
             yield Problem(Cause.DUPLICATE, item, text)
 
 
