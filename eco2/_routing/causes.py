@@ -21,6 +21,8 @@ class Cause(Enum):
     MISSING_VHOST = "Correct the name, or declare the vhost"
     MISSING_FIELD = "Add the field"
     DUPLICATE = "Declare it once, or give each its own name"
+    LOAD_ORDER = "Move the declaration to an earlier file, or rename the files"
+    LOAD_FOLDER = "Move it out of the folder"
 
     # The broker accepts a declaration, but does not apply it.
     UNSUPPORTED_POLICY = "Remove that key, or write a separate policy for each queue type"
@@ -50,6 +52,7 @@ class Cause(Enum):
 
     # The model cannot tell.
     NOT_CHECKED = "Test this part on a broker"
+    NOT_READ = "Pipe the rendered or decrypted files to `eco2 check -`, and accept this finding"
 
     @property
     def id(self) -> str:

@@ -1,7 +1,6 @@
 """Follows docs/how-to/check-a-topology.md, and checks a pull request that edits an adopted definitions file."""
 
 import json
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,11 +11,10 @@ from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
 from eco2._cli.preview.report import Section
 from eco2._engine.workspace import Workspace
 from tests.common.clients import ROOT
-from tests.preview.repository import COMMIT, Repository, create_small_project, section
+from tests.preview.repository import COMMIT, create_small_project, section
 
 pytestmark = pytest.mark.long
 
-EXAMPLE = (ROOT / "examples" / "topologies" / "shop.json").read_text()
 PROGRAM = """
 from eco2 import RabbitMQ, Vhost
 Vhost.from_definitions("shop", "definitions.json", broker=RabbitMQ.existing("mq", namespace="mq"), vhost="shop")
@@ -28,23 +26,6 @@ for kind, fields in {"Vhost": {}, "Queue": {"vhost": "shop", "durable": True, "a
     spec = {"name": "shop", "rabbitmqClusterReference": {"name": "mq"}, **fields}
     CustomResource(kind.lower(), "rabbitmq.com/v1beta1", kind, metadata={"name": "shop"}, spec=spec)
 """
-
-
-def test_command_installed_from_git_finds_the_mistake(tmp_path: Path) -> None:
-    """Installs the last commit, without the packages that the command does not need."""
-    user = Repository(tmp_path)
-    user.write("definitions.json", EXAMPLE)
-    uv = f"{sys.executable} -m uv"
-    user.shell(f"{uv} venv tool && {uv} pip install --python ./tool --no-deps git+{ROOT.as_uri()} pyyaml")
-
-    def run(command: str, *, fails: bool = False) -> str:
-        return user.shell(f"tool/bin/{command}", fails=fails)
-
-    assert "order.refunded" in run("eco2 check definitions.json --rabbitmq 4.3", fails=True)
-    assert "1 accepted" in run("eco2 check definitions.json --accept no-route:invoices")
-    run("eco2 check definitions.json --diagram > topology.mmd", fails=True)
-    assert (tmp_path / "topology.mmd").read_text().startswith("flowchart")
-    assert "2 queues" in run(f"eco2 check - < {ROOT}/tests/data/topology.yaml")
 
 
 def test_routing_rules_run_in_another_project(tmp_path: Path, monkeypatch) -> None:

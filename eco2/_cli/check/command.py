@@ -6,14 +6,15 @@ from argparse import Namespace
 
 from eco2._base.console import replace_control_characters, say, say_to_stderr
 from eco2._cli.check.acceptance import Acceptances
+from eco2._cli.check.formats import FORMATS
 from eco2._cli.check.inputs import check_inputs
-from eco2._cli.check.report import Results, format_report
+from eco2._cli.check.report import Report
+from eco2._cli.check.results import Failure, Results
 from eco2._routing.diagram import draw_vhosts
 from eco2._routing.files import InputError
-from eco2._routing.findings import group_problems
 from eco2._routing.series import NEWEST, Series, parse_series
 
-_MISTAKE = 1
+_FAILED = 1
 _BAD_INPUT = 2
 
 
@@ -21,19 +22,21 @@ def check_files(arguments: Namespace) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):
         # A name can have characters that the output's encoding lacks.
         sys.stdout.reconfigure(errors="backslashreplace")
+    report = _make_report(arguments)
+    _print_report(report, arguments.format, has_diagram=arguments.diagram)
+    if report.results.errors:
+        return _BAD_INPUT
+    return _FAILED if report.totals["mistakes"] or (arguments.strict and report.records) else 0
+
+
+def _make_report(arguments: Namespace) -> Report:
     try:
         series = _parse_series_option(arguments.rabbitmq)
         accepted = Acceptances.read(arguments.accept, arguments.accept_file)
+        results = check_inputs(arguments.files, arguments.exclude, series)
     except InputError as error:
-        say_to_stderr(f"error: {error}")
-        return _BAD_INPUT
-    results = check_inputs(arguments.files, series)
-    has_mistakes = bool(results.vhosts) and _print_results(results, accepted, has_diagram=arguments.diagram)
-    for message in results.errors:
-        say_to_stderr(f"error: {replace_control_characters(message)}")
-    if results.errors:
-        return _BAD_INPUT
-    return _MISTAKE if has_mistakes else 0
+        return Report(Results(errors=[Failure("", str(error))]), Acceptances([]))
+    return Report(results, accepted, has_chosen_series=bool(series))
 
 
 def _parse_series_option(text: str | None) -> Series | None:
@@ -44,14 +47,12 @@ def _parse_series_option(text: str | None) -> Series | None:
     return series
 
 
-def _print_results(results: Results, accepted: Acceptances, *, has_diagram: bool) -> bool:
-    """Returns whether a certain mistake remains."""
-    findings = group_problems(problem for problem in results.problems if not accepted.covers(problem))
-    accepted_count = len(group_problems(filter(accepted.covers, results.problems)))
-    results.notes += [f"{text} is accepted, but was not found." for text in accepted.list_unused(results.problems)]
+def _print_report(report: Report, format_name: str, *, has_diagram: bool) -> None:
     write = say_to_stderr if has_diagram else say
-    for line in format_report(results, findings, accepted_count):
-        write(replace_control_characters(line))
-    if has_diagram:
-        sys.stdout.write(draw_vhosts(results.vhosts))
-    return any(finding.is_certain for finding in findings)
+    for line in FORMATS[format_name](report):
+        write(line)
+    if has_diagram and report.results.vhosts:
+        sys.stdout.write(draw_vhosts(report.results.vhosts))
+    if format_name == "text":
+        for error in report.results.errors:
+            say_to_stderr(f"error: {replace_control_characters(str(error))}")

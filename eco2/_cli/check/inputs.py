@@ -1,82 +1,170 @@
-"""Recognises the format of each file, and passes it to the checks for that format."""
+"""Reads the files and folders that the user names, and checks each topology in them."""
 
-import re
-import sys
-from collections.abc import Sequence
-from dataclasses import replace
-from importlib.util import find_spec
+import os
+from bisect import bisect
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from eco2._cli.check.manifests import check_manifests, list_manifests
-from eco2._cli.check.report import Results, Scope
-from eco2._routing.definitions_checks import build_model, find_problems
-from eco2._routing.definitions_file import DefinitionsFile, VhostContents, is_definitions
-from eco2._routing.files import InputError, read_file, read_stream
-from eco2._routing.json_file import Entry, parse_json
-from eco2._routing.objects import format_names
+from eco2._cli.check.contents import Contents
+from eco2._cli.check.definitions import Load, check_load
+from eco2._cli.check.deployments import Deployment, check_deployment, convert_build, group_files
+from eco2._cli.check.folders import is_excluded, list_files, list_load_folder
+from eco2._cli.check.kustomize import FILE_NAMES, Builder, Kustomization, find_kustomization
+from eco2._cli.check.loads import list_loads
+from eco2._cli.check.reader import Reader, TooMuchInput
+from eco2._cli.check.results import STANDARD_INPUT, Failure, Place, Results, report_unread
+from eco2._routing.causes import Cause
+from eco2._routing.files import InputError, Position
+from eco2._routing.objects import Declared, Problem, format_names
 from eco2._routing.series import Series
-from eco2._routing.unknown_sections import find_unknown_sections
 
-_STANDARD_INPUT = "-"
-_JSON_START = re.compile(r'\s*(\[|/[/*]|\{\s*["}/]|\Z)')
-"""Empty input counts as JSON, where it is an error: the command before the pipe has probably failed."""
-_NO_TOPOLOGY = "no exchange, queue, binding or policy"
+_NO_TOPOLOGY = "found no exchange, queue, binding or policy"
+_PATCH_DEPTH = 3
+"""How many folders above a named file are searched for a kustomization that lists it as a patch."""
 
 
-def check_inputs(paths: Sequence[str], series: Series | None) -> Results:
+def check_inputs(paths: Sequence[str], excluded: Sequence[str], series: Series | None) -> Results:
     """An unreadable file does not stop the check of the others."""
-    results = Results()
-    manifests = []
-    empty = []
-    names = {path: "<stdin>" if path == _STANDARD_INPUT else path for path in paths}
-    for path, name in names.items():
-        try:
-            content = _read(path, name)
-            if isinstance(content, DefinitionsFile):
-                has_topology = _check_definitions(results, content, series)
-            else:
-                has_topology = bool(content)
-                manifests += content
-            if not has_topology:
-                empty.append(name)
-        except InputError as error:
-            results.errors.append(f"{name}: {error}")
-    check_manifests(results, manifests, series)
+    names = list(dict.fromkeys(STANDARD_INPUT if path == "-" else path for path in paths))
+    run = _Run(excluded, series)
+    try:
+        run.read(names)
+        run.check()
+    except TooMuchInput as error:
+        raise InputError(str(error)) from None
+    results = run.results
     if not results.vhosts and not results.errors:
         expected = "Pass RabbitMQ's definitions as JSON, or the topology operator's objects"
-        results.errors.append(f"{format_names(list(names.values()))}: found {_NO_TOPOLOGY}. {expected}.")
-    elif empty:
-        results.notes.append(f"found {_NO_TOPOLOGY} in {format_names(empty)}.")
+        results.errors.append(Failure("", f"{format_names(names)}: {_NO_TOPOLOGY}. {expected}."))
     return results
 
 
-def _read(path: str, name: str) -> DefinitionsFile | list[Entry]:
-    """Returns a definitions file, or the objects of RabbitMQ's operators."""
-    text = read_stream(sys.stdin.buffer) if path == _STANDARD_INPUT else read_file(Path(path))
-    if _is_json(path, text):
-        root = parse_json(text, name)
-        return DefinitionsFile(root) if is_definitions(root) else list(list_manifests([root]))
-    if not find_spec("yaml"):
-        raise InputError("the file is not JSON, and YAML needs PyYAML. Run: python3 -m pip install pyyaml")
-    from eco2._cli.check.yaml_file import parse_yaml
+class _Run:
+    def __init__(self, excluded: Sequence[str], series: Series | None) -> None:
+        self.results = Results()
+        self._excluded = excluded
+        self._series = series
+        self._reader = Reader(self.results)
+        self._builder = Builder(self._reader)
+        self._named: set[str] = set()
+        self._used: set[str] = set()
+        """The files that contribute to a topology. Both sets have absolute paths."""
 
-    return list(list_manifests(parse_yaml(text, name)))
+    def read(self, names: Sequence[str]) -> None:
+        folders = list(filter(os.path.isdir, names))
+        for name in names:
+            if is_excluded(name, self._excluded):
+                self.results.skipped[name] = "excluded"
+            elif name not in folders:
+                self._named.add(os.path.abspath(name))
+                self._reader.read(name, is_named=True)
+        for folder in folders:
+            for name in list_files(folder, self._excluded, self.results):
+                self._reader.read(name)
+        files = self._reader.files.values()
+        for folder in sorted({os.path.dirname(file.name) for file in files if _is_definitions_file(file)}):
+            self._read_load_folder(folder)
+
+    def _read_load_folder(self, folder: str) -> None:
+        """The broker loads every entry of the folder, whatever its name, and skips only empty files."""
+        for name in list_load_folder(folder):
+            is_file = os.path.isfile(name)
+            if is_excluded(name, self._excluded) or (is_file and not os.path.getsize(name)):
+                continue
+            if is_file and name.lower().endswith(".json"):
+                self._reader.read(name, is_named=True)
+            elif not is_file or not self._reader.read(name).parts:
+                subject = Declared(origin=Place(Position(name, 1), os.path.basename(name)))
+                text = "it is not JSON, so a broker that loads this folder does not start"
+                doubt = "it is not copied to the broker"
+                self.results.problems.append(Problem(Cause.LOAD_FOLDER, subject, text, doubt, target=name, scope=name))
+
+    def check(self) -> None:
+        deployments = self._build_kustomizations()
+        files = self._reader.files
+        incomplete = {os.path.dirname(path) for path in self._reader.failed}
+        deployments += self._group_manifests(incomplete)
+        for deployment in deployments:
+            check_deployment(self.results, deployment, self._series)
+        for load in list_loads(
+            [part for file in files.values() for part in file.parts], incomplete | self._reader.failed
+        ):
+            self._check_load(load, deployments)
+        for path, file in files.items():
+            if path not in self._used and path not in self._reader.failed:
+                reason = "cannot read the format of the queues in" if file.has_other_queues else f"{_NO_TOPOLOGY} in"
+                self.results.skipped.setdefault(file.name, reason)
+        self._name_templates()
+
+    def _build_kustomizations(self) -> list[Deployment]:
+        """A base is checked only as a part of the overlays that use it, because they may complete it."""
+        builds = {source: self._builder.build(source) for source in dict.fromkeys(self._list_kustomizations())}
+        included = {path for build in builds.values() for path in build.files}
+        deployments = []
+        for source, build in builds.items():
+            path = os.path.abspath(source.name)
+            has_objects = bool(build.items) or any(self._has_manifests(file) for file in build.files)
+            if path in included or not has_objects:
+                continue
+            self._used |= {path, *build.files}
+            if source.is_component or not build.items:
+                reason = "it changes RabbitMQ objects that are not among the files"
+                self.results.problems += build.gaps or [report_unread(source.entry.position, "the file", reason)]
+            else:
+                deployments.append(convert_build(self.results, source, build))
+        return deployments
+
+    def _has_manifests(self, path: str) -> bool:
+        return path in self._reader.files and bool(self._reader.files[path].manifests)
+
+    def _list_kustomizations(self) -> Iterator[Kustomization]:
+        """A named patch stands for its kustomization."""
+        for path, file in list(self._reader.files.items()):
+            if os.path.basename(path) in FILE_NAMES:
+                yield from filter(None, [self._builder.load(os.path.normpath(file.name))])
+            elif path in self._named and not _is_definitions_file(file):
+                folders = (os.path.join(os.path.dirname(file.name), *[os.pardir] * up) for up in range(_PATCH_DEPTH))
+                sources = map(self._builder.load, filter(None, map(find_kustomization, folders)))
+                yield from (source for source in sources if source and path in source.patch_files)
+
+    def _group_manifests(self, incomplete: set[str]) -> list[Deployment]:
+        """Returns the objects that no kustomization includes."""
+        files = {path: file for path, file in self._reader.files.items() if file.manifests and path not in self._used}
+        self._used |= files.keys()
+        unlisted = {path for path in files.keys() - self._named if find_kustomization(os.path.dirname(path))}
+        doubt = "the file is unused. The kustomization in its folder does not list it"
+        others = group_files(self.results, (files[path] for path in sorted(unlisted)), incomplete)
+        return [
+            *group_files(self.results, (file for path, file in files.items() if path not in unlisted), incomplete),
+            *(Deployment(other.name, other.manifests, doubt=doubt) for other in others),
+        ]
+
+    def _check_load(self, load: Load, deployments: Sequence[Deployment]) -> None:
+        paths = {os.path.abspath(part.root.position.file) for part in load.parts}
+        folders = set(map(os.path.dirname, paths))
+        external = {name for deployment in deployments if deployment.folders & folders for name in deployment.names}
+        try:
+            if check_load(self.results, load, self._series, external) or len(load.parts) > 1:
+                self._used |= paths
+        except InputError as error:
+            self._used |= paths
+            files = dict.fromkeys(part.root.position.file for part in load.parts)
+            self.results.errors.append(Failure(format_names(list(files)), str(error)))
+        if len(load.parts) > 1:
+            names = format_names([Path(part.name).name for part in load.parts])
+            place = os.path.dirname(load.parts[0].name) or load.parts[0].root.position.file
+            place = os.curdir if place == load.parts[0].name else place
+            self.results.notes.append(f"checked these in {place} as one topology: {names}.")
+
+    def _name_templates(self) -> None:
+        """A line of Helm's output is hard to find without the template that produced it."""
+        templates = {file.name: list(file.templates.items()) for file in self._reader.files.values() if file.templates}
+        for problem in self.results.problems:
+            file, line = problem.subject.origin.position
+            index = bisect(templates.get(file, []), line, key=lambda template: template[0])
+            if index and (template := templates[file][index - 1][1]):
+                self.results.sources.setdefault(problem, template)
 
 
-def _is_json(path: str, text: str) -> bool:
-    suffix = Path(path).suffix.lower()
-    return suffix == ".json" or (suffix not in (".yaml", ".yml") and bool(_JSON_START.match(text)))
-
-
-def _check_definitions(results: Results, file: DefinitionsFile, series: Series | None) -> bool:
-    """Returns whether the file has a topology."""
-    before = len(results.vhosts)
-    results.problems += find_unknown_sections(file.root)
-    for name in sorted(file.vhost_names) or [file.original_vhost]:
-        contents = VhostContents(file, name)
-        vhost = build_model(contents, series)
-        if vhost.objects:
-            results.vhosts.append((name, vhost))
-            scope = Scope(file, name)
-            results.problems += [replace(problem, scope=scope) for problem in find_problems(contents, vhost)]
-    return len(results.vhosts) > before
+def _is_definitions_file(file: Contents) -> bool:
+    return file.name != STANDARD_INPUT and any(part.name == file.name for part in file.parts)

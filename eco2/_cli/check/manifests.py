@@ -7,7 +7,7 @@ from functools import cached_property
 from unicodedata import normalize
 
 from eco2._cli.check.object_names import find_invalid_names, separate_repeated
-from eco2._cli.check.report import Results, Scope
+from eco2._cli.check.results import Results, Scope
 from eco2._routing.json_file import Entry, check_values
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
@@ -41,15 +41,15 @@ def _check_kind(document: Entry) -> None:
         raise document.make_error("kind", f"is {kind!r}, but must be {intended}")
 
 
-def check_manifests(results: Results, manifests: Sequence[Entry], series: Series | None) -> None:
+def check_manifests(
+    results: Results, manifests: Sequence[Entry], series: Series | None, *, may_have_more: bool
+) -> None:
     namespace = _guess_namespace(manifests)
     resources, repeated = separate_repeated(_Manifest(entry, namespace) for entry in manifests)
     results.problems += [*repeated, *find_invalid_names(resources)]
     stack = Stack(tuple(resources))
     topologies = {
-        location: _FileTopology(
-            location, found.resources, found.broker, may_have_more=bool(results.errors), series=series
-        )
+        location: _FileTopology(location, found.resources, found.broker, may_have_more=may_have_more, series=series)
         for location, found in read_topologies(stack).items()
     }
     problems = defaultdict(list)

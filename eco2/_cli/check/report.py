@@ -1,62 +1,137 @@
-"""Formats the findings, and a count of what was checked."""
+"""Turns the results into a report, which every output format prints."""
 
-from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 
-from eco2._cli.check.acceptance import identify
-from eco2._routing.findings import Finding
-from eco2._routing.objects import Binding, Declared, Destination, Exchange, Policy, Problem, Queue
-from eco2._routing.series import find_behaviour, format_series, is_modelled
-from eco2._routing.vhost import VhostModel
+from eco2._cli.check.acceptance import Acceptances, identify
+from eco2._cli.check.results import Results, Scope
+from eco2._routing.findings import Finding, group_problems
+from eco2._routing.objects import Binding, Declared, Destination, Exchange, Policy, Problem, Queue, format_names
+from eco2._routing.series import NEWEST, Series, find_behaviour, format_series, is_modelled
 
-
-class Scope(NamedTuple):
-    """Keeps the problems of different files, brokers and vhosts apart."""
-
-    source: Hashable
-    vhost: str
+MISTAKE = "mistake"
+ADVISORY = "advisory"
 
 
-@dataclass
-class Results:
-    vhosts: list[tuple[str, VhostModel]] = field(default_factory=list)
-    """The name and the model of each vhost."""
-    problems: list[Problem] = field(default_factory=list)
-    """The origin of each subject has a ``position``."""
-    notes: list[str] = field(default_factory=list)
-    errors: list[str] = field(default_factory=list)
-    """Why parts of the input were not checked."""
+@dataclass(frozen=True)
+class Record:
+    """A finding as it is printed. The JSON output has the same fields, so never rename one."""
+
+    file: str
+    line: int
+    level: str
+    id: str
+    cause: str
+    subject: str
+    vhost: str | None
+    problem: str
+    fine_if: str | None
+    fix: str
+    sources: tuple[str, ...] = field(compare=False)
 
 
-def format_report(results: Results, findings: Sequence[Finding], accepted_count: int) -> Iterator[str]:
-    shows_vhost = len({name for name, _ in results.vhosts}) > 1
-    for finding in sorted(findings, key=lambda finding: (not finding.is_certain, finding.subject.origin.position)):
-        yield from _format_finding(finding, shows_vhost=shows_vhost)
-    vhosts = [vhost for _, vhost in results.vhosts]
-    all_series = sorted({vhost.series for vhost in vhosts if vhost.series})
-    for series in all_series:
-        if not is_modelled(series):
-            closest = format_series(find_behaviour(series).series)
-            yield f"Note: the rules for {format_series(series)} are untested, and mostly those of {closest}."
-    yield from (f"Note: {note}" for note in results.notes)
-    yield f"Checked {_count_objects(vhosts)}, for {' and '.join(map(format_series, all_series))}."
-    mistakes = sum(finding.is_certain for finding in findings)
-    accepted = f", besides {accepted_count} accepted" if accepted_count else ""
-    yield f"Found {_count(mistakes, 'mistake')} and {_count(len(findings) - mistakes, 'advisory')}{accepted}."
+@dataclass(frozen=True)
+class Report:
+    results: Results
+    accepted: Acceptances
+    has_chosen_series: bool = False
+
+    @cached_property
+    def records(self) -> list[Record]:
+        return self._list_records(problem for problem in self.results.problems if not self.accepted.covers(problem))
+
+    @cached_property
+    def totals(self) -> dict[str, int]:
+        mistakes = sum(record.level == MISTAKE for record in self.records)
+        accepted = self._list_records(filter(self.accepted.covers, self.results.problems))
+        return {"mistakes": mistakes, "advisories": len(self.records) - mistakes, "accepted": len(accepted)}
+
+    @cached_property
+    def checked(self) -> dict[str, int]:
+        kinds = {"exchanges": Exchange, "queues": Queue, "bindings": Binding, "policies": Policy}
+        vhosts = [vhost for _, vhost in self.results.vhosts]
+        counts = {name: sum(len(vhost.list_objects(kind)) for vhost in vhosts) for name, kind in kinds.items()}
+        return counts | {"vhosts": len(vhosts)}
+
+    @cached_property
+    def series(self) -> list[Series]:
+        return sorted({vhost.series for _, vhost in self.results.vhosts if vhost.series})
+
+    @cached_property
+    def notes(self) -> list[str]:
+        notes = [*self._explain_series(), *dict.fromkeys(self.results.notes), *self._explain_skipped()]
+        unused = self.accepted.list_unused(self.results.problems) if self.results.vhosts else []
+        return notes + [f"{text} is accepted, but was not found." for text in unused]
+
+    def _explain_series(self) -> Iterator[str]:
+        for series in self.series:
+            if not is_modelled(series):
+                closest = format_series(find_behaviour(series).series)
+                yield f"the rules for {format_series(series)} are untested, and mostly those of {closest}."
+        if not self.has_chosen_series and any(not is_modelled(old) and old < NEWEST.series for old in self.series):
+            option = "--rabbitmq {}.{}".format(*NEWEST.series)
+            yield f"the files name that series. If your broker is newer, pass an option such as {option}."
+
+    def _explain_skipped(self) -> Iterator[str]:
+        names = defaultdict(list)
+        for name, reason in self.results.skipped.items():
+            names[reason].append(name)
+        return (f"{reason} {format_names(files)}." for reason, files in names.items())
+
+    def _list_records(self, problems: Iterable[Problem]) -> list[Record]:
+        """Lists a finding once, even if several environments share its file."""
+        sources: dict[Record, list[str]] = defaultdict(list)
+        for finding in group_problems(problems):
+            record = _make_record(finding, self.results.sources.get(finding.problems[0]))
+            sources[record] += record.sources
+        records = (replace(record, sources=tuple(dict.fromkeys(found))) for record, found in sources.items())
+        return sorted(records, key=lambda record: (record.level != MISTAKE, record.file, record.line))
+
+    def describe(self, record: Record) -> Sequence[str]:
+        """Returns the headline and the details of a finding."""
+        vhost = f" in vhost {record.vhost}" if record.vhost is not None and self._has_several_vhosts else ""
+        return [
+            f"{record.file}:{record.line}: {record.level}: {record.subject}{vhost} [{record.id}]",
+            *(f"  From: {source}." for source in record.sources),
+            f"  Problem: {record.problem}.",
+            *([f"  Fine if: {record.fine_if}."] if record.fine_if else []),
+            f"  Fix: {record.fix}.",
+        ]
+
+    @cached_property
+    def _has_several_vhosts(self) -> bool:
+        return len({name for name, _ in self.results.vhosts}) > 1
+
+    def summarize(self) -> Iterator[str]:
+        """Yields nothing if nothing was checked, which must not look like a clean result."""
+        if not self.results.vhosts:
+            return
+        *others, last, vhosts = (_count(number, noun) for noun, number in self.checked.items())
+        series = " and ".join(map(format_series, self.series))
+        yield f"Checked {', '.join(others)} and {last} in {vhosts}, for {series}."
+        found = " and ".join(_count(self.totals[noun], noun) for noun in ("mistakes", "advisories"))
+        accepted = f", besides {self.totals['accepted']} accepted" if self.totals["accepted"] else ""
+        yield f"Found {found}{accepted}."
 
 
-def _format_finding(finding: Finding, *, shows_vhost: bool) -> Iterator[str]:
+def _make_record(finding: Finding, source: str | None) -> Record:
+    first = finding.problems[0]
     file, line = finding.subject.origin.position
-    scope = finding.problems[0].scope
-    level = "mistake" if finding.is_certain else "advisory"
-    vhost = f" in vhost {scope.vhost}" if shows_vhost and isinstance(scope, Scope) else ""
-    yield f"{file}:{line}: {level}: {_describe_subject(finding.subject)}{vhost} [{identify(finding.problems[0])}]"
-    yield f"  Problem: {finding.text}."
-    if finding.doubt:
-        yield f"  Fine if: {finding.doubt}."
-    yield f"  Fix: {finding.fix}."
-    yield ""
+    return Record(
+        file=file,
+        line=line,
+        level=MISTAKE if finding.is_certain else ADVISORY,
+        id=identify(first),
+        cause=finding.cause.id,
+        subject=_describe_subject(finding.subject),
+        vhost=first.scope.vhost if isinstance(first.scope, Scope) else None,
+        problem=finding.text,
+        fine_if=finding.doubt or None,
+        fix=finding.fix,
+        sources=(source,) if source else (),
+    )
 
 
 def _describe_subject(subject: Declared) -> str:
@@ -68,14 +143,6 @@ def _describe_subject(subject: Declared) -> str:
     return str(subject.origin.title)
 
 
-def _count_objects(vhosts: Sequence[VhostModel]) -> str:
-    *others, last = (
-        _count(sum(len(vhost.list_objects(kind)) for vhost in vhosts), kind.__name__.lower())
-        for kind in (Exchange, Queue, Binding, Policy)
-    )
-    return f"{', '.join(others)} and {last} in {_count(len(vhosts), 'vhost')}"
-
-
-def _count(number: int, noun: str) -> str:
-    plural = f"{noun[:-1]}ies" if noun.endswith("y") else f"{noun}s"
-    return f"{number} {noun if number == 1 else plural}"
+def _count(number: int, plural: str) -> str:
+    singular = f"{plural[:-3]}y" if plural.endswith("ies") else plural[:-1]
+    return f"{number} {singular if number == 1 else plural}"

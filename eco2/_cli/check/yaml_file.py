@@ -1,19 +1,20 @@
 """Parses YAML as Kubernetes does, and remembers the line of each mapping. Errors never quote a value."""
 
 import re
-from collections.abc import Iterator
 from typing import Any
 
 import yaml
 from yaml.constructor import SafeConstructor
 
+from eco2._cli.check.documents import Documents, Span
 from eco2._routing.files import InputError, Position
-from eco2._routing.json_file import Entry, parse_number
+from eco2._routing.json_file import parse_number
 from infra.library._yaml import SafeLoader
 
 _DEEPEST = 100
 _MOST_VALUES = 1_000_000
 """Aliases can multiply a small file."""
+_LONG_STRING = 10
 _TAG = "tag:yaml.org,2002:"
 _EXPONENT = re.compile(r"[-+]?\d+(\.\d*)?[eE][-+]?\d+")
 _TEMPLATE = "this looks like a template. Render it first, for example with `helm template`"
@@ -25,19 +26,17 @@ _COMMON_FAULTS = {
 }
 
 
-def parse_yaml(text: str, file: str) -> Iterator[Entry]:
-    """Yields the documents that are mappings."""
+def parse_yaml(text: str, file: str) -> Documents:
     converter = _Converter(file)
     try:
         _check_depth(text)
-        for node in yaml.compose_all(text, SafeLoader):
-            if isinstance(node, yaml.MappingNode):
-                yield Entry("", converter.convert(node), converter.positions)
+        values = list(map(converter.convert, yaml.compose_all(text, SafeLoader)))
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         raise InputError(f"line {line}: {_explain(error, text.splitlines()[max(line - 2, 0) : line])}.") from None
     except yaml.YAMLError:
         raise InputError("the file has a control character, so it is neither JSON nor YAML.") from None
+    return Documents(values, converter.positions, converter.spans)
 
 
 def _explain(error: yaml.MarkedYAMLError, nearby_lines: list[str]) -> str:
@@ -63,6 +62,7 @@ class _Converter:
 
     def __init__(self, file: str) -> None:
         self.positions: dict[int, Position] = {}
+        self.spans: dict[int, Span] = {}
         self._file = file
         self._count = 0
 
@@ -71,6 +71,8 @@ class _Converter:
         if self._count > _MOST_VALUES or depth > _DEEPEST:
             raise _make_error(node, "the file is too large once its aliases are expanded")
         if isinstance(node, yaml.ScalarNode):
+            if len(node.value) >= _LONG_STRING:
+                self.spans[id(node.value)] = Span(node.start_mark.line + 1, node.end_mark.line + 1, node.style == "|")
             return _convert_scalar(node)
         if isinstance(node, yaml.SequenceNode):
             return [self.convert(item, depth + 1) for item in node.value]

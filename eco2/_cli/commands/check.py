@@ -1,8 +1,8 @@
 """Find lost messages in RabbitMQ definitions or operator YAML.
 
-Each definitions file is checked on its own, and the topology operator's objects in all files are checked together. The
-command needs no project, broker or network. It exits with 1 for a certain mistake, with 0 if there are at most
-advisories, and with 2 if the input is unreadable or has no topology.
+It reads files and folders, including kustomizations, and definitions in a ConfigMap, a Secret or a chart's values. It
+needs no project, broker or network. It exits with 1 for a certain mistake, with 0 if there are at most advisories, and
+with 2 if the input is unreadable or has no topology.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -14,7 +14,23 @@ EXAMPLE = "definitions.json --rabbitmq 4.3"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("files", nargs="+", metavar="FILE", help="a JSON or YAML file, or - for standard input")
+    parser.add_argument(
+        "files", nargs="+", metavar="PATH", help="a JSON or YAML file, a folder, or - for standard input"
+    )
+    parser.add_argument(
+        "--exclude",
+        action="append",
+        default=[],
+        metavar="PATTERN",
+        help="skip the files and folders with this name or path; it may contain *, and the option may be repeated",
+    )
+    parser.add_argument("--strict", action="store_true", help="also exit with 1 for an advisory")
+    parser.add_argument(
+        "--format",
+        choices=("text", "json", "github"),
+        default="text",
+        help="print text (the default), JSON, or the annotations of a GitHub workflow",
+    )
     parser.add_argument(
         "--rabbitmq",
         metavar="SERIES",

@@ -45,11 +45,12 @@ def test_json_may_repeat_a_comment_key() -> None:
 @given(VALUES)
 def test_yaml_round_trips(value) -> None:
     document = {"value": value, "alias": value}
-    assert [entry.fields for entry in parse_yaml(yaml.safe_dump(document), "file")] == [document]
+    assert parse_yaml(yaml.safe_dump(document), "file").values == [document]
 
 
 def test_yaml_has_only_json_types() -> None:
-    [entry] = parse_yaml("{a: 1e+06, b: '1e+06', c: 2026-01-01, 1: 1:30, d: !Ref x, <<: {a: 0, e: yes}}", "file")
+    text = "{a: 1e+06, b: '1e+06', c: 2026-01-01, 1: 1:30, d: !Ref x, <<: {a: 0, e: yes}}"
+    [entry] = parse_yaml(text, "file").entries
     assert entry.fields == {"a": 1_000_000, "b": "1e+06", "c": "2026-01-01", "1": "1:30", "d": "x", "e": True}
 
 

@@ -179,11 +179,10 @@ def test_unreadable_file_does_not_hide_the_findings_of_another(check) -> None:
         ('{"error": "not_authorized"}', [], "found no exchange, queue, binding or policy"),
         ('{"queues": [\n{}]}', [], "line 2: queues[0].name is missing"),
         ('{"queues": {{ queues }}}', [], "this looks like a template"),
-        (EXAMPLE, ["."], "this is a folder"),
         (EXAMPLE, ["--rabbitmq=latest"], "must be a release series"),
         (EXAMPLE, ["--accept=no-rout"], "Did you mean no-route?"),
     ],
-    ids=range(8),
+    ids=range(7),
 )
 def test_bad_input_exits_with_2_and_one_line(check, content: str, options: list[str], message: str) -> None:
     result = check(content, *options)

@@ -1,0 +1,64 @@
+"""Decides which definitions one broker loads together."""
+
+import os
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+
+from eco2._cli.check.alternatives import are_different_environments, combine, connect, count_if_most
+from eco2._cli.check.definitions import Load, Name, Part, list_route_exchanges
+from eco2._cli.check.folders import list_load_folder
+
+_DEFAULT_VHOST = Name("vhost", "", "/")
+
+
+def list_loads(parts: Iterable[Part], incomplete: Collection[Hashable]) -> Iterator[Load]:
+    """``incomplete`` has the folders in which a file was unreadable."""
+    folders = defaultdict(list)
+    for part in parts:
+        folders[part.folder].append(part)
+    for folder, members in folders.items():
+        members.sort(key=lambda part: os.path.basename(part.name))
+        if isinstance(folder, str) and list_load_folder(folder):
+            yield Load(members, has_unread_files=folder in incomplete)
+            continue
+        for group in _guess_groups(members):
+            is_numbered = all(os.path.basename(part.name)[:1].isdigit() for part in group)
+            is_fragment = not all(any(part.list_section("vhosts")) for part in group)
+            has_unread_files = folder in incomplete and (is_numbered or len(group) > 1) and is_fragment
+            yield Load(group, is_certain=is_numbered and is_fragment, has_unread_files=has_unread_files)
+
+
+def _guess_groups(parts: Sequence[Part]) -> list[list[Part]]:
+    """Joins the parts that need each other, unless they are alternatives."""
+    groups = {tuple(group): group for choice in combine(parts, _are_alternatives) for group in _connect(choice)}
+    joined = {part for group in groups if len(group) > 1 for part in group}
+    return [group for group in groups.values() if len(group) > 1 or group[0] not in joined]
+
+
+def _are_alternatives(first: Part, second: Part) -> bool:
+    differ = are_different_environments(first.environments, second.environments)
+    return differ or bool(count_if_most(first.queues, second.queues))
+
+
+def _connect(parts: Sequence[Part]) -> list[list[Part]]:
+    offers = {part: set(_list_offers(part)) for part in parts}
+    wishes = {part: set(_list_wishes(part)) - offers[part] for part in parts}
+    links = set().union(*offers.values()) & set().union(*wishes.values())
+    return connect(parts, lambda part: (offers[part] | wishes[part]) & links)
+
+
+def _list_offers(part: Part) -> Iterator[Name]:
+    # Most complete files declare the default vhost, so that does not make them part of anything.
+    yield from part.declared - ({_DEFAULT_VHOST} if part.queues else set())
+    yield from (Name("queues", queue.vhost, "") for queue in part.queues)
+    for fields in part.list_section("bindings"):
+        yield Name("bindings", str(fields.get("vhost") or ""), str(fields.get("source")))
+
+
+def _list_wishes(part: Part) -> Iterator[Name]:
+    yield from (use.name for use in part.needs)
+    for fields in part.list_section("policies"):
+        yield Name("queues", str(fields.get("vhost") or ""), "")
+    for section in ("exchanges", "queues", "policies"):
+        for fields in part.list_section(section):
+            yield from (name._replace(kind="bindings") for name in list_route_exchanges(fields))

@@ -1,0 +1,48 @@
+"""Handles what a template or a deployment script replaces, such as ``{{ .Values.name }}`` or ``${NAME}``."""
+
+import glob
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from fnmatch import fnmatchcase
+
+from eco2._routing.causes import Cause
+from eco2._routing.json_file import Entry
+from eco2._routing.objects import Problem, Problems
+from eco2._routing.vhost import VhostModel
+
+PLACEHOLDER = re.compile(r"\{\{[^{}\n]{1,500}\}\}|\$\{[^{}\n]{1,500}\}|\$\([\w.]{1,500}\)|<%=[^%\n]{1,500}%>")
+TEMPLATE = re.compile(r"\{\{|\{%|\$\{|<%")
+_STRING_OR_PLACEHOLDER = re.compile(rf'"(?:[^"\\\n]|\\.)*+"?|{PLACEHOLDER.pattern}')
+_DOUBT = "the placeholder gets a suitable value before the broker reads it"
+
+
+def quote_placeholders(text: str) -> str:
+    """Makes JSON of a template whose placeholders stand only for values."""
+    text = PLACEHOLDER.sub(lambda match: re.sub(r'["\\]', "'", match[0]), text)
+    return _STRING_OR_PLACEHOLDER.sub(lambda match: match[0] if match[0][0] == '"' else f'"{match[0]}"', text)
+
+
+def doubt_placeholders(problems: Iterable[Problem], vhosts: Sequence[VhostModel]) -> Problems:
+    """A mistake is not certain if it depends on a placeholder's value."""
+    names = {target.name for vhost in vhosts for target in vhost.destinations} - {""}
+    patterns = [_to_pattern(name) for name in names if PLACEHOLDER.search(name)]
+    for problem in problems:
+        if problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE):
+            depends = any(fnmatchcase(problem.root, pattern) for pattern in patterns) or (
+                PLACEHOLDER.search(problem.root) and any(fnmatchcase(name, _to_pattern(problem.root)) for name in names)
+            )
+        else:
+            depends = problem.cause.name.startswith("INVALID") and _has_placeholder(problem)
+        yield replace(problem, doubt=_DOUBT) if depends and not problem.doubt else problem
+
+
+def _has_placeholder(problem: Problem) -> bool:
+    origin = problem.subject.origin
+    fields = origin.fields if isinstance(origin, Entry) else {}
+    values = [value for key, value in fields.items() if key not in ("name", "vhost")]
+    return bool(PLACEHOLDER.search(f"{problem.text} {values}"))
+
+
+def _to_pattern(name: str) -> str:
+    return "*".join(map(glob.escape, PLACEHOLDER.split(name)))

@@ -1,0 +1,76 @@
+"""Reads each file once, and records why a file could not be read."""
+
+import os
+import sys
+from pathlib import Path
+
+from eco2._cli.check import signs
+from eco2._cli.check.contents import IS_TEMPLATE, Contents, read_contents
+from eco2._cli.check.placeholders import TEMPLATE
+from eco2._cli.check.results import STANDARD_INPUT, Failure, Results, report_unread
+from eco2._routing.files import InputError, Position, read_file, read_stream
+
+MOST_MIB = 1024
+_SAMPLE_BYTES = 2**20
+
+
+class TooMuchInput(Exception):
+    """Stops the whole command, unlike a fault in one file."""
+
+
+class Reader:
+    def __init__(self, results: Results) -> None:
+        self.files: dict[str, Contents] = {}
+        """What each file contains, by its absolute path."""
+        self.failed: set[str] = set()
+        """The absolute paths of the unreadable files that may have a part of a topology."""
+        self._results = results
+        self._size = 0
+
+    def read(self, name: str, *, is_named: bool = False) -> Contents:
+        """A file that the user has not named may be unrelated. Its faults then do not fail the command."""
+        path = os.path.abspath(name)
+        if path not in self.files or (is_named and self._is_skipped(path)):
+            self._results.skipped.pop(name, None)
+            contents = self.files[path] = self._read(name, is_named=is_named)
+            self._results.problems += contents.unread
+            self._results.errors += [Failure(name, message) for message in contents.errors]
+            if contents.unread or contents.errors:
+                self.failed.add(path)
+        return self.files[path]
+
+    def _is_skipped(self, path: str) -> bool:
+        contents = self.files[path]
+        return not (contents.parts or contents.manifests or path in self.failed or contents.name == STANDARD_INPUT)
+
+    def read_text(self, name: str) -> str:
+        text = read_stream(sys.stdin.buffer) if name == STANDARD_INPUT else read_file(Path(name))
+        self._size += len(text)
+        if self._size > MOST_MIB * 2**20:
+            raise TooMuchInput(f"the files have more than {MOST_MIB} MiB. Name fewer folders, or use --exclude.")
+        return text
+
+    def _read(self, name: str, *, is_named: bool) -> Contents:
+        text = None
+        try:
+            text = self.read_text(name)
+            if is_named or signs.is_worth_parsing(text):
+                return read_contents(name, text, is_named=is_named)
+        except InputError as error:
+            text = _read_sample(name) if text is None and not is_named else text
+            if not is_named and text is not None and not signs.mentions_topology(text, os.path.basename(name)):
+                self._results.skipped[name] = "could not parse, and saw no sign of a topology in"
+            elif not is_named and text and TEMPLATE.search(text):
+                return Contents(name, unread=[report_unread(Position(name, 1), "the file", IS_TEMPLATE)])
+            else:
+                return Contents(name, errors=[str(error)])
+        return Contents(name)
+
+
+def _read_sample(name: str) -> str | None:
+    """Returns the start of a file that is too large or has another encoding."""
+    try:
+        with open(name, "rb") as stream:
+            return stream.read(_SAMPLE_BYTES).decode("latin-1")
+    except OSError:
+        return None

@@ -1,0 +1,70 @@
+"""Tells RabbitMQ's files from the other JSON and YAML of a repository, which also has queues, users and policies."""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from eco2._routing.definitions_file import FIELDS
+
+SECTIONS = (*FIELDS, "vhosts", "users", "permissions", "topic_permissions", "parameters", "global_parameters")
+_WORTH_PARSING = re.compile(
+    r"rabbit|Rabbit|vhost|queues|exchanges|destination_type|routing_key|apply-to|password_hash|hashing_algorithm"
+    r"|definitions?\.json|\"(?:pattern|tags)\"|e(?:y[AJ]|w[ko0])[A-Za-z0-9+/]{20}"
+)
+"""The last alternative is the start of a JSON object in base64."""
+_MANIFEST = re.compile(r"""apiVersion["']?\s{0,9}:\s{0,9}["']?rabbitmq\.com/""")
+_SECTION = re.compile(rf'\b(?:{"|".join(FIELDS)}|vhosts)\\?"\s{{0,9}}:\s{{0,99}}\[')
+_OWN_FIELD = re.compile(r'"(?:vhosts?|rabbit(?:mq)?_version|auto_delete|destination_type|apply-to)\\?"\s{0,9}:')
+_DEFINITIONS_KEY = re.compile(r"""(?m)definitions?\.json["']?:(?: |$)""")
+_OWN_FIELDS = {
+    "exchanges": ({"name", "vhost"}, {"name", "auto_delete"}),
+    "queues": ({"name", "vhost"}, {"name", "auto_delete"}),
+    "bindings": ({"source", "destination", "vhost"}, {"destination_type"}, {"destination", "routing_key"}),
+    "policies": ({"pattern", "definition"},),
+    "permissions": ({"vhost", "configure"},),
+    "topic_permissions": ({"vhost", "exchange"},),
+    "parameters": ({"vhost", "component"},),
+    "users": ({"password_hash", "tags"}, {"hashing_algorithm"}),
+}
+_LIKELY_FIELDS = {
+    "exchanges": ({"name", "type", "durable"},),
+    "queues": ({"name", "durable"}, {"name", "arguments"}),
+    "vhosts": ({"name"},),
+    "users": ({"name", "password", "tags"},),
+}
+"""These count only in a file that has nothing but RabbitMQ's sections."""
+
+
+def is_worth_parsing(text: str) -> bool:
+    return bool(_WORTH_PARSING.search(text))
+
+
+def mentions_definitions(text: str) -> bool:
+    """Also recognises a template, or a file with a syntax error."""
+    return bool(_SECTION.search(text) and _OWN_FIELD.search(text))
+
+
+def mentions_topology(text: str, file_name: str = "") -> bool:
+    if re.search("(?i)definition|rabbit", file_name) and _SECTION.search(text):
+        return True
+    return bool(_MANIFEST.search(text) or _DEFINITIONS_KEY.search(text)) or mentions_definitions(text)
+
+
+def has_definitions_fields(fields: Mapping[str, Any]) -> bool:
+    if fields.keys() & {"rabbit_version", "rabbitmq_version"} and fields.keys() & set(SECTIONS):
+        return True
+    return _has_entry(fields, _OWN_FIELDS) or (fields.keys() <= set(SECTIONS) and _has_entry(fields, _LIKELY_FIELDS))
+
+
+def _has_entry(fields: Mapping[str, Any], shapes: Mapping[str, tuple[set[str], ...]]) -> bool:
+    return any(
+        shape <= entry.keys()
+        for section, choices in shapes.items()
+        for entry in list_mappings(fields.get(section))
+        for shape in choices
+    )
+
+
+def list_mappings(value: object) -> Iterator[dict[str, Any]]:
+    """Yields the mappings in a list, and ignores everything else."""
+    return (item for item in (value if isinstance(value, list) else ()) if isinstance(item, dict))

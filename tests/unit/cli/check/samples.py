@@ -1,0 +1,34 @@
+"""Builds a small topology in both formats. Its queue ``work`` dead-letters through ``dead`` to ``parked``."""
+
+import yaml
+
+from tests.unit.cli.check.conftest import SECRET
+
+_COMMON = {"vhost": "shop", "durable": True, "auto_delete": False, "arguments": {}}
+VHOSTS = {"vhosts": [{"name": "shop"}], "users": [{"name": "app", "password": SECRET, "tags": ""}]}
+EXCHANGES = {"exchanges": [_COMMON | {"name": "dead", "type": "direct"}]}
+_ROUTE = {"x-dead-letter-exchange": "dead", "x-dead-letter-routing-key": "failed"}
+QUEUES = {"queues": [_COMMON | {"name": "work", "arguments": _ROUTE}, _COMMON | {"name": "parked"}]}
+_ENDS = {"source": "dead", "destination": "parked"}
+BINDINGS = {"bindings": [_ENDS | {"vhost": "shop", "destination_type": "queue", "routing_key": "failed"}]}
+SOUND = VHOSTS | EXCHANGES | QUEUES | BINDINGS
+NO_ROUTE = SOUND | {"bindings": [BINDINGS["bindings"][0] | {"routing_key": "other"}]}
+
+
+def manifest(kind: str, object_name: str, **spec) -> str:
+    reference = {} if kind == "RabbitmqCluster" else {"rabbitmqClusterReference": {"name": "mq"}}
+    fields = {"apiVersion": "rabbitmq.com/v1beta1", "kind": kind, "metadata": {"name": object_name}}
+    return yaml.safe_dump(fields | {"spec": spec | reference})
+
+
+MANIFESTS = {
+    "broker.yaml": manifest("RabbitmqCluster", "mq", replicas=1),
+    "dead.yaml": manifest("Exchange", "dead", name="dead", durable=True),
+    "work.yaml": manifest("Queue", "work", name="work", durable=True, arguments=_ROUTE),
+    "parked.yaml": manifest("Queue", "parked", name="parked", durable=True),
+    "binding.yaml": manifest("Binding", "parked", destinationType="queue", routingKey="failed", **_ENDS),
+}
+
+
+def inside(folder: str, files: dict, *, without: str = "") -> dict:
+    return {f"{folder}/{name}": content for name, content in files.items() if name != without}
