@@ -6,50 +6,58 @@ from itertools import takewhile
 from operator import eq
 from typing import Protocol, TypeVar
 
+from eco2._cli.check.results import TooMuchInput
+
+_MOST_COMPARISONS = 2_000_000
 _ENVIRONMENTS = {
-    **{name: name for name in ("local", "test", "qa", "uat", "sandbox", "demo", "preprod")},
+    **{name: name for name in ("local", "test", "qa", "uat", "sandbox", "demo", "preprod", "acceptance")},
     **dict.fromkeys(("dev", "develop", "development"), "dev"),
     **dict.fromkeys(("stg", "stage", "staging"), "staging"),
     **dict.fromkeys(("prd", "prod", "production"), "prod"),
 }
 
 
-class _Named(Protocol):
+class _Item(Protocol):
     @property
     def name(self) -> str: ...
 
+    @property
+    def environments(self) -> frozenset[str]: ...
 
-_T = TypeVar("_T", bound=_Named)
+    @property
+    def keys(self) -> Collection[Hashable]:
+        """Within one environment, only items with a common key can be alternatives."""
+
+
+_T = TypeVar("_T", bound=_Item)
 
 
 def find_environments(path: str) -> frozenset[str]:
     return frozenset(_ENVIRONMENTS[word] for word in re.findall("[a-z]+", path.lower()) if word in _ENVIRONMENTS)
 
 
-def are_different_environments(first: frozenset[str], second: frozenset[str]) -> bool:
-    return not (first <= second or second <= first)
-
-
-def count_if_most(first: Collection[Hashable], second: Collection[Hashable]) -> int:
-    """Returns the number of common items if they are more than half of the smaller collection, or else 0."""
-    smaller, larger = sorted((first, second), key=len)
-    common = sum(item in larger for item in smaller)
-    return common if 2 * common > len(smaller) else 0
-
-
 def combine(items: Sequence[_T], are_alternatives: Callable[[_T, _T], bool]) -> Iterator[list[_T]]:
     """Yields groups without alternatives, until each item is in one. An item that all share is in every group."""
-    covered: set[int] = set()
-    for seed in items:
-        if id(seed) in covered:
+    covered: set[_T] = set()
+    for count, seed in enumerate(item for item in items if item not in covered):
+        if count * len(items) > _MOST_COMPARISONS:
+            raise TooMuchInput(f"there are too many files like {seed.name}. Name fewer files, or use --exclude.")
+        closest = sorted(items, key=lambda item: (item is not seed, -_count_common_start(seed.name, item.name)))
+        group = set(_select_compatible(closest, are_alternatives))
+        covered |= group
+        yield [item for item in items if item in group]
+
+
+def _select_compatible(items: Iterable[_T], are_alternatives: Callable[[_T, _T], bool]) -> Iterator[_T]:
+    environments: set[frozenset[str]] = set()
+    owners: dict[Hashable, _T] = {}
+    for item in items:
+        if not all(item.environments <= other or other <= item.environments for other in environments):
             continue
-        group = [seed]
-        for item in sorted(items, key=lambda item: -_count_common_start(seed.name, item.name)):
-            if item is not seed and not any(are_alternatives(item, member) for member in group):
-                group.append(item)
-        members = set(map(id, group))
-        covered |= members
-        yield [item for item in items if id(item) in members]
+        if not any(are_alternatives(item, other) for other in {owners[key] for key in item.keys if key in owners}):
+            environments.add(item.environments)
+            owners.update(dict.fromkeys(item.keys, item))
+            yield item
 
 
 def _count_common_start(first: str, second: str) -> int:

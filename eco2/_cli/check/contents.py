@@ -25,7 +25,6 @@ _MOST_LAYERS = 3
 """An example is JSON in a chart's values, which are YAML in a Secret."""
 _MOST_CHARACTERS = 2**27
 """Aliases can repeat a long string."""
-_DEFINITIONS_FILE = re.compile(r"(?i)(^|[-_.])definitions?\.json$")
 _BASE64 = re.compile(r"[A-Za-z0-9+/\s]{16,}={0,2}\s*")
 _LITERAL = re.compile(r"\A[\w.-]+\.json=")
 """The start of a literal in a kustomization's generator."""
@@ -66,7 +65,7 @@ def _is_definitions(root: Entry, name: str, *, is_named: bool) -> bool:
     if is_named:
         return is_definitions(root)
     has_queues = any(any(signs.list_mappings(root.fields.get(key))) for key in ("queues", "exchanges"))
-    return signs.has_definitions_fields(root.fields) or (has_queues and bool(_DEFINITIONS_FILE.search(name)))
+    return signs.has_definitions_fields(root.fields) or (has_queues and bool(signs.DEFINITIONS_FILE.search(name)))
 
 
 def _list_templates(text: str) -> Iterator[tuple[int, str]]:
@@ -152,13 +151,13 @@ class _Search:
             return
         if ("\n" in text or is_object) and signs.mentions_topology(text):
             self._search_yaml(text, path, key, span)
-        elif _DEFINITIONS_FILE.search(key) and text.strip() and not is_object and not text.endswith(".json"):
+        elif signs.DEFINITIONS_FILE.search(key) and text.strip() and not is_object and not text.endswith(".json"):
             self._skip(span.line, key, IS_TEMPLATE if TEMPLATE.search(text) else "it is encrypted, or is not JSON")
 
     def _add_json(self, text: str, key: str, span: Span) -> bool:
         """Returns whether the text is meant as definitions."""
         is_meant = signs.mentions_definitions(text) and "apiVersion" not in text
-        if not is_meant and not signs.is_worth_parsing(text) and not _DEFINITIONS_FILE.search(key):
+        if not is_meant and not signs.is_worth_parsing(text) and not signs.DEFINITIONS_FILE.search(key):
             return False
         try:
             root = self._parse_json(text, span)
@@ -170,12 +169,15 @@ class _Search:
             elif is_meant:
                 message = str(error) if _ERROR_LINE.match(str(error)) else f"line {span.line}: {error}"
                 self.contents.errors.append(message)
-            elif _DEFINITIONS_FILE.search(key):
+            elif signs.DEFINITIONS_FILE.search(key):
                 self._skip(span.line, key, "it is not valid JSON")
         return is_meant
 
     def _parse_json(self, text: str, span: Span) -> Entry:
-        text = quote_placeholders(text) if TEMPLATE.search(text) else text
+        try:
+            json.loads(text)
+        except (ValueError, RecursionError):
+            text = quote_placeholders(text)
         if not span.is_literal:
             text = _restore_lines(text, self.lines[span.line - 1 : span.last_line])
         try:

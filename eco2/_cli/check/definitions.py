@@ -65,6 +65,10 @@ class Part:
     def queues(self) -> set[Name]:
         return {name for name in self.declared if name.kind == "queue"}
 
+    @property
+    def keys(self) -> set[Name]:
+        return self.queues
+
     @cached_property
     def needs(self) -> list[Use]:
         """The uses of names that it does not declare."""
@@ -182,5 +186,9 @@ def _check_order(load: Load) -> Problems:
                     continue
             if must_exist and first[name] > index:
                 text = f"the broker loads files in the order of their names, and fails here, before it reaches {other}"
-                doubt = "" if load.is_certain else "you import the files in another order"
+                doubt = (
+                    ""
+                    if load.is_certain
+                    else "the files are renamed on their way to the broker, or imported in another order"
+                )
                 yield Problem(Cause.LOAD_ORDER, subject, text, doubt, root=doubt, target=name.name, scope=load)

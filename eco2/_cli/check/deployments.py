@@ -2,12 +2,12 @@
 
 import os
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from pathlib import Path
 
-from eco2._cli.check.alternatives import are_different_environments, combine, connect, count_if_most, find_environments
-from eco2._cli.check.contents import Contents
+from eco2._cli.check.alternatives import combine, connect, find_environments
 from eco2._cli.check.kustomize import Build, Kustomization
 from eco2._cli.check.manifests import check_manifests, list_manifests
 from eco2._cli.check.placeholders import doubt_placeholders
@@ -25,7 +25,7 @@ _BROKER = "RabbitmqCluster"
 @dataclass(frozen=True, eq=False, repr=False)
 class Deployment:
     name: str
-    """Its file, its folder or its kustomization."""
+    """Its first file or kustomization."""
     manifests: Sequence[Entry]
     may_have_more: bool = False
     doubt: str = ""
@@ -42,13 +42,17 @@ class Deployment:
 
     @cached_property
     def environments(self) -> frozenset[str]:
-        return frozenset().union(*map(find_environments, {entry.position.file for entry in self.manifests}))
+        files = {self.name, *(entry.position.file for entry in self.manifests)}
+        return frozenset().union(*map(find_environments, files))
 
     @cached_property
-    def objects(self) -> dict[tuple[str, ...], str]:
-        """Maps the identity of each object in Kubernetes to its name in the broker."""
-        paths = ("kind", "metadata.namespace", "metadata.name")
-        return {tuple(_get(entry, path) for path in paths): _get(entry, "spec.name") for entry in self.manifests}
+    def objects(self) -> dict[tuple[str, str], Entry]:
+        return {(_get(entry, "kind"), _get(entry, "metadata.name")): entry for entry in self.manifests}
+
+    @cached_property
+    def keys(self) -> set[Hashable]:
+        """Overlays of one base have the same positions, even if they rename the objects."""
+        return {*self.objects, *(entry.position for entry in self.manifests)}
 
     @cached_property
     def brokers(self) -> set[str]:
@@ -83,39 +87,58 @@ def convert_build(results: Results, source: Kustomization, build: Build) -> Depl
     return Deployment(source.name, manifests, build.may_have_more, doubt, sources)
 
 
-def group_files(results: Results, files: Iterable[Contents], incomplete: Collection[str]) -> list[Deployment]:
-    """Joins first the files of each folder, and then the folders. ``incomplete`` has folders with unreadable files."""
-    folders = defaultdict(list)
-    for contents in files:
-        file = Deployment(contents.name, contents.manifests)
-        folders[file.folder].append(replace(file, may_have_more=file.folder in incomplete))
-    units = [unit for members in folders.values() for unit in _join_compatible(results, members)]
-    related = connect(units, lambda unit: unit.brokers)
-    return [deployment for members in related for deployment in _join_compatible(results, members)]
+def join_deployments(results: Results, deployments: Iterable[Deployment]) -> list[Deployment]:
+    """Starts with the deepest folders, so that each environment is whole before it is compared with another."""
+    folders: dict[Path, list[Deployment]] = defaultdict(list)
+    for deployment in deployments:
+        folders[Path(deployment.folder)].append(deployment)
+    while folders:
+        folder = max(folders, key=lambda folder: len(folder.parts))
+        related = connect(folders.pop(folder), lambda member: member.brokers)
+        choices = [list(combine(members, _are_alternatives)) for members in related]
+        joined = [_join(group) for groups in choices for group in groups]
+        if not folders:
+            results.notes += [_describe_choices(groups) for groups in choices if len(groups) > 1]
+            return joined
+        folders[folder.parent if folder.parent != folder else next(iter(folders))] += joined
+    return []
 
 
-def _join_compatible(results: Results, members: Sequence[Deployment]) -> Iterator[Deployment]:
-    groups = list(combine(members, _are_alternatives))
-    if len(groups) > 1:
-        shared = set(groups[0]).intersection(*groups)
-        names = dict.fromkeys(next(member.name for member in group if member not in shared) for group in groups)
-        if len(names) > 1:
-            results.notes.append(f"checked these as separate environments: {format_names(list(names))}.")
-    for group in groups:
-        manifests = [entry for member in group for entry in member.manifests]
-        yield Deployment(group[0].name, manifests, any(member.may_have_more for member in group))
+def _describe_choices(groups: Sequence[Sequence[Deployment]]) -> str:
+    shared = set(groups[0]).intersection(*groups)
+    names = [next(member.name for member in group if member not in shared) for group in groups]
+    return f"checked {len(groups)} separate environments, which include {format_names(list(dict.fromkeys(names)))}."
+
+
+def _join(group: Sequence[Deployment]) -> Deployment:
+    if len(group) == 1:
+        return group[0]
+    return Deployment(
+        group[0].name,
+        [entry for member in group for entry in member.manifests],
+        any(member.may_have_more for member in group),
+        max(member.doubt for member in group),
+        {position: source for member in group for position, source in member.sources.items()},
+    )
 
 
 def _are_alternatives(first: Deployment, second: Deployment) -> bool:
     """One shared name is more likely a copy that someone forgot to rename, which is a mistake."""
-    if are_different_environments(first.environments, second.environments):
+    keys = first.keys & second.keys
+    if any(isinstance(key, Position) for key in keys):
         return True
-    shared = first.objects.keys() & second.objects.keys()
-    return bool(shared) and (
-        count_if_most(first.objects, second.objects) > 1
-        or any(kind == _BROKER for kind, *_ in shared)
-        or (first.folder != second.folder and any(first.objects[key] == second.objects[key] for key in shared))
+    pairs = [(first.objects[key], second.objects[key]) for key in first.objects if key in keys]
+    shared = [(one, other) for one, other in pairs if _may_share_namespace(one, other)]
+    is_same = [_get(one, "spec.name") == _get(other, "spec.name") for one, other in shared]
+    return (
+        (len(shared) > 1 and 2 * len(shared) > min(len(first.objects), len(second.objects)))
+        or any(one.fields["kind"] == _BROKER for one, _ in shared)
+        or (first.folder != second.folder and any(is_same))
     )
+
+
+def _may_share_namespace(first: Entry, second: Entry) -> bool:
+    return len({_get(entry, "metadata.namespace") for entry in (first, second)} - {""}) <= 1
 
 
 def check_deployment(results: Results, deployment: Deployment, series: Series | None) -> None:

@@ -16,8 +16,7 @@ _LINE = re.compile(r"line (\d+)")
 def _format_text(report: Report) -> Iterator[str]:
     for record in report.records:
         yield from map(replace_control_characters, [*report.describe(record), ""])
-    if report.results.vhosts:
-        yield from (f"Note: {replace_control_characters(note)}" for note in report.notes)
+    yield from (f"Note: {replace_control_characters(note)}" for note in report.notes)
     yield from report.summarize()
 
 

@@ -7,18 +7,18 @@ from pathlib import Path
 
 from eco2._cli.check.contents import Contents
 from eco2._cli.check.definitions import Load, check_load
-from eco2._cli.check.deployments import Deployment, check_deployment, convert_build, group_files
+from eco2._cli.check.deployments import Deployment, check_deployment, convert_build, join_deployments
 from eco2._cli.check.folders import is_excluded, list_files, list_load_folder
 from eco2._cli.check.kustomize import FILE_NAMES, Builder, Kustomization, find_kustomization
 from eco2._cli.check.loads import list_loads
-from eco2._cli.check.reader import Reader, TooMuchInput
-from eco2._cli.check.results import STANDARD_INPUT, Failure, Place, Results, report_unread
+from eco2._cli.check.reader import Reader
+from eco2._cli.check.results import NO_TOPOLOGY, STANDARD_INPUT, Failure, Place, Results, TooMuchInput, report_unread
 from eco2._routing.causes import Cause
 from eco2._routing.files import InputError, Position
 from eco2._routing.objects import Declared, Problem, format_names
 from eco2._routing.series import Series
 
-_NO_TOPOLOGY = "found no exchange, queue, binding or policy"
+_UNLISTED = "the file is unused. The kustomization in its folder does not list it"
 _PATCH_DEPTH = 3
 """How many folders above a named file are searched for a kustomization that lists it as a patch."""
 
@@ -35,7 +35,7 @@ def check_inputs(paths: Sequence[str], excluded: Sequence[str], series: Series |
     results = run.results
     if not results.vhosts and not results.errors:
         expected = "Pass RabbitMQ's definitions as JSON, or the topology operator's objects"
-        results.errors.append(Failure("", f"{format_names(names)}: {_NO_TOPOLOGY}. {expected}."))
+        results.errors.append(Failure("", f"{format_names(names)}: {NO_TOPOLOGY}. {expected}."))
     return results
 
 
@@ -80,10 +80,10 @@ class _Run:
                 self.results.problems.append(Problem(Cause.LOAD_FOLDER, subject, text, doubt, target=name, scope=name))
 
     def check(self) -> None:
-        deployments = self._build_kustomizations()
+        builds = self._build_kustomizations()
         files = self._reader.files
         incomplete = {os.path.dirname(path) for path in self._reader.failed}
-        deployments += self._group_manifests(incomplete)
+        deployments = self._join_manifests(builds, incomplete)
         for deployment in deployments:
             check_deployment(self.results, deployment, self._series)
         for load in list_loads(
@@ -92,7 +92,7 @@ class _Run:
             self._check_load(load, deployments)
         for path, file in files.items():
             if path not in self._used and path not in self._reader.failed:
-                reason = "cannot read the format of the queues in" if file.has_other_queues else f"{_NO_TOPOLOGY} in"
+                reason = "cannot read the format of the queues in" if file.has_other_queues else f"{NO_TOPOLOGY} in"
                 self.results.skipped.setdefault(file.name, reason)
         self._name_templates()
 
@@ -127,17 +127,18 @@ class _Run:
                 sources = map(self._builder.load, filter(None, map(find_kustomization, folders)))
                 yield from (source for source in sources if source and path in source.patch_files)
 
-    def _group_manifests(self, incomplete: set[str]) -> list[Deployment]:
-        """Returns the objects that no kustomization includes."""
-        files = {path: file for path, file in self._reader.files.items() if file.manifests and path not in self._used}
-        self._used |= files.keys()
-        unlisted = {path for path in files.keys() - self._named if find_kustomization(os.path.dirname(path))}
-        doubt = "the file is unused. The kustomization in its folder does not list it"
-        others = group_files(self.results, (files[path] for path in sorted(unlisted)), incomplete)
-        return [
-            *group_files(self.results, (file for path, file in files.items() if path not in unlisted), incomplete),
-            *(Deployment(other.name, other.manifests, doubt=doubt) for other in others),
-        ]
+    def _join_manifests(self, builds: Sequence[Deployment], incomplete: set[str]) -> list[Deployment]:
+        """Adds the files that no kustomization includes. Beside a kustomization, they may be old patches."""
+        listed, unlisted = list(builds), []
+        for path, file in self._reader.files.items():
+            if file.manifests and path not in self._used:
+                self._used.add(path)
+                folder = os.path.dirname(path)
+                if path in self._named or not find_kustomization(folder):
+                    listed.append(Deployment(file.name, file.manifests, may_have_more=folder in incomplete))
+                else:
+                    unlisted.append(Deployment(file.name, file.manifests, doubt=_UNLISTED))
+        return [*join_deployments(self.results, listed), *join_deployments(self.results, unlisted)]
 
     def _check_load(self, load: Load, deployments: Sequence[Deployment]) -> None:
         paths = {os.path.abspath(part.root.position.file) for part in load.parts}

@@ -12,8 +12,8 @@ from typing import Any
 
 from eco2._cli.check.documents import load_yaml
 from eco2._cli.check.patches import PatchError, apply_operations, merge
-from eco2._cli.check.reader import Reader, TooMuchInput
-from eco2._cli.check.results import report_unread
+from eco2._cli.check.reader import Reader
+from eco2._cli.check.results import TooMuchInput, report_unread
 from eco2._cli.check.signs import list_mappings
 from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import Entry

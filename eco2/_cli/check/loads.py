@@ -4,7 +4,7 @@ import os
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 
-from eco2._cli.check.alternatives import are_different_environments, combine, connect, count_if_most
+from eco2._cli.check.alternatives import combine, connect
 from eco2._cli.check.definitions import Load, Name, Part, list_route_exchanges
 from eco2._cli.check.folders import list_load_folder
 
@@ -36,8 +36,7 @@ def _guess_groups(parts: Sequence[Part]) -> list[list[Part]]:
 
 
 def _are_alternatives(first: Part, second: Part) -> bool:
-    differ = are_different_environments(first.environments, second.environments)
-    return differ or bool(count_if_most(first.queues, second.queues))
+    return 2 * len(first.queues & second.queues) > min(len(first.queues), len(second.queues))
 
 
 def _connect(parts: Sequence[Part]) -> list[list[Part]]:

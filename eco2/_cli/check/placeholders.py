@@ -11,8 +11,11 @@ from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem, Problems
 from eco2._routing.vhost import VhostModel
 
-PLACEHOLDER = re.compile(r"\{\{[^{}\n]{1,500}\}\}|\$\{[^{}\n]{1,500}\}|\$\([\w.]{1,500}\)|<%=[^%\n]{1,500}%>")
-TEMPLATE = re.compile(r"\{\{|\{%|\$\{|<%")
+PLACEHOLDER = re.compile(
+    r"\{\{[^{}\n]{1,500}\}\}|[$#]\{[^{}\n]{1,500}\}#?|\$\([\w.]{1,99}\)|<%=[^%\n]{1,500}%>"
+    r"|\$[A-Z][A-Z0-9_]{2,99}|__[A-Z][A-Z0-9_]{0,99}__|@@[\w.-]{1,99}@@"
+)
+TEMPLATE = re.compile(r"\{[{%]|[$#]\{|<%|@@|: +(?:\$|__)[A-Z(]")
 _STRING_OR_PLACEHOLDER = re.compile(rf'"(?:[^"\\\n]|\\.)*+"?|{PLACEHOLDER.pattern}')
 _DOUBT = "the placeholder gets a suitable value before the broker reads it"
 

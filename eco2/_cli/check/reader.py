@@ -7,15 +7,11 @@ from pathlib import Path
 from eco2._cli.check import signs
 from eco2._cli.check.contents import IS_TEMPLATE, Contents, read_contents
 from eco2._cli.check.placeholders import TEMPLATE
-from eco2._cli.check.results import STANDARD_INPUT, Failure, Results, report_unread
+from eco2._cli.check.results import STANDARD_INPUT, Failure, Results, TooMuchInput, report_unread
 from eco2._routing.files import InputError, Position, read_file, read_stream
 
 MOST_MIB = 1024
 _SAMPLE_BYTES = 2**20
-
-
-class TooMuchInput(Exception):
-    """Stops the whole command, unlike a fault in one file."""
 
 
 class Reader:

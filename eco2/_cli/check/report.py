@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from eco2._cli.check.acceptance import Acceptances, identify
-from eco2._cli.check.results import Results, Scope
+from eco2._cli.check.results import NO_TOPOLOGY, Results, Scope
 from eco2._routing.findings import Finding, group_problems
 from eco2._routing.objects import Binding, Declared, Destination, Exchange, Policy, Problem, Queue, format_names
 from eco2._routing.series import NEWEST, Series, find_behaviour, format_series, is_modelled
@@ -78,6 +78,8 @@ class Report:
         names = defaultdict(list)
         for name, reason in self.results.skipped.items():
             names[reason].append(name)
+        if not self.results.vhosts:
+            names.pop(f"{NO_TOPOLOGY} in", None)
         return (f"{reason} {format_names(files)}." for reason, files in names.items())
 
     def _list_records(self, problems: Iterable[Problem]) -> list[Record]:

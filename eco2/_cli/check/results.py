@@ -10,6 +10,11 @@ from eco2._routing.objects import Declared, Problem
 from eco2._routing.vhost import VhostModel
 
 STANDARD_INPUT = "<stdin>"
+NO_TOPOLOGY = "found no exchange, queue, binding or policy"
+
+
+class TooMuchInput(Exception):
+    """Stops the whole command, unlike a fault in one file."""
 
 
 class Scope(NamedTuple):

@@ -15,7 +15,9 @@ _WORTH_PARSING = re.compile(
 _MANIFEST = re.compile(r"""apiVersion["']?\s{0,9}:\s{0,9}["']?rabbitmq\.com/""")
 _SECTION = re.compile(rf'\b(?:{"|".join(FIELDS)}|vhosts)\\?"\s{{0,9}}:\s{{0,99}}\[')
 _OWN_FIELD = re.compile(r'"(?:vhosts?|rabbit(?:mq)?_version|auto_delete|destination_type|apply-to)\\?"\s{0,9}:')
-_DEFINITIONS_KEY = re.compile(r"""(?m)definitions?\.json["']?:(?: |$)""")
+_DEFINITIONS_NAME = r"(?:(?<![\w.-])|load[-_]|mq[-_.]|rabbit[-_.])definitions?\.json"
+DEFINITIONS_FILE = re.compile(rf"(?i){_DEFINITIONS_NAME}$")
+_DEFINITIONS_KEY = re.compile(rf"""(?m){_DEFINITIONS_NAME}["']?:(?: |$)""")
 _OWN_FIELDS = {
     "exchanges": ({"name", "vhost"}, {"name", "auto_delete"}),
     "queues": ({"name", "vhost"}, {"name", "auto_delete"}),

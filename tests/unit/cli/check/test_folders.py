@@ -27,6 +27,7 @@ UNRELATED = {
     "markets.json": {"exchanges": ["nyse"]},
     "list.json": '["queues"]',
     "tsconfig.json": '{"include": ["queues"], // comment\n}',
+    "ecs.yaml": 'data:\n  task-definitions.json: \'[{"name": "rabbitmq"}]\'',
     "compose.yaml": "services: {rabbitmq: {image: rabbitmq}}",
     "chart/templates/service.yaml": "{{- if .Values.rabbitmq }}\nkind: Service",
     "node_modules/a/definitions.json": NO_ROUTE,
@@ -115,6 +116,12 @@ def test_environments_of_manifests_are_checked_apart(check, sound: str, broken: 
     assert result.located == [f"{broken}/work.yaml:1 mistake no-route:work"]
     assert "separate environments" in result.out
     assert check(None, *names).located == result.located
+
+
+def test_environment_with_subfolders_lends_none_to_another(check) -> None:
+    files = {f"{name[:-5]}/{name}": content for name, content in MANIFESTS.items()}
+    write_files(inside("eu", files) | inside("us", files, without="binding/binding.yaml"))
+    assert check(None, ".").located == ["us/work/work.yaml:1 mistake no-route:work"]
 
 
 def test_copied_manifest_is_no_environment(check) -> None:

@@ -71,6 +71,12 @@ def test_step_that_is_left_out_is_reported_and_proves_no_mistake(check, fields: 
     assert result.findings == ["advisory no-route:work", "advisory not-read:prod/kustomization.yaml"]
 
 
+def test_kustomizations_for_one_broker_complete_each_other(check) -> None:
+    app = {"app/kustomization.yaml": {"resources": ["binding.yaml"]}, "app/binding.yaml": MANIFESTS["binding.yaml"]}
+    write_files(BASE | {"base/binding.yaml": ""} | app)
+    assert check(None, ".", "--strict").code == 0
+
+
 def test_unlisted_patch_is_no_mistake(check) -> None:
     write_files(BASE | overlay("prod") | {"prod/old.yaml": WRONG_KEY})
     result = check(None, ".")
