@@ -20,6 +20,7 @@ from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
 
 IS_TEMPLATE = "it is a template, which must be rendered first"
+_IS_SCRIPT = "it is a script or another text, and neither JSON nor YAML"
 _DEEPEST = 100
 _MOST_LAYERS = 3
 """An example is JSON in a chart's values, which are YAML in a Secret."""
@@ -51,8 +52,11 @@ def read_contents(name: str, text: str, *, is_named: bool) -> Contents:
     contents = Contents(name)
     documents = load_json(text, name) if is_json(name, text) else load_yaml(text, name)
     if is_json(name, text) and _is_definitions(root := documents.entries[0], name, is_named=is_named):
-        contents.parts.append(Part(name, os.path.dirname(os.path.abspath(name)), validate(root)))
-        return contents
+        try:
+            return Contents(name, parts=[Part(name, os.path.dirname(os.path.abspath(name)), validate(root))])
+        except InputError:
+            if is_named or signs.mentions_topology(text, os.path.basename(name)):
+                raise
     contents.manifests += list_manifests(documents.entries)
     contents.templates = dict(_list_templates(text)) if "# Source: " in text else {}
     search = _Search(contents, documents, text.split("\n"), {id(entry.fields) for entry in contents.manifests})
@@ -136,7 +140,7 @@ class _Search:
         except InputError as error:
             self._skip(entry.position.line, key, f"it is not in the broker's format: {str(error).rstrip('.')}")
         else:
-            self.contents.parts.append(Part(key, entry.position, root, is_values=True))
+            self.contents.parts.append(Part(key, os.path.abspath(self.contents.name), root, is_values=True))
 
     def _visit_string(self, text: str, path: tuple[str, ...], span: Span) -> None:
         self.sizes[0] += len(text)
@@ -156,7 +160,7 @@ class _Search:
 
     def _add_json(self, text: str, key: str, span: Span) -> bool:
         """Returns whether the text is meant as definitions."""
-        is_meant = signs.mentions_definitions(text) and "apiVersion" not in text
+        is_meant = signs.mentions_topology(text, key) and "apiVersion" not in text
         if not is_meant and not signs.is_worth_parsing(text) and not signs.DEFINITIONS_FILE.search(key):
             return False
         try:
@@ -193,13 +197,13 @@ class _Search:
                 raise InputError
             documents = load_yaml(text, self.contents.name)
         except InputError:
-            self._skip(span.line, key, IS_TEMPLATE if TEMPLATE.search(text) else "it is neither JSON nor YAML")
+            self._skip(span.line, key, IS_TEMPLATE if TEMPLATE.search(text) else _IS_SCRIPT)
             return
         span = span if span.is_literal else Span(span.line, span.line, False)
         inner = replace(self, documents=_move(documents, span), layer=self.layer + 1)
         for value in documents.values:
             if isinstance(value, str):
-                self._skip(span.line, key, "it is inside a script or another text")
+                self._skip(span.line, key, _IS_SCRIPT)
             else:
                 inner.visit(value, path, span.line)
 

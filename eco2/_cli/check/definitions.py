@@ -2,7 +2,7 @@
 
 import glob
 import os
-from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -43,8 +43,8 @@ class Part:
 
     name: str
     """The file, or the value's key."""
-    folder: Hashable
-    """What contains it. Only the parts of one folder can complete each other."""
+    folder: str
+    """The absolute path of the folder or file that contains it."""
     root: Entry
     is_values: bool = False
     """Whether a chart builds the definitions from it."""

@@ -2,23 +2,28 @@
 
 import os
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
 
 from eco2._cli.check.alternatives import combine, connect
 from eco2._cli.check.definitions import Load, Name, Part, list_route_exchanges
 from eco2._cli.check.folders import list_load_folder
+from eco2._routing.json_file import Entry
 
 _DEFAULT_VHOST = Name("vhost", "", "/")
 
 
-def list_loads(parts: Iterable[Part], incomplete: Collection[Hashable]) -> Iterator[Load]:
+def list_loads(parts: Sequence[Part], incomplete: Collection[str]) -> Iterator[Load]:
     """``incomplete`` has the folders in which a file was unreadable."""
+    yield from _list_chart_loads([part for part in parts if part.is_values])
     folders = defaultdict(list)
     for part in parts:
-        folders[part.folder].append(part)
+        if not part.is_values:
+            folders[part.folder].append(part)
     for folder, members in folders.items():
         members.sort(key=lambda part: os.path.basename(part.name))
-        if isinstance(folder, str) and list_load_folder(folder):
+        if list_load_folder(folder):
             yield Load(members, has_unread_files=folder in incomplete)
             continue
         for group in _guess_groups(members):
@@ -26,6 +31,20 @@ def list_loads(parts: Iterable[Part], incomplete: Collection[Hashable]) -> Itera
             is_fragment = not all(any(part.list_section("vhosts")) for part in group)
             has_unread_files = folder in incomplete and (is_numbered or len(group) > 1) and is_fragment
             yield Load(group, is_certain=is_numbered and is_fragment, has_unread_files=has_unread_files)
+
+
+def _list_chart_loads(parts: Sequence[Part]) -> Iterator[Load]:
+    """Helm lays a file such as values-prod.yaml over values.yaml, and replaces whole lists."""
+    defaults = {Path(part.folder).parent: part for part in parts if Path(part.folder).stem == "values"}
+    for part in parts:
+        path = Path(part.folder)
+        if path.stem != "values" and (base := defaults.get(path.parent)) and base.name == part.name:
+            fields = base.root.fields | part.root.fields
+            positions = {**base.root.positions, **part.root.positions, id(fields): part.root.position}
+            yield Load([replace(part, root=Entry("", fields, positions))])
+        else:
+            is_override = path.stem != "values" and not part.root.fields.keys() >= {"queues", "exchanges"}
+            yield Load([part], has_unread_files=is_override)
 
 
 def _guess_groups(parts: Sequence[Part]) -> list[list[Part]]:

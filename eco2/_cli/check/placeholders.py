@@ -2,13 +2,13 @@
 
 import glob
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 
 from eco2._routing.causes import Cause
 from eco2._routing.json_file import Entry
-from eco2._routing.objects import Problem, Problems
+from eco2._routing.objects import Binding, Problem, Problems
 from eco2._routing.vhost import VhostModel
 
 PLACEHOLDER = re.compile(
@@ -28,16 +28,34 @@ def quote_placeholders(text: str) -> str:
 
 def doubt_placeholders(problems: Iterable[Problem], vhosts: Sequence[VhostModel]) -> Problems:
     """A mistake is not certain if it depends on a placeholder's value."""
-    names = {target.name for vhost in vhosts for target in vhost.destinations} - {""}
-    patterns = [_to_pattern(name) for name in names if PLACEHOLDER.search(name)]
+    names = _Texts(target.name for vhost in vhosts for target in vhost.destinations)
+    keys = _Texts(key for vhost in vhosts for key in _list_keys(vhost))
+    has_open_keys = any(map(keys.may_equal_another, keys.patterns))
     for problem in problems:
         if problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE):
-            depends = any(fnmatchcase(problem.root, pattern) for pattern in patterns) or (
-                PLACEHOLDER.search(problem.root) and any(fnmatchcase(name, _to_pattern(problem.root)) for name in names)
-            )
+            depends = names.may_equal_another(problem.root)
+        elif problem.cause is Cause.NO_ROUTE:
+            depends = has_open_keys
         else:
             depends = problem.cause.name.startswith("INVALID") and _has_placeholder(problem)
         yield replace(problem, doubt=_DOUBT) if depends and not problem.doubt else problem
+
+
+class _Texts:
+    def __init__(self, texts: Iterable[str]) -> None:
+        self._texts = set(texts) - {""}
+        self.patterns = {text: _to_pattern(text) for text in self._texts if PLACEHOLDER.search(text)}
+
+    def may_equal_another(self, text: str) -> bool:
+        if any(fnmatchcase(text, pattern) for other, pattern in self.patterns.items() if other != text):
+            return True
+        own = _to_pattern(text) if PLACEHOLDER.search(text) else None
+        return own is not None and any(fnmatchcase(other, own) for other in self._texts if other != text)
+
+
+def _list_keys(vhost: VhostModel) -> Iterator[str]:
+    yield from (binding.key for binding in vhost.list_objects(Binding))
+    yield from (str(settings.get("dead-letter-routing-key", "")) for settings in vhost.settings.values())
 
 
 def _has_placeholder(problem: Problem) -> bool:

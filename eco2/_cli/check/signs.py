@@ -14,14 +14,14 @@ _WORTH_PARSING = re.compile(
 """The last alternative is the start of a JSON object in base64."""
 _MANIFEST = re.compile(r"""apiVersion["']?\s{0,9}:\s{0,9}["']?rabbitmq\.com/""")
 _SECTION = re.compile(rf'\b(?:{"|".join(FIELDS)}|vhosts)\\?"\s{{0,9}}:\s{{0,99}}\[')
-_OWN_FIELD = re.compile(r'"(?:vhosts?|rabbit(?:mq)?_version|auto_delete|destination_type|apply-to)\\?"\s{0,9}:')
+_OWN_FIELD = re.compile(r'"(?:vhosts|rabbit(?:mq)?_version|auto_delete|destination_type|apply-to)\\?"\s{0,9}:')
 _DEFINITIONS_NAME = r"(?:(?<![\w.-])|load[-_]|mq[-_.]|rabbit[-_.])definitions?\.json"
 DEFINITIONS_FILE = re.compile(rf"(?i){_DEFINITIONS_NAME}$")
 _DEFINITIONS_KEY = re.compile(rf"""(?m){_DEFINITIONS_NAME}["']?:(?: |$)""")
 _OWN_FIELDS = {
-    "exchanges": ({"name", "vhost"}, {"name", "auto_delete"}),
-    "queues": ({"name", "vhost"}, {"name", "auto_delete"}),
-    "bindings": ({"source", "destination", "vhost"}, {"destination_type"}, {"destination", "routing_key"}),
+    "exchanges": ({"name", "vhost", "auto_delete"}, {"name", "vhost", "arguments"}),
+    "queues": ({"name", "vhost", "auto_delete"}, {"name", "vhost", "arguments"}),
+    "bindings": ({"source", "destination_type"}, {"source", "destination", "routing_key"}),
     "policies": ({"pattern", "definition"},),
     "permissions": ({"vhost", "configure"},),
     "topic_permissions": ({"vhost", "exchange"},),
@@ -29,12 +29,13 @@ _OWN_FIELDS = {
     "users": ({"password_hash", "tags"}, {"hashing_algorithm"}),
 }
 _LIKELY_FIELDS = {
-    "exchanges": ({"name", "type", "durable"},),
-    "queues": ({"name", "durable"}, {"name", "arguments"}),
+    "exchanges": ({"name", "vhost"}, {"name", "type", "durable"}),
+    "queues": ({"name", "vhost"}, {"name", "durable"}, {"name", "arguments"}),
+    "bindings": ({"source", "destination"},),
     "vhosts": ({"name"},),
     "users": ({"name", "password", "tags"},),
 }
-"""These count only in a file that has nothing but RabbitMQ's sections."""
+"""These count only in a file that has a list of vhosts, or nothing but RabbitMQ's sections."""
 
 
 def is_worth_parsing(text: str) -> bool:
@@ -53,9 +54,11 @@ def mentions_topology(text: str, file_name: str = "") -> bool:
 
 
 def has_definitions_fields(fields: Mapping[str, Any]) -> bool:
-    if fields.keys() & {"rabbit_version", "rabbitmq_version"} and fields.keys() & set(SECTIONS):
+    sections = {key for key in SECTIONS if isinstance(fields.get(key), list)}
+    if sections and fields.keys() & {"rabbit_version", "rabbitmq_version"}:
         return True
-    return _has_entry(fields, _OWN_FIELDS) or (fields.keys() <= set(SECTIONS) and _has_entry(fields, _LIKELY_FIELDS))
+    is_likely = fields.keys() == sections or {"vhosts"} < sections
+    return _has_entry(fields, _OWN_FIELDS) or (is_likely and _has_entry(fields, _LIKELY_FIELDS))
 
 
 def _has_entry(fields: Mapping[str, Any], shapes: Mapping[str, tuple[set[str], ...]]) -> bool:

@@ -93,6 +93,19 @@ def test_placeholder_may_stand_for_a_declared_name(check, name: str, level: str)
     assert check(CONFIG_MAP + block(text)).findings[0] == f"{level} missing-exchange:{name}"
 
 
+@pytest.mark.parametrize(("key", "level"), [("{{ .Values.key }}", "advisory"), ("${STAGE}.lost", "mistake")])
+def test_placeholder_may_stand_for_a_bound_key(check, key: str, level: str) -> None:
+    text = json.dumps(SOUND).replace('"routing_key": "failed"', f'"routing_key": "{key}"')
+    assert check(CONFIG_MAP + block(text)).findings == [f"{level} no-route:work"]
+
+
+def test_values_of_an_environment_override_those_of_the_chart(check) -> None:
+    write_files({"values-prod.yaml": {"definitions": {"bindings": NO_ROUTE["bindings"]}}})
+    assert check(None, ".").code == 0
+    write_files({"values.yaml": {"definitions": SOUND}})
+    assert check(None, ".").findings == ["mistake no-route:work"]
+
+
 @pytest.mark.parametrize(
     "content",
     [

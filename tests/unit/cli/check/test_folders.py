@@ -28,6 +28,8 @@ UNRELATED = {
     "list.json": '["queues"]',
     "tsconfig.json": '{"include": ["queues"], // comment\n}',
     "ecs.yaml": 'data:\n  task-definitions.json: \'[{"name": "rabbitmq"}]\'',
+    "app.json": {"url": "amqp://mq", "queues": [{"name": "a", "vhost": "/", "deadLetterExchange": "b"}]},
+    "broker.json": {"queues": [{"name": "a", "durable": True}], "bindings": [{"exchange": "b", "queue": "a"}]},
     "compose.yaml": "services: {rabbitmq: {image: rabbitmq}}",
     "chart/templates/service.yaml": "{{- if .Values.rabbitmq }}\nkind: Service",
     "node_modules/a/definitions.json": NO_ROUTE,
