@@ -8,6 +8,7 @@ from typing import TypeVar
 from .causes import Cause
 from .definitions_file import FIELDS, RESERVED, VhostContents
 from .findings import list_problems
+from .load_checks import REFUSED
 from .objects import Binding, Declared, Destination, Policy, Problem, Problems
 from .refusals import DECLARED_ELSEWHERE, format_suggestion
 from .series import NEWEST, Series, find_behaviour
@@ -25,7 +26,7 @@ _OMITTED = {
 def build_model(contents: VhostContents, series: Series | None = None) -> VhostModel:
     """``series`` defaults to that of the file, or else to the newest."""
     is_only_policies = not (contents.queues or contents.exchanges or contents.bindings)
-    undeclared = list_omitted_exchanges(contents) | _list_omitted_queues(contents) | contents.shovel_queues
+    undeclared = _list_omitted_names(contents) | contents.shovel_queues
     return VhostModel(
         objects=[
             *_keep_first(contents.exchanges),
@@ -44,13 +45,12 @@ def build_model(contents: VhostContents, series: Series | None = None) -> VhostM
 
 
 def find_problems(contents: VhostContents, vhost: VhostModel) -> Problems:
-    yield from _check_vhost_names(contents, vhost)
     yield from find_ignored_types(contents, vhost)
     for section in FIELDS:
         for item in getattr(contents, section):
             yield from _check_unknown_fields(item, FIELDS[section])
     for binding in contents.bindings:
-        yield from _check_binding_fields(vhost, binding)
+        yield from _check_routing_key(vhost, binding)
     for items in (contents.exchanges, contents.queues, contents.policies):
         yield from _find_conflicts(items)
     yield from explain_missing_names(contents, vhost, list_problems(vhost))
@@ -65,15 +65,18 @@ def list_omitted_exchanges(contents: VhostContents) -> set[str]:
     return names - {exchange.name for exchange in contents.exchanges} - BUILT_IN.keys()
 
 
-def _list_omitted_queues(contents: VhostContents) -> set[str]:
-    """Returns the queues that may be exclusive. An export omits those, but keeps their bindings."""
-    names = {binding.destination for binding in contents.bindings if binding.to_queue}
-    return names - {queue.name for queue in contents.queues} if contents.file.may_be_export else set()
+def _list_omitted_names(contents: VhostContents) -> set[str]:
+    """Also returns the queues that may be exclusive."""
+    names = list_omitted_exchanges(contents) if contents.file.has_export_version else set()
+    if contents.file.may_omit_exclusive_queues:
+        bound = {binding.destination for binding in contents.bindings if binding.to_queue}
+        names |= bound - {queue.name for queue in contents.queues}
+    return names
 
 
 def explain_missing_names(contents: VhostContents, vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
     """Separates typos from what an export omits, and skips what the broker declares itself."""
-    omitted = list_omitted_exchanges(contents) | _list_omitted_queues(contents)
+    omitted = _list_omitted_names(contents)
     for problem in confirm_typos(vhost, problems):
         if _is_generated_binding(contents, problem):
             continue
@@ -115,17 +118,6 @@ def _find_conflicts(items: Sequence[Destination | Policy]) -> Problems:
             yield Problem(Cause.DUPLICATE, item, text)
 
 
-def _check_vhost_names(contents: VhostContents, vhost: VhostModel) -> Problems:
-    listed = contents.file.listed_vhosts
-    for item in vhost.objects if contents.file.vhost_names else ():
-        if not item.origin.fields.get("vhost"):
-            text = "it has no field vhost, so RabbitMQ does not import it"
-            yield Problem(Cause.MISSING_FIELD, item, text, "the file is imported into a single vhost")
-        elif listed and contents.name != "/" and contents.name not in listed:
-            text = f"its vhost {contents.name} is not in the file's list of vhosts"
-            yield Problem(Cause.MISSING_VHOST, item, text, "the broker has that vhost already")
-
-
 def _check_unknown_fields(item: Declared, known: set[str]) -> Problems:
     """Reports only likely mistakes, because people also use extra fields as comments."""
     fields = item.origin.fields
@@ -140,11 +132,12 @@ def _check_unknown_fields(item: Declared, known: set[str]) -> Problems:
             yield Problem(Cause.IGNORED_SETTING, item, f"{text}, which belongs in {container}")
 
 
-def _check_binding_fields(vhost: VhostModel, binding: Binding) -> Problems:
-    if "destination_type" not in binding.origin.fields:
-        text = "it has no field destination_type, so RabbitMQ does not import it"
-        yield Problem(Cause.MISSING_FIELD, binding, text, "only Vhost.from_definitions reads the file")
+def _check_routing_key(vhost: VhostModel, binding: Binding) -> Problems:
     source = vhost.exchanges.get(binding.source)
-    if "routing_key" not in binding.origin.fields and source and source.routing_type in ("direct", "topic"):
-        text = "it has no field routing_key, so after RabbitMQ's import it matches none of your keys"
+    if binding.origin.fields.get("routing_key") is not None or not source:
+        return
+    if source.routing_type in ("topic", "x-consistent-hash"):
+        yield Problem(Cause.MISSING_FIELD, binding, f"it has no routing_key. {REFUSED}")
+    elif source.routing_type == "direct":
+        text = "it has no routing_key, so after RabbitMQ's import it matches none of your keys"
         yield Problem(Cause.MISSING_FIELD, binding, text)

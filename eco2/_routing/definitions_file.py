@@ -1,6 +1,6 @@
 """Reads a RabbitMQ definitions file into objects of the routing model. The ``origin`` of each is its ``Entry``.
 
-It reads no users, and no URIs of runtime parameters, because those contain passwords.
+It is more generous than RabbitMQ's loader, whose rules are in load_checks.py.
 """
 
 from collections import defaultdict
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from .json_file import Entry, check_values
+from .json_file import Entry, check_values, convert_numbers
 from .objects import Binding, Exchange, Policy, Queue
 from .series import Series, parse_series
 from .settings import CLASSIC, QUEUE_TYPES
@@ -22,6 +22,7 @@ FIELDS = {
 }
 """The lists that describe the topology, with the fields of their entries."""
 RESERVED = "amq."
+SERVER_NAMED = "amq.gen-"
 _VERSION_KEYS = ("rabbitmq_version", "rabbit_version")
 
 
@@ -43,6 +44,16 @@ class DefinitionsFile:
     def may_be_export(self) -> bool:
         """Many hand-written files have a version too."""
         return any(key in self.root.fields for key in _VERSION_KEYS)
+
+    @property
+    def has_export_version(self) -> bool:
+        """An export that omits anything has this key. Many hand-written files have only ``rabbit_version``."""
+        return "rabbitmq_version" in self.root.fields
+
+    @property
+    def may_omit_exclusive_queues(self) -> bool:
+        """Only `rabbitmqctl` keeps their bindings. The exports of the HTTP API name the product."""
+        return self.has_export_version and self.may_omit_internal_exchanges and "product_name" not in self.root.fields
 
     @cached_property
     def may_omit_internal_exchanges(self) -> bool:
@@ -169,6 +180,10 @@ def _is_generated(entry: Entry) -> bool:
     return entry.get("name", str).startswith(RESERVED) or "x-internal-purpose" in entry.get("arguments", dict, {})
 
 
+def _read_arguments(entry: Entry) -> dict[str, Any]:
+    return dict(convert_numbers(entry.get("arguments", dict, {})))
+
+
 def _read_exchange(entry: Entry) -> Exchange:
     is_internal = entry.get("internal", bool, False)
     return Exchange(
@@ -177,12 +192,12 @@ def _read_exchange(entry: Entry) -> Exchange:
         type=entry.get("type", str, "direct" if is_internal else None),
         durable=entry.get("durable", bool, True),
         auto_delete=entry.get("auto_delete", bool, False),
-        arguments=entry.get("arguments", dict, {}),
+        arguments=_read_arguments(entry),
     )
 
 
 def _read_queue(entry: Entry) -> Queue:
-    arguments = dict(entry.get("arguments", dict, {}))
+    arguments = _read_arguments(entry)
     if kind := _normalize_queue_type(arguments.pop("x-queue-type", None)):
         arguments["x-queue-type"] = kind
     return Queue(
@@ -204,7 +219,7 @@ def _read_binding(entry: Entry) -> Binding:
         destination=entry.get("destination", str),
         to_queue=kind == "queue",
         key=entry.get("routing_key", str, ""),
-        arguments=entry.get("arguments", dict, {}),
+        arguments=_read_arguments(entry),
     )
 
 
@@ -213,7 +228,7 @@ def _read_policy(entry: Entry, body: Entry, *, is_operator: bool = False) -> Pol
         origin=entry,
         name=entry.get("name", str),
         pattern=body.get("pattern", str),
-        definition=body.get("definition", dict),
+        definition=convert_numbers(body.get("definition", dict)),
         apply_to=body.get("apply-to", str, "all"),
         priority=body.get("priority", int, 0),
         is_operator=is_operator,

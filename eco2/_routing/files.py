@@ -11,15 +11,24 @@ class InputError(Exception):
     """A file cannot be read. The message is one line, and the caller adds the file's name."""
 
 
+class Decoded(NamedTuple):
+    text: str
+    encoding: str = "utf-8"
+
+
 class Position(NamedTuple):
     file: str
     line: int
 
 
 def read_file(path: Path) -> str:
+    return decode_file(path).text
+
+
+def decode_file(path: Path) -> Decoded:
     try:
         with path.open("rb") as stream:
-            return read_stream(stream)
+            return decode_stream(stream)
     except IsADirectoryError:
         raise InputError("this is a folder. Name a file in it.") from None
     except OSError as error:
@@ -27,15 +36,19 @@ def read_file(path: Path) -> str:
         raise InputError(f"{error.strerror}.{hint}") from None
 
 
-def read_stream(stream: BinaryIO) -> str:
-    """Reads UTF-8, UTF-16 or UTF-32, with or without a byte-order mark, and with any line endings."""
+def decode_stream(stream: BinaryIO) -> Decoded:
     limit = LARGEST_MIB * 2**20
     content = stream.read(limit + 1)
     if len(content) > limit:
         raise InputError(f"the file is larger than {LARGEST_MIB} MiB. Export a single vhost.")
     try:
-        text = content.decode(json.detect_encoding(content))
+        return decode_bytes(content)
     except UnicodeDecodeError as error:
         line = content.count(b"\n", 0, error.start) + 1
         raise InputError(f"line {line} is not UTF-8. Save the file in that encoding.") from None
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def decode_bytes(content: bytes) -> Decoded:
+    """Reads UTF-8, UTF-16 or UTF-32, with or without a byte-order mark, and with any line endings."""
+    encoding = json.detect_encoding(content)
+    return Decoded(content.decode(encoding).replace("\r\n", "\n").replace("\r", "\n"), encoding)

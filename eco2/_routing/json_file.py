@@ -71,7 +71,7 @@ def _convert(value: object, kind: type) -> object:
         return {"true": True, "false": False}.get(value.lower(), value)
     if kind is int and isinstance(value, str) and value.removeprefix("-").isdecimal() and len(value) < 16:
         return int(value)
-    return value
+    return convert_numbers(value) if kind is int else value
 
 
 def _is_pair(value: object) -> bool:
@@ -91,7 +91,7 @@ def parse_json(text: str, file: str) -> Entry:
         return fields
 
     try:
-        document = json.loads(text, object_pairs_hook=build_object, parse_float=parse_number)
+        document = json.loads(text, object_pairs_hook=build_object)
     except json.JSONDecodeError as error:
         raise InputError(f"line {error.lineno}, column {error.colno}: {_explain(error)}.") from None
     except RecursionError:
@@ -125,10 +125,13 @@ def _merge_pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return fields
 
 
-def parse_number(text: str) -> float:
-    """Returns an integer for a number such as ``8.64e+07``, which is how Helm prints large ones."""
-    number = float(text)
-    return int(number) if number.is_integer() else number
+def convert_numbers(value: Any) -> Any:
+    """Returns a copy with integers for numbers such as ``8.64e+07``, which is how Helm prints large ones."""
+    if isinstance(value, dict):
+        return {key: convert_numbers(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return list(map(convert_numbers, value))
+    return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
 def check_values(value: object, path: tuple[str | int, ...] = ()) -> None:

@@ -15,7 +15,7 @@ _LONGEST_NAME = 255
 
 def confirm_typos(vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
     """Makes a missing name a certain mistake if it is a typo of a declared one."""
-    indexes = {Cause.MISSING_QUEUE: _NameIndex(vhost.queues), Cause.MISSING_EXCHANGE: _NameIndex(vhost.exchanges)}
+    indexes = {Cause.MISSING_QUEUE: NameIndex(vhost.queues), Cause.MISSING_EXCHANGE: NameIndex(vhost.exchanges)}
     for problem in problems:
         is_missing = problem.cause in indexes and problem.doubt in ("", DECLARED_ELSEWHERE)
         if is_missing and (intended := indexes[problem.cause].find_intended(problem.root)):
@@ -25,7 +25,7 @@ def confirm_typos(vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
             yield problem
 
 
-class _NameIndex:
+class NameIndex:
     def __init__(self, names: Iterable[str]) -> None:
         self._names = {_simplify(name): name for name in names}
         self._typos = {typo: name for simple, name in self._names.items() for typo in _list_typos(simple)}

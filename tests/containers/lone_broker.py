@@ -46,7 +46,7 @@ def run_lone_broker(folder: Path) -> Iterator[LoneBroker]:
     def call_engine(*words: str) -> str:
         return run([compose.engine, *words], environment=compose.environment)
 
-    container = call_engine("run", "--detach", *options, _prepare_image(compose)).strip()
+    container = call_engine("run", "--detach", *options, prepare_image(compose)).strip()
     try:
         wait_for("the broker runs", lambda: "Server startup complete" in call_engine("logs", container), 240, 2)
         with open_management_client(f"http://127.0.0.1:{ports[15672]}", ("test", password)) as http:
@@ -55,7 +55,7 @@ def run_lone_broker(folder: Path) -> Iterator[LoneBroker]:
         call_engine("rm", "--force", "--volumes", container)
 
 
-def _prepare_image(compose: Compose) -> str:
+def prepare_image(compose: Compose) -> str:
     if isinstance(compose, PodmanCompose) and "RABBITMQ_IMAGE" not in os.environ:
         compose.environment["MODEL"] = STAND_IN
         compose.load_images()

@@ -15,7 +15,7 @@ from eco2._cli.check.manifests import list_manifests
 from eco2._cli.check.placeholders import TEMPLATE, quote_placeholders
 from eco2._cli.check.results import report_unread
 from eco2._routing.definitions_file import FIELDS, is_definitions
-from eco2._routing.files import InputError, Position
+from eco2._routing.files import Decoded, InputError, Position, decode_bytes
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
 
@@ -47,13 +47,14 @@ class Contents:
     """In the output of Helm, the template that starts at each line."""
 
 
-def read_contents(name: str, text: str, *, is_named: bool) -> Contents:
+def read_contents(name: str, text: str, encoding: str, *, is_named: bool) -> Contents:
     """A file that the user has not named counts as definitions only if it has fields that are typical of them."""
     contents = Contents(name)
     documents = load_json(text, name) if is_json(name, text) else load_yaml(text, name)
     if is_json(name, text) and _is_definitions(root := documents.entries[0], name, is_named=is_named):
         try:
-            return Contents(name, parts=[Part(name, os.path.dirname(os.path.abspath(name)), validate(root))])
+            folder = os.path.dirname(os.path.abspath(name))
+            return Contents(name, parts=[Part(name, folder, validate(root), encoding=encoding)])
         except InputError:
             if is_named or signs.mentions_topology(text, os.path.basename(name)):
                 raise
@@ -147,18 +148,19 @@ class _Search:
         if self.sizes[0] > _MOST_CHARACTERS:
             raise InputError("the file is too large once its aliases are expanded.")
         key = next(filter(None, reversed(path)), "")
-        if decoded := _decode_base64(text):
+        decoded, encoding = _decode_base64(text)
+        if decoded:
             text, span = decoded, Span(span.line, span.line, False)
         text = _LITERAL.sub("", text.lstrip("\ufeff"))
         is_object = text.lstrip().startswith("{") and not text.lstrip().startswith("{{")
-        if is_object and self._add_json(text, key, span):
+        if is_object and self._add_json(text, key, span, encoding):
             return
         if ("\n" in text or is_object) and signs.mentions_topology(text):
             self._search_yaml(text, path, key, span)
         elif signs.DEFINITIONS_FILE.search(key) and text.strip() and not is_object and not text.endswith(".json"):
             self._skip(span.line, key, IS_TEMPLATE if TEMPLATE.search(text) else "it is encrypted, or is not JSON")
 
-    def _add_json(self, text: str, key: str, span: Span) -> bool:
+    def _add_json(self, text: str, key: str, span: Span, encoding: str) -> bool:
         """Returns whether the text is meant as definitions."""
         is_meant = signs.mentions_topology(text, key) and "apiVersion" not in text
         if not is_meant and not signs.is_worth_parsing(text) and not signs.DEFINITIONS_FILE.search(key):
@@ -166,7 +168,8 @@ class _Search:
         try:
             root = self._parse_json(text, span)
             if is_meant := _is_definitions(root, key, is_named=False):
-                self.contents.parts.append(Part(key, os.path.abspath(self.contents.name), validate(root)))
+                folder = os.path.abspath(self.contents.name)
+                self.contents.parts.append(Part(key, folder, validate(root), encoding=encoding))
         except InputError as error:
             if is_meant and TEMPLATE.search(text):
                 self._skip(span.line, key, IS_TEMPLATE)
@@ -215,13 +218,12 @@ def _lists_objects(value: object) -> bool:
     return any(signs.list_mappings(value)) or (isinstance(value, str) and bool(re.match(r'[\s\[]*\{\s*"', value)))
 
 
-def _decode_base64(text: str) -> str:
+def _decode_base64(text: str) -> Decoded:
     """Returns nothing unless the result is text."""
     try:
-        content = base64.b64decode(text) if _BASE64.fullmatch(text) else b""
-        return content.decode(json.detect_encoding(content)).replace("\r\n", "\n")
+        return decode_bytes(base64.b64decode(text) if _BASE64.fullmatch(text) else b"")
     except ValueError:
-        return ""
+        return Decoded("")
 
 
 def _restore_lines(text: str, source: list[str]) -> str:

@@ -16,12 +16,12 @@ from eco2._routing.definitions_checks import build_model, find_problems
 from eco2._routing.definitions_file import DefinitionsFile, VhostContents
 from eco2._routing.files import Position
 from eco2._routing.json_file import Entry
+from eco2._routing.load_checks import LoadCheck
 from eco2._routing.objects import Declared, Problem, Problems
 from eco2._routing.series import Series
 from eco2._routing.unknown_sections import find_unknown_sections
 
 _ROUTES = ("dead-letter-exchange", "alternate-exchange")
-_LEFT_TO_CHARTS = (Cause.MISSING_FIELD, Cause.MISSING_VHOST)
 
 
 class Name(NamedTuple):
@@ -48,6 +48,7 @@ class Part:
     root: Entry
     is_values: bool = False
     """Whether a chart builds the definitions from it."""
+    encoding: str = "utf-8"
 
     @cached_property
     def environments(self) -> frozenset[str]:
@@ -133,7 +134,7 @@ def check_load(results: Results, load: Load, series: Series | None, external: Co
     """Returns whether there is a topology. ``external`` has the names that operator objects beside it use."""
     file = DefinitionsFile(_merge(load.parts))
     problems = [problem for part in load.parts for problem in find_unknown_sections(part.root)]
-    problems += _check_order(load)
+    problems += [*_check_order(load), *_check_loading(load, file, series)]
     vhosts = []
     for contents in _list_vhosts(file):
         vhost = build_model(contents, series)
@@ -145,6 +146,16 @@ def check_load(results: Results, load: Load, series: Series | None, external: Co
             problems += [replace(problem, scope=scope) for problem in find_problems(contents, vhost)]
     results.problems += doubt_placeholders(_adjust_to_charts(load, problems), vhosts)
     return bool(vhosts)
+
+
+def _check_loading(load: Load, file: DefinitionsFile, series: Series | None) -> Problems:
+    check = LoadCheck(file, series)
+    faults = [problem for part in load.parts for problem in check.find_faults(part.root, part.encoding)]
+    missing = [*check.find_missing_features(), *(() if load.parts[0].is_values else check.find_missing_owners())]
+    if load.has_unread_files:
+        missing = [replace(problem, doubt=problem.doubt or "an unreadable file solves it") for problem in missing]
+    for problem in (*faults, *missing):
+        yield replace(problem, scope=Scope(file, str(problem.scope)) if problem.scope else file)
 
 
 def _merge(parts: Sequence[Part]) -> Entry:
@@ -164,7 +175,7 @@ def _adjust_to_charts(load: Load, problems: Iterable[Problem]) -> Iterable[Probl
         return problems
     return (
         replace(problem, doubt="the chart adds it")
-        if problem.cause in _LEFT_TO_CHARTS and not problem.doubt
+        if problem.cause is Cause.MISSING_FIELD and not problem.doubt
         else problem
         for problem in problems
     )

@@ -98,7 +98,7 @@ class Builder:
         """Returns None for an unreadable file, and for Flux's object of the same name."""
         if name not in self._loaded:
             try:
-                entries = load_yaml(self._reader.read_text(name), name).entries
+                entries = load_yaml(self._reader.decode(name).text, name).entries
             except InputError:
                 entries = []
             self._loaded[name] = (
@@ -177,7 +177,7 @@ class Builder:
                 return items
             if name and not os.path.isfile(name):
                 raise PatchError("its file is missing")
-            documents = load_yaml(self._reader.read_text(name) if name else str(patch.get("patch")), name or "")
+            documents = load_yaml(self._reader.decode(name).text if name else str(patch.get("patch")), name or "")
             for body in filter(None, documents.values):
                 start = documents.positions.get(id(body), Position(name, 1)) if name else position
                 items = list(_apply_patch(items, body, target, start))

@@ -8,7 +8,7 @@ from unicodedata import normalize
 
 from eco2._cli.check.object_names import find_invalid_names, separate_repeated
 from eco2._cli.check.results import Results, Scope
-from eco2._routing.json_file import Entry, check_values
+from eco2._routing.json_file import Entry, check_values, convert_numbers
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
@@ -76,6 +76,7 @@ class _Manifest(Resource):
         token = f"kubernetes:{_GROUP}/v1beta1:{entry.get('kind', str)}"
         metadata = entry.get("metadata", dict, {})
         fields = entry.fields | {"metadata": metadata | {"namespace": metadata.get("namespace") or namespace}}
+        fields["spec"] = convert_numbers(fields.get("spec"))
         urn = f"urn:pulumi:check::check::{token}::{entry.position}{entry.place}"
         name = str(metadata.get("name") or metadata.get("generateName") or "unnamed")
         super().__init__(token, name, urn, Properties(lambda: (fields, frozenset())))

@@ -8,7 +8,7 @@ from eco2._cli.check import signs
 from eco2._cli.check.contents import IS_TEMPLATE, Contents, read_contents
 from eco2._cli.check.placeholders import TEMPLATE
 from eco2._cli.check.results import STANDARD_INPUT, Failure, Results, TooMuchInput, report_unread
-from eco2._routing.files import InputError, Position, read_file, read_stream
+from eco2._routing.files import Decoded, InputError, Position, decode_file, decode_stream
 
 MOST_MIB = 1024
 _SAMPLE_BYTES = 2**20
@@ -39,19 +39,19 @@ class Reader:
         contents = self.files[path]
         return not (contents.parts or contents.manifests or path in self.failed or contents.name == STANDARD_INPUT)
 
-    def read_text(self, name: str) -> str:
-        text = read_stream(sys.stdin.buffer) if name == STANDARD_INPUT else read_file(Path(name))
-        self._size += len(text)
+    def decode(self, name: str) -> Decoded:
+        decoded = decode_stream(sys.stdin.buffer) if name == STANDARD_INPUT else decode_file(Path(name))
+        self._size += len(decoded.text)
         if self._size > MOST_MIB * 2**20:
             raise TooMuchInput(f"the files have more than {MOST_MIB} MiB. Name fewer folders, or use --exclude.")
-        return text
+        return decoded
 
     def _read(self, name: str, *, is_named: bool) -> Contents:
         text = None
         try:
-            text = self.read_text(name)
+            text, encoding = self.decode(name)
             if is_named or signs.is_worth_parsing(text):
-                return read_contents(name, text, is_named=is_named)
+                return read_contents(name, text, encoding, is_named=is_named)
         except InputError as error:
             text = _read_sample(name) if text is None and not is_named else text
             if not is_named and text is not None and not signs.mentions_topology(text, os.path.basename(name)):

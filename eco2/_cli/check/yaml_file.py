@@ -8,7 +8,7 @@ from yaml.constructor import SafeConstructor
 
 from eco2._cli.check.documents import Documents, Span
 from eco2._routing.files import InputError, Position
-from eco2._routing.json_file import parse_number
+from eco2._routing.json_file import convert_numbers
 from infra.library._yaml import SafeLoader
 
 _DEEPEST = 100
@@ -104,7 +104,7 @@ def _convert_scalar(node: yaml.ScalarNode) -> object:
     kind = node.tag.removeprefix(_TAG)
     try:
         if kind == "float" or (not node.style and _EXPONENT.fullmatch(node.value)):
-            return parse_number(node.value)
+            return convert_numbers(float(node.value))
         if kind in ("int", "bool", "null") and ":" not in node.value:
             return SafeConstructor().construct_object(node)
     except (ValueError, LookupError):

@@ -14,7 +14,22 @@ from tests.common.clients import ROOT
 from tests.unit.cli.check.conftest import SECRET
 
 EXAMPLE = (ROOT / "examples" / "topologies" / "shop.json").read_text()
-EXPORT = {"rabbit_version": "4.2.5", "users": [{"name": "admin", "password_hash": SECRET}]}
+EXPORT = {"rabbitmq_version": "4.2.5", "users": [{"name": "admin", "password": SECRET, "tags": []}]}
+
+
+@pytest.fixture
+def check(check):
+    """Completes a document that lists no vhosts, so that a broker could boot with it."""
+
+    def run(content: bytes | str | dict, *options: str):
+        if isinstance(content, dict) and "vhosts" not in content:
+            names = content.keys() & {"exchanges", "queues", "bindings", "policies", "parameters"}
+            sections = {name: [{"vhost": "/"} | entry for entry in content[name]] for name in names}
+            vhosts = {entry["vhost"] for entries in sections.values() for entry in entries}
+            content = content | sections | {"vhosts": [{"name": name} for name in vhosts]}
+        return check(content, *options)
+
+    return run
 
 
 def queue(name: str, dead_letters: str = "", **fields) -> dict:
@@ -53,7 +68,7 @@ def test_own_topology_has_no_finding(check) -> None:
     assert (result.code, result.findings) == (0, [])
 
 
-@pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\r")])
+@pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r\n"), ("utf-8", "\r")])
 def test_encoding_and_line_endings_change_nothing(check, encoding: str, newline: str) -> None:
     assert check(EXAMPLE.replace("\n", newline).encode(encoding)) == check(EXAMPLE)
 
@@ -67,12 +82,11 @@ def test_encoding_and_line_endings_change_nothing(check, encoding: str, newline:
         ("new-orders", "New_Orders", "mistake"),
         ("worker-1", "worker-12", "advisory"),
         ("worker-a", "worker-b", "advisory"),
-        ("refunds", "amq.gen-1", None),
     ],
 )
 def test_typo_in_an_export_differs_from_an_exclusive_queue(check, declared: str, bound: str, expected) -> None:
     result = check(EXPORT | {"queues": [queue(declared)], "bindings": [binding("amq.topic", bound)]})
-    assert result.findings == ([f"{expected} missing-queue:{bound}"] if expected else [])
+    assert result.findings == [f"{expected} missing-queue:{bound}"]
     assert result.code == (expected == "mistake")
 
 
@@ -93,7 +107,10 @@ def test_internal_exchange_is_followed_unless_the_export_omits_it(check, exchang
     ("document", "expected"),
     [
         ({"queues": [queue("a", type="quorum")]}, "advisory ignored-type:a"),
-        ({"default_queue_type": "quorum", "queues": [queue("a")]}, "advisory ignored-type:a"),
+        (
+            {"vhosts": [{"name": "/", "default_queue_type": "quorum"}], "queues": [queue("a", vhost="/")]},
+            "advisory ignored-type:a",
+        ),
         ({"queues": [{"name": "a", "args": {"x-message-ttl": 1}}]}, "mistake ignored-setting:a"),
         ({"queues": [{"name": "a", "x-message-ttl": 1, "note": "b"}]}, "mistake ignored-setting:a"),
         ({"queues": [queue("a"), queue("a"), queue("a", "dead")]}, "mistake duplicate:a"),
@@ -105,22 +122,27 @@ def test_entry_that_the_import_misreads_is_reported(check, document: dict, expec
     assert check(document).findings == [expected]
 
 
-@pytest.mark.parametrize(("field", "level"), [("routing_key", "mistake"), ("destination_type", "advisory")])
-def test_binding_needs_its_fields(check, field: str, level: str) -> None:
+@pytest.mark.parametrize("field", ["routing_key", "destination_type"])
+def test_binding_needs_its_fields(check, field: str) -> None:
     incomplete = binding("amq.direct", "a")
     del incomplete[field]
     result = check({"queues": [queue("a")], "bindings": [incomplete]})
-    assert result.findings == [f"{level} missing-field:amq.direct:a"]
+    assert result.findings == ["mistake missing-field:amq.direct:a"]
 
 
-@pytest.mark.parametrize("definition", [{"message-ttl": 5}, [["message-ttl", 5]]])
-def test_operator_policies_and_shovels_are_read(check, definition) -> None:
+def test_operator_policies_and_shovels_are_read(check) -> None:
+    policy = {"pattern": "a", "priority": 0, "definition": {"message-ttl": 5}}
+    uris = dict.fromkeys(("src-uri", "dest-uri"), f"amqp://a:{SECRET}@host")
     parameters = [
-        {"component": "operator_policy", "name": "short", "value": {"pattern": "a", "definition": definition}},
-        {"component": "shovel", "name": "move", "value": {"src-queue": "b", "src-uri": f"amqp://a:{SECRET}@host"}},
+        {"component": "operator_policy", "name": "short", "value": policy},
+        {"component": "shovel", "name": "move", "value": {"src-queue": "b"} | uris},
     ]
     result = check({"queues": [queue("a")], "bindings": [binding("amq.topic", "b")], "parameters": parameters})
-    assert result.findings == ["advisory missing-queue:b", "advisory dropped-at-limit:a"]
+    assert sorted(result.findings) == [
+        "advisory dropped-at-limit:a",
+        "advisory missing-plugin:move",
+        "advisory missing-queue:b",
+    ]
 
 
 def test_each_vhost_reports_a_cause_once(check) -> None:
@@ -139,7 +161,7 @@ def test_series_comes_from_the_option_the_file_or_the_newest(check) -> None:
 def test_transient_queue_blocks_an_upgrade_but_not_a_broker_that_has_it(check) -> None:
     transient = EXPORT | {"queues": [queue("a", durable=False)]}
     assert check(transient, "--rabbitmq=4.3").code == 1
-    assert check(transient | {"rabbit_version": "4.3.6"}).code == 0
+    assert check(transient | {"rabbitmq_version": "4.3.6"}).code == 0
 
 
 def test_accepting_one_queue_hides_no_other(check) -> None:

@@ -181,7 +181,9 @@ def test_all_missing_ends_are_named_at_once(file: Path) -> None:
 
 def test_typo_in_an_export_gets_its_own_warning(file: Path) -> None:
     bindings = [{"source": "amq.topic", "destination": name} for name in ("refnuds", "exclusive", "amq.gen-1")]
-    [warning] = read(file, {"rabbit_version": "4.2.5", "queues": [{"name": "refunds"}], "bindings": bindings}).warnings
+    [warning] = read(
+        file, {"rabbitmq_version": "4.2.5", "queues": [{"name": "refunds"}], "bindings": bindings}
+    ).warnings
     assert "refnuds, which is not declared (the closest name is refunds)" in warning
 
 
@@ -196,7 +198,7 @@ def test_doubtful_queue_is_declared_with_a_warning(file: Path, fields: dict, mes
 
 
 DEAD_LETTER_ROUTE = {
-    "rabbit_version": "4.2.5",
+    "rabbitmq_version": "4.2.5",
     "queues": [{"name": "work", "arguments": {"x-dead-letter-exchange": "dead"}}, {"name": "parked"}],
     "bindings": [{"source": "dead", "destination": "parked", "routing_key": "other"}],
 }

@@ -1,0 +1,98 @@
+"""Describes the fields of a JSON object, and finds those that break a rule. No text quotes a value."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import Any, NamedTuple
+
+from .objects import is_invalid_pattern
+from .refusals import format_suggestion
+from .series import NEWEST, OLDEST, Series, format_series
+from .settings import Values, find_intended
+
+TEXT = Values("a string", lambda value: isinstance(value, str))
+BOOLEAN = Values("true or false, without quotes", lambda value: isinstance(value, bool))
+NUMBER = Values("a number, without quotes", lambda value: type(value) in (int, float))
+INTEGER = Values("an integer, without quotes, a decimal point or an exponent", lambda value: type(value) is int)
+OBJECT = Values("an object", lambda value: isinstance(value, dict))
+TABLE = Values("an object", lambda value: isinstance(value, dict) or value == [])
+"""Erlang writes an empty object as an empty list."""
+PATTERN = Values("a regular expression", lambda value: isinstance(value, str) and not is_invalid_pattern(value))
+SINCE_4_3 = (4, 3)
+
+
+def is_list(value: object) -> bool:
+    return isinstance(value, list)
+
+
+def always(_: object) -> bool:
+    return True
+
+
+@dataclass(frozen=True)
+class Rule:
+    """A field may have several rules. Only the first one that it breaks is reported."""
+
+    key: str
+    values: Values
+    _: KW_ONLY
+    is_required: bool = False
+    may_load: Callable[[Any], bool] = lambda _: False
+    """Recognises the wrong values that the broker may store instead of refusing them."""
+    effect: str = ""
+    """What such a stored value leads to."""
+    since: Series = OLDEST.series
+    until: Series = NEWEST.series
+    fields: Sequence["Rule"] = ()
+    """The rules for a value that is an object."""
+    allows_other_fields: bool = True
+
+
+class Fault(NamedTuple):
+    text: str
+    is_refused: bool = True
+    is_missing: bool = False
+    depends_on_series: bool = False
+
+
+def list_pattern_rules(key: str, *, is_required: bool = True, may_be_list: bool = False) -> list[Rule]:
+    short = Values("at most 1,024 bytes long", lambda value: len(str(value).encode()) <= 1024)
+    return [
+        Rule(key, PATTERN, is_required=is_required, may_load=lambda value: may_be_list and is_list(value)),
+        Rule(key, short, since=SINCE_4_3),
+    ]
+
+
+def check_fields(fields: Mapping[str, Any], rules: Sequence[Rule], series: Series, path: str = "") -> Iterator[Fault]:
+    """``series`` must be in the table of series. ``path`` names the object, and ends with a dot."""
+    broken: set[str] = set()
+    for rule in rules:
+        if rule.since <= series <= rule.until and rule.key not in broken:
+            for fault in _check_field(fields, rule, series, path):
+                broken.add(rule.key)
+                yield fault
+
+
+def _check_field(fields: Mapping[str, Any], rule: Rule, series: Series, path: str) -> Iterator[Fault]:
+    name = f"{path}{rule.key}"
+    if rule.key not in fields:
+        if rule.is_required:
+            yield Fault(f"it has no field {name}", is_missing=True)
+    elif not rule.values.accepts(value := fields[rule.key]):
+        varies = (rule.since, rule.until) != (OLDEST.series, NEWEST.series)
+        text = f"on {format_series(series)}, " * varies + f"{name} must be {rule.values.description}"
+        is_refused = not rule.may_load(value)
+        effect = f", or {rule.effect}" if rule.effect and not is_refused else ""
+        yield Fault(text + effect, is_refused, depends_on_series=varies)
+    elif isinstance(value, dict):
+        yield from check_fields(value, rule.fields, series, f"{name}.")
+        if not rule.allows_other_fields:
+            yield from find_unknown_fields(value, rule.fields, series, f"{name}.")
+
+
+def find_unknown_fields(fields: Mapping[str, Any], rules: Sequence[Rule], series: Series, path: str) -> Iterator[Fault]:
+    known = {rule.key for rule in rules if rule.since <= series}
+    later = {rule.key: f" (it needs {format_series(rule.since)})" for rule in rules}
+    for key in fields:
+        if key not in known:
+            remark = later.get(key) or format_suggestion(find_intended(key, known - fields.keys()))
+            yield Fault(f"there is no field {path}{key}{remark}", depends_on_series=True)

@@ -1,0 +1,38 @@
+%% Gives each file of /files/batch to the function that loads definitions at boot, and prints one line of JSON for each.
+%% definitions_loader.py runs it with `rabbitmqctl eval_file`.
+Admin = <<"test">>,
+ok = logger:set_primary_config(level, none),
+
+Reset = fun() ->
+    [catch rabbit_vhost:delete_ignoring_protection(Name, Admin) || Name <- rabbit_vhost:list_names()],
+    %% The loader also stores entries that the broker's own functions cannot delete, such as a user named null.
+    [ok = rabbit_khepri:delete([rabbitmq, Tree]) || Tree <- [vhosts, users]],
+    [] = rabbit_vhost:list_names() ++ rabbit_amqqueue:list() ++ rabbit_exchange:list()
+end,
+
+%% A broker that boots without definitions creates these.
+AddDefaults = fun() ->
+    ok = rabbit_vhost:add(<<"/">>, Admin),
+    ok = rabbit_auth_backend_internal:add_user(<<"guest">>, <<"guest">>, Admin)
+end,
+
+Load = fun(Path) ->
+    {Process, Monitor} = spawn_monitor(fun() ->
+        exit({result, catch rabbit_definitions:maybe_load_definitions_from(false, Path)})
+    end),
+    Result = receive {'DOWN', Monitor, process, Process, Reason} -> Reason end,
+    %% After an error, the only worker still imports the rest of the section.
+    catch worker_pool:submit(definition_import_pool, fun() -> ok end, reuse),
+    Result
+end,
+
+lists:foreach(fun(Path) ->
+    Reset(),
+    filename:extension(Path) =:= ".import" andalso AddDefaults(),
+    Error = case Load(Path) of
+        {result, ok} -> <<>>;
+        Other -> unicode:characters_to_binary(io_lib:format("~0p", [Other], [{chars_limit, 400}]))
+    end,
+    Queues = [Name || {resource, _, queue, Name} <- rabbit_amqqueue:list_names(), is_binary(Name)],
+    io:format("~ts~n", [rabbit_json:encode(#{error => Error, queues => Queues}, #{escape => unicode})])
+end, lists:sort(filelib:wildcard("/files/batch/*"))).

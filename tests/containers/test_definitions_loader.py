@@ -1,0 +1,94 @@
+"""Compares `eco2 check` with the real loader of definitions. Each refusal needs a finding, and each claim is true.
+
+A boot for every file would take hours, so one broker is emptied between the files. A long test compares that shortcut
+with real boots.
+"""
+
+import json
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from eco2._base.console import say
+from eco2._routing.causes import Cause
+from eco2._routing.series import parse_series
+from lab.builder.images import get_selected_series
+from tests.containers.definitions_loader import LoadingBroker
+from tests.containers.load_verdicts import Verdict
+from tests.containers.random_definitions import ADDITIONS, BASE, build_document, generate_file
+
+BATCH = 250
+VALID = json.dumps(build_document(*ADDITIONS)).encode()
+IN_DEFAULT_VHOST = json.dumps({"queues": [{"name": "orders", "vhost": "/"}]}).encode()
+FOR_GUEST = json.dumps(BASE | {"permissions": [BASE["permissions"][0] | {"user": "guest"}]}).encode()
+Judge = Callable[[bytes], Verdict]
+
+
+@pytest.fixture(scope="module")
+def loader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LoadingBroker]:
+    broker = LoadingBroker(tmp_path_factory.mktemp("loader"))
+    with broker.boot(VALID) as has_booted:
+        assert has_booted
+        yield broker
+
+
+@pytest.fixture
+def judge(tmp_path: Path) -> Judge:
+    return lambda content: Verdict(content, tmp_path / "definitions.json", parse_series(get_selected_series()))
+
+
+def compare_files(loader: LoadingBroker, judge: Judge, seeds: range) -> None:
+    mutations, files = zip(*map(generate_file, seeds), strict=True)
+    verdicts = list(map(judge, files))
+    outcomes = loader.load(files)
+    failures = [
+        f"seed {seed}, {mutation}: {disagreement}"
+        for seed, mutation, verdict, outcome in zip(seeds, mutations, verdicts, outcomes, strict=True)
+        if (disagreement := verdict.find_disagreement(outcome))
+    ]
+    refused = sum(bool(outcome.error) for outcome in outcomes)
+    say(f"The broker loaded {len(files) - refused} files, and refused {refused}.")
+    assert not failures, "\n".join(failures)
+    assert 0 < refused < len(files)
+
+    missing = (Cause.MISSING_VHOST, Cause.MISSING_USER, Cause.MISSING_FIELD)
+    mistaken = [
+        file
+        for file, verdict in zip(files, verdicts, strict=True)
+        if any(problem.cause in missing and not problem.doubt for problem in verdict.claims)
+    ]
+    assert all(outcome.error for outcome in loader.load(mistaken, is_import=True)), "an import accepts a mistake"
+
+
+def test_valid_file_loads_and_has_no_refusal(loader: LoadingBroker, judge: Judge) -> None:
+    [outcome] = loader.load([VALID])
+    verdict = judge(VALID)
+    assert (outcome.error, verdict.errors, verdict.find_disagreement(outcome)) == ("", [], "")
+    assert not [problem for problem in verdict.problems if problem.cause is Cause.INVALID_FIELD]
+
+
+def test_file_that_only_an_import_accepts_gets_an_advisory(loader: LoadingBroker, judge: Judge) -> None:
+    files = [IN_DEFAULT_VHOST, FOR_GUEST]
+    assert all(outcome.error for outcome in loader.load(files))
+    assert not any(outcome.error for outcome in loader.load(files, is_import=True))
+    assert [[bool(claim.doubt) for claim in judge(file).claims] for file in files] == [[True], [True]]
+
+
+def test_findings_agree_with_loader(loader: LoadingBroker, judge: Judge) -> None:
+    compare_files(loader, judge, range(40))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", range(1000, 2000, BATCH))
+def test_findings_agree_with_loader_on_many_files(loader: LoadingBroker, judge: Judge, first: int) -> None:
+    compare_files(loader, judge, range(first, first + BATCH))
+
+
+@pytest.mark.long
+def test_emptied_broker_agrees_with_a_boot(loader: LoadingBroker, tmp_path: Path) -> None:
+    files = [IN_DEFAULT_VHOST, FOR_GUEST, *(generate_file(seed)[1] for seed in range(6))]
+    new_broker = LoadingBroker(tmp_path)
+    for file, outcome in zip(files, loader.load(files), strict=True):
+        with new_broker.boot(file) as has_booted:
+            assert has_booted == (not outcome.error), outcome.error
