@@ -26,7 +26,7 @@ _MOST_LAYERS = 3
 """An example is JSON in a chart's values, which are YAML in a Secret."""
 _MOST_CHARACTERS = 2**27
 """Aliases can repeat a long string."""
-_BASE64 = re.compile(r"[A-Za-z0-9+/\s]{16,}={0,2}\s*")
+_BASE64 = re.compile(r"[A-Za-z0-9+/\s]{16,}+={0,2}\s*")
 _LITERAL = re.compile(r"\A[\w.-]+\.json=")
 """The start of a literal in a kustomization's generator."""
 _JSON_TOKEN = re.compile(r'"(?:[^"\\\n]|\\.)*+"?|[{\n]')

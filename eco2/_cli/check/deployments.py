@@ -30,7 +30,8 @@ class Deployment:
     may_have_more: bool = False
     doubt: str = ""
     """The condition under which none of its problems is a mistake."""
-    sources: Mapping[Position, str] = field(default_factory=dict)
+    sources: Mapping[int, str] = field(default_factory=dict)
+    """What built each object, by the ``id`` of its position. One build can have several copies of an object."""
 
     @cached_property
     def folder(self) -> str:
@@ -73,16 +74,16 @@ def _get(entry: Entry, path: str) -> str:
 
 def convert_build(results: Results, source: Kustomization, build: Build) -> Deployment:
     results.problems += build.gaps
-    entries = [Entry("", item.fields, {id(item.fields): item.position}) for item in build.items]
+    entries = [Entry("", item.fields, {id(item.fields): Position(*item.position)}) for item in build.items]
     try:
         manifests = list(list_manifests(entries))
     except InputError as error:
         results.errors.append(Failure(source.name, f"in a patched object, {error}"))
         manifests = []
     sources = {}
-    for item in build.items:
+    for item, entry in zip(build.items, entries, strict=True):
         patches = format_names([f"{file}:{line}" for file, line in item.patches])
-        sources[item.position] = f"{source.name}, patched by {patches}" if patches else source.name
+        sources[id(entry.position)] = f"{source.name}, patched by {patches}" if patches else source.name
     doubt = "a step of the kustomization that was not applied solves it" if build.may_differ else ""
     return Deployment(source.name, manifests, build.may_have_more, doubt, sources)
 
@@ -118,7 +119,7 @@ def _join(group: Sequence[Deployment]) -> Deployment:
         [entry for member in group for entry in member.manifests],
         any(member.may_have_more for member in group),
         max(member.doubt for member in group),
-        {position: source for member in group for position, source in member.sources.items()},
+        {key: source for member in group for key, source in member.sources.items()},
     )
 
 
@@ -153,5 +154,5 @@ def check_deployment(results: Results, deployment: Deployment, series: Series | 
         )
         problem = replace(problem, scope=scope, doubt=problem.doubt or deployment.doubt)
         results.problems.append(problem)
-        if source := deployment.sources.get(problem.subject.origin.position):
+        if source := deployment.sources.get(id(problem.subject.origin.position)):
             results.sources[problem] = source

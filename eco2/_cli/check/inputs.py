@@ -46,6 +46,8 @@ class _Run:
         self._series = series
         self._reader = Reader(self.results)
         self._builder = Builder(self._reader)
+        self._patched: list[Kustomization] = []
+        """A named patch stands for its kustomization."""
         self._named: set[str] = set()
         self._used: set[str] = set()
         """The files that contribute to a topology. Both sets have absolute paths."""
@@ -57,13 +59,20 @@ class _Run:
                 self.results.skipped[name] = "excluded"
             elif name not in folders:
                 self._named.add(os.path.abspath(name))
-                self._reader.read(name, is_named=True)
+                patched = list(self._find_patched(name))
+                self._patched += patched
+                self._reader.read(name, is_named=not patched)
         for folder in folders:
             for name in list_files(folder, self._excluded, self.results):
                 self._reader.read(name)
         files = self._reader.files.values()
         for folder in sorted({os.path.dirname(file.name) for file in files if _is_definitions_file(file)}):
             self._read_load_folder(folder)
+
+    def _find_patched(self, name: str) -> Iterator[Kustomization]:
+        folders = (os.path.join(os.path.dirname(name), *[os.pardir] * up) for up in range(_PATCH_DEPTH))
+        sources = map(self._builder.load, filter(None, map(find_kustomization, folders)))
+        return (source for source in sources if source and os.path.abspath(name) in source.patch_files)
 
     def _read_load_folder(self, folder: str) -> None:
         """The broker loads every entry of the folder, whatever its name, and skips only empty files."""
@@ -86,9 +95,8 @@ class _Run:
         deployments = self._join_manifests(builds, incomplete)
         for deployment in deployments:
             check_deployment(self.results, deployment, self._series)
-        for load in list_loads(
-            [part for file in files.values() for part in file.parts], incomplete | self._reader.failed
-        ):
+        parts = [part for file in files.values() for part in file.parts]
+        for load in list_loads(parts, incomplete | self._reader.failed):
             self._check_load(load, deployments)
         for path, file in files.items():
             if path not in self._used and path not in self._reader.failed:
@@ -98,7 +106,8 @@ class _Run:
 
     def _build_kustomizations(self) -> list[Deployment]:
         """A base is checked only as a part of the overlays that use it, because they may complete it."""
-        builds = {source: self._builder.build(source) for source in dict.fromkeys(self._list_kustomizations())}
+        sources = dict.fromkeys([*self._patched, *self._load_kustomizations()])
+        builds = {source: self._builder.build(source) for source in sources}
         included = {path for build in builds.values() for path in build.files}
         deployments = []
         for source, build in builds.items():
@@ -117,15 +126,15 @@ class _Run:
     def _has_manifests(self, path: str) -> bool:
         return path in self._reader.files and bool(self._reader.files[path].manifests)
 
-    def _list_kustomizations(self) -> Iterator[Kustomization]:
-        """A named patch stands for its kustomization."""
-        for path, file in list(self._reader.files.items()):
-            if os.path.basename(path) in FILE_NAMES:
-                yield from filter(None, [self._builder.load(os.path.normpath(file.name))])
-            elif path in self._named and not _is_definitions_file(file):
-                folders = (os.path.join(os.path.dirname(file.name), *[os.pardir] * up) for up in range(_PATCH_DEPTH))
-                sources = map(self._builder.load, filter(None, map(find_kustomization, folders)))
-                yield from (source for source in sources if source and path in source.patch_files)
+    def _load_kustomizations(self) -> Iterator[Kustomization]:
+        files = self._reader.files
+        has_manifests = any(file.manifests for file in files.values())
+        names = [os.path.normpath(file.name) for path, file in files.items() if os.path.basename(path) in FILE_NAMES]
+        for name in names:
+            if source := self._builder.load(name):
+                yield source
+            elif has_manifests and (fault := self._builder.faults.get(name)):
+                self.results.problems.append(report_unread(Position(name, 1), "the file", fault))
 
     def _join_manifests(self, builds: Sequence[Deployment], incomplete: set[str]) -> list[Deployment]:
         """Adds the files that no kustomization includes. Beside a kustomization, they may be old patches."""
@@ -153,8 +162,8 @@ class _Run:
             self.results.errors.append(Failure(format_names(list(files)), str(error)))
         if len(load.parts) > 1:
             names = format_names([Path(part.name).name for part in load.parts])
-            place = os.path.dirname(load.parts[0].name) or load.parts[0].root.position.file
-            place = os.curdir if place == load.parts[0].name else place
+            file = load.parts[0].root.position.file
+            place = (os.path.dirname(file) or os.curdir) if file == load.parts[0].name else file
             self.results.notes.append(f"checked these in {place} as one topology: {names}.")
 
     def _name_templates(self) -> None:

@@ -90,6 +90,8 @@ def find_kustomization(folder: str) -> str | None:
 
 class Builder:
     def __init__(self, reader: Reader) -> None:
+        self.faults: dict[str, str] = {}
+        """The fault of each unreadable kustomization."""
         self._reader = reader
         self._loaded: dict[str, Kustomization | None] = {}
         self._steps = 0
@@ -99,7 +101,8 @@ class Builder:
         if name not in self._loaded:
             try:
                 entries = load_yaml(self._reader.decode(name).text, name).entries
-            except InputError:
+            except InputError as error:
+                self.faults[name] = str(error).rstrip(".")
                 entries = []
             self._loaded[name] = (
                 Kustomization(name, entries[0]) if entries and "spec" not in entries[0].fields else None

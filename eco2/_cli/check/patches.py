@@ -30,7 +30,7 @@ def apply_operations(original: dict[str, Any], operations: Iterable[Any]) -> dic
     for number, operation in enumerate(operations, start=1):
         try:
             _apply(holder, operation)
-        except (LookupError, TypeError, ValueError, AttributeError):
+        except (LookupError, TypeError, ValueError, AttributeError, RecursionError):
             raise PatchError(f"its operation {number} does not fit the object") from None
     if not isinstance(holder.get(""), dict):
         raise PatchError("its result is not an object")

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
+from functools import cached_property
 
 from eco2._routing.causes import Cause
 from eco2._routing.json_file import Entry
@@ -30,12 +31,11 @@ def doubt_placeholders(problems: Iterable[Problem], vhosts: Sequence[VhostModel]
     """A mistake is not certain if it depends on a placeholder's value."""
     names = _Texts(target.name for vhost in vhosts for target in vhost.destinations)
     keys = _Texts(key for vhost in vhosts for key in _list_keys(vhost))
-    has_open_keys = any(map(keys.may_equal_another, keys.patterns))
     for problem in problems:
         if problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE):
             depends = names.may_equal_another(problem.root)
         elif problem.cause is Cause.NO_ROUTE:
-            depends = has_open_keys
+            depends = keys.may_have_equals
         else:
             depends = problem.cause.name.startswith("INVALID") and _has_placeholder(problem)
         yield replace(problem, doubt=_DOUBT) if depends and not problem.doubt else problem
@@ -44,10 +44,14 @@ def doubt_placeholders(problems: Iterable[Problem], vhosts: Sequence[VhostModel]
 class _Texts:
     def __init__(self, texts: Iterable[str]) -> None:
         self._texts = set(texts) - {""}
-        self.patterns = {text: _to_pattern(text) for text in self._texts if PLACEHOLDER.search(text)}
+        self._patterns = {text: _to_pattern(text) for text in self._texts if PLACEHOLDER.search(text)}
+
+    @cached_property
+    def may_have_equals(self) -> bool:
+        return any(map(self.may_equal_another, self._patterns))
 
     def may_equal_another(self, text: str) -> bool:
-        if any(fnmatchcase(text, pattern) for other, pattern in self.patterns.items() if other != text):
+        if any(fnmatchcase(text, pattern) for other, pattern in self._patterns.items() if other != text):
             return True
         own = _to_pattern(text) if PLACEHOLDER.search(text) else None
         return own is not None and any(fnmatchcase(other, own) for other in self._texts if other != text)

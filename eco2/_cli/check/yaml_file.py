@@ -13,6 +13,7 @@ from infra.library._yaml import SafeLoader
 
 _DEEPEST = 100
 _MOST_VALUES = 1_000_000
+_MOST_VALUES_PER_CHARACTER = 50
 """Aliases can multiply a small file."""
 _LONG_STRING = 10
 _TAG = "tag:yaml.org,2002:"
@@ -27,7 +28,7 @@ _COMMON_FAULTS = {
 
 
 def parse_yaml(text: str, file: str) -> Documents:
-    converter = _Converter(file)
+    converter = _Converter(file, min(_MOST_VALUES, _MOST_VALUES_PER_CHARACTER * len(text)))
     try:
         _check_depth(text)
         values = list(map(converter.convert, yaml.compose_all(text, SafeLoader)))
@@ -60,15 +61,15 @@ def _check_depth(text: str) -> None:
 class _Converter:
     """Builds JSON values. PyYAML's constructor would also build dates, and refuse the tags of other tools."""
 
-    def __init__(self, file: str) -> None:
+    def __init__(self, file: str, most_values: int) -> None:
         self.positions: dict[int, Position] = {}
         self.spans: dict[int, Span] = {}
         self._file = file
-        self._count = 0
+        self._remaining = most_values
 
     def convert(self, node: yaml.Node, depth: int = 0) -> Any:
-        self._count += 1
-        if self._count > _MOST_VALUES or depth > _DEEPEST:
+        self._remaining -= 1
+        if self._remaining < 0 or depth > _DEEPEST:
             raise _make_error(node, "the file is too large once its aliases are expanded")
         if isinstance(node, yaml.ScalarNode):
             if len(node.value) >= _LONG_STRING:

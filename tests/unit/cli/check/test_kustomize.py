@@ -35,6 +35,26 @@ def test_patch_changes_only_its_overlay(check, fields: dict, patch: str) -> None
         assert "From: dev" not in result.out
 
 
+def test_named_json_patch_stands_for_its_overlay(check) -> None:
+    patches = [{"path": "patches/key.json", "target": {"kind": "Binding"}}]
+    operations = '[{"op": "remove", "path": "/spec/routingKey"}]'
+    write_files(BASE | overlay("prod", patchesJson6902=patches) | {"prod/patches/key.json": operations})
+    result = check(None, "prod/patches/key.json")
+    assert (result.code, result.findings) == (1, ["mistake no-route:work"])
+
+
+def test_finding_names_the_patch_of_its_own_copy(check) -> None:
+    patch = {"prod/patch.yaml": WRONG_KEY.replace("Binding", "Queue").replace("routingKey: other", "type: quorom")}
+    both = {"kustomization.yaml": {"resources": ["prod", "dev"]}}
+    write_files(BASE | overlay("dev") | overlay("prod", patches=[{"path": "patch.yaml"}]) | patch | both)
+    assert "From: kustomization.yaml, patched by prod/patch.yaml:1." in check(None, ".").out
+
+
+def test_unreadable_overlay_is_not_clean(check) -> None:
+    write_files(BASE | {"prod/kustomization.yaml": "resources: [../base"})
+    assert check(None, ".").findings == ["advisory not-read:prod/kustomization.yaml"]
+
+
 def test_finding_in_a_base_is_printed_once(check) -> None:
     write_files(BASE | {"base/binding.yaml": ""} | overlay("dev") | overlay("prod"))
     result = check(None, ".")
