@@ -15,6 +15,7 @@ _WORTH_PARSING = re.compile(
 _MANIFEST = re.compile(r"""apiVersion["']?\s{0,9}:\s{0,9}["']?rabbitmq\.com/""")
 _SECTION = re.compile(rf'\b(?:{"|".join(FIELDS)}|vhosts)\\?"\s{{0,9}}:\s{{0,99}}\[')
 _OWN_FIELD = re.compile(r'"(?:vhosts|rabbit(?:mq)?_version|auto_delete|destination_type|apply-to)\\?"\s{0,9}:')
+_YAML_FIELD = re.compile(r" (?:auto_delete|destination_type|apply-to):")
 _DEFINITIONS_NAME = r"(?:(?<![\w.-])|load[-_]|mq[-_.]|rabbit[-_.])definitions?\.json"
 DEFINITIONS_FILE = re.compile(rf"(?i){_DEFINITIONS_NAME}$")
 _DEFINITIONS_KEY = re.compile(rf"""(?m){_DEFINITIONS_NAME}["']?:(?: |$)""")
@@ -42,15 +43,13 @@ def is_worth_parsing(text: str) -> bool:
     return bool(_WORTH_PARSING.search(text))
 
 
-def mentions_definitions(text: str) -> bool:
-    """Also recognises a template, or a file with a syntax error."""
-    return bool(_SECTION.search(text) and _OWN_FIELD.search(text))
-
-
 def mentions_topology(text: str, file_name: str = "") -> bool:
+    """Also recognises a template, or a file with a syntax error."""
     if re.search("(?i)definition|rabbit", file_name) and _SECTION.search(text):
         return True
-    return bool(_MANIFEST.search(text) or _DEFINITIONS_KEY.search(text)) or mentions_definitions(text)
+    has_values = "definitions:" in text and _YAML_FIELD.search(text)
+    has_json = _SECTION.search(text) and _OWN_FIELD.search(text)
+    return bool(has_values or has_json or _MANIFEST.search(text) or _DEFINITIONS_KEY.search(text))
 
 
 def has_definitions_fields(fields: Mapping[str, Any]) -> bool:

@@ -5,6 +5,7 @@ from base64 import b64encode, encodebytes
 from textwrap import indent
 
 import pytest
+import yaml
 
 from tests.unit.cli.check.conftest import SECRET, write_files
 from tests.unit.cli.check.samples import BINDINGS, EXCHANGES, MANIFESTS, NO_ROUTE, QUEUES, SOUND, VHOSTS
@@ -128,6 +129,13 @@ def test_syntax_error_has_the_line_in_the_outer_file(check) -> None:
     result = check(CONFIG_MAP + block(TEXT.replace(f'"{SECRET}"', SECRET)))
     assert result.code == 2
     assert result.err.startswith("error: <stdin>: line 13: invalid JSON")
+
+
+def test_values_in_a_string_are_read_and_broken_ones_are_an_error(check) -> None:
+    values = yaml.safe_dump({"definitions": NO_ROUTE})
+    assert check("spec:\n  values: " + block(values)).findings == ["mistake no-route:work"]
+    write_files({"definitions.json": SOUND, "values.yaml": f"{values}\timage: a"})
+    assert check(None, ".").err.startswith("error: values.yaml: line")
 
 
 def test_objects_in_the_values_of_a_chart_are_checked(check) -> None:
