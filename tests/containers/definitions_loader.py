@@ -58,13 +58,17 @@ class LoadingBroker:
         finally:
             self._call("rm", "--force", "--volumes", self._name)
 
-    def load(self, contents: Sequence[bytes], *, is_import: bool = False) -> list[Outcome]:
-        """Loads each file into the emptied broker, as at boot. For an import, it has its default vhost and user."""
+    def load(self, contents: Sequence[bytes | Path], *, is_import: bool = False) -> list[Outcome]:
+        """Loads each file or folder into the emptied broker, as at boot. An import finds the default vhost and user."""
         batch = self._folder / "batch"
         shutil.rmtree(batch, ignore_errors=True)
         batch.mkdir()
         for index, content in enumerate(contents):
-            (batch / f"{index:05}.{'import' if is_import else 'boot'}").write_bytes(content)
+            path = batch / f"{index:05}.{'import' if is_import else 'boot'}"
+            if isinstance(content, Path):
+                shutil.copytree(content, path)
+            else:
+                path.write_bytes(content)
         output = self._call("exec", self._name, "rabbitmqctl", "eval_file", f"/files/{_SCRIPT.name}")
         return [Outcome(**json.loads(line)) for line in output.splitlines() if line.startswith("{")]
 

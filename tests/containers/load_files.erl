@@ -1,4 +1,4 @@
-%% Gives each file of /files/batch to the function that loads definitions at boot, and prints one line of JSON for each.
+%% Gives each file or folder of /files/batch to the function that loads definitions at boot, and prints one line of JSON for each.
 %% definitions_loader.py runs it with `rabbitmqctl eval_file`.
 Admin = <<"test">>,
 ok = logger:set_primary_config(level, none),
@@ -18,7 +18,7 @@ end,
 
 Load = fun(Path) ->
     {Process, Monitor} = spawn_monitor(fun() ->
-        exit({result, catch rabbit_definitions:maybe_load_definitions_from(false, Path)})
+        exit({result, catch rabbit_definitions:maybe_load_definitions_from(filelib:is_dir(Path), Path)})
     end),
     Result = receive {'DOWN', Monitor, process, Process, Reason} -> Reason end,
     %% After an error, the only worker still imports the rest of the section.

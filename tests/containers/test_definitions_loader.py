@@ -7,16 +7,19 @@ with real boots.
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from eco2._base.console import say
+from eco2._cli.check.inputs import check_inputs
 from eco2._routing.causes import Cause
 from eco2._routing.series import parse_series
 from lab.builder.images import get_selected_series
 from tests.containers.definitions_loader import LoadingBroker
 from tests.containers.load_verdicts import Verdict
 from tests.containers.random_definitions import ADDITIONS, BASE, build_document, generate_file
+from tests.unit.cli.check.samples import SOUND
 
 BATCH = 250
 VALID = json.dumps(build_document(*ADDITIONS)).encode()
@@ -77,6 +80,25 @@ def test_file_that_only_an_import_accepts_gets_an_advisory(loader: LoadingBroker
 
 def test_findings_agree_with_loader(loader: LoadingBroker, judge: Judge) -> None:
     compare_files(loader, judge, range(40))
+
+
+@pytest.mark.long
+def test_load_order_agrees_with_loader(loader: LoadingBroker, tmp_path: Path) -> None:
+    """Four folders have the right order, three of them with a stray entry. In the others, one section has moved."""
+    folders = [tmp_path / f"{seed}.d" for seed in range(14)]
+    for seed, folder in enumerate(folders):
+        folder.mkdir()
+        sections = [{section: entries} for section, entries in SOUND.items()]
+        if seed > 3:
+            sections.insert(Random(seed).randrange(len(sections)), sections.pop(seed % len(sections)))
+        for name, section in zip(("1.json", "10.json", "2.json", "Z.txt", "a.json"), sections, strict=True):
+            (folder / name).write_text(json.dumps(section))
+    (folders[1] / ".gitkeep").touch()
+    (folders[2] / "README").write_text("Read me.")
+    (folders[3] / "old").mkdir()
+    is_refused = [bool(outcome.error) for outcome in loader.load(folders)]
+    assert [bool(check_inputs([str(folder)], [], None).problems) for folder in folders] == is_refused
+    assert set(is_refused[4:]) == {True, False}
 
 
 @pytest.mark.long

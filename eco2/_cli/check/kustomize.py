@@ -205,7 +205,7 @@ def _get_mapping(fields: dict[str, Any], key: str) -> dict[str, Any]:
 
 
 def _apply_patch(items: list[Item], body: Any, target: dict[str, Any], position: Position) -> Iterator[Item]:
-    if not isinstance(body, dict) and not (target and isinstance(body, list)):
+    if not isinstance(body, (dict, list) if target else dict):
         raise PatchError("it is neither an object, nor a list of operations with a target")
     chosen = {item for item in items if (_is_target(item, target) if target else _is_same_object(item, body))}
     if not chosen and not target and str(body.get("apiVersion")).startswith("rabbitmq.com/"):
