@@ -205,16 +205,23 @@ def _get_mapping(fields: dict[str, Any], key: str) -> dict[str, Any]:
 
 
 def _apply_patch(items: list[Item], body: Any, target: dict[str, Any], position: Position) -> Iterator[Item]:
-    if not isinstance(body, (dict, list) if target else dict):
-        raise PatchError("it is neither an object, nor a list of operations with a target")
-    chosen = {item for item in items if (_is_target(item, target) if target else _is_same_object(item, body))}
-    if not chosen and not target and str(body.get("apiVersion")).startswith("rabbitmq.com/"):
-        raise PatchError("no object has its kind, name and namespace")
+    chosen = _select_items(items, body, target)
     for item in items:
         if item not in chosen:
             yield item
         elif fields := apply_operations(item.fields, body) if isinstance(body, list) else _merge_object(item, body):
             yield replace(item.change(fields), patches=(*item.patches, position))
+
+
+def _select_items(items: list[Item], body: object, target: dict[str, Any]) -> set[Item]:
+    if target and isinstance(body, dict | list):
+        return {item for item in items if _is_target(item, target)}
+    if not isinstance(body, dict):
+        raise PatchError("it is neither an object, nor a list of operations with a target")
+    chosen = {item for item in items if _is_same_object(item, body)}
+    if not chosen and str(body.get("apiVersion")).startswith("rabbitmq.com/"):
+        raise PatchError("no object has its kind, name and namespace")
+    return chosen
 
 
 def _merge_object(item: Item, body: dict[str, Any]) -> dict[str, Any] | None:

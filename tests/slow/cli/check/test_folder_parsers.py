@@ -99,7 +99,7 @@ def test_object_in_a_yaml_string_knows_its_line(notes: list[str], style: str, wi
     queues = [{"name": f"queue{index}", "vhost": "/", "note": note} for index, note in enumerate(notes)]
     content = '{"queues": [\n' + ",\n".join(json.dumps(queue, separators=",:") for queue in queues) + "]}"
     text = yaml.safe_dump({"data": {"a": content}}, default_style=style, width=width)
-    [part] = read_contents("file.yaml", text, is_named=True).parts
+    [part] = read_contents("file.yaml", text, "utf-8", is_named=True).parts
     assert part.root.fields == {"queues": queues}
     for entry in part.root.list_entries("queues"):
         start = text.rindex("{", 0, text.index(entry.fields["name"]))
