@@ -41,16 +41,18 @@ class Cause(Enum):
     UNUSED_DEAD_LETTER_ROUTE = "Set dead-letter-exchange and its routing key on the queues that should use it"
     DEFAULT_DELIVERY_LIMIT = "Add a dead-letter exchange, or set delivery-limit to -1"
     DROPPED_AT_LIMIT = "Add a dead-letter exchange, or remove the limit"
-    DROPPED_WHEN_FULL = "Add a dead-letter exchange, or set overflow to reject-publish or drop-head"
+    DROPPED_WHEN_FULL = "Add a dead-letter exchange, or remove the length limit"
+    REFUSED_DEAD_LETTER = "Remove the length limit, or use a quorum queue with overflow reject-publish"
     TEMPORARY_QUEUE = "Declare the queue without expires and auto-delete"
     TRANSIENT_QUEUE = "Declare the queue as durable"
     TRANSIENT_EXCHANGE = "Declare the exchange as durable"
 
-    # Dead letters return to their queue.
+    # Dead letters return to their queue, or multiply.
     EXPIRY_CYCLE = "Remove a TTL, or end the route in a queue without one"
     LIMIT_CYCLE = "Turn that limit off, or also route the dead letters to a queue that keeps them"
     REJECTION_LOOP = "Add a delay queue, or end the route in a queue without a dead-letter exchange"
     COPIED_RETRY = "Give each queue its own retry queue, which returns messages by name through the default exchange"
+    COPIED_DEAD_LETTER = "Use a direct exchange, and give each queue its own dead-letter-routing-key and binding"
 
     # The model cannot tell.
     NOT_CHECKED = "Test this part on a broker"

@@ -1,9 +1,11 @@
 """Finds the dead letters and forwarded messages that reach no queue."""
 
+from functools import cache, partial
 from typing import NamedTuple
 
 from .causes import Cause
 from .keys import ANY, Keys, format_keys
+from .names import get_topic
 from .objects import Binding, Declared, Exchange, Problem, Problems, Queue
 from .refusals import DECLARED_ELSEWHERE
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route
@@ -12,6 +14,7 @@ from .vhost import BUILT_IN, VhostModel
 
 _BOUND_ELSEWHERE = "another stack or a client adds a binding"
 _OTHER_KEYS = "publishers use only keys that do match"
+_SHOVEL_RUNS = "the shovel reads that key, and is always connected"
 _MOST_STOPS = 3
 
 
@@ -36,7 +39,7 @@ def list_dead_ends(traffic: Traffic) -> list[Problem]:
         if not binding.to_queue and binding.destination in vhost.exchanges:
             problems += _check_forwarding(traffic, binding)
     reported = {problem.root for problem in problems}
-    return [*problems, *(problem for problem in _find_unbound(vhost) if problem.name not in reported)]
+    return [*problems, *(problem for problem in _find_unbound(traffic) if problem.name not in reported)]
 
 
 def _check_all_dead_letters(traffic: Traffic) -> Problems:
@@ -91,12 +94,35 @@ def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
         yield dead_end.to_problem(binding, f"a message from {binding.source}", doubt=_BOUND_ELSEWHERE)
 
 
-def _find_unbound(vhost: VhostModel) -> Problems:
+def _find_unbound(traffic: Traffic) -> Problems:
+    """A fanout exchange often serves only temporary subscribers, so it is reported if a queue seems to wait for it."""
+    vhost = traffic.vhost
+    find_waiting = cache(partial(_index_waiting_queues, traffic))
     for name, exchange in vhost.exchanges.items():
         has_route = name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange")
-        if not has_route and name not in BUILT_IN and exchange.type != "fanout":
-            text = f"{name} has no binding, so it drops every message"
-            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+        if has_route or name in BUILT_IN or name in vhost.shovel_sources:
+            continue
+        text = f"{name} has no binding, so it drops every message"
+        if exchange.type == "fanout":
+            queue = find_waiting().get(get_topic(name)) or find_waiting().get(None)
+            if not queue:
+                continue
+            text += f", and none reaches the queue {queue.name}"
+        yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+
+
+def _index_waiting_queues(traffic: Traffic) -> dict[frozenset[str] | None, Queue]:
+    """Indexes the queues by the topics of their names. None leads to a queue that nothing routes to."""
+    vhost = traffic.vhost
+    routed = {binding.destination for binding in vhost.list_objects(Binding) if binding.to_queue}
+    routed |= {queue.name for queues in traffic.receivers.values() for queue in queues}
+    found: dict[frozenset[str] | None, Queue] = {}
+    for name, queue in vhost.queues.items():
+        found.setdefault(get_topic(name), queue)
+        is_delay = traffic.has_ttl(queue) and "dead-letter-exchange" in vhost.settings[queue]
+        if name not in routed and not is_delay:
+            found.setdefault(None, queue)
+    return found
 
 
 def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
@@ -139,6 +165,8 @@ def _explain_dead_end(vhost: VhostModel, message: Message, route: Route) -> _Dea
         name = format_keys(message.keys)
         doubt = DECLARED_ELSEWHERE if vhost.may_be_external(name) else ""
         return _DeadEnd(Cause.MISSING_QUEUE, name, f"{path}, which is not the name of a queue", doubt)
+    if any(name in vhost.shovel_sources for name in stops):
+        return _DeadEnd(Cause.NO_ROUTE, root, f"{path}, where only a shovel can get it", _SHOVEL_RUNS)
     is_shared = any(vhost.may_be_external(name) for name in stops if name in BUILT_IN or name not in vhost.bindings)
     return _DeadEnd(Cause.NO_ROUTE, root, f"{path}, which matches no binding", _BOUND_ELSEWHERE if is_shared else "")
 

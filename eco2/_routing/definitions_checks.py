@@ -41,6 +41,7 @@ def build_model(contents: VhostContents, series: Series | None = None) -> VhostM
         # If an export uses what its own series denies by default, its broker probably permits that.
         permits=dict.fromkeys(find_behaviour(contents.file.series).denied_features),
         external=["*"] if is_only_policies else list(map(glob.escape, undeclared)),
+        shovel_sources=contents.shovel_sources,
     )
 
 

@@ -169,6 +169,12 @@ class VhostContents:
         values = [value.fields for _, value in self._list_parameters("shovel")]
         return {str(value[key]) for value in values for key in ("src-queue", "dest-queue") if key in value}
 
+    @cached_property
+    def shovel_sources(self) -> set[str]:
+        """The exchanges that shovels read. A shovel may belong to another vhost than its source."""
+        values = (entry.fields.get("value") for entry in self.file.root.list_entries("parameters"))
+        return {str(value["src-exchange"]) for value in values if isinstance(value, dict) and "src-exchange" in value}
+
     def _list_parameters(self, component: str) -> Iterator[tuple[Entry, Entry]]:
         for entry in self.list_entries("parameters"):
             if entry.fields.get("component") == component:

@@ -2,11 +2,24 @@
 
 import re
 from itertools import permutations
+from typing import NamedTuple
 
 from .causes import Cause
 from .comparison import check_with_series
+from .keepers import find_keepers
 from .keys import ANY, has_wildcard, parse_pattern
-from .objects import Binding, Declared, Destination, Exchange, Policy, Problem, Problems, Queue, compile_pattern
+from .objects import (
+    Binding,
+    Declared,
+    Destination,
+    Exchange,
+    Policy,
+    Problem,
+    Problems,
+    Queue,
+    compile_pattern,
+    format_names,
+)
 from .plugins import HASH_ARGUMENTS
 from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion
 from .series import describe_first_series
@@ -21,11 +34,20 @@ _STORAGE_ARGUMENTS = ("x-queue-type", "x-queue-mode", "x-queue-version", "x-quor
 """Some clients also pass these to their exchanges, where they change no route."""
 
 
+class _Keepers(NamedTuple):
+    """The queues that need no dead-letter exchange, because they hold dead letters themselves."""
+
+    certain: set[Queue]
+    possible: set[Queue]
+
+
 def find_ignored(traffic: Traffic) -> Problems:
-    return check_with_series(traffic.vhost, lambda vhost: _check_vhost(vhost, traffic.keepers))
+    keepers = _Keepers(find_keepers(traffic), traffic.possible_keepers)
+    yield from check_with_series(traffic.vhost, lambda vhost: _check_vhost(vhost, keepers))
+    yield from _find_ignored_fanout_keys(traffic)
 
 
-def _check_vhost(vhost: VhostModel, keepers: set[Queue]) -> Problems:
+def _check_vhost(vhost: VhostModel, keepers: _Keepers) -> Problems:
     yield from _check_policies(vhost, keepers)
     for queue in vhost.queues.values():
         yield from _check_queue_arguments(vhost, queue)
@@ -41,7 +63,7 @@ def _check_vhost(vhost: VhostModel, keepers: set[Queue]) -> Problems:
                 yield from _check_binding_key(exchange, binding)
 
 
-def _check_policies(vhost: VhostModel, keepers: set[Queue]) -> Problems:
+def _check_policies(vhost: VhostModel, keepers: _Keepers) -> Problems:
     cases = [(target, is_operator) for target in vhost.destinations for is_operator in (False, True)]
     applied = {vhost.find_policy(target, is_operator=is_operator) for target, is_operator in cases}
     matched = set()
@@ -81,7 +103,7 @@ def _check_unsupported(vhost: VhostModel, target: Destination, policy: Policy, *
 
 
 def _check_overridden(
-    vhost: VhostModel, keepers: set[Queue], target: Destination, policy: Policy, winner: Policy, *, is_used: bool
+    vhost: VhostModel, keepers: _Keepers, target: Destination, policy: Policy, winner: Policy, *, is_used: bool
 ) -> Problems:
     kind = vhost.get_type(target)
     wanted = vhost.behaviour.select_effective(policy.definition, kind)
@@ -94,11 +116,11 @@ def _check_overridden(
             yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=f"tie with {root}", target=target.name)
         return
     missed = [key for key in wanted if not vhost.find_source(target, key)]
-    loses_safety_net = target not in keepers and any(key in missed for key in _SAFETY_NETS)
+    loses_safety_net = target not in keepers.certain and any(key in missed for key in _SAFETY_NETS)
     if loses_safety_net or (not is_used and (missed or policy.is_for_one_name)):
         keys = ", ".join(missed or policy.definition)
         text = f"only the policy {winner.name} applies to {target.name}, which does not get {keys} from {policy.name}"
-        doubt = "" if loses_safety_net and not is_used else INTENDED
+        doubt = "" if loses_safety_net and not is_used and target not in keepers.possible else INTENDED
         yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=root, target=target.name)
 
 
@@ -118,10 +140,17 @@ def _explain_unused(vhost: VhostModel, policy: Policy, named: Destination | None
     if misplaced := list(_check_scope(vhost, policy)):
         return misplaced
     text = f"the pattern {policy.pattern} for {policy.apply_to} matches nothing that is declared"
-    for key in _SAFETY_NETS:
-        if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges and name not in vhost.existing:
-            text += f", and its {key} {name} is not declared either"
-    return [Problem(Cause.UNUSED_POLICY, policy, text, DECLARED_ELSEWHERE)]
+    remarks = [
+        f", and its {key} {name} is not declared either"
+        for key in _SAFETY_NETS
+        if (name := str(policy.definition.get(key, ""))) and name not in vhost.exchanges and name not in vhost.existing
+    ]
+    has_exchanges = bool(vhost.list_objects(Exchange))
+    has_candidates = has_exchanges if policy.apply_to == "exchanges" else bool(vhost.queues)
+    # Without any candidate, the policy is clearly meant for what clients declare.
+    if not has_candidates and not (remarks and has_exchanges):
+        return []
+    return [Problem(Cause.UNUSED_POLICY, policy, text + "".join(remarks), DECLARED_ELSEWHERE)]
 
 
 def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
@@ -254,6 +283,17 @@ def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:
                 INTENDED,
                 root=exchange.name,
             )
+
+
+def _find_ignored_fanout_keys(traffic: Traffic) -> Problems:
+    """Some clients use a queue's name as a placeholder. copied_dead_letters.py checks the routes of dead letters."""
+    vhost = traffic.vhost
+    skipped = {name for message in set(traffic.dead_letters.values()) for name in traffic.route(message).exchanges}
+    for name, exchange in vhost.exchanges.items():
+        keys = vhost.list_fanout_keys(name) if exchange.routing_type == "fanout" and name not in skipped else {}
+        if any(own - {name, destination} for destination, own in keys.items()):
+            text = f"the fanout exchange {name} ignores keys, so each message goes to all of {format_names(list(keys))}"
+            yield Problem(Cause.IGNORED_CONDITION, vhost.get_subject(name), text, INTENDED, root="fanout", target=name)
 
 
 def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:

@@ -11,6 +11,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from .causes import Cause
+from .copied_dead_letters import find_copied_dead_letters
 from .objects import MOST_NAMES, Problem, Problems, Queue, format_names
 from .retries import find_copied_retries
 from .router import Arrival, Message
@@ -20,6 +21,8 @@ _Node = Arrival | Message
 _Graph = Mapping[_Node, Sequence[_Node]]
 """An arrival leads to its dead letter, and a message to its arrivals."""
 _DROPPED = "where the broker detects the cycle and never delivers it"
+_DISPOSABLE = "such a message is disposable"
+_LONGEST_LIMIT_CYCLE = 16
 
 
 class _Fate(NamedTuple):
@@ -33,16 +36,21 @@ class _Fate(NamedTuple):
 
 def find_loops(traffic: Traffic) -> Problems:
     doomed = _select_doomed(traffic)
-    yield from _find_expiry_cycles(traffic, doomed)
-    yield from _find_rejection_loops(traffic)
-    yield from _find_dropped_returns(traffic, doomed)
+    cycles = [
+        *_find_expiry_cycles(traffic, doomed),
+        *_find_rejection_loops(traffic),
+        *_find_dropped_returns(traffic, doomed),
+    ]
+    yield from cycles
+    yield from _find_limit_cycles(traffic, {problem.name for problem in cycles})
     yield from find_copied_retries(traffic)
+    yield from find_copied_dead_letters(traffic)
 
 
 def _find_expiry_cycles(traffic: Traffic, doomed: _Graph) -> Problems:
     for cycle in _find_cycles(doomed):
         queue = cycle[0].queue
-        is_retention = len(cycle) == 1 and queue in traffic.keepers and "x-message-ttl" in queue.arguments
+        is_retention = len(cycle) == 1 and queue in traffic.possible_keepers and "x-message-ttl" in queue.arguments
         doubt = "the TTL is meant to delete dead letters" if is_retention else ""
         text = f"a message that expires in {_describe([stop.queue for stop in cycle])}, {_DROPPED}"
         yield _make_problem(traffic, Cause.EXPIRY_CYCLE, cycle[0], text, doubt)
@@ -71,7 +79,7 @@ def _find_doubt_about_return(traffic: Traffic, queue: Queue) -> str:
     exchange = traffic.vhost.exchanges.get(traffic.vhost.settings[queue]["dead-letter-exchange"])
     if exchange and exchange.type == "x-delayed-message":
         return "the header x-delay delays it, and the consumer limits the rounds"
-    return "no consumer rejects messages there" if queue in traffic.keepers else ""
+    return "no consumer rejects messages there" if queue in traffic.possible_keepers else ""
 
 
 def _find_dropped_returns(traffic: Traffic, doomed: _Graph) -> Problems:
@@ -96,7 +104,7 @@ def _check_fate(traffic: Traffic, arrival: Arrival, fate: _Fate) -> Problem | No
     if fate.passed and fate.resting == {queue}:
         key, limit = next(iter(traffic.vhost.list_limits(queue).items()))
         text = f"a message beyond the {key} of {limit} in {path}, {_DROPPED}"
-        return _make_problem(traffic, Cause.LIMIT_CYCLE, arrival, text, "such a message is disposable", root=key)
+        return _make_problem(traffic, Cause.LIMIT_CYCLE, arrival, text, _DISPOSABLE, root=key)
     return None
 
 
@@ -116,6 +124,37 @@ def _find_fate(traffic: Traffic, message: Message) -> _Fate:
                 seen.add(onward)
                 pending.append(onward)
     return fate
+
+
+def _find_limit_cycles(traffic: Traffic, reported: set[str]) -> Problems:
+    """Reports the remaining cycles, in which a message exceeds the limits of several queues."""
+    list_passed = cache(partial(_list_passed, traffic))
+    for arrival, message in traffic.dead_letters.items():
+        queue = arrival.queue
+        if queue.name in reported or not traffic.vhost.list_limits(queue):
+            continue
+        for passed in map(list_passed, message.list_samples()):
+            if queue in passed and reported.isdisjoint(other.name for other in passed):
+                reported.add(queue.name)
+                path = _describe([queue, *(other for other in passed if other is not queue)])
+                text = f"if each queue is at a limit, a message from {path}, {_DROPPED}"
+                yield _make_problem(traffic, Cause.LIMIT_CYCLE, arrival, text, _DISPOSABLE, root=queue.name)
+
+
+def _list_passed(traffic: Traffic, message: Message) -> Sequence[Queue]:
+    """Returns the queues that pass a message on at their limits, or none if another queue keeps it."""
+    passed: dict[Queue, None] = {}
+    pending = [message]
+    for current in pending:
+        for arrival in traffic.route(current).arrivals:
+            if arrival.queue in passed:
+                continue
+            onward = traffic.router.dead_letter(arrival)
+            if not onward or not traffic.vhost.list_limits(arrival.queue) or len(passed) == _LONGEST_LIMIT_CYCLE:
+                return []
+            passed[arrival.queue] = None
+            pending.append(onward)
+    return list(passed)
 
 
 def _make_problem(traffic: Traffic, cause: Cause, start: Arrival, text: str, doubt: str, root: str = "") -> Problem:

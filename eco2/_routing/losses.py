@@ -2,12 +2,14 @@
 
 from .causes import Cause
 from .dead_ends import list_dead_ends
+from .full_queues import find_overflows
 from .ignored import INTENDED
+from .keepers import find_keepers
 from .objects import Destination, Problem, Problems, Queue, format_names
-from .settings import CLASSIC, STREAM
+from .settings import CLASSIC, LENGTHS, STREAM
 from .traffic import Traffic
 from .unused_routes import find_unused_routes
-from .vhost import BUILT_IN, VhostModel
+from .vhost import VhostModel
 
 CHECKED_BY_HAND = "you have checked them yourself"
 SIMPLIFY = "Simplify the pattern, for example by removing a repetition inside a repetition"
@@ -20,10 +22,12 @@ def find_losses(traffic: Traffic) -> Problems:
     dead_ends = list_dead_ends(traffic)
     yield from dead_ends
     yield from find_unused_routes(traffic, dead_ends)
-    last_keepers = _find_last_keepers(traffic)
+    keepers = find_keepers(traffic)
+    last_keepers = _find_last_keepers(traffic) & keepers
     for queue in vhost.queues.values():
         yield from _check_lifetime(vhost, queue, is_last_keeper=queue in last_keepers)
-        yield from _check_limits(traffic, queue, is_last_keeper=queue in last_keepers)
+        yield from _check_limits(vhost, queue, is_keeper=queue in keepers, is_last_keeper=queue in last_keepers)
+    yield from find_overflows(traffic)
     yield from _find_transient_exchanges(vhost)
     yield from _find_unchecked(traffic)
 
@@ -60,13 +64,13 @@ def _find_unchecked(traffic: Traffic) -> Problems:
         yield Problem(Cause.NOT_CHECKED, policy, text, CHECKED_BY_HAND, own_fix=SIMPLIFY)
     for exchange in traffic.router.list_incomplete_exchanges():
         text = f"{exchange.name} has too many overlapping patterns, so some keys that match several were not followed"
-        subject = traffic.vhost.bindings[exchange.name][0] if exchange.name in BUILT_IN else exchange
+        subject = traffic.vhost.get_subject(exchange.name)
         yield Problem(Cause.NOT_CHECKED, subject, text, CHECKED_BY_HAND, root="overlaps", target=exchange.name)
 
 
 def _find_last_keepers(traffic: Traffic) -> set[Queue]:
     """Returns the temporary queues with dead letters of which no permanent queue gets a copy."""
-    temporary = {queue for queue in traffic.keepers if _is_temporary(traffic.vhost, queue)}
+    temporary = {queue for queue in traffic.possible_keepers if _is_temporary(traffic.vhost, queue)}
     return {queue for group in traffic.keeper_groups if group <= temporary for queue in group}
 
 
@@ -90,34 +94,29 @@ def _check_lifetime(vhost: VhostModel, queue: Queue, *, is_last_keeper: bool) ->
         yield Problem(Cause.TRANSIENT_QUEUE, queue, text, queue.durability_doubt or INTENDED, root="durable")
 
 
-def _check_limits(traffic: Traffic, queue: Queue, *, is_last_keeper: bool) -> Problems:
-    """Skips retention: that of streams and of dead letters, and a length at which a queue asks for ``drop-head``."""
-    vhost = traffic.vhost
+def _check_limits(vhost: VhostModel, queue: Queue, *, is_keeper: bool, is_last_keeper: bool) -> Problems:
+    """Skips the retention of streams and of dead letters. ``find_overflows`` checks lengths."""
     settings = vhost.settings[queue]
-    drops_head = settings.get("overflow") == "drop-head"
-    has_copies = drops_head and queue in traffic.keepers and not is_last_keeper
+    has_copies = settings.get("overflow") == "drop-head" and is_keeper and not is_last_keeper
     if vhost.get_type(queue) == STREAM:
         return
     for key, text in _describe_limits(vhost, queue).items():
         source = vhost.find_source(queue, key)
-        is_retention = key == "message-ttl" and queue in traffic.keepers and settings[key] >= _SHORTEST_RETENTION
+        is_retention = key == "message-ttl" and is_keeper and settings[key] >= _SHORTEST_RETENTION
         if not source:
-            yield from _check_default_limit(traffic, queue)
-        elif key.startswith("max-length"):
-            if not drops_head:
-                yield Problem(Cause.DROPPED_WHEN_FULL, source, text, INTENDED, root="length", target=queue.name)
-        elif not is_retention and not (has_copies and key == "delivery-limit"):
+            yield from _check_default_limit(vhost, queue, is_keeper=is_keeper)
+        elif key not in LENGTHS and not is_retention and not (has_copies and key == "delivery-limit"):
             yield Problem(Cause.DROPPED_AT_LIMIT, source, text, INTENDED, root=key, target=queue.name)
 
 
-def _check_default_limit(traffic: Traffic, queue: Queue) -> Problems:
+def _check_default_limit(vhost: VhostModel, queue: Queue, *, is_keeper: bool) -> Problems:
     """Skips a queue whose policy is unread, or has a dead-letter exchange but is ignored. Other checks report those."""
-    policies = traffic.vhost.list_matching_policies(queue)
-    if not traffic.vhost.is_complete or (policies and "dead-letter-exchange" in policies[0].definition):
+    policies = vhost.list_matching_policies(queue)
+    if not vhost.is_complete or (policies and "dead-letter-exchange" in policies[0].definition):
         return
-    limit = traffic.vhost.settings[queue]["delivery-limit"]
+    limit = vhost.settings[queue]["delivery-limit"]
     effect = f"has no dead-letter exchange, so it drops a message after {limit} redeliveries, the default limit"
-    if queue in traffic.keepers and traffic.vhost.behaviour.counts_every_requeue:
+    if is_keeper and vhost.behaviour.counts_every_requeue:
         effect += ". Before RabbitMQ 4.3, each look at a dead letter in the management UI counts as one"
     text = f"the quorum queue {queue.name} {effect}"
     yield Problem(Cause.DEFAULT_DELIVERY_LIMIT, queue, text, INTENDED, root="delivery-limit")

@@ -146,7 +146,9 @@ class Problem:
     @property
     def group(self) -> Hashable:
         verdict = self.doubt, self.fix, self.is_strict, self.depends_on_broker
-        return self.scope, self.cause, self.root or self.text, verdict
+        # An export can have hundreds of bindings to exclusive queues.
+        is_foreign_queue = self.cause is Cause.MISSING_QUEUE and self.doubt and isinstance(self.subject, Binding)
+        return self.scope, self.cause, None if is_foreign_queue else self.root or self.text, verdict
 
 
 Problems = Iterator[Problem]

@@ -93,6 +93,25 @@ class Router:
         route.arrivals = list(dict.fromkeys(route.arrivals))
         return route
 
+    def list_possible_receivers(self, message: Message) -> set[Queue]:
+        """Includes the queues that get the message only with certain headers, or if a plugin chooses them."""
+        route = self.route(message)
+        queues = {arrival.queue for arrival in route.arrivals}
+        visits = [message] if route.is_conditional else []
+        seen = {message}
+        for name, keys in visits:
+            if name not in self._bindings:
+                continue
+            found = self._bindings[name].find(keys)
+            bound = (self._vhost.queues.get(binding.destination) for binding, _ in found if binding.to_queue)
+            queues.update(filter(None, bound))
+            onward = {Message(binding.destination, shared) for binding, shared in found if not binding.to_queue}
+            if alternate := self._vhost.settings[self._vhost.exchanges[name]].get("alternate-exchange"):
+                onward.add(Message(alternate, keys))
+            visits += onward - seen
+            seen |= onward
+        return queues
+
     def _visit(self, route: Route, exchange: Exchange, keys: Keys, headers: Mapping[str, Any] | None) -> list[Message]:
         """Adds an exchange's deliveries to the route, and returns what it passes to other exchanges."""
         onward = []

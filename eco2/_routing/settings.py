@@ -11,6 +11,7 @@ QUORUM = "quorum"
 STREAM = "stream"
 EXCHANGE = "exchange"
 QUEUE_TYPES = (CLASSIC, QUORUM, STREAM)
+LENGTHS = ("max-length-bytes", "max-length")
 APPLY_TO = {
     "all": (*QUEUE_TYPES, EXCHANGE),
     "queues": QUEUE_TYPES,

@@ -1,10 +1,29 @@
-"""Infers from the bindings which routing keys reach each queue, and follows their dead letters."""
+"""Infers from the bindings which routing keys reach each queue, and follows their dead letters.
+
+A dead letter usually keeps its routing key, so where it goes depends on how the message reached its queue. The
+declarations do not say what publishers send. This module therefore assumes that every binding is used, and that a queue
+without one is addressed by its name.
+
+It works with sets of keys, such as ``order.*``. A *message* is an exchange with a set of keys, and an *arrival* is a
+queue with the keys that reach it. Starting from each binding, ``Traffic`` records the arrival, turns it into a dead
+letter, routes that to further arrivals, and repeats this until nothing new appears. The checks for losses and loops
+read the resulting graph: ``dead_letters`` leads from arrivals to messages, and ``deliveries`` leads back.
+
+The order matters. A queue that is bound to a dead-letter exchange with ``#`` does not get every key, but only those of
+the dead letters. So the bindings of ordinary exchanges come first, and a catch-all binding that their dead letters have
+used is not a start of its own. Keys that rest on an assumption about someone else are *guesses*, and a finding that
+depends on one is only an advisory.
+
+Two patterns on a path, such as ``a.#`` and ``#.b``, produce a third set: their *overlap*. Overlaps can multiply without
+bound, so only a few are followed from each queue.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from functools import cache
 
 from .keys import ANY, Keys, has_wildcard, parse_key
+from .names import has_delay_name, has_failure_name
 from .objects import Binding, Queue
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route, Router
 from .vhost import VhostModel
@@ -14,7 +33,7 @@ _MOST_OVERLAPS = 2
 
 
 class Traffic:
-    """Assumes that each binding is meant to be used, and that a queue without one is addressed by its name."""
+    """The graph of one vhost's arrivals and dead letters."""
 
     def __init__(self, vhost: VhostModel) -> None:
         self.vhost = vhost
@@ -46,8 +65,9 @@ class Traffic:
         self.keeper_groups = self._group_keepers()
         """For each kind of dead letter or unroutable message, except for retries, the queues that receive it."""
         copies = {queue for message in self.retries for queue in self._list_other_receivers(message, has_ttl=True)}
-        self.keepers = (copies - work).union(*self.keeper_groups)
-        """The queues that receive unroutable messages, or the dead letters of other queues."""
+        self.possible_keepers = (copies - work).union(*self.keeper_groups)
+        """The queues that receive unroutable messages, or the dead letters of other queues. See keepers.py."""
+        self._publish_beside_dead_letters(work)
 
     def has_ttl(self, queue: Queue | None) -> bool:
         return queue is not None and "message-ttl" in self.vhost.settings[queue]
@@ -64,14 +84,14 @@ class Traffic:
         groups = [self.receivers[message] for message in self._sent[queue]]
         return groups[0] if len(groups) == 1 else {target for group in groups for target in group}
 
-    def _list_exchanges_in(self, setting: str) -> set[str]:
+    def list_exchanges_in(self, setting: str) -> set[str]:
         return {settings[setting] for settings in self.vhost.settings.values() if settings.get(setting)}
 
     def _publish_to_bindings(self) -> None:
         """Starts with the bindings that publishers most likely use. The others may carry only what those pass on."""
         bindings = self.vhost.list_objects(Binding)
         fed = {binding.destination for binding in bindings if not binding.to_queue}
-        fed |= self._list_exchanges_in("dead-letter-exchange")
+        fed |= self.list_exchanges_in("dead-letter-exchange")
 
         def rank(binding: Binding) -> tuple[bool, bool, bool]:
             if binding.source not in fed:
@@ -99,8 +119,23 @@ class Traffic:
                 reached |= self._follow([arrival], is_guess=self.vhost.may_be_external(queue.name))
 
     def _publish_unroutable(self) -> None:
-        for name in sorted(self._list_exchanges_in("alternate-exchange")):
+        for name in sorted(self.list_exchanges_in("alternate-exchange")):
             self._follow(self._deliver(Message(name, ANY)), is_guess=True)
+
+    def _publish_beside_dead_letters(self, work: Collection[Queue]) -> None:
+        """Publishers may also use an exchange that gets only delayed messages, or that has bindings for other keys."""
+        senders = defaultdict(list)
+        for (queue, _), message in self.dead_letters.items():
+            senders[message.exchange].append(queue)
+        for name, queues in senders.items():
+            bindings = self.vhost.bindings.get(name, [])
+            is_delayed = all(self.has_ttl(queue) or has_delay_name(queue.name) for queue in queues)
+            if has_failure_name(name) or (not is_delayed and self._used.issuperset(bindings)):
+                continue
+            for binding in bindings:
+                target = self.vhost.queues.get(binding.destination) if binding.to_queue else None
+                if target and target not in work and not has_failure_name(target.name):
+                    self._follow([Arrival(target, self.router.get_keys(binding))], is_guess=True)
 
     def _follow(self, arrivals: Iterable[Arrival], *, is_guess: bool) -> set[Queue]:
         """Records these arrivals and those of their dead letters, and returns the queues of all of them."""
@@ -153,13 +188,13 @@ class Traffic:
             for message, has_ttl in self._senders
             if not (has_ttl and message in self.retries)
         ]
-        for name in self._list_exchanges_in("alternate-exchange"):
+        for name in self.list_exchanges_in("alternate-exchange"):
             groups.append(set(self.receivers[Message(name, ANY)]))
         return groups
 
     def _find_work_queues(self) -> set[Queue]:
         """Returns the queues that are bound to an exchange without dead letters, or that get their own retries."""
-        fed = self._list_exchanges_in("dead-letter-exchange") | self._list_exchanges_in("alternate-exchange")
+        fed = self.list_exchanges_in("dead-letter-exchange") | self.list_exchanges_in("alternate-exchange")
         bindings = [binding for binding in self.vhost.list_objects(Binding) if binding.to_queue]
         fed |= {binding.destination for binding in self._used if not binding.to_queue}
         bound = {binding.destination for binding in bindings if binding.source not in fed}

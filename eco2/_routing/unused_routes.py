@@ -1,16 +1,14 @@
 """Finds dead-letter exchanges and queues that get no dead letters. Only their names show what they are meant for."""
 
-import re
 from collections.abc import Collection, Sequence
 
 from .causes import Cause
+from .names import has_dead_letter_name
 from .objects import Binding, Exchange, Policy, Problem, Problems
 from .settings import find_intended
 from .traffic import Traffic
 from .vhost import BUILT_IN, VhostModel
 
-_WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
-_DEAD_LETTER_WORDS = {"dlx", "dlq", "dle", "dead", "deadletter", "deadletters"}
 _USED_BY_CLIENTS = "clients publish there, or declare the queues that use it"
 
 
@@ -34,13 +32,13 @@ def find_unused_routes(traffic: Traffic, dead_ends: Sequence[Problem]) -> Proble
 def _find_unused_queues(traffic: Traffic, broken: Collection[str]) -> Problems:
     """Reports the queues of a shared dead-letter exchange whose keys no dead letter has."""
     vhost = traffic.vhost
-    reached = traffic.keepers.union(*traffic.receivers.values())
+    reached = traffic.possible_keepers.union(*traffic.receivers.values())
     for name in dict.fromkeys(message.exchange for message in traffic.dead_letters.values()):
         if name in broken or name not in vhost.exchanges or vhost.exchanges[name].type not in ("direct", "topic"):
             continue
         for binding in vhost.bindings.get(name, ()):
             queue = vhost.queues.get(binding.destination)
-            if binding.to_queue and queue and queue not in reached and _has_dead_letter_name(queue.name):
+            if binding.to_queue and queue and queue not in reached and has_dead_letter_name(queue.name):
                 text = f"{queue.name} is bound to {name} with the key {binding.key}, which no dead letter has"
                 yield Problem(Cause.UNUSED_DEAD_LETTER_ROUTE, queue, text, _USED_BY_CLIENTS, root="queue")
 
@@ -57,8 +55,4 @@ def _is_for_dead_letters(vhost: VhostModel, exchange: Exchange) -> bool:
     destinations = [binding.destination for binding in vhost.bindings.get(exchange.name, ())]
     if not destinations or exchange.name in BUILT_IN:
         return False
-    return _has_dead_letter_name(exchange.name) or all(map(_has_dead_letter_name, destinations))
-
-
-def _has_dead_letter_name(name: str) -> bool:
-    return any(word.lower() in _DEAD_LETTER_WORDS for word in _WORD.findall(name))
+    return has_dead_letter_name(exchange.name) or all(map(has_dead_letter_name, destinations))

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from .objects import Binding, Declared, Destination, Exchange, Policy, Queue, compile_pattern, is_invalid_pattern
 from .series import Behaviour, Series, find_behaviour, is_before_4
-from .settings import APPLY_TO, CLASSIC, EXCHANGE, QUORUM
+from .settings import APPLY_TO, CLASSIC, EXCHANGE, LENGTHS, QUORUM
 
 Kind = TypeVar("Kind", bound=Declared)
 
@@ -42,6 +42,8 @@ class VhostModel:
     """Patterns for the queues and exchanges that someone else may declare and bind."""
     existing: Collection[str] = ()
     """The exchanges that someone else is known to declare. Routes are not followed beyond them."""
+    shovel_sources: Collection[str] = ()
+    """The exchanges to which a shovel binds a queue of its own."""
     has_unread_objects: bool = False
 
     @cached_property
@@ -71,6 +73,18 @@ class VhostModel:
         for binding in self.list_objects(Binding):
             found[binding.source].append(binding)
         return dict(found)
+
+    def list_fanout_keys(self, exchange: str) -> Mapping[str, set[str]]:
+        """Returns the keys of the destinations that seem to select messages, unless they all have the same keys."""
+        keys = defaultdict(set)
+        for binding in self.bindings.get(exchange, ()):
+            keys[binding.destination].add(binding.key)
+        selective = {name: own for name, own in keys.items() if own.isdisjoint(("", "#"))}
+        return selective if len(set(map(frozenset, selective.values()))) > 1 else {}
+
+    def get_subject(self, exchange: str) -> Declared:
+        """Returns the object at which to report a bound exchange. A built-in exchange has no declaration."""
+        return self.bindings[exchange][0] if exchange in BUILT_IN else self.exchanges[exchange]
 
     def may_be_external(self, name: str) -> bool:
         return any(fnmatchcase(name, pattern) for pattern in self.external)
@@ -161,9 +175,20 @@ class VhostModel:
         keys = ["message-ttl", "max-age"]
         if settings.get("delivery-limit", -1) >= 0:
             keys.append("delivery-limit")
-        if settings.get("overflow", "drop-head") == "drop-head":
-            keys += ["max-length", "max-length-bytes"]
+        overflow = self.get_overflow(queue)
+        if overflow == "drop-head" or (overflow == "reject-publish-dlx" and "dead-letter-exchange" in settings):
+            keys += LENGTHS
         return {key: settings[key] for key in keys if key in settings}
+
+    def get_overflow(self, queue: Queue) -> str:
+        """Returns what the queue does when it is full. A quorum queue does not support ``reject-publish-dlx``."""
+        overflow = str(self.settings[queue].get("overflow", "drop-head"))
+        return "drop-head" if overflow == "reject-publish-dlx" and self.get_type(queue) == QUORUM else overflow
+
+    def confirms_dead_letters(self, queue: Queue) -> bool:
+        """Returns whether the queue keeps a dead letter until its targets have accepted it."""
+        is_requested = self.settings[queue].get("dead-letter-strategy") == "at-least-once"
+        return is_requested and self.get_overflow(queue) == "reject-publish"
 
     def find_source(self, target: Destination, key: str) -> Declared | None:
         """Returns the object that gives a setting its effective value, or None for a default."""

@@ -18,7 +18,11 @@ _KINDS = {
 }
 _BLOCKS = {"Queue": "settings.", "Exchange": "settings.", "Policy": "policy.", "OperatorPolicy": "policy."}
 """Where each kind has its fields, except for its name and vhost."""
-_SHOVEL_QUEUES = {"srcQueue": "info.sourceQueue", "destQueue": "info.destinationQueue"}
+_SHOVEL_ENDS = {
+    "srcQueue": "info.sourceQueue",
+    "destQueue": "info.destinationQueue",
+    "srcExchange": "info.sourceExchange",
+}
 _INTEGER = re.compile(r"[-+]?[0-9]{1,18}")
 
 
@@ -52,7 +56,7 @@ def _convert(resource: Resource) -> Decoded:
     kind = _KINDS[resource.kind]
     block = _BLOCKS.get(kind, "")
     paths = {name: name if name in ("name", "vhost") else block + name for name in DEFAULTS[kind]}
-    spec = {name: _read(resource, path) for name, path in (paths | _SHOVEL_QUEUES).items()}
+    spec = {name: _read(resource, path) for name, path in (paths | _SHOVEL_ENDS).items()}
     if spec.get("name") is None:
         # Pulumi has yet to generate it.
         spec["name"] = UNKNOWN

@@ -51,6 +51,7 @@ class DeclaredVhost:
             permits=self._read_permits(),
             external=self._list_implied_names() if self._is_owned() else ["*"],
             existing={name for resource in self.resources for name in _list_existing_exchanges(resource)},
+            shovel_sources=self._list_shovel_sources(),
             has_unread_objects=bool(self.unread) or self.may_have_more,
         )
 
@@ -111,6 +112,10 @@ class DeclaredVhost:
             elif resource.kind == "SuperStream":
                 names += [f"{first_text(resource.get(path))}*" for path in ("metadata.name", "spec.name")]
         return list(filter(None, names))
+
+    def _list_shovel_sources(self) -> set[str]:
+        shovels = (resource for resource in self.resources if resource.kind == "Shovel")
+        return {name for shovel in shovels if (name := first_text(shovel.get("spec.srcExchange")))}
 
     def _find_default_queue_type(self) -> str | None:
         own = first_text(self.declaration.get("spec.defaultQueueType")) if self.declaration else ""

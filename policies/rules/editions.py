@@ -3,7 +3,7 @@
 from ..resources import Stack
 from ..rule import Setting, Violations, rule
 
-CURRENT_EDITION = 4
+CURRENT_EDITION = 5
 
 
 @rule(

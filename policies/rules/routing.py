@@ -15,10 +15,15 @@ from ..rule import EXEMPT, Violations, rule
 def _to_violations(problems: Iterable[Problem], exempt: dict[str, str]) -> Violations:
     """Applies the exemptions before it groups the problems, so that an exempt resource hides no other."""
     for finding in group_problems(problem for problem in problems if _is_reported(problem, exempt)):
-        example = finding.problems[0]
         text = checks.format_finding(finding)
         violation = Violation(finding.subject.origin, "", None, "", text=text, is_notice=not finding.is_certain)
-        yield violation.since_edition(4) if example.depends_on_broker or example.is_strict else violation
+        yield violation.since_edition(_get_first_edition(finding.problems[0]))
+
+
+def _get_first_edition(problem: Problem) -> int:
+    if problem.cause is Cause.COPIED_DEAD_LETTER:
+        return 5
+    return 4 if problem.depends_on_broker or problem.is_strict else 3
 
 
 def _is_reported(problem: Problem, exempt: dict[str, str]) -> bool:

@@ -94,7 +94,7 @@ def test_typo_in_an_export_differs_from_an_exclusive_queue(check, declared: str,
     ("exchanges", "expected"),
     [
         ([], "advisory missing-exchange:dead"),
-        ([{"name": "other", "type": "fanout", "internal": False}], "mistake missing-exchange:dead"),
+        ([{"name": "amq.fanout", "type": "fanout", "internal": False}], "mistake missing-exchange:dead"),
         ([{"name": "dead", "type": "direct", "internal": True}], "mistake no-route:work"),
     ],
 )
