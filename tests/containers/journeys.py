@@ -1,98 +1,105 @@
-"""Predicts what becomes of one message, and requires an explanation if it vanishes."""
+"""Follows one message through a broker, and compares each of its steps with the model."""
 
+import time
+from collections import Counter
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from eco2._routing.causes import Cause
-from eco2._routing.findings import list_problems
-from eco2._routing.objects import Binding, Queue
-from eco2._routing.router import DEFAULT_EXCHANGE, Arrival, Message, Router
-from eco2._routing.settings import STREAM
+import amqp
+
+from eco2._routing.keys import format_keys, parse_key
+from eco2._routing.objects import Queue
+from eco2._routing.router import Arrival, Message, Router
+from eco2._routing.settings import QUORUM, STREAM
 from eco2._routing.vhost import VhostModel
-from tests.containers.random_topologies import SHORT_TTL
+from tests.containers.random_topologies import LARGE, Publication
 
-ANNOUNCEMENTS = {
-    "rejected": (),
-    "expired": (Cause.DROPPED_AT_LIMIT,),
-    "delivery limit": (Cause.DROPPED_AT_LIMIT, Cause.DEFAULT_DELIVERY_LIMIT, Cause.UNSUPPORTED_POLICY),
-    "no route": (Cause.NO_ROUTE, Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE),
-    # The rules do not follow a route that depends on headers, and say that it may reach no queue.
-    "cycle": (Cause.EXPIRY_CYCLE, Cause.LIMIT_CYCLE, Cause.REJECTION_LOOP, Cause.NO_ROUTE),
-}
-"""The causes that announce each way in which the broker drops a message."""
+ARRIVAL_SECONDS = 30
 
 
-class Drop(NamedTuple):
-    way: str
-    queues: tuple[Queue, ...]
-    """The last queue of the message, or those of its cycle."""
+class Delivery(NamedTuple):
+    arrival: Arrival
+    message: amqp.Message
+
+
+def is_short(model: VhostModel, queue: Queue, key: str) -> bool:
+    return bool(model.settings[queue].get(key, LARGE) < LARGE)
 
 
 def keeps_messages(model: VhostModel, queue: Queue) -> bool:
-    return model.get_type(queue) != STREAM and model.settings[queue].get("message-ttl") != SHORT_TTL
+    return model.get_type(queue) != STREAM and not is_short(model, queue, "message-ttl")
+
+
+def supports_get(model: VhostModel, queue: Queue) -> bool:
+    kind = model.get_type(queue)
+    return kind != STREAM and not (kind == QUORUM and model.settings[queue].get("single-active-consumer"))
+
+
+def is_predictable(model: VhostModel) -> bool:
+    """Returns whether the steps of a single, empty message are independent of timing."""
+    return not any(
+        is_short(model, queue, "max-length")
+        or is_short(model, queue, "consumer-timeout")
+        or model.confirms_dead_letters(queue)
+        or not supports_get(model, queue)
+        for queue in model.queues.values()
+        if model.get_type(queue) != STREAM
+    )
 
 
 class Journey:
-    """Each method returns where the message stays, except for streams."""
+    """Sends one message, and fails it in each queue that it reaches. Streams are not read."""
 
-    def __init__(self, model: VhostModel, message: Message, headers: dict[str, Any]) -> None:
-        self.model = model
-        self.message = message
-        self.headers = headers
+    def __init__(self, channel: amqp.Channel, model: VhostModel, publication: Publication) -> None:
+        self._channel = channel
+        self._model = model
+        self._message, self._headers = publication
         self._router = Router(model)
 
-    def publish(self) -> list[Arrival]:
-        return self._settle(list(self._send(self.message, (), ())))
+    def run(self, highest_limit: int) -> None:
+        message = amqp.Message("", application_headers=self._headers)
+        self._channel.basic_publish_confirm(message, self._message.exchange, format_keys(self._message.keys))
+        for delivery in self._receive(list(self._predict(self._message, ()))):
+            self._fail(delivery, highest_limit)
 
-    def fail(self, arrival: Arrival, way: str) -> list[Arrival]:
-        return self._settle(list(self._leave(arrival, way, ())))
-
-    def _settle(self, ends: list[Arrival | Drop]) -> list[Arrival]:
-        arrivals = [end for end in ends if isinstance(end, Arrival)]
-        is_explained = arrivals or any(map(self._is_intended, ends)) or any(map(self._is_announced, ends))
-        assert is_explained, f"no rule announces that {self.message} with {self.headers} vanishes: {ends}"
-        return [arrival for arrival in arrivals if keeps_messages(self.model, arrival.queue)]
-
-    def _send(self, message: Message, sender: tuple[Queue, ...], left: tuple[Queue, ...]) -> Iterator[Arrival | Drop]:
+    def _predict(self, message: Message | None, left: tuple[Queue, ...]) -> Iterator[Arrival]:
         """A message never returns to a queue that it has ``left`` since its last rejection."""
-        arrivals = self._router.route(message, self.headers).arrivals
-        if not arrivals:
-            yield Drop("no route", sender)
-        for arrival in arrivals:
+        for arrival in self._router.route(message, self._headers).arrivals if message else ():
             if arrival.queue in left:
-                yield Drop("cycle", left[left.index(arrival.queue) :])
-            elif self.model.settings[arrival.queue].get("message-ttl") == SHORT_TTL:
-                yield from self._leave(arrival, "expired", left)
-            else:
+                continue
+            if keeps_messages(self._model, arrival.queue):
                 yield arrival
+            else:
+                yield from self._predict(self._router.dead_letter(arrival), (*left, arrival.queue))
 
-    def _leave(self, arrival: Arrival, way: str, left: tuple[Queue, ...]) -> Iterator[Arrival | Drop]:
-        if message := self._router.dead_letter(arrival):
-            yield from self._send(message, (arrival.queue,), () if way == "rejected" else (*left, arrival.queue))
-        else:
-            yield Drop(way, (arrival.queue,))
+    def _fail(self, delivery: Delivery, highest_limit: int) -> None:
+        """Exceeds the delivery limit if it is low enough and the message is new. Otherwise, rejects the message."""
+        arrival, message = delivery
+        limit = self._model.settings[arrival.queue].get("delivery-limit", -1)
+        exceeds_limit = 0 <= limit <= highest_limit and "x-death" not in message.headers
+        for _ in range(limit if exceeds_limit else 0):
+            self._channel.basic_reject(message.delivery_tag, requeue=True)
+            [(_, message)] = self._receive([arrival])
+        self._channel.basic_reject(message.delivery_tag, requeue=exceeds_limit)
+        expected = self._predict(self._router.dead_letter(arrival), (arrival.queue,) if exceeds_limit else ())
+        for _, copy in self._receive(list(expected)):
+            self._channel.basic_ack(copy.delivery_tag)
 
-    def _is_announced(self, drop: Drop) -> bool:
-        named = {problem.name for problem in list_problems(self.model) if problem.cause in ANNOUNCEMENTS[drop.way]}
-        return any(queue.name in named for queue in drop.queues)
+    def _receive(self, expected: list[Arrival]) -> list[Delivery]:
+        """Takes all messages without acknowledging them. An unexpected one that is late fails the next call."""
+        deadline = time.monotonic() + ARRIVAL_SECONDS
+        found = list(self._drain())
+        while len(found) < len(expected) and time.monotonic() < deadline:
+            time.sleep(0.01)
+            found += self._drain()
+        assert _count([delivery.arrival for delivery in found]) == _count(expected)
+        return found
 
-    def _is_intended(self, drop: Drop) -> bool:
-        """Follows the list "Intended drops" in policies/README.md."""
-        if not drop.queues or drop.way == "rejected":
-            return True
-        settings = self.model.settings[drop.queues[-1]]
-        if drop.way == "delivery limit":
-            return settings.get("overflow") == "drop-head"
-        if drop.way == "expired" or "dead-letter-routing-key" in settings:
-            return False
-        returns_by_key = "message-ttl" in settings and settings["dead-letter-exchange"] == DEFAULT_EXCHANGE
-        return returns_by_key or self._bypasses_entry()
+    def _drain(self) -> Iterator[Delivery]:
+        for queue in self._model.queues.values():
+            while keeps_messages(self._model, queue) and (message := self._channel.basic_get(queue.name)):
+                yield Delivery(Arrival(queue, parse_key(message.delivery_info["routing_key"])), message)
 
-    def _bypasses_entry(self) -> bool:
-        """Returns whether the message was published to a queue or an exchange that the topology itself feeds."""
-        bindings = self.model.list_objects(Binding)
-        fed = {settings.get("dead-letter-exchange") for settings in self.model.settings.values()}
-        fed |= {binding.destination for binding in bindings if not binding.to_queue}
-        if self.message.exchange == DEFAULT_EXCHANGE:
-            return ".".join(self.message.keys) in {binding.destination for binding in bindings if binding.to_queue}
-        return self.message.exchange in fed
+
+def _count(arrivals: list[Arrival]) -> Counter[tuple[str, str]]:
+    return Counter((queue.name, format_keys(keys)) for queue, keys in arrivals)

@@ -26,10 +26,11 @@ class LoneBroker(NamedTuple):
     http: httpx.Client
     amqp_port: int
     metrics_port: int
+    login: tuple[str, str]
 
 
 @contextmanager
-def run_lone_broker(folder: Path) -> Iterator[LoneBroker]:
+def run_lone_broker(folder: Path, advanced_config: str = "") -> Iterator[LoneBroker]:
     compose = find_engine(replace(Checkout.locate_current(), called_in=folder))
     name = instance_name("broker")
     password = uuid.uuid4().hex
@@ -37,7 +38,7 @@ def run_lone_broker(folder: Path) -> Iterator[LoneBroker]:
     options = [f"--publish=127.0.0.1:{outer}:{inner}" for inner, outer in ports.items()]
     for file, text in (
         ("rabbitmq.conf", f"default_user = test\ndefault_pass = {password}\n"),
-        ("advanced.config", (ROOT / "compose" / "advanced.config").read_text()),
+        ("advanced.config", advanced_config or (ROOT / "compose" / "advanced.config").read_text()),
         ("enabled_plugins", "[rabbitmq_management, rabbitmq_prometheus]."),
     ):
         (folder / file).write_text(text)
@@ -50,7 +51,7 @@ def run_lone_broker(folder: Path) -> Iterator[LoneBroker]:
     try:
         wait_for("the broker runs", lambda: "Server startup complete" in call_engine("logs", container), 240, 2)
         with open_management_client(f"http://127.0.0.1:{ports[15672]}", ("test", password)) as http:
-            yield LoneBroker(http, ports[5672], ports[15692])
+            yield LoneBroker(http, ports[5672], ports[15692], ("test", password))
     finally:
         call_engine("rm", "--force", "--volumes", container)
 

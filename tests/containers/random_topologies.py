@@ -1,36 +1,76 @@
 """Generates small RabbitMQ topologies. They share few names and words, so that many routes meet."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import product
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
+from eco2._routing.keys import parse_key
 from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
-from eco2._routing.settings import APPLY_TO, CLASSIC, QUORUM
+from eco2._routing.refusals import find_missing_ends, find_refusals
+from eco2._routing.router import Message
+from eco2._routing.series import NEWEST
+from eco2._routing.settings import APPLY_TO, CLASSIC, QUORUM, STREAM
+from eco2._routing.vhost import VhostModel
 
-SHORT_TTL = 1
+LARGE = 3_600_000
+"""A limit that no test reaches. As a TTL, it is long enough to count as the retention of dead letters."""
+BODY_BYTES = 2000
+"""The size of the messages that fill queues. A few empty messages fit into any limit on bytes."""
 EXCHANGES = ("x", "y", "z")
 QUEUES = ("a", "b", "a.b", "b.a")
-_LARGE = 3_600_000
-_SETTINGS: dict[str, tuple[Any, ...]] = {
-    "message-ttl": (SHORT_TTL, _LARGE),
+VALUES: dict[str, tuple[Any, ...]] = {
+    "message-ttl": (0, 1, 1, LARGE, LARGE),
     "dead-letter-routing-key": (*QUEUES, ""),
     "delivery-limit": (-1, 0, 1, 2),
-    "overflow": ("reject-publish", "drop-head"),
-}
-_RARE_SETTINGS: dict[str, tuple[Any, ...]] = {
-    "dead-letter-strategy": ("at-least-once", "at-most-once", "once"),
-    "queue-mode": ("lazy",),
-    "max-age": ("7D", "7d"),
+    "overflow": ("reject-publish", "reject-publish", "reject-publish-dlx", "drop-head"),
+    "max-length": (0, 1, 2, 2),
+    "max-length-bytes": (BODY_BYTES * 3 // 2,),
+    "dead-letter-strategy": ("at-least-once", "at-least-once", "at-most-once"),
+    "expires": (LARGE,),
+    "consumer-timeout": (100,),
+    "consumer-disconnected-timeout": (100,),
+    "delayed-retry-type": ("all", "failed", "returned"),
+    "delayed-retry-min": (1,),
+    "delayed-retry-max": (2,),
+    "initial-cluster-size": (1,),
+    "max-age": ("1s",),
+    "max-in-memory-bytes": (1,),
+    "max-in-memory-length": (1,),
     "max-priority": (5,),
-    "max-length": (_LARGE, -1, "5"),
-    "expires": (_LARGE, 0),
-    "x-message-ttl": (_LARGE,),
+    "queue-leader-locator": ("balanced",),
+    "queue-master-locator": ("client-local",),
+    "queue-mode": ("lazy",),
+    "queue-version": (2,),
+    "quorum-initial-group-size": (1,),
+    "quorum-target-group-size": (1,),
+    "single-active-consumer": (True,),
+    "stream-filter-size-bytes": (16,),
+    "stream-max-segment-size-bytes": (BODY_BYTES,),
+    "target-group-size": (1,),
+}
+"""Values that take effect within a test. ``Flood`` shortens ``expires`` when it no longer needs the queue."""
+_COMMON = ("message-ttl", "dead-letter-routing-key", "delivery-limit", "overflow")
+_BOUNDS: tuple[dict[str, Any], ...] = (
+    *({"max-length": 2, "overflow": overflow} for overflow in VALUES["overflow"]),
+    {"max-length-bytes": VALUES["max-length-bytes"][0], "overflow": "reject-publish"},
+    {"dead-letter-strategy": "at-least-once", "overflow": "reject-publish"},
+    {"max-length": 1},
+)
+"""Settings that are usually set together."""
+_INVALID: dict[str, tuple[Any, ...]] = {
+    "dead-letter-strategy": ("once",),
+    "max-age": ("7d",),
+    "max-length": (-1, "5"),
+    "expires": (0,),
+    "x-message-ttl": (LARGE,),
+    "federation-upstream-set": ("all",),
 }
 _SERIES_SETTINGS: tuple[dict[str, Any], ...] = (
-    {"consumer-timeout": _LARGE},
+    {"consumer-timeout": LARGE},
     {"consumer-timeout": "1h"},
-    {"consumer-disconnected-timeout": _LARGE},
+    {"consumer-disconnected-timeout": LARGE},
     {"delayed-retry-type": "all", "delayed-retry-min": 1, "delayed-retry-max": 2},
     {"delayed-retry-type": "all", "delayed-retry-min": 2, "delayed-retry-max": 1},
     {"delayed-retry-type": "failed"},
@@ -43,14 +83,73 @@ _SERIES_SETTINGS: tuple[dict[str, Any], ...] = (
 """Settings that depend on the series. x-stream-filter-size-bytes is left out, as it changed within 4.2."""
 
 
+class Publication(NamedTuple):
+    message: Message
+    headers: dict[str, Any]
+
+
 def generate_objects(random: Random) -> list[Declared]:
     """Returns objects in an order in which they can be declared. A few of them are invalid."""
+    if random.random() < 0.3:
+        return _generate_chains(random)
     return [
         *(_generate_policy(random, priority) for priority in random.sample(range(-2, 5), 3)),
         *(_generate_exchange(random, name) for name in EXCHANGES),
         *(_generate_queue(random, name) for name in QUEUES),
         *(_generate_binding(random) for _ in range(random.randint(6, 12))),
     ]
+
+
+def _generate_chains(random: Random) -> list[Declared]:
+    """Returns queues whose dead letters all reach other queues, so that few findings can hide a missing one."""
+    queues = []
+    for name in QUEUES:
+        kind = random.choice((CLASSIC, CLASSIC, QUORUM))
+        settings = {"queue-type": kind} | _choose(random, {"message-ttl": (1, 1, LARGE)}, 0.35)
+        settings |= random.choice(_BOUNDS) if random.random() < 0.6 else {}
+        if kind == QUORUM:
+            settings |= _choose(random, {"delivery-limit": (-1, -1, 1)}, 0.8)
+        else:
+            settings.pop("dead-letter-strategy", None)
+        if random.random() < 0.75:
+            target = random.choice([other for other in QUEUES if other != name])
+            settings |= {"dead-letter-exchange": random.choice(("", "", "y", "z")), "dead-letter-routing-key": target}
+        queues.append(Queue(name=name, arguments=_to_arguments(settings)))
+    first, second, third, _ = random.sample(QUEUES, len(QUEUES))
+    return [
+        Exchange(name="x"),
+        Exchange(name="y", type="fanout"),
+        Exchange(name="z", type="headers", arguments={"alternate-exchange": "y"}),
+        *queues,
+        *(Binding(source="x", destination=name, key=name) for name in random.sample(QUEUES, 2)),
+        *(Binding(source="y", destination=name) for name in (first, second)[: random.randint(1, 2)]),
+        Binding(source="z", destination=third, arguments={"colour": "red"}),
+    ]
+
+
+def drop_refused(model: VhostModel) -> VhostModel:
+    """Returns the model without the objects that the broker would refuse."""
+    for find_problems in (find_refusals, find_missing_ends):
+        refused = {problem.subject for problem in find_problems(model)}
+        model = replace(model, objects=[item for item in model.objects if item not in refused])
+    return model
+
+
+def generate_publications(random: Random, model: VhostModel, count: int) -> list[Publication]:
+    """Most messages are meant for one of the bindings."""
+    publications = []
+    for _ in range(count):
+        exchange = random.choice(["", *(name for name in (*EXCHANGES, "amq.topic") if name in model.exchanges)])
+        key = generate_key(random)
+        headers = generate_headers(random)
+        if not exchange:
+            key = random.choice(QUEUES)
+        elif exchange in model.bindings and random.random() < 0.7:
+            binding = random.choice(model.bindings[exchange])
+            key = binding.key.replace("*", random.choice("ab")).replace("#", random.choice("ab"))
+            headers |= binding.conditions
+        publications.append(Publication(Message(exchange, parse_key(key)), headers))
+    return publications
 
 
 def list_series_cases() -> Iterator[Declared]:
@@ -86,20 +185,32 @@ def _choose_exchange(random: Random) -> str:
     return random.choice((*EXCHANGES * 5, "", "amq.topic", "missing"))
 
 
-def _generate_settings(random: Random, probability: float) -> dict[str, Any]:
-    dead_letters = _choose(random, {"dead-letter-exchange": (_choose_exchange(random),)}, 3 * probability)
-    rare = _choose(random, _RARE_SETTINGS, probability / 7)
+def _generate_settings(random: Random, probability: float, kind: str) -> dict[str, Any]:
+    """Mostly chooses settings that a queue of this type supports."""
+    supported = {
+        key: values for key, values in VALUES.items() if kind in NEWEST.settings[key].types or random.random() < 0.05
+    }
+    common = _choose(random, {key: supported[key] for key in _COMMON if key in supported}, probability)
+    rare = _choose(random, supported, 0.3 if kind == STREAM else 0.025) | _choose(random, _INVALID, probability / 20)
+    if kind == STREAM:
+        return rare
+    dead_letters = _choose(random, {"dead-letter-exchange": (_choose_exchange(random),)}, 0.3 + 1.5 * probability)
+    bounds = random.choice(_BOUNDS) if random.random() < 0.25 else {}
     by_series = random.choice(_SERIES_SETTINGS) if random.random() < probability / 2 else {}
-    return dead_letters | _choose(random, _SETTINGS, probability) | rare | by_series
+    return dead_letters | common | {key: bounds[key] for key in bounds if key in supported} | rare | by_series
 
 
 def _generate_policy(random: Random, priority: int) -> Policy:
     is_operator = random.random() < 0.2
     alternate = _choose(random, {"alternate-exchange": (_choose_exchange(random),)}, 0.3)
+    if is_operator:
+        definition = _choose(random, {key: VALUES[key] for key in (*_COMMON, "max-length", "expires")}, 0.25)
+    else:
+        definition = _generate_settings(random, 0.25, random.choice((CLASSIC, QUORUM))) | alternate
     return Policy(
         name=f"policy{priority}",
         pattern=random.choice((".*", ".*", "", "^a", "b$", "^a$", r"\.", "^(b|x)$", "[ay]", "^(?!a)", "*")),
-        definition=_choose(random, _SETTINGS, 0.4) if is_operator else _generate_settings(random, 0.3) | alternate,
+        definition=definition,
         apply_to="queues" if is_operator else random.choice((*APPLY_TO, *["all"] * 4)),
         priority=priority,
         is_operator=is_operator,
@@ -113,8 +224,8 @@ def _generate_exchange(random: Random, name: str) -> Exchange:
 
 
 def _generate_queue(random: Random, name: str) -> Queue:
-    kind = _choose(random, {"queue-type": (*("classic", "classic", "quorum") * 10, "stream")}, 0.7)
-    arguments = _to_arguments(_generate_settings(random, 0.12) | kind)
+    kind = _choose(random, {"queue-type": (*("classic", "classic", "quorum") * 6, "stream")}, 0.7)
+    arguments = _to_arguments(_generate_settings(random, 0.12, kind.get("queue-type", CLASSIC)) | kind)
     return Queue(name=name, durable=random.random() < 0.95, auto_delete=random.random() < 0.02, arguments=arguments)
 
 

@@ -3,7 +3,7 @@
 If a message vanishes, a rule must have announced it, or it must be one of the documented intended drops.
 """
 
-import time
+import logging
 import uuid
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -13,92 +13,51 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import Any, NamedTuple
+from typing import Any
 
 import amqp
 import httpx
 import pytest
 
-from eco2._routing.keys import format_keys, parse_key
-from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
-from eco2._routing.refusals import find_missing_ends, find_refusals
-from eco2._routing.router import Arrival, Message
-from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, parse_series
+from eco2._routing.findings import list_problems
+from eco2._routing.objects import Binding, Policy, Queue
+from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES
 from eco2._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM
-from eco2._routing.vhost import VhostModel
 from lab.clients.apis import open_management_client
 from tests.common.clients import wait_for
 from tests.containers.application import Application
-from tests.containers.journeys import Journey, keeps_messages
+from tests.containers.fates import ANNOUNCEMENTS, Fates
+from tests.containers.fixes import follow_fixes
+from tests.containers.floods import Flood
+from tests.containers.journeys import ARRIVAL_SECONDS, Journey, is_predictable
+from tests.containers.lone_broker import LoneBroker, run_lone_broker
+from tests.containers.mirror import open_mirror
 from tests.containers.random_topologies import (
-    EXCHANGES,
-    generate_headers,
-    generate_key,
+    VALUES,
+    drop_refused,
     generate_objects,
+    generate_publications,
     list_series_cases,
 )
 
 THREADS = 8
-BATCH = 50
+BATCH = 100
 HIGHEST_LIMITS = (20, 20, 2, 2, 2, 2, 2, 2)
 """For each message, the highest delivery limit that it exceeds. The default limit of 20 takes longer."""
-ARRIVAL_SECONDS = 30
+SHORT_TIMERS = """[{rabbit, [
+    {dead_letter_worker_publisher_confirm_timeout, 300}, {channel_tick_interval, 300}, {quorum_tick_interval, 1000}
+]}]."""
+"""The broker soon resends refused dead letters, applies consumer timeouts, and deletes expired quorum queues."""
+SENDERS = {
+    "classic": {},
+    "quorum": {"x-queue-type": QUORUM},
+    "at-least-once": {
+        "x-queue-type": QUORUM,
+        "x-overflow": "reject-publish",
+        "x-dead-letter-strategy": "at-least-once",
+    },
+}
 COMPOSE_PERMITS = {TRANSIENT_QUEUES: True}
-
-
-class Mirror:
-    """Declares objects both in the broker, as the topology operator does, and in the model."""
-
-    def __init__(self, http: httpx.Client, vhost: str, model: VhostModel) -> None:
-        self._http = http
-        self.vhost = vhost
-        self.model = model
-
-    def declare(self, item: Declared) -> None:
-        extended = replace(self.model, objects=[*self.model.objects, item])
-        problems = [problem.text for problem in (*find_refusals(extended), *find_missing_ends(extended))]
-        response = self._send(item)
-        assert response.is_success == (not problems), f"{item}: {problems}, {response.status_code} {response.text}"
-        if response.is_success:
-            self.model = extended
-
-    def _send(self, item: Declared) -> httpx.Response:
-        if isinstance(item, Policy):
-            path = f"/api/{'operator-' * item.is_operator}policies/{self.vhost}/{item.name}"
-            scope = {"pattern": item.pattern, "apply-to": item.apply_to, "priority": item.priority}
-            return self._http.put(path, json={**scope, "definition": item.definition})
-        if isinstance(item, Binding):
-            path = f"/api/bindings/{self.vhost}/e/{item.source}/{'q' if item.to_queue else 'e'}/{item.destination}"
-            return self._http.post(path, json={"routing_key": item.key, "arguments": item.arguments})
-        body = {"durable": item.durable, "auto_delete": item.auto_delete, "arguments": item.arguments}
-        if isinstance(item, Exchange):
-            return self._http.put(f"/api/exchanges/{self.vhost}/{item.name}", json={**body, "type": item.type})
-        return self._http.put(f"/api/queues/{self.vhost}/{item.name}", json=body)
-
-    def compare_policies(self) -> None:
-        for queue in self.model.queues.values():
-            found = (
-                self._http.get(f"/api/queues/{self.vhost}/{queue.name}?disable_stats=true").raise_for_status().json()
-            )
-            assert found["type"] == self.model.get_type(queue)
-            for field, is_operator in (("policy", False), ("operator_policy", True)):
-                policy = self.model.find_policy(queue, is_operator=is_operator)
-                assert (found.get(field) or None) == (policy and policy.name), f"{queue}: {policy}, {found}"
-
-
-@contextmanager
-def open_mirror(
-    http: httpx.Client, default_queue_type: str = CLASSIC, permits: Mapping[str, bool] = COMPOSE_PERMITS
-) -> Iterator[Mirror]:
-    series = parse_series(http.get("/api/overview?disable_stats=true").json()["rabbitmq_version"])
-    vhost = f"routing-{uuid.uuid4()}"
-    http.put(f"/api/vhosts/{vhost}", json={"default_queue_type": default_queue_type}).raise_for_status()
-    try:
-        yield Mirror(
-            http, vhost, VhostModel(objects=[], default_queue_type=default_queue_type, series=series, permits=permits)
-        )
-    finally:
-        http.delete(f"/api/vhosts/{vhost}").raise_for_status()
 
 
 @contextmanager
@@ -122,90 +81,96 @@ def run_second_broker(application: Application, folder: Path, permits: Mapping[s
         yield http
 
 
-class Delivery(NamedTuple):
-    arrival: Arrival
-    message: amqp.Message
+@pytest.fixture(scope="module")
+def lone_broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LoneBroker]:
+    with run_lone_broker(tmp_path_factory.mktemp("broker"), SHORT_TIMERS) as running:
+        yield running
 
 
-class Experiment:
-    """Sends one message, and fails it in each queue that it reaches. Streams are not read."""
-
-    def __init__(self, channel: amqp.Channel, journey: Journey, highest_limit: int) -> None:
-        self._channel = channel
-        self._journey = journey
-        self._model = journey.model
-        self._highest_limit = highest_limit
-
-    def run(self) -> None:
-        exchange, key = self._journey.message
-        message = amqp.Message("", application_headers=self._journey.headers)
-        self._channel.basic_publish_confirm(message, exchange, format_keys(key))
-        for delivery in self._receive(self._journey.publish()):
-            self._fail(delivery)
-
-    def _fail(self, delivery: Delivery) -> None:
-        """Exceeds the delivery limit if it is low enough and the message is new. Otherwise, rejects the message."""
-        arrival, message = delivery
-        limit = self._model.settings[arrival.queue].get("delivery-limit", -1)
-        exceeds_limit = 0 <= limit <= self._highest_limit and "x-death" not in message.headers
-        for _ in range(limit if exceeds_limit else 0):
-            self._channel.basic_reject(message.delivery_tag, requeue=True)
-            [(_, message)] = self._receive([arrival])
-        self._channel.basic_reject(message.delivery_tag, requeue=exceeds_limit)
-        self._receive(self._journey.fail(arrival, "delivery limit" if exceeds_limit else "rejected"))
-
-    def _receive(self, expected: list[Arrival]) -> list[Delivery]:
-        """Takes all messages without acknowledging them. An unexpected one that is late fails the next call."""
-        deadline = time.monotonic() + ARRIVAL_SECONDS
-        found = list(self._drain())
-        while len(found) < len(expected) and time.monotonic() < deadline:
-            time.sleep(0.002)
-            found += self._drain()
-        assert count([delivery.arrival for delivery in found]) == count(expected)
-        return found
-
-    def _drain(self) -> Iterator[Delivery]:
-        for queue in filter(partial(keeps_messages, self._model), self._model.queues.values()):
-            while message := self._channel.basic_get(queue.name):
-                yield Delivery(Arrival(queue, parse_key(message.delivery_info["routing_key"])), message)
+def connect(broker: LoneBroker, vhost: str) -> amqp.Connection:
+    return amqp.Connection(f"127.0.0.1:{broker.amqp_port}", *broker.login, virtual_host=vhost, read_timeout=120)
 
 
-def count(arrivals: list[Arrival]) -> Counter[tuple[str, str]]:
-    return Counter((queue.name, format_keys(keys)) for queue, keys in arrivals)
-
-
-def compare_topology(application: Application, seed: int) -> None:
+def compare_topology(broker: LoneBroker, seed: int) -> Counter[str]:
+    """Every other topology is changed first, as the printed fixes say. Returns counts of what has happened."""
     random = Random(seed)
-    with open_mirror(application.broker.http, random.choice((CLASSIC, CLASSIC, QUORUM))) as mirror:
-        for item in generate_objects(random):
+    with open_mirror(broker.http, random.choice((CLASSIC, CLASSIC, QUORUM))) as mirror:
+        objects = generate_objects(random)
+        if seed % 2:
+            *_, fixed = follow_fixes(random, drop_refused(replace(mirror.model, objects=objects)))
+            objects = fixed.objects
+        for item in objects:
             mirror.declare(item)
         mirror.compare_policies()
-        exchanges = ["", *(name for name in (*EXCHANGES, *EXCHANGES, "amq.topic") if name in mirror.model.exchanges)]
-        with application.amqp().clone(virtual_host=mirror.vhost) as connection:
-            for highest_limit in HIGHEST_LIMITS:
-                headers = generate_headers(random)
-                message = Message(random.choice(exchanges), parse_key(generate_key(random)))
-                Experiment(connection.default_channel, Journey(mirror.model, message, headers), highest_limit).run()
+        fates = Fates(mirror.model)
+        publications = generate_publications(random, mirror.model, len(HIGHEST_LIMITS))
+        for publication in publications:
+            fates.require_findings(publication)
+        counts = Counter({"topologies": 1})
+        if is_predictable(mirror.model):
+            counts["followed step by step"] += 1
+            with connect(broker, mirror.vhost) as connection, connection.channel() as channel:
+                for publication, highest_limit in zip(publications, HIGHEST_LIMITS, strict=True):
+                    Journey(channel, mirror.model, publication).run(highest_limit)
+        return counts + Flood(mirror, fates, partial(connect, broker, mirror.vhost)).run(publications)
 
 
-def compare_topologies(application: Application, seeds: range) -> None:
+def compare_topologies(broker: LoneBroker, seeds: range) -> None:
     """Compares several topologies at a time, because each comparison mostly waits for the broker."""
     with ThreadPoolExecutor(THREADS) as pool:
-        results = {seed: pool.submit(compare_topology, application, seed) for seed in seeds}
+        results = {seed: pool.submit(compare_topology, broker, seed) for seed in seeds}
     failures = [f"seed {seed}: {error!r}" for seed, result in results.items() if (error := result.exception())]
     assert not failures, "\n".join(failures)
+    counts = sum((result.result() for result in results.values()), Counter[str]())
+    logging.getLogger(__name__).info("%s", dict(counts))
+    assert all(counts[name] for name in ("followed step by step", "had to survive", "lost", "refused")), counts
 
 
-def test_model_agrees_with_broker(application: Application) -> None:
-    compare_topologies(application, range(30))
+def test_model_agrees_with_broker(lone_broker: LoneBroker) -> None:
+    compare_topologies(lone_broker, range(30))
 
 
-def test_looking_at_a_message_counts_as_the_model_says(application: Application) -> None:
-    http = application.broker.http
+@pytest.mark.parametrize("overflow", VALUES["overflow"][1:3])
+@pytest.mark.parametrize("target", [CLASSIC, QUORUM])
+@pytest.mark.parametrize("sender", SENDERS)
+def test_full_queue_loses_dead_letters_exactly_if_reported(
+    lone_broker: LoneBroker, sender: str, target: str, overflow: str
+) -> None:
+    with open_mirror(lone_broker.http) as mirror, connect(lone_broker, mirror.vhost) as connection:
+        mirror.declare(Queue(name="work", arguments=SENDERS[sender] | {"x-dead-letter-exchange": "amq.fanout"}))
+        mirror.declare(
+            Queue(name="full", arguments={"x-queue-type": target, "x-max-length": 2, "x-overflow": overflow})
+        )
+        mirror.declare(Queue(name="copies"))
+        for name in ("full", "copies"):
+            mirror.declare(Binding(source="amq.fanout", destination=name))
+        channel = connection.channel()
+        for number in range(5):
+            channel.basic_publish_confirm(amqp.Message(str(number)), "", "work")
+            channel.basic_reject(channel.basic_get("work").delivery_tag, requeue=False)
+            wait_for(
+                "the dead letter is routed", partial(channel.basic_get, "copies", no_ack=True), ARRIVAL_SECONDS, 0.01
+            )
+        kept: set[str] = set()
+
+        def count_kept() -> int:
+            kept.update(message.body for message in iter(partial(channel.basic_get, "full", no_ack=True), None))
+            return len(kept)
+
+        if {problem.cause for problem in list_problems(mirror.model)} & set(
+            ANNOUNCEMENTS["refused"] + ANNOUNCEMENTS["full"]
+        ):
+            assert count_kept() < 5
+        else:
+            wait_for("all dead letters arrive", lambda: count_kept() == 5, ARRIVAL_SECONDS, 0.05)
+
+
+def test_looking_at_a_message_counts_as_the_model_says(lone_broker: LoneBroker) -> None:
+    http = lone_broker.http
     with open_mirror(http, QUORUM) as mirror:
         mirror.declare(Queue(name="parked"))
-        with application.amqp().clone(virtual_host=mirror.vhost) as connection:
-            connection.default_channel.basic_publish_confirm(amqp.Message(""), "", "parked")
+        with connect(lone_broker, mirror.vhost) as connection:
+            connection.channel().basic_publish_confirm(amqp.Message(""), "", "parked")
 
         def look() -> list[Any]:
             request = {"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
@@ -240,19 +205,19 @@ def test_deprecated_features_agree_with_broker(application: Application, tmp_pat
 
 @pytest.mark.long
 @pytest.mark.parametrize("first", range(1000, 2000, BATCH))
-def test_model_agrees_with_broker_on_many_topologies(application: Application, first: int) -> None:
-    compare_topologies(application, range(first, first + BATCH))
+def test_model_agrees_with_broker_on_many_topologies(lone_broker: LoneBroker, first: int) -> None:
+    compare_topologies(lone_broker, range(first, first + BATCH))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("key", [*NEWEST.settings, "ha-mode"])
-def test_table_of_settings_agrees_with_broker(application: Application, key: str) -> None:
+def test_table_of_settings_agrees_with_broker(lone_broker: LoneBroker, key: str) -> None:
     words = ("5", "7D", "true", "lazy", "balanced", "min-masters", "at-least-once", "reject-publish-dlx", "disabled")
     # A short expiry would delete the queue, and a policy for no replicas makes a stream's declaration fail.
     skipped = {"expires": (1, 2, 100), "initial-cluster-size": (0,)}.get(key, ())
     numbers = [number for number in (-1, 0, 1, 2, 100, 1.5, 600_000, 10**12) if number not in skipped]
     for value in (*words, *numbers, True):
-        with open_mirror(application.broker.http) as mirror:
+        with open_mirror(lone_broker.http) as mirror:
             for is_operator in (False, True):
                 scope = {"pattern": "^plain", "apply_to": "queues", "is_operator": is_operator}
                 mirror.declare(Policy(name="policy", definition={key: value}, **scope))

@@ -1,34 +1,45 @@
-"""Tests on random topologies that no message vanishes without a finding."""
+"""Tests on random topologies that no message vanishes without a finding, also after following a printed fix.
 
-from dataclasses import replace
+tests/containers/test_routing_model.py checks on a broker that ``Fates`` knows every way to vanish.
+"""
+
+from itertools import pairwise
 from random import Random
 
 import pytest
 
-from eco2._routing.keys import parse_key
-from eco2._routing.refusals import find_missing_ends, find_refusals
-from eco2._routing.router import Message
+from eco2._routing.series import NEWEST
 from eco2._routing.vhost import VhostModel
-from tests.containers.journeys import Journey
-from tests.containers.random_topologies import EXCHANGES, generate_headers, generate_key, generate_objects
+from tests.containers.fates import Fates
+from tests.containers.fixes import follow_fixes
+from tests.containers.random_topologies import VALUES, drop_refused, generate_objects, generate_publications
 
 
 def follow_random_messages(seed: int) -> None:
     random = Random(seed)
-    model = VhostModel(objects=generate_objects(random), series=(4, 3))
-    for find_problems in (find_refusals, find_missing_ends):
-        refused = {problem.subject for problem in find_problems(model)}
-        model = replace(model, objects=[item for item in model.objects if item not in refused])
-    for exchange in ("", *EXCHANGES) * 4:
-        journey = Journey(model, Message(exchange, parse_key(generate_key(random))), generate_headers(random))
-        for arrival in journey.publish():
-            journey.fail(arrival, "rejected")
-            if "delivery-limit" in model.list_limits(arrival.queue):
-                journey.fail(arrival, "delivery limit")
+    model = drop_refused(VhostModel(objects=generate_objects(random), series=(4, 3)))
+    versions = list(map(Fates, follow_fixes(random, model)))
+    for fates in versions:
+        for publication in generate_publications(random, fates.model, 6):
+            fates.require_findings(publication)
+    for before, after in pairwise(versions):
+        assert list_unreported_drops(after, before) <= list_unreported_drops(before, before), f"seed {seed}"
 
 
-@pytest.mark.parametrize("count", [100, pytest.param(5000, marks=pytest.mark.long)])
-def test_rules_announce_every_drop_that_the_router_predicts(count: int) -> None:
-    """``Journey`` asserts this. tests/containers/test_routing_model.py does the same with a broker."""
+def list_unreported_drops(fates: Fates, original: Fates) -> set[tuple[str, str]]:
+    """Includes the intended drops: a fix must not turn a reported loss into one of them."""
+    queues = (queue for name, queue in fates.model.queues.items() if name in original.model.queues)
+    drops = (drop for queue in queues for drop in fates.list_drops(queue))
+    return {(drop.way, drop.queues[0].name) for drop in drops if not fates.is_announced(drop)}
+
+
+@pytest.mark.parametrize("count", [60, pytest.param(3000, marks=pytest.mark.long)])
+def test_rules_announce_every_possible_drop(count: int) -> None:
     for seed in range(count):
         follow_random_messages(seed)
+
+
+def test_random_topologies_use_every_setting() -> None:
+    """The generator chooses types and exchanges itself, and the test's broker has no plugins."""
+    unused = {key for key, setting in NEWEST.settings.items() if key not in VALUES and not setting.plugin}
+    assert unused == {"queue-type", "alternate-exchange", "dead-letter-exchange"}
