@@ -3,7 +3,7 @@
 import pytest
 
 VHOST = {"vhost": "/"}
-FILE = {"rabbit_version": "4.2.5", "vhosts": [{"name": "/"}]}
+FILE = {"rabbitmq_version": "4.2.5", "vhosts": [{"name": "/"}]}
 DECLARED = VHOST | {"durable": True, "auto_delete": False, "arguments": {}}
 OUT = DECLARED | {"name": "out", "type": "topic"}
 ENDS = {"src-uri": "amqp://", "src-exchange": "out", "src-exchange-key": "#", "dest-uri": "amqp://", "dest-queue": "a"}
