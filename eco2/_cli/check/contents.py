@@ -11,6 +11,7 @@ from typing import Any
 from eco2._cli.check import signs
 from eco2._cli.check.definitions import Part, validate
 from eco2._cli.check.documents import Documents, Span, is_json, load_json, load_yaml
+from eco2._cli.check.images import find_image_series
 from eco2._cli.check.manifests import list_manifests
 from eco2._cli.check.placeholders import TEMPLATE, quote_placeholders
 from eco2._cli.check.results import report_unread
@@ -18,6 +19,7 @@ from eco2._routing.definitions_file import FIELDS, is_definitions
 from eco2._routing.files import Decoded, InputError, Position, decode_bytes
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
+from eco2._routing.series import Series
 
 IS_TEMPLATE = "it is a template, which must be rendered first"
 _IS_SCRIPT = "it is a script or another text, and neither JSON nor YAML"
@@ -43,13 +45,15 @@ class Contents:
     errors: list[str] = field(default_factory=list)
     has_other_queues: bool = False
     """Whether it lists queues in the format of an application or a chart."""
+    series: set[Series] = field(default_factory=set)
+    """The series of the broker images that it names."""
     templates: dict[int, str] = field(default_factory=dict)
     """In the output of Helm, the template that starts at each line."""
 
 
 def read_contents(name: str, text: str, encoding: str, *, is_named: bool) -> Contents:
     """A file that the user has not named counts as definitions only if it has fields that are typical of them."""
-    contents = Contents(name)
+    contents = Contents(name, series=find_image_series(text))
     documents = load_json(text, name) if is_json(name, text) else load_yaml(text, name)
     if is_json(name, text) and _is_definitions(root := documents.entries[0], name, is_named=is_named):
         try:

@@ -1,8 +1,11 @@
 """Reads the files and folders that the user names, and checks each topology in them."""
 
 import os
+import re
 from bisect import bisect
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from pathlib import Path
 
 from eco2._cli.check.contents import Contents
@@ -17,6 +20,7 @@ from eco2._routing.causes import Cause
 from eco2._routing.files import InputError, Position
 from eco2._routing.objects import Declared, Problem, format_names
 from eco2._routing.series import Series
+from policies._topology.specs import REFERENCE
 
 _UNLISTED = "the file is unused. The kustomization in its folder does not list it"
 _PATCH_DEPTH = 3
@@ -143,7 +147,10 @@ class _Run:
             if file.manifests and path not in self._used:
                 self._used.add(path)
                 folder = os.path.dirname(path)
-                if path in self._named or not find_kustomization(folder):
+                if _looks_like_patch(file):
+                    reason = "it looks like a patch, but no kustomization among the files lists it"
+                    self.results.problems.append(report_unread(file.manifests[0].position, "the file", reason))
+                elif path in self._named or not find_kustomization(folder):
                     listed.append(Deployment(file.name, file.manifests, may_have_more=folder in incomplete))
                 else:
                     unlisted.append(Deployment(file.name, file.manifests, doubt=_UNLISTED))
@@ -153,8 +160,9 @@ class _Run:
         paths = {os.path.abspath(part.root.position.file) for part in load.parts}
         folders = set(map(os.path.dirname, paths))
         external = {name for deployment in deployments if deployment.folders & folders for name in deployment.names}
+        series = self._series or self._find_image_series(os.path.abspath(load.parts[0].root.position.file))
         try:
-            if check_load(self.results, load, self._series, external) or len(load.parts) > 1:
+            if check_load(self.results, load, series, external) or len(load.parts) > 1:
                 self._used |= paths
         except InputError as error:
             self._used |= paths
@@ -166,6 +174,18 @@ class _Run:
             place = (os.path.dirname(file) or os.curdir) if file == load.parts[0].name else file
             self.results.notes.append(f"checked these in {place} as one topology: {names}.")
 
+    def _find_image_series(self, path: str) -> Series | None:
+        """The image in the same file or folder is a better guide than the version that once exported the file."""
+        found = self._reader.files[path].series or self._folder_series[os.path.dirname(path)]
+        return min(found) if len(found) == 1 else None
+
+    @cached_property
+    def _folder_series(self) -> dict[str, set[Series]]:
+        folders: dict[str, set[Series]] = defaultdict(set)
+        for path, file in self._reader.files.items():
+            folders[os.path.dirname(path)] |= file.series
+        return folders
+
     def _name_templates(self) -> None:
         """A line of Helm's output is hard to find without the template that produced it."""
         templates = {file.name: list(file.templates.items()) for file in self._reader.files.values() if file.templates}
@@ -174,6 +194,11 @@ class _Run:
             index = bisect(templates.get(file, []), line, key=lambda template: template[0])
             if index and (template := templates[file][index - 1][1]):
                 self.results.sources.setdefault(problem, template)
+
+
+def _looks_like_patch(file: Contents) -> bool:
+    is_partial = not any(entry.get("spec", dict, {}).get(REFERENCE) for entry in file.manifests)
+    return is_partial and bool(re.search(r"(?i)(?<![a-z])patch", "/".join(Path(file.name).parts[-2:])))
 
 
 def _is_definitions_file(file: Contents) -> bool:

@@ -71,6 +71,26 @@ def test_operator_objects_may_complete_the_definitions(check) -> None:
     assert "advisory missing-exchange:dead" in result.findings
 
 
+@pytest.mark.parametrize(
+    ("image", "series"),
+    [
+        ("containers:\n  - image: rabbitmq:3-management", "3.13"),
+        ("services:\n  mq:\n    image: 'mirror.invalid:5000/bitnami/rabbitmq:4.2.9-debian-12'", "4.2"),
+        ("image:\n  repository: bitnami/rabbitmq\n  # Pinned.\n  tag: 3.12.1", "3.12"),
+        ("image: rabbitmq:latest", "4.1"),
+        ("image: shop/rabbitmq-exporter:1.0", "4.1"),
+        ("image: rabbitmq:3.13\n---\nimage: rabbitmq:4.2", "4.1"),
+    ],
+    ids=range(6),
+)
+def test_series_comes_from_the_image_beside_the_definitions(check, image: str, series: str) -> None:
+    config_map = CONFIG_MAP + block(json.dumps(SOUND | {"rabbit_version": "4.1.0"}))
+    write_files({"mq/config.yaml": config_map, "mq/broker.yaml": image})
+    assert f"for RabbitMQ {series}." in check(f"{config_map}---\n{image}").out
+    assert f"for RabbitMQ {series}." in check(None, ".").out
+    assert "for RabbitMQ 4.3." in check(None, ".", "--rabbitmq=4.3").out
+
+
 def test_keys_of_one_config_map_are_one_topology(check) -> None:
     data = {"1.json": json.dumps(VHOSTS | QUEUES), "2.json": json.dumps(EXCHANGES | BINDINGS)}
     assert check({"kind": "ConfigMap", "data": data}, "--strict").code == 0

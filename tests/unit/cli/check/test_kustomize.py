@@ -104,6 +104,11 @@ def test_unlisted_patch_is_no_mistake(check) -> None:
     assert "does not list it" in result.out
 
 
+def test_patch_without_a_kustomization_is_no_mistake(check) -> None:
+    result = check(None, *write_files(MANIFESTS | {"prod/binding-patch.yaml": WRONG_KEY}))
+    assert result.findings == ["advisory not-read:prod/binding-patch.yaml"]
+
+
 def test_patch_without_its_base_is_not_clean(check) -> None:
     write_files(overlay("prod", patches=[{"path": "patch.yaml"}]) | {"prod/patch.yaml": WRONG_KEY})
     result = check(None, "prod")
