@@ -14,14 +14,13 @@ _INTENDED = "each of these queues is meant to get all dead letters"
 
 
 def find_copied_dead_letters(traffic: Traffic) -> Problems:
-    fanouts: dict[str, set[Message]] = defaultdict(set)
+    passing: dict[str, set[Message]] = defaultdict(set)
     for message in dict.fromkeys(traffic.dead_letters.values()):
         for name in traffic.route(message).exchanges:
-            if traffic.vhost.exchanges[name].routing_type == "fanout":
-                fanouts[name].add(message)
+            passing[name].add(message)
     explained = set()
-    for name, messages in fanouts.items():
-        if keys := traffic.vhost.list_fanout_keys(name):
+    for name, messages in passing.items():
+        if keys := traffic.vhost.list_ignored_keys(traffic.vhost.exchanges[name]):
             explained |= messages
             yield _explain_ignored_keys(traffic, name, keys, {message.keys for message in messages})
     yield from _find_by_names(traffic, explained)
@@ -31,7 +30,8 @@ def _explain_ignored_keys(traffic: Traffic, name: str, keys: Mapping[str, set[st
     """The mistake is certain if the dead letters have different keys, with which another type would separate them."""
     counts = Counter(key for own in keys.values() for key in own)
     selecting = {frozenset(own) for own in keys.values() for key in own if counts[key] == 1 and parse_key(key) in sent}
-    text = f"the fanout exchange {name} ignores keys, so each dead letter goes to all of {format_names(list(keys))}"
+    kind = traffic.vhost.exchanges[name].routing_type
+    text = f"the {kind} exchange {name} ignores keys, so each dead letter goes to all of {format_names(list(keys))}"
     doubt = "" if len(selecting) > 1 else _INTENDED
     return Problem(Cause.COPIED_DEAD_LETTER, traffic.vhost.get_subject(name), text, doubt, target=name)
 

@@ -1,11 +1,10 @@
 """Finds the dead letters and forwarded messages that reach no queue."""
 
-from functools import cache, partial
 from typing import NamedTuple
 
 from .causes import Cause
 from .keys import ANY, Keys, format_keys
-from .names import get_topic
+from .names import get_topic, has_failure_name
 from .objects import Binding, Declared, Exchange, Problem, Problems, Queue
 from .refusals import DECLARED_ELSEWHERE
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route
@@ -15,6 +14,7 @@ from .vhost import BUILT_IN, VhostModel
 _BOUND_ELSEWHERE = "another stack or a client adds a binding"
 _OTHER_KEYS = "publishers use only keys that do match"
 _SHOVEL_RUNS = "the shovel reads that key, and is always connected"
+_ADDRESSED_BY_NAME = "publishers address the queue by name, or a client binds it"
 _MOST_STOPS = 3
 
 
@@ -95,34 +95,43 @@ def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
 
 
 def _find_unbound(traffic: Traffic) -> Problems:
-    """A fanout exchange often serves only temporary subscribers, so it is reported if a queue seems to wait for it."""
+    """Reports an exchange without bindings, and one that lacks a binding to the queue of its name.
+
+    A fanout exchange often serves only temporary subscribers, so it is reported only if a queue seems to wait for it.
+    """
     vhost = traffic.vhost
-    find_waiting = cache(partial(_index_waiting_queues, traffic))
+    unreached = _list_unreached_queues(traffic)
+    unreached_by_topic = {get_topic(name): name for name in unreached}
+    by_topic = {get_topic(name): name for name in vhost.queues if not has_failure_name(name)}
     for name, exchange in vhost.exchanges.items():
-        has_route = name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange")
-        if has_route or name in BUILT_IN or name in vhost.shovel_sources:
+        if name in BUILT_IN or name in vhost.shovel_sources:
+            continue
+        topic = get_topic(name)
+        if name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange"):
+            if topic and topic in unreached_by_topic and not has_failure_name(name):
+                text = f"no message from {name} reaches the queue {unreached_by_topic[topic]}, which has no binding"
+                yield Problem(Cause.NO_ROUTE, exchange, text, _ADDRESSED_BY_NAME, root="unbound queue")
             continue
         text = f"{name} has no binding, so it drops every message"
-        if exchange.type == "fanout":
-            queue = find_waiting().get(get_topic(name)) or find_waiting().get(None)
-            if not queue:
-                continue
-            text += f", and none reaches the queue {queue.name}"
-        yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+        if exchange.type != "fanout":
+            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+        elif waiting := by_topic.get(topic) or next(iter(unreached), ""):
+            text += f", and none reaches the queue {waiting}"
+            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
 
 
-def _index_waiting_queues(traffic: Traffic) -> dict[frozenset[str] | None, Queue]:
-    """Indexes the queues by the topics of their names. None leads to a queue that nothing routes to."""
+def _list_unreached_queues(traffic: Traffic) -> list[str]:
+    """Returns the queues to which no route leads, except for those that clients usually address by name."""
     vhost = traffic.vhost
-    routed = {binding.destination for binding in vhost.list_objects(Binding) if binding.to_queue}
-    routed |= {queue.name for queues in traffic.receivers.values() for queue in queues}
-    found: dict[frozenset[str] | None, Queue] = {}
-    for name, queue in vhost.queues.items():
-        found.setdefault(get_topic(name), queue)
-        is_delay = traffic.has_ttl(queue) and "dead-letter-exchange" in vhost.settings[queue]
-        if name not in routed and not is_delay:
-            found.setdefault(None, queue)
-    return found
+    reached = {binding.destination for binding in vhost.list_objects(Binding) if binding.to_queue}
+    by_name = (queues for message, queues in traffic.receivers.items() if message.exchange == DEFAULT_EXCHANGE)
+    reached |= {queue.name for queues in by_name for queue in queues}
+    return [
+        name
+        for name, queue in vhost.queues.items()
+        if name not in reached and not has_failure_name(name)
+        if not (traffic.has_ttl(queue) and "dead-letter-exchange" in vhost.settings[queue])
+    ]
 
 
 def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:

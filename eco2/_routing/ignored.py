@@ -290,7 +290,7 @@ def _find_ignored_fanout_keys(traffic: Traffic) -> Problems:
     vhost = traffic.vhost
     skipped = {name for message in set(traffic.dead_letters.values()) for name in traffic.route(message).exchanges}
     for name, exchange in vhost.exchanges.items():
-        keys = vhost.list_fanout_keys(name) if exchange.routing_type == "fanout" and name not in skipped else {}
+        keys = vhost.list_ignored_keys(exchange) if exchange.routing_type == "fanout" and name not in skipped else {}
         if any(own - {name, destination} for destination, own in keys.items()):
             text = f"the fanout exchange {name} ignores keys, so each message goes to all of {format_names(list(keys))}"
             yield Problem(Cause.IGNORED_CONDITION, vhost.get_subject(name), text, INTENDED, root="fanout", target=name)

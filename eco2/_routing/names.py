@@ -1,6 +1,7 @@
 """Reads the purpose of a queue or an exchange from its name, where the declarations do not show it."""
 
 import re
+from functools import lru_cache
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|\d+|[^\W\d_A-Za-z]+")
 _DEAD_LETTER_WORDS = {"dlx", "dlq", "dle", "dead", "deadletter", "deadletters"}
@@ -15,8 +16,9 @@ _DELAY_WORDS = {
 _GENERIC_WORDS = {"queue", "q", "exchange", "ex", "x", "fanout", "letter", "letters"}
 
 
-def _list_words(name: str) -> list[str]:
-    return [word.lower() for word in _WORD.findall(name)]
+@lru_cache(maxsize=2**15)
+def _list_words(name: str) -> frozenset[str]:
+    return frozenset(word.lower() for word in _WORD.findall(name))
 
 
 def has_dead_letter_name(name: str) -> bool:
@@ -34,5 +36,5 @@ def has_delay_name(name: str) -> bool:
 
 def get_topic(name: str) -> frozenset[str]:
     """Returns the words that ``orders``, ``orderQueue`` and ``dlq.orders`` have in common."""
-    words = set(_list_words(name)) - _GENERIC_WORDS - _FAILURE_WORDS
+    words = _list_words(name) - _GENERIC_WORDS - _FAILURE_WORDS
     return frozenset(word.removesuffix("s") for word in words)

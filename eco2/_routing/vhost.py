@@ -74,11 +74,15 @@ class VhostModel:
             found[binding.source].append(binding)
         return dict(found)
 
-    def list_fanout_keys(self, exchange: str) -> Mapping[str, set[str]]:
-        """Returns the keys of the destinations that seem to select messages, unless they all have the same keys."""
+    def list_ignored_keys(self, exchange: Exchange) -> Mapping[str, set[str]]:
+        """Returns the keys with which destinations seem to select messages, although each of them gets all.
+
+        It is empty if they all have the same keys.
+        """
         keys = defaultdict(set)
-        for binding in self.bindings.get(exchange, ()):
-            keys[binding.destination].add(binding.key)
+        for binding in self.bindings.get(exchange.name, ()):
+            if exchange.routing_type == "fanout" or (exchange.routing_type == "headers" and not binding.conditions):
+                keys[binding.destination].add(binding.key)
         selective = {name: own for name, own in keys.items() if own.isdisjoint(("", "#"))}
         return selective if len(set(map(frozenset, selective.values()))) > 1 else {}
 

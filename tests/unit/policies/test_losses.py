@@ -74,6 +74,14 @@ DESIGNS: dict[str, tuple[list[Declared], list[str]]] = {
         [Exchange(name="orders", type="fanout"), *queue("mail")],
         ["advisory no-route"],
     ),
+    "exchange that misses the queue of its name": (
+        [Exchange(name="orders", type="topic"), *queue("orders"), *queue("audit", "orders", "#")],
+        ["advisory no-route"],
+    ),
+    "dead letters with keys to headers": (
+        own_dead_letter_queues("headers", "{}", "{}"),
+        ["certain copied-dead-letter"],
+    ),
     "fanout for temporary subscribers": ([Exchange(name="cache", type="fanout"), *queue("mail", "amq.topic", "a")], []),
     "fanout with different keys": (
         [*queue("mail", "amq.fanout", "paid"), *queue("bills", "amq.fanout", "sent")],
