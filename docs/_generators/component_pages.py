@@ -108,10 +108,25 @@ the same vhost **in the same update**. Keep its type and arguments, and move its
 - If a warning says that an object is declared for two brokers, read its `rabbitmqClusterReference`. Remove the other
     broker's declaration, update the stack, and add the declaration again.
 
-An update stops before it deletes an object that a `Vhost` still uses. That happens if you remove a plain custom
+**Do not remove one of these components with `pulumi destroy --target`.** That command does not run the program, so it
+deletes the shared objects that the component declared first. Remove the component from the program, and run
+`pulumi up`. Do not combine `--target` or `--exclude` with a move.
+
+### Deleting an object that is in use
+
+An update stops before it deletes an object that a `Vhost` still declares. That happens if you remove a plain custom
 resource or a `Topology` for the same object, or if only `existing=True` is left of an exchange. Restore the
 declaration, or run the command in the error, which removes the resource and its dependents from the state. Their
-Kubernetes objects stay, and the next update explains how to adopt those that you still declare.
+Kubernetes objects stay, and the next update explains how to adopt those that you still declare. You can always remove
+a resource that was deployed with `retain_on_delete`.
+
+The check runs after the update's other changes, and does not know about `--target` or `--exclude`. In these cases it
+only warns:
+
+- A `Vhost` only names the object as its dead-letter or alternate exchange, or as the queue for its dead letters.
+- The check cannot confirm the deletion. It reads the cluster, and runs `pulumi stack export` for the resource's
+    options. For a resource outside a `Vhost`, it also needs Pulumi's checkpoints, which are on by default.
+- A preview finds a removed component or a removed plain resource. The update itself then stops.
 
 ## Undoing an adoption
 

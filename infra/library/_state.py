@@ -1,8 +1,12 @@
-"""Reads the running stack's own state through the engine."""
+"""Reads the running stack's own state, and follows the progress of its update."""
 
 import asyncio
-from collections.abc import Callable
+import json
+import os
+import subprocess
+from collections.abc import Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from typing import Any
 
 import grpc
@@ -12,6 +16,9 @@ from pulumi.runtime.proto import resource_pb2
 from pulumi.runtime.rpc import unwrap_rpc_secret
 from pulumi.runtime.settings import get_monitor
 
+from ._program import has_engine
+
+_EXPORT_SECONDS = 60
 _THREADS = ThreadPoolExecutor(thread_name_prefix="state")
 """The event loop's own threads can all be busy with registrations."""
 
@@ -43,17 +50,60 @@ async def is_registered(urn: str) -> bool:
     return True
 
 
+def run_before_deletions(check: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    """Runs a check after the program's last resource and Output. If it raises an error, Pulumi deletes nothing.
+
+    The SDK has no callback for this moment, so this wraps the call by which another thread tells the engine.
+    """
+    if not has_engine():
+        return
+    monitor: Any = get_monitor()
+    announce_end, loop, context = monitor.SignalAndWaitForShutdown, asyncio.get_running_loop(), copy_context()
+
+    def check_and_announce(*arguments: Any, **keywords: Any) -> Any:
+        context.run(asyncio.run_coroutine_threadsafe, check(), loop).result()
+        return announce_end(*arguments, **keywords)
+
+    monitor.SignalAndWaitForShutdown = check_and_announce
+
+
+def saves_each_step() -> bool:
+    """Returns whether the state already shows the steps that the running update has finished."""
+    return os.environ.get("PULUMI_SKIP_CHECKPOINTS", "").lower() not in ("1", "true")
+
+
+async def export_resources() -> dict[str, Any]:
+    """Returns the resources by URN, with the options that the engine does not tell a program. Secrets stay encrypted.
+
+    The result is empty if the CLI is missing or cannot read the stack, as can happen with the Automation API.
+    """
+    return await asyncio.wrap_future(_THREADS.submit(_export_resources, _qualify_stack_name()))
+
+
+def _export_resources(stack: str) -> dict[str, Any]:
+    command = ["pulumi", "stack", "export", "--non-interactive", f"--stack={stack}"]
+    environment = {**os.environ, "PULUMI_SKIP_UPDATE_CHECK": "true"}
+    try:
+        done = subprocess.run(command, env=environment, capture_output=True, timeout=_EXPORT_SECONDS, check=True)
+        resources = json.loads(done.stdout)["deployment"]["resources"]
+    except (OSError, subprocess.SubprocessError, ValueError, KeyError):
+        return {}
+    return {resource["urn"]: resource for resource in resources if not resource.get("delete")}
+
+
 def create_state_reader() -> Callable[[], Any]:
     """Returns a blocking function for any thread, which raises ``grpc.RpcError``.
 
     Its result is a protobuf Struct with each resource's ``type`` and ``outputs``, by URN.
     """
-    # A backend without organizations may not accept the full name.
-    organization = pulumi.get_organization()
-    stack = pulumi.get_stack()
-    monitor = get_monitor()
-    full_name = stack if organization == "organization" else f"{organization}/{pulumi.get_project()}/{stack}"
-    return lambda: _read_resources(monitor, full_name)
+    monitor, stack = get_monitor(), _qualify_stack_name()
+    return lambda: _read_resources(monitor, stack)
+
+
+def _qualify_stack_name() -> str:
+    """A backend without organizations may not accept the full name."""
+    organization, stack = pulumi.get_organization(), pulumi.get_stack()
+    return stack if organization == "organization" else f"{organization}/{pulumi.get_project()}/{stack}"
 
 
 def _read_resources(monitor: Any, stack: str) -> Any:

@@ -10,22 +10,32 @@ import yaml
 
 from tests.common.releases import Release
 from tests.preview.change_cases import DELETION
-from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
+from tests.preview.offline_stack import UP, Json, OfflineStack, Result, offline_stack
 from tests.preview.repository import create_small_project
 
 WITH_DUPLICATES = Release("76f7cb078d656d900ad108e1f44c41cd32f385ae")
 """In this release, each component has a resource of its own for a shared object."""
 HEAD = """
+import asyncio
 from pulumi_kubernetes import Provider
 from pulumi_kubernetes.apiextensions import CustomResource
 EVENTS = eco2.Exchange(name="events", type="topic")
 EXISTING = eco2.Exchange(name="events", existing=True)
 def team(name, exchange, *queues, broker="mq", where="shop", **options):
     declared = [eco2.Queue(name=queue, bindings={"events": ["c++"]}, defaults=False) for queue in queues]
-    vhost(name, broker, vhost=where, exchanges=[exchange], queues=declared, opts=pulumi.ResourceOptions(**options))
-def plain_queue():
-    spec = {"name": "orders", "vhost": "shop", "rabbitmqClusterReference": {"name": "mq"}}
-    CustomResource("orders", "rabbitmq.com/v1beta1", "Queue", spec, {"name": "orders", "namespace": "mq"})
+    mq, opts = eco2.RabbitMQ.existing(broker, namespace="mq", cluster=CLUSTER), pulumi.ResourceOptions(**options)
+    return eco2.Vhost(name, broker=mq, vhost=where, exchanges=[exchange], queues=declared, opts=opts)
+def plain(kind, name, resource="", where="shop", namespace="mq", **options):
+    spec = {"name": name, "vhost": where, "rabbitmqClusterReference": {"name": "mq"}}
+    metadata, opts = {"name": f"{where}-{name}", "namespace": namespace}, pulumi.ResourceOptions(**options)
+    CustomResource(resource or metadata["name"], "rabbitmq.com/v1beta1", kind, spec, metadata, opts=opts)
+def later(value):
+    return pulumi.Output.from_input(asyncio.sleep(2, value))
+def retain(resource):
+    opts = resource.opts.merge(pulumi.ResourceOptions(retain_on_delete=True))
+    return pulumi.ResourceTransformationResult(resource.props, opts)
+def group(name, **options):
+    return pulumi.ComponentResource("shop:index:Group", name, opts=pulumi.ResourceOptions(**options))
 """
 TWO_TEAMS = """
 from eco2 import Exchange, Queue, RabbitMQ, Vhost
@@ -39,7 +49,7 @@ UNCHANGED = "preview --expect-no-changes"
 
 @pytest.fixture
 def stack(tmp_path: Path) -> Iterator[OfflineStack]:
-    with offline_stack(tmp_path) as created:
+    with offline_stack(tmp_path, PULUMI_SKIP_CHECKPOINTS="false") as created:
         yield created
 
 
@@ -48,10 +58,18 @@ def read_specs(stack: OfflineStack, folder: str = "objects") -> dict[str, Json]:
     return {name: item["spec"] for name, item in manifests.items() if item["kind"] in ("Exchange", "Queue", "Binding")}
 
 
+def read_messages(result: Result, severity: str) -> str:
+    return "\n".join(event["message"] for event in result.diagnostics if event["severity"] == severity)
+
+
 def test_shared_exchange_and_moved_queue_survive(stack: OfflineStack) -> None:
-    stack.run(UP, f"{HEAD}team('a', EVENTS, 'orders'); team('b', EVENTS, 'mails')", root=WITH_DUPLICATES.root)
+    program = f"{HEAD}a = team('a', EVENTS, 'orders'); team('b', EVENTS, 'mails', depends_on=[a])"
+    stack.run(UP, program, root=WITH_DUPLICATES.root)
     before = read_specs(stack)
     assert len(before) == 5
+
+    stack.run(f"{UP} --target=**::a-queue-*", program)
+    assert read_specs(stack) == before
 
     stack.run(UP, f"{HEAD}team('a', EXISTING); team('b', EVENTS, 'mails', 'orders')")
     assert read_specs(stack) == before
@@ -75,20 +93,60 @@ def test_protected_or_secret_duplicates_are_merged(stack: OfflineStack, options:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("old", "new", "refusal"),
-    [
-        ("team('a', EVENTS, 'orders')", "team('a', EXISTING, 'orders')", DELETION),
-        ("plain_queue(); team('a', EVENTS, 'orders')", "team('a', EVENTS, 'orders')", "delete the queue 'orders'"),
-    ],
-    ids=["existing", "plain resource"],
-)
-def test_deletion_is_refused_with_steps_that_work(stack: OfflineStack, old: str, new: str, refusal: str) -> None:
-    stack.run(UP, HEAD + old)
-    stack.run(UNCHANGED, HEAD + old)
+@pytest.mark.parametrize("selection", ["--target=**::b-*", "--target=**::c-binding-*", "--exclude=**::b-exchange-*"])
+def test_first_update_of_duplicates_can_be_partial(stack: OfflineStack, selection: str) -> None:
+    program = f"""{HEAD}
+team('a', EVENTS, 'orders'); b = team('b', EVENTS, 'orders'); c = team('c', EVENTS, 'orders', 'mails', depends_on=[b])
+plain('Queue', 'own', depends_on=[c])
+"""
+    stack.run(UP, program, root=WITH_DUPLICATES.root)
+    before = read_specs(stack)
+    for command in (f"{UP} {selection}", UP, UP):
+        stack.run(command, program)
+        assert read_specs(stack) == before
+    stack.run(UNCHANGED, program)
+
+
+def test_update_is_refused_only_if_it_would_delete_a_used_exchange(stack: OfflineStack) -> None:
+    users = f"{HEAD}team('b', EXISTING, 'mails'); team('d', EXISTING, 'mails', where='other');"
+    stack.run(UP, f"{users}team('a', EVENTS); team('c', EVENTS, where='other', retain_on_delete=True)")
     before = read_specs(stack)
 
-    errors = "\n".join(event["message"] for event in stack.run(UP, HEAD + new, fails=True).diagnostics)
+    errors = read_messages(stack.run(UP, users, fails=True), "error")
+    assert DELETION in errors
+    assert read_specs(stack) == before
+
+    [command] = set(re.findall(r"pulumi (state delete .*)", errors))
+    assert "::a-exchange-" in command
+    stack.pulumi(*shlex.split(command), "--yes")
+    assert "events" not in read_messages(stack.run(UP, users), "warning")
+    assert read_specs(stack) == before
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("old", "new", "refusal", "preview_fails"),
+    [
+        ("team('a', EVENTS, 'orders')", "team('a', EXISTING, 'orders')", DELETION, True),
+        ("team('a', EVENTS); team('b', EXISTING, 'orders')", "team('b', EXISTING, 'orders')", DELETION, False),
+        (
+            "plain('Queue', 'orders'); team('a', EVENTS, 'orders')",
+            "team('a', EVENTS, 'orders')",
+            "delete the queue 'orders'",
+            False,
+        ),
+    ],
+    ids=["existing", "removed component", "plain resource"],
+)
+def test_deletion_is_refused_with_steps_that_work(
+    stack: OfflineStack, old: str, new: str, refusal: str, preview_fails: bool
+) -> None:
+    stack.run(UP, HEAD + old, root=WITH_DUPLICATES.root)
+    before = read_specs(stack)
+
+    preview = stack.run("preview", HEAD + new, fails=preview_fails)
+    assert refusal.removeprefix("would ") in read_messages(preview, "error" if preview_fails else "warning")
+    errors = read_messages(stack.run(UP, HEAD + new, fails=True), "error")
     assert refusal in errors
     assert read_specs(stack) == before
 
@@ -96,6 +154,56 @@ def test_deletion_is_refused_with_steps_that_work(stack: OfflineStack, old: str,
     stack.pulumi(*shlex.split(command), "--yes")
     stack.run(UP, HEAD + new)
     assert read_specs(stack) == before
+
+
+HARMLESS_EDITS = {
+    "option": ("team('{0}', EVENTS, where='{0}', retain_on_delete=True)", ""),
+    "parent": ("team('{0}', EVENTS, where='{0}', parent=group('{0}', retain_on_delete=True))", ""),
+    "transformation": ("team('{0}', EVENTS, where='{0}', transformations=[retain])", ""),
+    "handover": ("team('{0}', EVENTS, where='{0}', retain_on_delete=True)", "team('{0}', EXISTING, where='{0}')"),
+    "plain": ("plain('Exchange', 'events', where='{0}', retain_on_delete=True)", ""),
+    "slow": ("plain('Exchange', 'events', where='{0}', namespace=later('mq'))",) * 2,
+    "applied": ("later(1).apply(lambda _: team('{0}', EVENTS, where='{0}') and None)",) * 2,
+    "alias": (
+        "plain('Exchange', 'events', 'old', where='{0}')",
+        "plain('Exchange', 'events', 'new', where='{0}', aliases=[pulumi.Alias(name='old')])",
+    ),
+}
+"""By the name of a vhost, how an exchange is declared before and after an edit that does not delete it."""
+
+
+@pytest.mark.long
+def test_edits_that_delete_no_exchange_are_accepted(stack: OfflineStack) -> None:
+    def write_program(step: int) -> str:
+        user = "\nteam('{0}-user', EXISTING, 'mails', where='{0}')\n"
+        return HEAD + "".join((edit[step] + user).format(name) for name, edit in HARMLESS_EDITS.items())
+
+    stack.run(UP, write_program(0), root=WITH_DUPLICATES.root)
+    before = read_specs(stack)
+    stack.run("preview", write_program(1))
+    assert "events" not in read_messages(stack.run(UP, write_program(1)), "warning")
+    assert read_specs(stack) == before
+
+
+@pytest.mark.long
+def test_deletion_of_a_fallback_gets_a_warning(stack: OfflineStack) -> None:
+    user = f"""{HEAD}
+policy = {{"dead-letter-exchange": later("events")}}
+arguments = {{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "orders"}}
+queues = [eco2.Queue(name="mails", policy=policy), eco2.Queue(name="letters", arguments=arguments, defaults=False)]
+vhost("b", vhost="shop", queues=queues)
+"""
+    stack.run(UP, f"{user}team('a', EVENTS, 'orders')")
+    warnings = read_messages(stack.run(UP, user), "warning")
+    assert "may delete the exchange 'events'" in warnings
+    assert "may delete the queue 'orders'" in warnings
+
+
+@pytest.mark.long
+def test_deletion_gets_a_warning_if_the_program_cannot_export_the_state(stack: OfflineStack) -> None:
+    stack.run(UP, f"{HEAD}team('a', EVENTS, retain_on_delete=True); team('b', EXISTING, 'mails')")
+    result = stack.run(UP, f"{HEAD}os.environ['PATH'] = ''; team('b', EXISTING, 'mails')")
+    assert "may delete the exchange 'events'" in read_messages(result, "warning")
 
 
 @pytest.mark.long

@@ -5,9 +5,9 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 
 import grpc
-import pulumi
 
-from .._program import has_engine
+from .._errors import hide_secrets, warn_once
+from .._program import current_program, has_engine
 from .._state import decode_outputs, read_state
 from ..kubernetes._api import ClusterReadError
 from ..kubernetes._live import LiveCluster, Object
@@ -15,6 +15,7 @@ from ..kubernetes._ownership import Declared, get_annotation
 from ..kubernetes._shared import SHARED
 from ._identity import TYPES, Identity, identify
 
+GUIDE = "See docs/reference/components/vhost.md#sharing-and-moving-objects."
 RELEASED = ".released"
 """Ends the name of a retained resource that the next update drops. A program cannot read options from the state."""
 
@@ -77,19 +78,29 @@ class DeployedTopology:
             if found.is_from_vhost:
                 self.by_address[found.declared.address].append(found)
 
+    def may_contain(self, found: DeployedObject) -> bool:
+        return bool(self.error) or any(other.urn == found.urn for other in self.by_identity[found.identity])
+
     def are_same_object(self, first: DeployedObject, second: DeployedObject) -> bool:
         """Compares two objects with one address, which could be on different clusters."""
         return first.uid == second.uid if first.uid else len(self.providers) == 1
 
     async def is_on_cluster(self, found: DeployedObject, cluster: LiveCluster | None) -> bool:
-        """The state does not tell a program which provider a resource has."""
+        """Warns and returns False if it cannot tell. The engine does not tell a program a resource's provider."""
         if not found.uid and len(self.providers) == 1:
             return True
+        reason = "the cluster is not known yet"
         try:
             if found.uid and cluster:
-                return (await found.declared.fetch_live_metadata(cluster) or {}).get("uid") == found.uid
-            reason = "the cluster is not known yet"
+                live = await found.declared.fetch_live_metadata(cluster)
+                if not live or live["uid"] in (other.uid for other in self.by_identity[found.identity]):
+                    return bool(live and live["uid"] == found.uid)
+                reason = "the cluster's object of that name has another UID"
         except ClusterReadError as error:
             reason = str(error)
-        pulumi.log.warn(f"Cannot tell which cluster {found.declared} is on: {reason}. Check that it is not deleted.")
+        message = (
+            f"Cannot tell which cluster {found.declared} is on: {reason}. Check that the update does not delete it, "
+            f"because a Vhost uses {found.identity}. {GUIDE}"
+        )
+        warn_once(hide_secrets(message, current_program().secrets))
         return False

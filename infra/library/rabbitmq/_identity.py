@@ -52,14 +52,26 @@ def name_on_broker(kind: str, spec: Mapping[str, Any]) -> str:
 
 
 def list_needed(manifest: Mapping[str, Any]) -> list[Identity]:
-    """Returns the object itself, its vhost, and the exchanges that it binds or declares as existing."""
+    """Returns the object itself, its vhost, its fallbacks, and the exchanges that it binds or declares as existing."""
     if not (identity := identify(manifest)):
         return []
     spec = manifest["spec"]
     annotations = _get_mapping(_get_mapping(manifest, "metadata"), "annotations")
     destination = spec.get("destination") if spec.get("destinationType") == "exchange" else None
     exchanges = [spec.get("source"), destination, *str(annotations.get(EXISTING_EXCHANGES, "")).splitlines()]
-    return [identity, identity.of_vhost, *(identity.of_exchange(str(name)) for name in exchanges if name)]
+    named = (identity.of_exchange(str(name)) for name in exchanges if name)
+    return [identity, identity.of_vhost, *named, *list_fallbacks(identity, spec)]
+
+
+def list_fallbacks(vhost: Identity, spec: Mapping[str, Any]) -> list[Identity]:
+    """Returns where the policy, queue or exchange with this spec sends dead letters and unroutable messages."""
+    settings = _get_mapping(spec, "definition") or _get_mapping(spec, "arguments")
+    values = {key.removeprefix("x-"): value for key, value in settings.items() if isinstance(value, str)}
+    names = (values.get("dead-letter-exchange"), values.get("alternate-exchange"))
+    fallbacks = [vhost.of_exchange(name) for name in names if name]
+    if names[0] == "" and (queue := values.get("dead-letter-routing-key")):
+        fallbacks.append(vhost._replace(kind="Queue", name=queue))
+    return fallbacks
 
 
 def _get_mapping(parent: Mapping[str, Any], key: str) -> Mapping[str, Any]:

@@ -12,6 +12,8 @@ class Ready(pulumi.Resource):
     is no component.
     """
 
-    def __init__(self, name: str, component: pulumi.Resource, after: Sequence[pulumi.Resource] = ()) -> None:
-        opts = pulumi.ResourceOptions(parent=component, depends_on=list(after), protect=False)
+    def __init__(
+        self, name: str, component: pulumi.Resource, after: pulumi.Input[Sequence[pulumi.Resource]] | None = None
+    ) -> None:
+        opts = pulumi.ResourceOptions(parent=component, depends_on=after, protect=False)
         super().__init__("eco2:rabbitmq:Ready", name, custom=False, opts=opts)

@@ -1,38 +1,38 @@
-"""Matches the objects that a program's ``Vhost`` components declare with those in the stack's state.
+"""Matches the objects that a program's ``Vhost`` components declare with the resources in the stack's state.
 
-Pulumi identifies a resource by its component, but the operator deletes the broker's object with any custom resource
-that stands for it. So each object must have exactly one resource, which follows it from one component to another.
+Pulumi identifies a resource by its component, but the topology operator deletes a queue or an exchange as soon as any
+custom resource for it is deleted. So each object on the broker must have exactly one resource, whichever components
+declare it. One ``Registry`` per program keeps track of that.
+
+The first component that declares an object creates its resource, and records it in ``declarations``. Later components
+borrow that resource. ``match`` then looks for the object in the state. If another component had it in the last update,
+the new resource gets the old URN as an alias, and Pulumi moves it instead of deleting it.
+
+Release 0.4.0 gave each component a resource of its own, so its states can have several for one object. ``match``
+returns the extra ones as duplicates. Each is *released*: it is declared once more, as retained, and the next update
+drops it from the state without deleting anything.
+
+Each component also reports which objects it uses. When the program has ended, ``_deletions.py`` checks that Pulumi is
+not about to delete one of them.
 """
 
 import asyncio
-import shlex
-import time
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import pulumi
 
 from .._errors import SettingsError, hide_secrets, warn_once
 from .._program import current_program
-from .._state import is_registered
+from .._state import run_before_deletions
 from ..kubernetes._live import LiveCluster
-from ._deployed import DeployedObject, DeployedTopology
+from ._deletions import Usage, check_deletions
+from ._deployed import GUIDE, DeployedObject, DeployedTopology
 from ._identity import Identity
 from .objects import RabbitmqObject
 
-GUIDE = "See docs/reference/components/vhost.md#sharing-and-moving-objects."
-_REGISTRATION_SECONDS = 20
-"""How long to wait for a resource that the program may still declare. Pulumi does not signal a program's end."""
-
 Provider = pulumi.ProviderResource | None
-
-
-@dataclass(frozen=True)
-class Declaration:
-    component: str
-    spec: Mapping[str, Any]
-    resource: RabbitmqObject
 
 
 @dataclass(frozen=True)
@@ -40,8 +40,16 @@ class Match:
     name_suffix: str = ""
     """Distinguishes the object from that of another broker in the namespace."""
     deployed: DeployedObject | None = None
-    duplicates: Sequence[DeployedObject] = ()
-    """Further resources for the same object. In release 0.4.0, each component that declared it had one."""
+    duplicates: list[DeployedObject] = field(default_factory=list)
+    """Further resources for the same object, until a component releases them."""
+
+
+@dataclass(frozen=True)
+class Declaration:
+    component: str
+    spec: Mapping[str, Any]
+    resource: RabbitmqObject
+    match: pulumi.Output[Match]
 
 
 class Registry:
@@ -49,12 +57,16 @@ class Registry:
         self.declarations: dict[Hashable, Declaration] = {}
         """The keys are a provider and the fields of an ``Identity``, which may be Outputs."""
         self.resource_names: set[str] = set()
+        self.borrowed_names: set[str] = set()
+        """The names that release 0.4.0 gave to the resources that are now borrowed."""
         self._program = current_program()
         self._state = asyncio.ensure_future(DeployedTopology.read())
         self._matched: set[DeployedObject] = set()
         self._brokers: dict[tuple[Provider, str, str, str], str] = {}
         """The broker whose object has an address."""
         self._clusters: dict[Provider, asyncio.Future[LiveCluster | None]] = {}
+        self._usages: list[Usage] = []
+        run_before_deletions(self._check_deletions)
 
     async def match(self, identity: Identity, usual_name: str, urn: str, provider: Provider) -> Match:
         """Finds the deployed object that the resource ``urn`` continues."""
@@ -104,33 +116,25 @@ class Registry:
             raise SettingsError(f"{message} Try again.")
         self._warn(f"{message} Look for deletions in the preview.")
 
-    async def require_kept(self, component: str, needed: Sequence[Identity], provider: Provider) -> None:
-        """Raises ``SettingsError`` if the program has dropped a resource that stands for a needed object."""
-        state = await self._state
-        for identity in needed:
-            if declaration := self.declarations.get((provider, *identity)):
-                await declaration.resource.urn.future()
-        dropped = [found for identity in needed for found in state.by_identity[identity]]
-        deadline = time.monotonic() + _REGISTRATION_SECONDS
-        while dropped := [found for found in dropped if not await self._is_kept(found)]:
-            if time.monotonic() > deadline:
-                break
-            await asyncio.sleep(1)
-        if dropped := [found for found in dropped if await self._is_on_cluster(found, provider)]:
-            raise SettingsError(hide_secrets(_describe_deletion(component, dropped), self._program.secrets))
+    async def add_usage(
+        self, component: str, provider: Provider, declared: Sequence[Identity], fallbacks: Sequence[Identity]
+    ) -> None:
+        if (await self._state).by_identity:
+            self._usages.append(Usage(component, await self._find_cluster(provider), declared, fallbacks))
 
-    async def _is_kept(self, found: DeployedObject) -> bool:
-        return (
-            found in self._matched
-            or (found.is_from_vhost and found.resource_name in self.resource_names)
-            or found.declared.address in self._program.addresses
-            or await is_registered(found.urn)
-        )
+    async def _check_deletions(self) -> None:
+        await check_deletions(await self._state, self._usages, self._is_continued)
+
+    def _is_continued(self, found: DeployedObject) -> bool:
+        return found in self._matched or (found.is_from_vhost and found.resource_name in self.resource_names)
 
     async def _is_on_cluster(self, found: DeployedObject, provider: Provider) -> bool:
+        return await (await self._state).is_on_cluster(found, await self._find_cluster(provider))
+
+    def _find_cluster(self, provider: Provider) -> asyncio.Future[LiveCluster | None]:
         if provider not in self._clusters:
             self._clusters[provider] = asyncio.ensure_future(LiveCluster.from_provider(provider))
-        return await (await self._state).is_on_cluster(found, await self._clusters[provider])
+        return self._clusters[provider]
 
     def _warn(self, message: str) -> None:
         warn_once(hide_secrets(message, self._program.secrets))
@@ -141,17 +145,3 @@ def current_registry() -> Registry:
     if not isinstance(program.topology_registry, Registry):
         program.topology_registry = Registry()
     return program.topology_registry
-
-
-def _describe_deletion(component: str, dropped: Sequence[DeployedObject]) -> str:
-    names = ", ".join(sorted({str(found.identity) for found in dropped}))
-    return "\n".join(
-        [
-            f"The update would delete {names} from the broker, although {component} still uses that. Restore the "
-            "declaration that you have removed or changed to existing=True. Or make the stack forget it, which "
-            "deletes nothing:",
-            *(f"  pulumi state delete --force --target-dependents {shlex.quote(found.urn)}" for found in dropped),
-            "Then keep the forgotten Kubernetes objects and their namespace. If the program does declare them, add "
-            f"them to the depends_on of {component}. {GUIDE}",
-        ]
-    )

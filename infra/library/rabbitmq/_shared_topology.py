@@ -6,7 +6,7 @@ first component of the program that declares it.
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any
@@ -14,16 +14,16 @@ from typing import Any
 import pulumi
 
 from .._errors import log_refusal, warn_once
-from .._inputs import derive, when_known
+from .._inputs import derive, is_plain, when_known
 from ..kubernetes._providers import provider_of
 from ..kubernetes._shared import build_shared_annotations, retain_on_delete
 from ..kubernetes.labels import _input_labels
-from ._deployed import RELEASED
-from ._identity import Identity, name_on_broker
+from ._deployed import GUIDE, RELEASED, DeployedObject
+from ._identity import Identity, list_fallbacks, name_on_broker
 from ._names import to_label_value, unique_name
 from ._operators import list_explicit_defaults, topology_version_of
 from ._ready import Ready
-from ._registry import GUIDE, Declaration, Match, current_registry
+from ._registry import Declaration, Match, current_registry
 from .objects import API_VERSION, RabbitmqObject
 from .topology import Topology, TopologyArgs, _ObjectPlan
 
@@ -35,14 +35,20 @@ class SharedTopology(Topology):
         """``vhost_spec`` has further fields for the vhost's object. With None, the vhost must exist."""
         self._vhost_spec = vhost_spec
         self._registry = current_registry()
-        self._own: dict[tuple[str, str], RabbitmqObject] = {}
-        """The resources of this component, by their kind and their name on the broker."""
+        self._specs: dict[tuple[str, str], Mapping[str, Any]] = {}
+        """The objects of this component, by their kind and their name on the broker."""
         self._borrowed: list[RabbitmqObject] = []
+        self._released: pulumi.Output[list[pulumi.Resource]] | None = None
+        """An empty dependency that resolves when this component has released its duplicates so far.
+
+        With ``--target``, the engine itself registers an untargeted resource's former dependencies, if the program has
+        not yet done so, and then rejects the program's. So a released duplicate must keep its place in the order.
+        """
         super().__init__(name, args, opts)
-        if self._borrowed:
-            Ready(name, self, after=self._borrowed)
-        # Pulumi deletes resources only after all Outputs have resolved without an error.
-        self._checked: pulumi.Output[None] = pulumi.Output.from_input(log_refusal(self._check_deletions()))
+        if self._released is not None:
+            Ready(name, self, after=self._released.apply(lambda _: self._borrowed))
+        # The program does not end before all Outputs have resolved.
+        self._reported: pulumi.Output[None] = pulumi.Output.from_input(log_refusal(self._report_usage()))
 
     def _declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
         if self._vhost_spec is None:
@@ -63,16 +69,33 @@ class SharedTopology(Topology):
     def _create_object(self, plan: _ObjectPlan) -> RabbitmqObject:
         name = name_on_broker(plan.kind, plan.spec)
         key = (provider_of(self), *self._location, plan.kind, name)
+        self._specs[plan.kind, name] = plan.spec
+        plan = replace(plan, opts=plan.opts.merge(pulumi.ResourceOptions(depends_on=self._released)))
         if first := self._registry.declarations.get(key):
-            subject = f"{first.component} and {self.pulumi_resource_name} declare the {plan.kind.lower()} {name!r}"
-            derive(_warn_if_different, subject, first.spec, plan.spec)
-            self._borrowed.append(first.resource)
-            return first.resource
+            return self._borrow(plan, name, first)
         self._registry.resource_names.add(plan.resource_name)
         match: pulumi.Output[Match] = pulumi.Output.from_input(self._match(plan, name))
-        resource = self._own[plan.kind, name] = super()._create_object(self._continue_deployed(plan, match))
-        self._registry.declarations[key] = Declaration(self.pulumi_resource_name, plan.spec, resource)
+        resource = super()._create_object(self._continue_deployed(plan, match))
+        self._registry.declarations[key] = Declaration(self.pulumi_resource_name, plan.spec, resource, match)
         return resource
+
+    def _borrow(self, plan: _ObjectPlan, name: str, first: Declaration) -> RabbitmqObject:
+        subject = f"{first.component} and {self.pulumi_resource_name} declare the {plan.kind.lower()} {name!r}"
+        derive(_warn_if_different, subject, first.spec, plan.spec)
+        self._borrowed.append(first.resource)
+        self._registry.borrowed_names.add(plan.resource_name)
+        self._released = pulumi.Output.from_input(self._release_own_duplicates(plan, first.match, self._released))
+        return first.resource
+
+    async def _release_own_duplicates(
+        self, plan: _ObjectPlan, match: pulumi.Output[Match], earlier: pulumi.Output[Any] | None
+    ) -> list[pulumi.Resource]:
+        if earlier is not None:
+            await earlier.future()
+        if found := await match.future():
+            for resource in self._release_duplicates(plan, found, lambda name: name == plan.resource_name):
+                await resource.urn.future()
+        return []
 
     def _continue_deployed(self, plan: _ObjectPlan, match: pulumi.Output[Match]) -> _ObjectPlan:
         """Gives the resource the URN and the name of the deployed object, if there is one."""
@@ -93,27 +116,35 @@ class SharedTopology(Topology):
         urn = f"{stack}::{project}::{parents}$kubernetes:{API_VERSION}:{plan.kind}::{plan.resource_name}"
         identity = vhost._replace(kind=plan.kind, name=name)
         match = await self._registry.match(identity, str(await _resolve(plan.name)), urn, provider_of(self))
-        for duplicate in match.duplicates:
-            self._release(plan, duplicate.urn)
+        self._release_duplicates(plan, match, lambda name: name not in self._registry.borrowed_names)
         return match
 
-    def _release(self, plan: _ObjectPlan, urn: str) -> None:
-        """Marks a duplicate as retained, so that the next update can drop it without deleting the object."""
-        opts = pulumi.ResourceOptions(parent=self, aliases=[urn], ignore_changes=["metadata", "spec"])
-        name = unique_name(plan.resource_name, urn) + RELEASED
-        super()._create_object(replace(plan, resource_name=name, opts=retain_on_delete(opts)))
+    def _release_duplicates(
+        self, plan: _ObjectPlan, match: Match, is_selected: Callable[[str], bool]
+    ) -> list[RabbitmqObject]:
+        """Releases the remaining duplicates whose resource names are selected."""
+        selected = [found for found in match.duplicates if is_selected(found.resource_name)]
+        match.duplicates[:] = [found for found in match.duplicates if found not in selected]
+        return [self._release(plan, found) for found in selected]
 
-    async def _check_deletions(self) -> None:
+    def _release(self, plan: _ObjectPlan, duplicate: DeployedObject) -> RabbitmqObject:
+        """Marks a duplicate as retained, so that the next update can drop it without deleting the object."""
+        opts = pulumi.ResourceOptions(
+            parent=self, depends_on=plan.opts.depends_on, aliases=[duplicate.urn], ignore_changes=["metadata", "spec"]
+        )
+        name = unique_name(plan.resource_name, duplicate.urn) + RELEASED
+        return super()._create_object(replace(plan, resource_name=name, opts=retain_on_delete(opts)))
+
+    async def _report_usage(self) -> None:
         component = f"the Vhost {self.pulumi_resource_name}"
         await self._registry.check_state(component, shares_objects=bool(self._borrowed))
         if not (vhost := await self._vhost_identity):
             return
-        for resource in (self, *self._own.values()):
-            await resource.urn.future()
-        # The error lists its commands in this order, so dependents come first.
-        own = (vhost._replace(kind=kind, name=name) for kind, name in reversed(self._own))
-        needed = [*own, *map(vhost.of_exchange, self._existing), vhost]
-        await self._registry.require_kept(component, needed, provider_of(self))
+        objects = (vhost._replace(kind=kind, name=name) for kind, name in reversed(self._specs))
+        declared = [*objects, *map(vhost.of_exchange, self._existing), vhost]
+        specs = [await _resolve_spec(spec) for spec in self._specs.values()]
+        fallbacks = [identity for spec in specs for identity in list_fallbacks(vhost, spec)]
+        await self._registry.add_usage(component, provider_of(self), declared, fallbacks)
 
     @property
     def _location(self) -> tuple[pulumi.Input[str], ...]:
@@ -132,6 +163,11 @@ class SharedTopology(Topology):
 
 async def _resolve(value: pulumi.Input[str]) -> str | None:
     return value if isinstance(value, str) else await pulumi.Output.concat(value).future()
+
+
+async def _resolve_spec(spec: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Returns an empty spec if a preview does not know it yet."""
+    return spec if is_plain(spec) else await pulumi.Output.from_input(spec).future() or {}
 
 
 def _choose_alias(match: Match) -> str | pulumi.Alias:
