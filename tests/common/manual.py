@@ -69,6 +69,7 @@ EXEMPT = {
         "only a stack with highAvailability or backups has these; test_backups.py runs them"
     ),
     r"sh /etc/redis/server\.sh ": "it runs in a Redis container; test_redis_roles.py runs it there",
+    r"pulumi (policy publish|destroy --target)$": "the manual only warns against it",
     r"pulumi refresh$": "it follows the deletion of a whole cluster, with which the lab also deletes its state",
     r"kind (create|delete) cluster$": "kind downloads its node image, and the tests reach no image registry",
     r"pulumi login --local$": "it writes to the real home folder, whatever HOME is; tests set PULUMI_BACKEND_URL",

@@ -68,7 +68,7 @@ def test_shared_exchange_and_moved_queue_survive(stack: OfflineStack) -> None:
     before = read_specs(stack)
     assert len(before) == 5
 
-    stack.run(f"{UP} --target=**::a-queue-*", program)
+    stack.run(f"{UP} --target=**::b-exchange-*", program)
     assert read_specs(stack) == before
 
     stack.run(UP, f"{HEAD}team('a', EXISTING); team('b', EVENTS, 'mails', 'orders')")
@@ -93,7 +93,9 @@ def test_protected_or_secret_duplicates_are_merged(stack: OfflineStack, options:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("selection", ["--target=**::b-*", "--target=**::c-binding-*", "--exclude=**::b-exchange-*"])
+@pytest.mark.parametrize(
+    "selection", ["--target=**::b-*", "--target=**::c-binding-*", "--target=**::a-*", "--exclude=**::b-exchange-*"]
+)
 def test_first_update_of_duplicates_can_be_partial(stack: OfflineStack, selection: str) -> None:
     program = f"""{HEAD}
 team('a', EVENTS, 'orders'); b = team('b', EVENTS, 'orders'); c = team('c', EVENTS, 'orders', 'mails', depends_on=[b])
@@ -104,7 +106,7 @@ plain('Queue', 'own', depends_on=[c])
     for command in (f"{UP} {selection}", UP, UP):
         stack.run(command, program)
         assert read_specs(stack) == before
-    stack.run(UNCHANGED, program)
+    assert sum(resource["type"].endswith(":Exchange") for resource in stack.resources()) == 1
 
 
 def test_update_is_refused_only_if_it_would_delete_a_used_exchange(stack: OfflineStack) -> None:

@@ -13,7 +13,7 @@ import pulumi
 
 from .._errors import SettingsError, hide_secrets, warn_once
 from .._program import current_program
-from .._state import export_resources, is_registered, saves_each_step
+from .._state import is_registered, saves_each_step
 from ..kubernetes._live import LiveCluster
 from ._deployed import GUIDE, DeployedObject, DeployedTopology
 from ._identity import Identity
@@ -46,10 +46,9 @@ async def check_deletions(
         return
     # A resource with an alias has left the state under its former URN by now.
     current = await DeployedTopology.read()
-    records = await export_resources()
     refused: dict[DeployedObject, str] = {}
     for usage, found in dropped:
-        record = _find_record(records, found)
+        record = await state.read_options(found)
         if not current.may_contain(found) or record.get("retainOnDelete"):
             continue
         if not await state.is_on_cluster(found, usage.cluster):
@@ -68,12 +67,6 @@ async def _is_kept(found: DeployedObject) -> bool:
         or found.declared.address in current_program().addresses
         or await is_registered(found.urn)
     )
-
-
-def _find_record(records: Mapping[str, Any], found: DeployedObject) -> Mapping[str, Any]:
-    """Returns an empty record if the export has failed, or is from a stack of the same name in another backend."""
-    record: Mapping[str, Any] = records.get(found.urn, {})
-    return record if record.get("outputs", {}).get("metadata", {}).get("uid") == found.uid else {}
 
 
 async def _is_surely_deleted(found: DeployedObject, record: Mapping[str, Any]) -> bool:

@@ -1,14 +1,18 @@
 """The topology objects in the stack's state."""
 
+import asyncio
 import re
 from collections import defaultdict
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
 
 import grpc
 
 from .._errors import hide_secrets, warn_once
 from .._program import current_program, has_engine
-from .._state import decode_outputs, read_state
+from .._state import decode_outputs, export_resources, read_state
 from ..kubernetes._api import ClusterReadError
 from ..kubernetes._live import LiveCluster, Object
 from ..kubernetes._ownership import Declared, get_annotation
@@ -17,7 +21,7 @@ from ._identity import TYPES, Identity, identify
 
 GUIDE = "See docs/reference/components/vhost.md#sharing-and-moving-objects."
 RELEASED = ".released"
-"""Ends the name of a retained resource that the next update drops. A program cannot read options from the state."""
+"""Ends the name of a retained resource that the next update drops."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -77,6 +81,15 @@ class DeployedTopology:
             self.by_identity[identity].append(found)
             if found.is_from_vhost:
                 self.by_address[found.declared.address].append(found)
+
+    async def read_options(self, found: DeployedObject) -> Mapping[str, Any]:
+        """Returns the resource as an export has it. It is empty if the export fails, or is from another backend."""
+        record: Mapping[str, Any] = (await self._export).get(found.urn, {})
+        return record if record.get("outputs", {}).get("metadata", {}).get("uid") == found.uid else {}
+
+    @cached_property
+    def _export(self) -> asyncio.Future[dict[str, Any]]:
+        return asyncio.ensure_future(export_resources())
 
     def may_contain(self, found: DeployedObject) -> bool:
         return bool(self.error) or any(other.urn == found.urn for other in self.by_identity[found.identity])

@@ -10,14 +10,16 @@ the new resource gets the old URN as an alias, and Pulumi moves it instead of de
 
 Release 0.4.0 gave each component a resource of its own, so its states can have several for one object. ``match``
 returns the extra ones as duplicates. Each is *released*: it is declared once more, as retained, and the next update
-drops it from the state without deleting anything.
+drops it from the state without deleting anything. A component that still declares the object releases its duplicate
+under the old URN, because Pulumi can corrupt the state if ``--target`` selects a renamed resource without its
+dependents. Other duplicates get a name that ends in ``RELEASED``.
 
 Each component also reports which objects it uses. When the program has ended, ``_deletions.py`` checks that Pulumi is
 not about to delete one of them.
 """
 
 import asyncio
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -41,7 +43,13 @@ class Match:
     """Distinguishes the object from that of another broker in the namespace."""
     deployed: DeployedObject | None = None
     duplicates: list[DeployedObject] = field(default_factory=list)
-    """Further resources for the same object, until a component releases them."""
+    """Further resources for the same object, until a component takes them."""
+
+    def take_duplicates(self, is_selected: Callable[[str], bool]) -> list[DeployedObject]:
+        """Removes and returns the duplicates whose resource names are selected."""
+        selected = [found for found in self.duplicates if is_selected(found.resource_name)]
+        self.duplicates[:] = [found for found in self.duplicates if found not in selected]
+        return selected
 
 
 @dataclass(frozen=True)
@@ -106,6 +114,11 @@ class Registry:
     def _reserve(self, identity: Identity, name: str, provider: Provider) -> bool:
         address = (provider, identity.kind, identity.broker_namespace, name)
         return self._brokers.setdefault(address, identity.broker) == identity.broker
+
+    async def is_released(self, duplicate: DeployedObject) -> bool:
+        """Returns whether Pulumi can drop the resource without deleting anything."""
+        options = await (await self._state).read_options(duplicate)
+        return bool(options.get("retainOnDelete")) and not options.get("protect")
 
     async def check_state(self, component: str, *, shares_objects: bool) -> None:
         """Reports an unreadable state. It could have duplicates of shared objects, which the update would delete."""

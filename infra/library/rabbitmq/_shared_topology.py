@@ -6,7 +6,7 @@ first component of the program that declares it.
 """
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any
@@ -92,8 +92,10 @@ class SharedTopology(Topology):
     ) -> list[pulumi.Resource]:
         if earlier is not None:
             await earlier.future()
-        if found := await match.future():
-            for resource in self._release_duplicates(plan, found, lambda name: name == plan.resource_name):
+        found = await match.future() or Match()
+        for duplicate in found.take_duplicates(lambda name: name == plan.resource_name):
+            is_released = await self._registry.is_released(duplicate)
+            for resource in self._vhosts if is_released else [self._release(plan, duplicate, plan.resource_name)]:
                 await resource.urn.future()
         return []
 
@@ -116,23 +118,15 @@ class SharedTopology(Topology):
         urn = f"{stack}::{project}::{parents}$kubernetes:{API_VERSION}:{plan.kind}::{plan.resource_name}"
         identity = vhost._replace(kind=plan.kind, name=name)
         match = await self._registry.match(identity, str(await _resolve(plan.name)), urn, provider_of(self))
-        self._release_duplicates(plan, match, lambda name: name not in self._registry.borrowed_names)
+        for duplicate in match.take_duplicates(lambda name: name not in self._registry.borrowed_names):
+            self._release(plan, duplicate, unique_name(plan.resource_name, duplicate.urn) + RELEASED)
         return match
 
-    def _release_duplicates(
-        self, plan: _ObjectPlan, match: Match, is_selected: Callable[[str], bool]
-    ) -> list[RabbitmqObject]:
-        """Releases the remaining duplicates whose resource names are selected."""
-        selected = [found for found in match.duplicates if is_selected(found.resource_name)]
-        match.duplicates[:] = [found for found in match.duplicates if found not in selected]
-        return [self._release(plan, found) for found in selected]
-
-    def _release(self, plan: _ObjectPlan, duplicate: DeployedObject) -> RabbitmqObject:
+    def _release(self, plan: _ObjectPlan, duplicate: DeployedObject, name: str) -> RabbitmqObject:
         """Marks a duplicate as retained, so that the next update can drop it without deleting the object."""
         opts = pulumi.ResourceOptions(
             parent=self, depends_on=plan.opts.depends_on, aliases=[duplicate.urn], ignore_changes=["metadata", "spec"]
         )
-        name = unique_name(plan.resource_name, duplicate.urn) + RELEASED
         return super()._create_object(replace(plan, resource_name=name, opts=retain_on_delete(opts)))
 
     async def _report_usage(self) -> None:

@@ -28,6 +28,8 @@ POLICY = manifest("Policy", name="limits")
         (EVENTS, BINDING, True),
         (BINDING, BINDING, True),
         (POLICY, POLICY, True),
+        (EVENTS, manifest("Policy", name="limits", definition={"dead-letter-exchange": "events"}), True),
+        (EVENTS, manifest("Exchange", name="all", arguments={"alternate-exchange": "events"}), True),
         (EVENTS, manifest("Binding", source="all", destination="events", destinationType="exchange"), True),
         (EVENTS, manifest("Binding", source="all", destination="events", destinationType="queue"), False),
         (EVENTS, manifest("Exchange", name="events", vhost="other"), False),

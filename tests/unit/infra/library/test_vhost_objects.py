@@ -1,5 +1,6 @@
 """Tests how Vhosts share, name and order objects. tests/preview/test_shared_objects.py adds a real state."""
 
+import asyncio
 from dataclasses import replace
 from unittest.mock import AsyncMock
 
@@ -9,7 +10,8 @@ import pytest
 from infra import Binding, Cluster, Exchange, Queue, RabbitMQ
 from infra.library.checks import SettingsError
 from infra.library.kubernetes._broker_refusals import explain_refusal
-from infra.library.rabbitmq._deployed import DeployedTopology
+from infra.library.rabbitmq._deployed import DeployedObject, DeployedTopology
+from infra.library.rabbitmq._identity import Identity
 from tests.unit.conftest import record
 from tests.unit.infra.library.test_vhost import shop, specs
 
@@ -44,6 +46,23 @@ def test_unreadable_state_stops_only_a_program_that_shares_objects(monkeypatch, 
     assert "Cannot read the stack's state" in str(warnings)
     with pytest.raises(SettingsError, match="timeout"):
         record(share_events)
+
+
+@pytest.mark.parametrize(
+    ("live", "is_found", "warns"),
+    [("own", True, False), ("other cluster", False, False), (None, False, False), ("recreated", False, True)],
+)
+def test_object_with_an_unknown_uid_gets_a_warning(warnings, live, is_found, warns) -> None:
+    events = Identity("mq", "mq", "shop", "Exchange", "events")
+    manifest = {"apiVersion": "rabbitmq.com/v1beta1", "kind": "Exchange"}
+    state = DeployedTopology()
+    state.by_identity[events] = [
+        DeployedObject(uid, events, manifest | {"metadata": {"name": "events", "uid": uid}})
+        for uid in ("own", "other cluster")
+    ]
+    cluster = AsyncMock(**{"get.return_value": live and {"metadata": {"uid": live}}})
+    assert asyncio.run(state.is_on_cluster(state.by_identity[events][0], cluster)) == is_found
+    assert ("has another UID" in str(warnings)) == warns
 
 
 def test_two_brokers_in_one_namespace_get_separate_objects() -> None:
