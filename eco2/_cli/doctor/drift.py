@@ -6,16 +6,17 @@ An object stays ready when someone changes the broker by hand, until the operato
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import NamedTuple
 
 from eco2._cli.doctor.snapshot import join_names, namespaced_name
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._engine.kubectl import Object, namespace_of
-from eco2._routing.objects import Exchange, Policy, Queue, compile_pattern
+from eco2._routing.definitions_file import DefinitionsFile, VhostContents
+from eco2._routing.json_file import Entry
+from eco2._routing.objects import Declared, Policy, Queue, compile_pattern
 from eco2._routing.patterns import search
-from eco2._routing.series import parse_series
 from eco2._routing.vhost import VhostModel
 
 _SECTIONS = {
@@ -29,6 +30,8 @@ _SECTIONS = {
 }
 """The compared sections of an export, and what a finding calls their entries."""
 _TYPE = "x-queue-type"
+_DROPPING_KEYS = {"message-ttl", "expires", "max-length", "max-length-bytes", "max-age", "delivery-limit"}
+"""The keys with which a policy can make a queue drop messages."""
 _RESTORE = "To restore the declared topology now, restart the topology operator."
 
 
@@ -37,7 +40,9 @@ class _Problem(Enum):
     MISSING = auto()
     CHANGED = auto()
     REPLACED = auto()
+    EXTRA_ARGUMENTS = auto()
     OUTRANKED = auto()
+    LIMITED = auto()
     UNDECLARED = auto()
 
 
@@ -67,7 +72,10 @@ class Difference:
 
 
 def find_differences(applied: Sequence[Object], known: Sequence[Object], export: Object) -> list[Difference]:
-    """Compares the objects in ``applied``. ``known`` also has the unready ones, and those of other stacks."""
+    """Compares the objects in ``applied``. ``known`` also has the unready ones, and those of other stacks.
+
+    Raises ``InputError`` for an export that the routing model cannot read.
+    """
     users = {namespaced_name(obj): obj.get("status", {}).get("username") for obj in known if obj["kind"] == "User"}
     declared, expected = (_index_objects(objects, users) for objects in (applied, known))
     actual = {_identify(section, entry): entry for section in _SECTIONS for entry in export.get(section, ())}
@@ -79,8 +87,9 @@ def find_differences(applied: Sequence[Object], known: Sequence[Object], export:
     found = [Difference(_Problem.MISSING, "", f"the vhost {vhost}") for vhost in lost]
     found += _compare_entries(declared, expected, actual)
     found += _find_undeclared_bindings(declared, expected, actual)
+    file = DefinitionsFile(Entry("", export, {}))
     for vhost in sorted(vhosts - lost):
-        found += _find_outranked_policies(_build_model(vhost, export), declared, expected)
+        found += _find_undeclared_policies(_build_model(VhostContents(file, vhost)), declared, expected)
     return found
 
 
@@ -106,6 +115,12 @@ def describe_differences(broker: str, differences: Sequence[Difference], restart
             case _Problem.REPLACED:
                 remedy = "RabbitMQ cannot change these in place: see docs/how-to/queues.md#change-a-queue."
                 yield failed_finding("topology", f"{place} differs in {names}. {remedy}")
+            case _Problem.EXTRA_ARGUMENTS:
+                remedy = "They can drop or reroute messages. See docs/how-to/queues.md#change-a-queue."
+                yield warning_finding("topology", f"{place} has undeclared arguments on {names}. {remedy}")
+            case _Problem.LIMITED:
+                remedy = "It can drop messages. Declare it, or narrow its pattern."
+                yield warning_finding("topology", f"{place} applies the undeclared {names}. {remedy}")
             case _Problem.OUTRANKED:
                 remedy = "Lower its priority or narrow its pattern, because RabbitMQ does not merge policies."
                 yield warning_finding("topology", f"{place} applies the undeclared policy {names}. {remedy}")
@@ -169,13 +184,14 @@ def _compare_entries(declared: _Entries, expected: _Entries, actual: _Entries) -
             if changes := "; ".join(_list_changes(entry, actual[key])):
                 problem = _Problem.REPLACED if key.section in ("queues", "exchanges") else _Problem.CHANGED
                 yield Difference(problem, key.vhost, f"{key} ({changes})")
+            elif extra := "; ".join(_list_extra_arguments(entry, actual[key])):
+                yield Difference(_Problem.EXTRA_ARGUMENTS, key.vhost, f"{key} ({extra})")
         # A binding is deleted with either of its ends.
         elif key in absent and not _is_temporary(entry) and absent.isdisjoint(_list_ends(key, entry)):
             yield Difference(_Problem.MISSING, key.vhost, str(key))
 
 
 def _list_changes(declared: Object, actual: Object) -> Iterator[str]:
-    """Ignores the further arguments of a queue or an exchange, because the broker adds some itself."""
     pairs = {name: (value, actual.get(name)) for name, value in declared.items() if not isinstance(value, dict)}
     for table in ("arguments", "definition"):
         wanted, found = declared.get(table, {}), actual.get(table) or {}
@@ -184,6 +200,13 @@ def _list_changes(declared: Object, actual: Object) -> Iterator[str]:
     for name, (wanted, found) in pairs.items():
         if wanted != found:
             yield f"{name} is {_format_value(found)} instead of {_format_value(wanted)}"
+
+
+def _list_extra_arguments(declared: Object, actual: Object) -> Iterator[str]:
+    """Ignores the queue's type, which the operator or the broker adds as an argument."""
+    for name, value in (actual.get("arguments") or {}).items():
+        if name != _TYPE and name not in declared.get("arguments", {}):
+            yield f"{name} is {_format_value(value)}"
 
 
 def _format_value(value: object) -> str:
@@ -227,32 +250,32 @@ def _may_bind(rights: Object, binding: Object) -> bool:
     return is_in_vhost and permits("read", binding["source"]) and permits("write", binding["destination"])
 
 
-def _build_model(vhost: str, export: Object) -> VhostModel:
-    """Returns what the routing model needs to choose policies. Each object's origin is its key."""
-
-    def select(section: str) -> Iterator[tuple[_Key, Object]]:
-        return ((_identify(section, entry), entry) for entry in export.get(section, ()) if entry["vhost"] == vhost)
-
-    queues = [Queue(origin=key, name=key.name, arguments={_TYPE: entry.get("type")}) for key, entry in select("queues")]
-    exchanges = [Exchange(origin=key, name=key.name) for key, _ in select("exchanges")]
-    policies = [
-        Policy(
-            origin=key,
-            name=key.name,
-            pattern=entry["pattern"],
-            definition=entry["definition"],
-            apply_to=entry["apply-to"],
-            priority=entry["priority"],
-        )
-        for key, entry in select("policies")
-    ]
-    return VhostModel(objects=[*queues, *exchanges, *policies], series=parse_series(export["rabbit_version"]))
+def _build_model(contents: VhostContents) -> VhostModel:
+    """Returns what the routing model needs to choose policies."""
+    queues = [replace(queue, arguments={_TYPE: contents.get_stated_type(queue)}) for queue in contents.queues]
+    objects = [*queues, *contents.exchanges, *contents.policies, *contents.operator_policies]
+    return VhostModel(objects=objects, series=contents.file.series)
 
 
-def _find_outranked_policies(model: VhostModel, declared: _Entries, expected: _Entries) -> Iterator[Difference]:
+def _to_key(item: Declared) -> _Key | None:
+    """Returns None for a built-in exchange."""
+    section = "policies" if isinstance(item, Policy) else "queues" if isinstance(item, Queue) else "exchanges"
+    return _identify(section, item.origin.fields) if item.origin else None
+
+
+def _find_undeclared_policies(model: VhostModel, declared: _Entries, expected: _Entries) -> Iterator[Difference]:
+    """Reports the policies of others that replace a declared one, or that limit a declared queue."""
     for target in model.destinations:
-        winner = model.find_policy(target)
-        if target.origin in declared and winner and winner.origin not in expected:
-            for policy in model.list_matching_policies(target):
-                if policy.origin in declared and policy.priority <= winner.priority:
-                    yield Difference(_Problem.OUTRANKED, policy.origin.vhost, f"{winner.name} instead of {policy.name}")
+        if not (key := _to_key(target)) or key not in declared:
+            continue
+        limiting = [model.find_policy(target, is_operator=True)]
+        if (winner := model.find_policy(target)) and _to_key(winner) not in expected:
+            matching = model.list_matching_policies(target)
+            own = [policy for policy in matching if _to_key(policy) in declared and policy.priority <= winner.priority]
+            for policy in own:
+                yield Difference(_Problem.OUTRANKED, key.vhost, f"{winner.name} instead of {policy.name}")
+            limiting += [] if own else [winner]
+        for policy in filter(None, limiting):
+            if key.section == "queues" and (limits := _DROPPING_KEYS & policy.definition.keys()):
+                kind = "operator policy" if policy.is_operator else "policy"
+                yield Difference(_Problem.LIMITED, key.vhost, f"{kind} {policy.name} ({', '.join(sorted(limits))})")

@@ -20,6 +20,7 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_find
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.operators import find_deployment
 from eco2._engine.kubectl import ClusterError, Object, name_of, namespace_of
+from eco2._routing.files import InputError
 from infra.library.kubernetes._broker_refusals import explain_refusal
 
 OPERATOR = "messaging-topology-operator"
@@ -76,17 +77,17 @@ class TopologyChecker:
             yield warning_finding("topology", text, command=describe_command(pending[0]))
 
     @cached_property
-    def _comparison(self) -> list[Difference] | ClusterError:
+    def _comparison(self) -> list[Difference] | ClusterError | InputError:
         own = {(kind, path) for kind in TOPOLOGY for path in self.stack.list_object_names(kind)}
         applied = [obj for obj in self._objects if _is_applied(obj) and (obj["kind"], namespaced_name(obj)) in own]
         try:
             return find_differences(applied, self._objects, self.server.export_definitions()) if self._objects else []
-        except ClusterError as error:
+        except (ClusterError, InputError) as error:
             return error
 
     def _describe_comparison(self) -> list[Finding]:
         found = self._comparison
-        if isinstance(found, ClusterError):
+        if not isinstance(found, list):
             return [warning_finding("topology", f"{self.broker} could not be compared with its objects. {found}")]
         return list(describe_differences(self.broker, found, self._find_restart_command()))
 

@@ -100,6 +100,37 @@ def test_undeclared_binding_is_a_warning_unless_a_client_may_create_it(cluster: 
     assert cluster.problems() == []
 
 
+@pytest.mark.parametrize(
+    ("kind", "arguments"),
+    [
+        ("Queue", {"x-message-ttl": 1000, "x-dead-letter-exchange": "gone"}),
+        ("Exchange", {"alternate-exchange": "gone"}),
+    ],
+)
+def test_undeclared_argument_is_a_warning(cluster: DeployedCluster, kind: str, arguments: dict) -> None:
+    declare(cluster, kind, "orders", durable=True, vhost="/")
+    entry = {"name": "orders", "vhost": "/", "type": "quorum", "durable": True, "auto_delete": False}
+    cluster.definitions[f"{kind.lower()}s"] = [entry | {"arguments": {"x-queue-type": "quorum"}}]
+    assert cluster.problems() == []
+    cluster.definitions[f"{kind.lower()}s"] = [entry | {"arguments": arguments}]
+    [line] = cluster.problems()
+    assert line.startswith(f"warning topology: The vhost / has undeclared arguments on the {kind.lower()} orders (")
+    assert all(f"{name} is " in line for name in arguments)
+
+
+@pytest.mark.parametrize("kind", ["policy", "operator policy"])
+def test_undeclared_policy_is_a_warning_if_it_can_drop_messages(cluster: DeployedCluster, kind: str) -> None:
+    declare(cluster, "Queue", "orders", durable=True, vhost="/")
+    cluster.queues["orders"] = {"name": "orders"}
+    place = {"name": "all", "vhost": "/"}
+    body = {"pattern": ".*", "apply-to": "queues", "priority": 0}
+    for definition, count in (({"queue-version": 2}, 0), ({"message-ttl": 1000}, 1)):
+        body["definition"] = definition
+        parameter = {**place, "component": "operator_policy", "value": body}
+        cluster.definitions |= {"policies": [place | body]} if kind == "policy" else {"parameters": [parameter]}
+        assert [f"the undeclared {kind} all (message-ttl)" in line for line in cluster.problems()] == [True] * count
+
+
 def test_changed_permissions_are_reported(cluster: DeployedCluster) -> None:
     declare(cluster, "User", "api")["status"]["username"] = "shop.api"
     declare(cluster, "Permission", "api", userReference={"name": "api"}, permissions={"read": "^a$"})
