@@ -16,7 +16,7 @@ def ensure_environment(cache: Cache, name: str, lock_file: Path) -> Path:
     """
 
     def install_requirements(directory: Path) -> None:
-        venv.create(directory, with_pip=True)
+        venv.create(directory, with_pip=True, symlinks=True)
         run([directory / "bin" / "python", "-m", "pip", "install", *LOCKED_INSTALL, "--requirement", lock_file])
 
     return cache.ensure(name, content_hash(lock_file), install_requirements) / "bin" / "python"

@@ -115,7 +115,8 @@ def _ensure_watcher(lock_file: Path) -> Path:
             raise CliError("installing the file watcher needs Python's venv module. Install the package python3-venv")
         say("installing the file watcher, one time ...")
         with cache.temporary_directory() as installer:
-            venv.create(installer, with_pip=True)
+            # On macOS, a copy of uv's or mise's Python does not find its library.
+            venv.create(installer, with_pip=True, symlinks=True)
             options = (*LOCKED_INSTALL, *wheel_options, f"--target={directory}", f"--requirement={lock_file}")
             run([installer / "bin" / "python", "-m", "pip", "install", *options])
 
