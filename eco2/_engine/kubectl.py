@@ -1,19 +1,21 @@
 """Accesses a cluster through the user's kubectl."""
 
 import json
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from eco2._base.subprocesses import ProgramError, call_program
-from infra.library.kubernetes._kubeconfig import kubectl_options
+from infra.library.kubernetes._kubeconfig import kubectl_options, list_ambient_files
 
 Object = dict[str, Any]
 
 _SECONDS = 60
 """This leaves time for a browser login, which some kubeconfigs require."""
 _TIMEOUT = "--request-timeout=15s"
+_IN_CLUSTER = "in-cluster"
 
 
 class ClusterError(ProgramError):
@@ -39,8 +41,19 @@ class ClusterClient:
         self._cluster = cluster
         self._answers: dict[tuple[str, ...], Object | None] = {}
 
+    @property
+    def is_in_cluster(self) -> bool:
+        """Whether this runs in a pod without a kubeconfig, where kubectl logs in with the pod's service account."""
+        has_settings = self._kubeconfig or self._context or self._cluster or list_ambient_files()
+        return bool(os.environ.get("KUBERNETES_SERVICE_HOST")) and not has_settings
+
+    @property
+    def _timeout(self) -> list[str]:
+        """With this option, kubectl would not use a pod's service account. ``_SECONDS`` still limits the call."""
+        return [] if self.is_in_cluster else [_TIMEOUT]
+
     def get_context_name(self) -> str:
-        return self._context or self.run("config", "current-context").strip()
+        return _IN_CLUSTER if self.is_in_cluster else self._context or self.run("config", "current-context").strip()
 
     def items(self, resource: str, namespace: str = "") -> list[Object]:
         """Lists a resource in one namespace or in all. An unknown resource type gives an empty list."""
@@ -58,7 +71,7 @@ class ClusterClient:
         """Returns a command's JSON output, or None if the object or resource type does not exist."""
         if arguments not in self._answers:
             try:
-                self._answers[arguments] = json.loads(self.run(*arguments, "--output=json", _TIMEOUT))
+                self._answers[arguments] = json.loads(self.run(*arguments, "--output=json", *self._timeout))
             except Unreachable as error:
                 if "(NotFound)" not in error.errors and "doesn't have a resource type" not in error.errors:
                     raise
@@ -69,7 +82,7 @@ class ClusterClient:
         """Returns the JSON object at a path of the API server."""
         if (path,) not in self._answers:
             try:
-                self._answers[path,] = dict(json.loads(self.run("get", f"--raw={path}", _TIMEOUT)))
+                self._answers[path,] = dict(json.loads(self.run("get", f"--raw={path}", *self._timeout)))
             except (TypeError, ValueError):
                 raise Unreachable(f"The answer to {path} is not a JSON object.") from None
         return self._answers[path,] or {}
@@ -77,7 +90,7 @@ class ClusterClient:
     def has_permission(self, verb: str, resource: str) -> bool:
         """Returns whether the user has this permission in all namespaces."""
         try:
-            answer = self.run("auth", "can-i", verb, resource, "--all-namespaces", _TIMEOUT)
+            answer = self.run("auth", "can-i", verb, resource, "--all-namespaces", *self._timeout)
         except Unreachable as error:
             # kubectl exits with an error if the answer is "no".
             if not (answer := error.output).startswith("no"):

@@ -34,6 +34,23 @@ def test_reads_are_cached_and_use_stack_context(kubectl: Kubectl) -> None:
     assert call.startswith("--context=staging --kubeconfig=/project/kube/config get nodes")
 
 
+@pytest.mark.parametrize("has_kubeconfig", [False, True])
+def test_pod_without_a_kubeconfig_gets_no_option_that_disables_its_login(
+    kubectl: Kubectl, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_kubeconfig: bool
+) -> None:
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
+    if has_kubeconfig:
+        (tmp_path / "config").touch()
+    calls = kubectl("{}", code=0)
+    cluster = ClusterClient()
+    cluster.read("version")
+    cluster.get_raw("/path")
+    cluster.has_permission("create", "namespaces")
+    assert ["--request-timeout" in call for call in calls.read_text().splitlines()] == [has_kubeconfig] * 3
+    assert (cluster.get_context_name() == "in-cluster") != has_kubeconfig
+
+
 def test_inline_kubeconfig_uses_temporary_file() -> None:
     with ClusterClient(kubeconfig="users:\n- token: hidden\n").command() as [_, option]:
         file = Path(option.removeprefix("--kubeconfig="))
