@@ -73,6 +73,7 @@ def _check_images(stack: Stack, cluster: ClusterClient) -> Iterable[Finding]:
 STACK_CHECKS: Mapping[str, Check] = {
     "settings": lambda stack, _: settings.check_settings(stack),
     "secrets": lambda stack, _: settings.check_secrets(stack),
+    "api": lambda stack, _: settings.check_api(stack),
     "production": lambda stack, _: settings.check_production(stack),
     "manifests": lambda stack, _: check_manifests(stack),
     "images": _check_images,

@@ -49,6 +49,8 @@ class Stack:
     """The resources, in the format of `pulumi stack export`."""
     pending: tuple[Mapping[str, Any], ...] = ()
     """The unfinished operations, in the same format."""
+    has_environments: bool = False
+    """Whether the stack's file lists Pulumi ESC environments."""
     is_eco2: bool = True
     """Whether the program is Eco²'s own, as opposed to another program that uses the library."""
     image_key: str = ""
@@ -174,9 +176,10 @@ def load_stack(folder: Path, name: str, file: Path | None = None) -> Stack:
         config=qualify_keys(content.get("config") or {}, project["name"]),
         declared=read_declared_settings(project),
         image_key=image_key(root),
+        has_environments=bool(content.get("environment")),
     )
     stack = _identify_program(_attach_deployed_state(stack))
-    return _merge_esc_environments(stack) if stack.exists and content.get("environment") else stack
+    return _merge_esc_environments(stack) if stack.exists and stack.has_environments else stack
 
 
 def _identify_program(stack: Stack) -> Stack:

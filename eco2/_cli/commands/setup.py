@@ -9,9 +9,9 @@ value that you chose, except that --app-image, --model-image and --rebuild repla
 replaces CPU and memory requests and limits. Until prod is deployed, setup may replace the initial storageClass,
 rabbitmqNodeDomain and apiServiceType of Pulumi.prod.yaml.
 
-A new stack gets the newest RabbitMQ that Eco² supports, unless you chose an image or the cluster may have data of an
+A new stack gets the newest tested RabbitMQ series, unless you chose an image or the cluster may have data of an
 earlier broker. By default, a new prod gets no load balancer unless it has an issuer or restricted clientCidrs. To add
-one later, pass --set apiServiceType=LoadBalancer.
+one later, pass --set apiServiceType=LoadBalancer. Setup warns about any stack whose load balancer needs no token.
 
 It uses the registry login of Docker or Podman. Only a registry at localhost, NAME.localhost or a loopback address may
 use plain HTTP. A stack that requires digests, such as prod, needs a registry even on a local cluster.

@@ -1,4 +1,4 @@
-"""Keeps a new production stack's API private until it is protected, and opens it on request.
+"""Keeps a new stack's API private until it is protected, and opens it on request.
 
 Pulumi.prod.yaml and policies/prod.json still describe an open API, because deployed checkouts read these files.
 An issuer alone never adds a load balancer, because the stack's owner may have put an ingress in front of the API.
@@ -106,8 +106,9 @@ def _admit_public_ranges(plan: SetupPlan, cluster: ClusterClient) -> None:
 
 
 def describe_private_api(stack: Stack) -> str:
-    """Returns how to reach and open the private API of a production stack, or "" for any other stack."""
-    if not is_production(stack) or not access.is_private(stack) or stack.has_setting("gatewayNamespace"):
+    """Returns how to reach and open an API that is private by choice or in production, or "" for any other."""
+    is_relevant = is_production(stack) or (stack.is_eco2 and stack.is_chosen(SERVICE_TYPE))
+    if not is_relevant or not access.is_private(stack) or stack.has_setting("gatewayNamespace"):
         return ""
     setup = f"eco2 setup --stack {shlex.quote(stack.name)}"
     lines = [

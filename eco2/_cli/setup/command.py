@@ -38,6 +38,10 @@ _PASSPHRASE_HELP = (
     f"eco2 and Pulumi ask for it each time, unless you set {_PASSPHRASE}, or put it into a file and set "
     f"{_PASSPHRASE}_FILE to that file's path."
 )
+_ESC_WARNING = (
+    "warning: setup does not read a KUBECONFIG that the stack's ESC environment sets, but `pulumi up` does. If it sets "
+    "one, run setup as: pulumi env run ENVIRONMENT --interactive -- eco2 setup …"
+)
 
 
 def set_up_stack(folder: Path, options: SetupOptions) -> int:
@@ -111,6 +115,8 @@ def _connect_to_cluster(stack: Stack) -> ClusterClient:
     if context.state is not Severity.OK:
         raise CliError(f"{context.text} Run: {context.command}")
     say(f"Reading the cluster of the context {replace_control_characters(cluster.get_context_name())} ...")
+    if stack.has_environments and not stack.is_deployed and not stack.has_setting("kubernetes:kubeconfig"):
+        say_to_stderr(_ESC_WARNING)
     return cluster
 
 

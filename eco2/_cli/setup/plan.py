@@ -49,6 +49,10 @@ _FIXED = (
 """Changing one of these on a deployed stack can delete data or lock the services out of it."""
 
 
+def is_copy_of_prod(stack: Stack) -> bool:
+    return stack.is_eco2 and all(map(stack.is_chosen, _PROD_KEYS))
+
+
 class SetupPlan:
     def __init__(self, stack: Stack) -> None:
         self.before = stack
@@ -118,8 +122,7 @@ class SetupPlan:
         if key == SERVICE_TYPE and stack.is_eco2:
             # Setup never removes a deployed load balancer, because its address would be lost.
             return not stack.is_deployed or is_private(stack)
-        is_from_prod = stack.is_eco2 and all(map(stack.is_chosen, _PROD_KEYS))
-        if is_from_prod and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
+        if is_copy_of_prod(stack) and _SHIPPED_DEFAULTS.get(key) == stack.get(key):
             return True
         shipped = SHIPPED_AWS if stack.is_eco2 else SHIPPED_NODES
         is_new = (

@@ -16,7 +16,7 @@ from eco2._cli.setup import options as flags
 from eco2._cli.setup.access import may_be_open, wants_load_balancer
 from eco2._cli.setup.asking import Prompter, read_file_or_stdin
 from eco2._cli.setup.options import LATER, NONE, SetupOptions
-from eco2._cli.setup.plan import SetupPlan
+from eco2._cli.setup.plan import SetupPlan, is_copy_of_prod
 from eco2._cli.stack import Stack
 from eco2._cli.subjects.access import is_private
 from eco2._cli.subjects.settings import can_use_aws_backups, is_production
@@ -169,8 +169,7 @@ class Questions:
     def _ask_issuer(self) -> None:
         plan = self._plan
         options = self._options
-        if not self.issuer and self._is_due("authIssuer", "gatewayNamespace"):
-            self.issuer = self._prompt_for_issuer()
+        self.issuer = self.issuer or self._decide_issuer()
         if self.issuer:
             plan.choose_setting("authIssuer", "" if self.issuer in (LATER, NONE) else self.issuer, "--issuer")
         if options.audience:
@@ -192,12 +191,30 @@ class Questions:
             if address := discover_jwks_url(issuer) or self._prompter.ask_text(question, "--jwks-uri or --jwks-file"):
                 plan.choose_setting("authJwksUri", address, "--jwks-uri")
 
+    def _decide_issuer(self) -> str:
+        """Asks a new stack if it is for production, or if anybody could call its API. Otherwise returns ""."""
+        plan = self._plan
+        stack = plan.stack
+        is_answered = plan.before.is_chosen("authIssuer") or stack.has_setting("authIssuer")
+        if stack.is_deployed or is_answered or stack.is_chosen("gatewayNamespace"):
+            return ""
+        is_set_empty = stack.is_chosen("authIssuer")
+        if not is_set_empty and (is_production(stack) or (self._prompter.has_terminal and may_be_open(stack))):
+            return self._prompt_for_issuer()
+        if not may_be_open(stack):
+            return ""
+        # A load balancer that the user has chosen stays, with a warning. The one in Pulumi.prod.yaml is only a default.
+        return LATER if is_copy_of_prod(stack) and not self._asks_for_load_balancer() else NONE
+
+    def _asks_for_load_balancer(self) -> bool:
+        return wants_load_balancer(self._plan) or self._options.certificate.startswith("arn:")
+
     def _prompt_for_issuer(self) -> str:
         """There is no default if the user has asked for a load balancer that nothing else protects."""
         question = "What is the issuer URL (`iss` claim) of your identity provider?"
         if may_be_open(self._plan.stack):
             question += f" The answer `{NONE}` opens the API to anybody."
-            if wants_load_balancer(self._plan) or self._options.certificate.startswith("arn:"):
+            if self._asks_for_load_balancer():
                 return self._prompter.ask_text(question, f"--issuer …|{NONE}")
             question += f" With `{LATER}`, it stays private."
         return self._prompter.ask_text(question, f"--issuer …|{LATER}|{NONE}", default=LATER)

@@ -24,6 +24,8 @@ _REGION = "aws:region"
 _SUBNETS = "awsSubnetIds"
 _GROUP = "awsClusterSecurityGroupId"
 _VPC = "awsVpcId"
+_CLASS = "apiLoadBalancerClass"
+_AUTO_MODE_CLASS = "eks.amazonaws.com/nlb"
 _AGENT = "eks-pod-identity-agent"
 
 
@@ -31,7 +33,10 @@ def check_eks(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if is_auto_mode(cluster):
         yield from _check_auto_mode(stack, cluster)
         return
-    if not (stack.is_eco2 and stack.has_setting(_NAME)):
+    if not stack.is_eco2:
+        return
+    if not stack.has_setting(_NAME):
+        yield from _check_load_balancer(stack, cluster) if is_eks(cluster) else ()
         return
     if not is_eks(cluster):
         context = cluster.get_context_name()
@@ -49,8 +54,7 @@ def check_eks(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     yield _check_network_settings(stack, cluster)
     if not stack.is_deployed:
         yield from _check_addons(stack, cluster)
-    if _will_create_load_balancer(stack, cluster) and find_deployment(cluster, AWS_CONTROLLER_NAME):
-        yield from _load_balancer(stack, cluster)
+    yield from _check_load_balancer(stack, cluster)
     needs_agent = [f"eco2:{key}" for key in ("awsBackups", "awsEbsCsi") if stack.is_on(key)]
     if needs_agent and not stack.is_on("awsPodIdentityAgent") and not find_daemon_set(cluster, _AGENT):
         text = f"The cluster lacks the add-on {_AGENT}, which is needed for {' and '.join(needs_agent)}."
@@ -76,13 +80,13 @@ def _check_auto_mode(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         "or store that has a single pod."
     )
     yield warning_finding("aws", text)
-    if stack.is_eco2 and _will_create_load_balancer(stack, cluster):
-        yield from _check_load_balancer_scheme(stack)
+    if stack.is_eco2:
+        yield from _check_load_balancer(stack, cluster)
 
 
 def _read_cluster_identity(cluster: ClusterClient) -> tuple[dict[str, str], str]:
     """Returns the cluster's name and region, and the AWS profile, from a kubeconfig of the AWS CLI or eksctl."""
-    config = cluster.read("config", "view", "--minify") or {}
+    config = {} if cluster.is_in_cluster else cluster.read("config", "view", "--minify") or {}
     entry = (config.get("clusters") or [{}])[0]
     login = (config.get("users") or [{}])[0].get("user", {}).get("exec") or {}
     words = " ".join([*(login.get("args") or ()), entry.get("name", "")])
@@ -167,16 +171,29 @@ def _will_create_load_balancer(stack: Stack, cluster: ClusterClient) -> bool:
     return service is not None and service["spec"].get("type") == CLUSTER_IP
 
 
-def _load_balancer(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
-    if not stack.is_chosen("apiLoadBalancerClass"):
-        text = "The cluster has the AWS Load Balancer Controller, but the stack does not use it."
-        yield warning_finding("aws", text, {"apiLoadBalancerClass": AWS_CONTROLLER})
+def _check_load_balancer(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
+    """AWS adds the class only to a new Service. Without it, a deployed one gets a public Classic Load Balancer."""
+    if not _will_create_load_balancer(stack, cluster):
+        return
+    if is_auto_mode(cluster):
+        controller, wanted = "EKS Auto Mode's load balancing", _AUTO_MODE_CLASS
+    elif find_deployment(cluster, AWS_CONTROLLER_NAME):
+        controller, wanted = "the AWS Load Balancer Controller", AWS_CONTROLLER
+    else:
+        return
+    chosen = stack.get(_CLASS)
+    if not chosen and (stack.is_deployed or not stack.is_chosen(_CLASS)):
+        text = f"The cluster has {controller}, but the stack does not use it."
+        if stack.is_deployed:
+            text += " The API would get a Classic Load Balancer, which is public by default."
+        yield warning_finding("aws", text, {_CLASS: wanted})
     # A load balancer can reach pods directly only if vpc-cni gives them addresses of the VPC.
-    can_target_pods = stack.get("apiLoadBalancerClass") == AWS_CONTROLLER and find_daemon_set(cluster, "aws-node")
+    can_target_pods = chosen == AWS_CONTROLLER and stack.has_setting(_NAME) and find_daemon_set(cluster, "aws-node")
     if can_target_pods and not stack.is_chosen("apiLoadBalancerTargets"):
         text = "With nodes as its targets, the load balancer can lose requests during node updates."
         yield warning_finding("aws", text, {"apiLoadBalancerTargets": "ip"})
-    yield from _check_load_balancer_scheme(stack)
+    if chosen in (AWS_CONTROLLER, _AUTO_MODE_CLASS):
+        yield from _check_load_balancer_scheme(stack)
 
 
 def has_chosen_scheme(stack: Stack) -> bool:

@@ -55,18 +55,27 @@ def check_secrets(stack: Stack) -> Iterator[Finding]:
         yield ok_finding("secrets", f"{', '.join(needed)} are set.")
 
 
+def check_api(stack: Stack) -> Iterator[Finding]:
+    """Checks the API of a production stack, and of any other that has a load balancer."""
+    if not stack.is_eco2 or (is_private(stack) and not is_production(stack)):
+        return
+    settings = program.load_settings(stack)
+    if settings.own_gateway is not None or settings.is_open_to_anybody:
+        yield from check_access(stack)
+    if settings.own_gateway is None:
+        return
+    if not settings._has_tls:
+        command = f"eco2 setup --stack {stack.name} --certificate {'SECRET' if is_private(stack) else 'ARN_OR_SECRET'}"
+        yield warning_finding("certificate", "The API serves plain HTTP.", command=command)
+    elif stack.has_setting("apiCertificateArn"):
+        yield ok_finding("certificate", "The load balancer serves HTTPS.")
+
+
 def check_production(stack: Stack) -> Iterator[Finding]:
     if not is_production(stack):
         return
     settings = program.load_settings(stack)
     setup = f"eco2 setup --stack {stack.name}"
-    if settings.own_gateway is not None:
-        yield from check_access(stack)
-        if not settings._has_tls:
-            command = f"{setup} --certificate {'SECRET' if is_private(stack) else 'ARN_OR_SECRET'}"
-            yield warning_finding("certificate", "The API serves plain HTTP.", command=command)
-        elif stack.has_setting("apiCertificateArn"):
-            yield ok_finding("certificate", "The load balancer serves HTTPS.")
     if unset := {key: value for key, value in _USER_LIMITS.items() if not stack.is_chosen(key)}:
         yield warning_finding("user limits", "Users have no limit on the number of scans.", unset)
     else:

@@ -2,12 +2,17 @@
 
 import json
 import re
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from eco2._base.errors import CliError
+from eco2._cli.setup.command import _connect_to_cluster, apply_fixes
+from eco2._cli.setup.plan import SetupPlan
+from eco2._cli.stack import Stack
 from eco2._cli.subjects.access import check_access
+from eco2._cli.subjects.eks import check_eks
 from tests.slow.cli.test_setup import OPT_OUT_FLAGS, PROD, User
 from tests.slow.cli.test_setup import user as user
 from tests.unit.cli import clusters
@@ -74,6 +79,67 @@ def test_access_of_new_prod_on_gke(user: User, words: str, expected: tuple[str, 
     user.cluster = clusters.gke()
     assert user.setup(f"{NEW} --certificate none {words}") == 0
     assert access(user) == expected
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("", "ClusterIP"),
+        ("--set authIssuer=", "ClusterIP"),
+        ("--set apiServiceType=LoadBalancer", "LoadBalancer"),
+        ("--issuer none", "LoadBalancer"),
+    ],
+)
+@pytest.mark.parametrize("protects_data", [False, True])
+def test_access_does_not_depend_on_protect_data(
+    user: User, capsys: pytest.CaptureFixture[str], protects_data: bool, words: str, expected: str
+) -> None:
+    user.cluster = clusters.gke()
+    file = user.folder / "Pulumi.prod.yaml"
+    file.write_text(file.read_text().replace("protectData: true", f"protectData: {str(protects_data).lower()}"))
+    if protects_data and "ssuer" not in words:
+        words += " --set authIssuer="  # Without a terminal, a production stack needs an answer.
+    for command in (f"{NEW} --certificate none {words}", AGAIN):
+        assert user.setup(command) == 0
+        assert user.config("prod")["apiServiceType"] == expected
+        assert ("Anybody who reaches" if expected == "LoadBalancer" else "API is private") in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("has_terminal", [False, True])
+def test_dev_with_a_load_balancer_is_asked_or_warned(
+    user: User, capsys: pytest.CaptureFixture[str], has_terminal: bool
+) -> None:
+    user.cluster = clusters.gke()
+    file = user.folder / "Pulumi.dev.yaml"
+    file.write_text(f"{file.read_text()}  eco2:apiServiceType: LoadBalancer\n")
+    if has_terminal:
+        user.types("")
+    assert user.setup(PROD.replace("--stack prod", "--stack dev")) == 0
+    assert user.config("dev")["apiServiceType"] == ("ClusterIP" if has_terminal else "LoadBalancer")
+    assert ("API is private" if has_terminal else "Anybody who reaches") in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("cluster", "expected"), [(eks, "service.k8s.aws/nlb"), (clusters.auto_mode, "eks.amazonaws.com/nlb")]
+)
+def test_deployed_api_without_aws_resources_opens_with_a_class(stack: Stacks, cluster: Any, expected: str) -> None:
+    private = clusters.k8s_object("scan-api", "scan", spec={"type": "ClusterIP"})
+    live = cluster().with_objects(services=[private])
+    deployed = replace(stack("prod", awsClusterName=""), resources=(clusters.namespace_in_state("default"),))
+    assert "cannot reach" not in str(list(check_eks(deployed, live)))
+    plan = SetupPlan(deployed)
+    apply_fixes(plan, live, {"aws": check_eks})
+    assert plan.values == {"eco2:apiLoadBalancerClass": expected}
+    assert "cannot reach" in str(list(check_eks(plan.stack, live)))
+
+
+@pytest.mark.parametrize(("values", "warns"), [({}, True), ({"kubernetes:kubeconfig": "config"}, False)])
+def test_new_stack_with_an_esc_environment_is_warned_about_its_kubeconfig(
+    stack: Stacks, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], values: dict, warns: bool
+) -> None:
+    monkeypatch.setattr(Stack, "cluster", lambda _: clusters.gke())
+    _connect_to_cluster(replace(stack("prod"), has_environments=True).with_settings(values))
+    assert ("pulumi env run" in capsys.readouterr().err) == warns
 
 
 def test_internal_load_balancer_needs_no_exemption(user: User) -> None:
