@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import threading
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -12,6 +13,7 @@ from typing import Any
 import pulumi
 from pulumi.output import contains_unknowns
 
+from .._errors import warn_once
 from .._program import has_engine
 from .._versions import provider_always_upserts
 from ._api import ApiServer, ClusterReadError
@@ -22,6 +24,11 @@ UPSERT_VARIABLE = "PULUMI_K8S_UPSERT_EXISTING_OBJECTS"
 _THREADS = ThreadPoolExecutor(max_workers=32, thread_name_prefix="kubernetes")
 """A hook must not use the event loop's own threads. All of them can be busy with registrations that wait for hooks."""
 _CLUSTER_SETTINGS = ("kubeconfig", "context", "cluster", "renderYamlToDirectory")
+_INLINE_WARNING = (
+    "Eco²'s checks of ownership and rollouts cannot see the env_vars of an inline Automation API program, so they may "
+    "read another cluster than Pulumi, or none. Set kubernetes:kubeconfig, or pass kubeconfig to your provider. See "
+    "docs/how-to/several-stacks.md#use-the-right-cluster."
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,6 +66,8 @@ class LiveCluster:
     def _from_settings(cls, setting: Callable[[str], Any]) -> "LiveCluster":
         kubeconfig = setting("kubeconfig") or ""
         upserts = setting("upsertExistingObjects")
+        if not kubeconfig and not setting("renderYamlToDirectory") and _is_inline_program():
+            warn_once(_INLINE_WARNING)
         return cls(
             kubeconfig=json.dumps(kubeconfig) if isinstance(kubeconfig, Mapping) else kubeconfig,
             context=setting("context") or "",
@@ -99,3 +108,8 @@ class LiveCluster:
         except ClusterReadError:
             return None
         return first["metadata"]["uid"] == second["metadata"]["uid"] if first and second else None
+
+
+def _is_inline_program() -> bool:
+    """The Automation API runs an inline program in a thread of the caller. Any other program has its own process."""
+    return has_engine() and threading.current_thread() is not threading.main_thread()
