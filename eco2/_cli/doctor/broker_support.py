@@ -26,10 +26,14 @@ def check_support(stack: Stack, broker: str, image: str, today: date, *, is_own:
         return warning_finding(SUBJECT, f"{runs}. Doctor cannot tell when its support ends. See {_RELEASES}.")
     end = END_OF_SUPPORT.get(series)
     if end and today <= end:
-        return ok_finding(SUBJECT, f"{runs}, which has community support until {end}.")
+        untested = " Eco² is not tested with this series." if series > _find_series(NEWEST_IMAGE) else ""
+        return ok_finding(SUBJECT, f"{runs}, which has community support until {end}.{untested}")
     text = f"{runs}, whose community support {f'ended on {end}' if end else 'has ended'}."
     if not is_own:
         return warning_finding(SUBJECT, f"{text} Ask the broker's owner to upgrade it.")
+    if _find_series(NEWEST_IMAGE) <= series < (newest := max(END_OF_SUPPORT)):
+        advice = f"You can upgrade to {newest[0]}.{newest[1]}, with which this release of Eco² is not tested."
+        return warning_finding(SUBJECT, f"{text} {advice} Read {_GUIDE} first.")
     if series >= _find_series(NEWEST_IMAGE):
         return warning_finding(
             SUBJECT, f"{text} This release of Eco² knows no newer series. Update it, and see {_GUIDE}."

@@ -32,11 +32,18 @@ def test_warning_starts_after_the_last_day_of_support() -> None:
     ]
 
 
+@pytest.mark.parametrize(("image", "is_tested"), [(NEWEST_IMAGE, True), ("rabbitmq:4.4.1-management", False)])
+def test_supported_series_is_accepted_even_if_untested(image: str, is_tested: bool) -> None:
+    finding = check(image, END_OF_SUPPORT[4, 3])
+    assert (finding.state, "not tested" not in finding.text) == (Severity.OK, is_tested)
+
+
 @pytest.mark.parametrize(
     ("image", "words"),
     [
         ("rabbitmq:3.12.14", "newest 3.13.x first"),
-        (NEWEST_IMAGE, "knows no newer series"),
+        (NEWEST_IMAGE, "You can upgrade to 4.4, with which this release of Eco² is not tested"),
+        ("rabbitmq:4.4.1", "knows no newer series"),
         ("rabbitmq:9.0.0", "cannot tell when"),
         ("rabbitmq:4-management", "cannot tell whether"),
         (f"rabbitmq@sha256:{'a' * 64}", "cannot tell whether"),
