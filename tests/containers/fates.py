@@ -13,7 +13,7 @@ from eco2._routing.objects import Binding, Policy, Queue
 from eco2._routing.router import DEFAULT_EXCHANGE, Arrival, Message, Router
 from eco2._routing.settings import CLASSIC, LENGTHS, QUORUM, STREAM
 from eco2._routing.vhost import VhostModel
-from tests.containers.random_topologies import LARGE, Publication
+from tests.containers.random_topologies import LARGE, PARKED, Publication
 
 _NO_ROUTE = (Cause.NO_ROUTE, Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE)
 ANNOUNCEMENTS = {
@@ -178,7 +178,7 @@ class Fates:
         return {binding.source for binding in bindings if binding.to_queue and binding.destination == queue}
 
     def _gets_only_dead_letters(self, queue: Queue) -> bool:
-        return self._list_sources(queue.name) <= self._fed
+        return self._list_sources(queue.name) <= {*self._fed, PARKED}
 
     def _bypasses_entry(self, message: Message) -> bool:
         """Returns whether the message was published to a queue or an exchange that the topology itself feeds."""

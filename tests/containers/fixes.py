@@ -9,11 +9,10 @@ from eco2._routing.findings import list_problems
 from eco2._routing.objects import Binding, Declared, Exchange, Policy, Problem, Queue
 from eco2._routing.settings import LENGTHS, QUORUM
 from eco2._routing.vhost import VhostModel
-from tests.containers.random_topologies import drop_refused
+from tests.containers.random_topologies import PARKED, drop_refused
 
 _MOST_FIXES = 10
 _KINDS = (Policy, Exchange, Queue, Binding)
-_PARKED = "parked"
 _Fix = Callable[[VhostModel, Queue], VhostModel]
 
 
@@ -50,14 +49,14 @@ def _remove_limits(model: VhostModel, queue: Queue) -> VhostModel:
 
 
 def _declare_parking(model: VhostModel) -> VhostModel:
-    if _PARKED in model.queues:
+    if PARKED in model.queues:
         return model
-    queue = Queue(name=_PARKED, arguments={"x-queue-type": "classic"})
-    return _add(model, Exchange(name=_PARKED, type="fanout"), queue, Binding(source=_PARKED, destination=_PARKED))
+    queue = Queue(name=PARKED, arguments={"x-queue-type": "classic"})
+    return _add(model, Exchange(name=PARKED, type="fanout"), queue, Binding(source=PARKED, destination=PARKED))
 
 
 def _park(model: VhostModel, queue: Queue) -> VhostModel:
-    return _change(_declare_parking(model), queue, {"dead-letter-exchange": _PARKED})
+    return _change(_declare_parking(model), queue, {"dead-letter-exchange": PARKED})
 
 
 def _bind_parking(model: VhostModel, queue: Queue) -> VhostModel:
@@ -65,7 +64,7 @@ def _bind_parking(model: VhostModel, queue: Queue) -> VhostModel:
     exchange = model.exchanges.get(model.settings[queue].get("dead-letter-exchange", ""))
     if not exchange or exchange.type == "direct":
         return _park(model, queue)
-    return _add(_declare_parking(model), Binding(source=exchange.name, destination=_PARKED, key="#"))
+    return _add(_declare_parking(model), Binding(source=exchange.name, destination=PARKED, key="#"))
 
 
 def _add_delay(model: VhostModel, queue: Queue) -> VhostModel:

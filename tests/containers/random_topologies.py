@@ -20,6 +20,8 @@ BODY_BYTES = 2000
 """The size of the messages that fill queues. A few empty messages fit into any limit on bytes."""
 EXCHANGES = ("x", "y", "z")
 QUEUES = ("a", "b", "a.b", "b.a")
+PARKED = "parked"
+"""The exchange and the queue that a fix adds for dead letters. No publisher uses them."""
 VALUES: dict[str, tuple[Any, ...]] = {
     "message-ttl": (0, 1, 1, LARGE, LARGE),
     "dead-letter-routing-key": (*QUEUES, ""),
