@@ -8,11 +8,10 @@ from typing import TypeVar
 from .causes import Cause
 from .definitions_file import FIELDS, RESERVED, VhostContents
 from .findings import list_problems
-from .load_checks import REFUSED
 from .objects import Binding, Declared, Destination, Policy, Problem, Problems
 from .refusals import DECLARED_ELSEWHERE, format_suggestion
-from .series import NEWEST, Series, find_behaviour
-from .settings import SETTINGS, find_intended
+from .series import NEWEST, Series, find_behaviour, format_series
+from .settings import CLASSIC, SETTINGS, find_intended
 from .typos import confirm_typos
 from .vhost import BUILT_IN, VhostModel
 
@@ -52,6 +51,7 @@ def find_problems(contents: VhostContents, vhost: VhostModel) -> Problems:
             yield from _check_unknown_fields(item, FIELDS[section])
     for binding in contents.bindings:
         yield from _check_routing_key(vhost, binding)
+        yield from _check_special_source(vhost, binding)
     for items in (contents.exchanges, contents.queues, contents.policies):
         yield from _find_conflicts(items)
     yield from explain_missing_names(contents, vhost, list_problems(vhost))
@@ -133,12 +133,23 @@ def _check_unknown_fields(item: Declared, known: set[str]) -> Problems:
             yield Problem(Cause.IGNORED_SETTING, item, f"{text}, which belongs in {container}")
 
 
+def _check_special_source(vhost: VhostModel, binding: Binding) -> Problems:
+    """Yields the refusals that the policy pack does not know."""
+    kind = source.type if (source := vhost.exchanges.get(binding.source)) else ""
+    queue = vhost.queues.get(binding.destination) if binding.to_queue else None
+    is_replicated = queue is not None and vhost.get_type(queue) != CLASSIC
+    if kind == "x-local-random" and (
+        binding.origin.fields.get("routing_key") != "" or is_replicated or not binding.to_queue
+    ):
+        yield Problem(Cause.INVALID_BINDING, binding, f"{binding.source} binds only classic queues, with an empty key")
+    highest = vhost.behaviour.max_hash_weight
+    if kind == "x-consistent-hash" and highest and binding.key.isdecimal() and float(binding.key) > highest:
+        text = f"on {format_series(vhost.behaviour.series)}, its weight can be at most {highest}"
+        yield Problem(Cause.INVALID_BINDING, binding, text)
+
+
 def _check_routing_key(vhost: VhostModel, binding: Binding) -> Problems:
     source = vhost.exchanges.get(binding.source)
-    if binding.origin.fields.get("routing_key") is not None or not source:
-        return
-    if source.routing_type in ("topic", "x-consistent-hash"):
-        yield Problem(Cause.MISSING_FIELD, binding, f"it has no routing_key. {REFUSED}")
-    elif source.routing_type == "direct":
-        text = "it has no routing_key, so after RabbitMQ's import it matches none of your keys"
+    if binding.origin.fields.get("routing_key") is None and source and source.routing_type in ("direct", "topic"):
+        text = "it has no routing_key, so it fails RabbitMQ's import, or afterwards matches none of your keys"
         yield Problem(Cause.MISSING_FIELD, binding, text)

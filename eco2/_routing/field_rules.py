@@ -5,6 +5,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any, NamedTuple
 
 from .objects import is_invalid_pattern
+from .pcre import Validity, judge_pattern
 from .refusals import format_suggestion
 from .series import NEWEST, OLDEST, Series, format_series
 from .settings import Values, find_intended
@@ -16,7 +17,6 @@ INTEGER = Values("an integer, without quotes, a decimal point or an exponent", l
 OBJECT = Values("an object", lambda value: isinstance(value, dict))
 TABLE = Values("an object", lambda value: isinstance(value, dict) or value == [])
 """Erlang writes an empty object as an empty list."""
-PATTERN = Values("a regular expression", lambda value: isinstance(value, str) and not is_invalid_pattern(value))
 SINCE_4_3 = (4, 3)
 
 
@@ -40,6 +40,7 @@ class Rule:
     """Recognises the wrong values that the broker may store instead of refusing them."""
     effect: str = ""
     """What such a stored value leads to."""
+    doubt: str = ""
     since: Series = OLDEST.series
     until: Series = NEWEST.series
     fields: Sequence["Rule"] = ()
@@ -52,13 +53,33 @@ class Fault(NamedTuple):
     is_refused: bool = True
     is_missing: bool = False
     depends_on_series: bool = False
+    doubt: str = ""
 
 
-def list_pattern_rules(key: str, *, is_required: bool = True, may_be_list: bool = False) -> list[Rule]:
-    short = Values("at most 1,024 bytes long", lambda value: len(str(value).encode()) <= 1024)
+def list_pattern_rules(key: str, *, may_be_list: bool = False) -> list[Rule]:
+    """The routing model reports most invalid patterns of policies, whose key is ``pattern``."""
+
+    def is_valid(value: str) -> bool:
+        return judge_pattern(value) is not Validity.INVALID or (key == "pattern" and is_invalid_pattern(value))
+
+    portable = Values("valid in every Erlang release", lambda value: judge_pattern(value) is not Validity.UNSURE)
     return [
-        Rule(key, PATTERN, is_required=is_required, may_load=lambda value: may_be_list and is_list(value)),
-        Rule(key, short, since=SINCE_4_3),
+        Rule(key, TEXT, is_required=True, may_load=lambda value: may_be_list and is_list(value)),
+        Rule(key, Values("at most 1,024 bytes long", lambda value: len(value.encode()) <= 1024), since=SINCE_4_3),
+        Rule(key, Values("a regular expression", is_valid)),
+        Rule(key, portable, may_load=always, effect="the import may fail", doubt="your broker accepts this pattern"),
+    ]
+
+
+def _has_null(value: object) -> bool:
+    items = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+    return value is None or any(map(_has_null, items))
+
+
+def list_argument_rules(key: str) -> list[Rule]:
+    return [
+        Rule(key, TABLE, may_load=is_list),
+        Rule(key, Values("an object without null values", lambda value: not _has_null(value))),
     ]
 
 
@@ -76,13 +97,13 @@ def _check_field(fields: Mapping[str, Any], rule: Rule, series: Series, path: st
     name = f"{path}{rule.key}"
     if rule.key not in fields:
         if rule.is_required:
-            yield Fault(f"it has no field {name}", is_missing=True)
+            yield Fault(f"it has no field {name}", not rule.may_load(None), is_missing=True)
     elif not rule.values.accepts(value := fields[rule.key]):
         varies = (rule.since, rule.until) != (OLDEST.series, NEWEST.series)
         text = f"on {format_series(series)}, " * varies + f"{name} must be {rule.values.description}"
         is_refused = not rule.may_load(value)
         effect = f", or {rule.effect}" if rule.effect and not is_refused else ""
-        yield Fault(text + effect, is_refused, depends_on_series=varies)
+        yield Fault(text + effect, is_refused, depends_on_series=varies, doubt=rule.doubt)
     elif isinstance(value, dict):
         yield from check_fields(value, rule.fields, series, f"{name}.")
         if not rule.allows_other_fields:

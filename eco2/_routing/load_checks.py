@@ -10,7 +10,7 @@ from functools import cached_property
 from .causes import Cause
 from .comparison import OTHER_SERIES
 from .definitions_file import RESERVED, SERVER_NAMED, DefinitionsFile, VhostContents
-from .field_rules import Fault
+from .field_rules import SINCE_4_3, Fault
 from .json_file import Entry
 from .objects import Declared, Problem, Problems
 from .parameter_rules import COMPONENTS
@@ -25,6 +25,12 @@ REFUSED = "RabbitMQ refuses the file"
 NO_BOOT = "a new broker cannot boot with the file"
 _IN_VHOST = ("exchanges", "queues", "bindings", "policies", "parameters")
 """The sections that an import into a single vhost reads."""
+_IDENTITIES = {
+    "users": ("name",),
+    "permissions": ("user", "vhost"),
+    "topic_permissions": ("user", "vhost", "exchange"),
+    "parameters": ("vhost", "component", "name"),
+}
 _ON_REQUEST = {
     "amq.rabbitmq.event": "the plugin rabbitmq_event_exchange",
     "amq.rabbitmq.log": "'log.exchange = true' in rabbitmq.conf",
@@ -85,10 +91,11 @@ class LoadCheck:
                 yield whole.report(Cause.IGNORED_SETTING, text, "they are comments", target=section)
             for item in _list_items(root, section):
                 yield from self._check_item(item)
+        yield from _find_repeated(root)
 
     def _check_item(self, item: _Item) -> Problems:
         if item.section in ("exchanges", "queues") and item.name.startswith(RESERVED):
-            if item.name not in BUILT_IN and not item.name.startswith(SERVER_NAMED):
+            if not (item.name in BUILT_IN if item.section == "exchanges" else item.name.startswith(SERVER_NAMED)):
                 yield item.report(Cause.INVALID_NAME, f"RabbitMQ's import skips names that start with '{RESERVED}'")
         elif item.section != "exchanges" or item.name:
             faults = check_entry(item.section, item.fields, find_behaviour(self._series))
@@ -96,7 +103,7 @@ class LoadCheck:
 
     def _report_fault(self, item: _Item, fault: Fault) -> Problem:
         cause = Cause.MISSING_FIELD if fault.is_missing else Cause.INVALID_FIELD
-        doubt = OTHER_SERIES if fault.depends_on_series and not is_modelled(self._series) else ""
+        doubt = OTHER_SERIES if fault.depends_on_series and not is_modelled(self._series) else fault.doubt
         return item.report(cause, f"{fault.text}. {REFUSED}" if fault.is_refused else fault.text, doubt)
 
     def find_missing_owners(self) -> Problems:
@@ -131,7 +138,7 @@ class LoadCheck:
             yield from self._check_component(item)
         for item in self._list_all("bindings"):
             yield from self._check_reserved_ends(item)
-        for item in self._list_all("topic_permissions"):
+        for item in self._list_all("topic_permissions") if self._series >= SINCE_4_3 else ():
             yield from self._check_topic_exchange(item)
 
     def _check_component(self, item: _Item) -> Problems:
@@ -174,7 +181,7 @@ class LoadCheck:
         if name in _ON_REQUEST:
             yield _report_optional_exchange(item, name)
         elif name not in BUILT_IN and not self._declares("exchanges", item, name):
-            text = f"the exchange {name} is not declared. {REFUSED}"
+            text = f"since RabbitMQ 4.3, its exchange {name} must be declared. {REFUSED}"
             doubt = "it is an internal exchange, which exports omit, and nobody imports this file"
             may_be_omitted = self.file.has_export_version and self.file.may_omit_internal_exchanges
             yield item.report(Cause.MISSING_EXCHANGE, text, doubt if may_be_omitted else "", root=name)
@@ -197,6 +204,19 @@ def _list_items(root: Entry, section: str) -> Iterator[_Item]:
     for index, fields in enumerate(entries if isinstance(entries, list) else ()):
         if isinstance(fields, dict):
             yield _Item(f"{section}[{index}]", fields, root.positions, section)
+
+
+def _find_repeated(root: Entry) -> Problems:
+    for section, keys in _IDENTITIES.items():
+        seen: dict[tuple[str, ...], _Item] = {}
+        for item in _list_items(root, section):
+            first = seen.setdefault(tuple(map(item.get_text, keys)), item)
+            if first is not item and section == "users":
+                text = "RabbitMQ imports users in parallel, so a new broker with several cores can fail to boot"
+                yield item.report(Cause.DUPLICATE, f"line {first.position.line} also declares it. {text}")
+            elif first.fields != item.fields:
+                text = f"line {first.position.line} declares it differently, and the broker keeps only one"
+                yield item.report(Cause.DUPLICATE, text)
 
 
 def _is_implicit(binding: _Item) -> bool:

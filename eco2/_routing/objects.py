@@ -9,6 +9,7 @@ from typing import Any
 
 from .causes import Cause
 from .patterns import search
+from .pcre import Validity, judge_pattern
 
 MOST_NAMES = 3
 _MOST_SLOW_NAMES = 10
@@ -172,4 +173,7 @@ def compile_pattern(pattern: str) -> re.Pattern[str] | None:
 
 
 def is_invalid_pattern(pattern: str) -> bool:
-    return not compile_pattern(pattern) and not _ONLY_PCRE.search(pattern)
+    """Is cautious, because the policy pack blocks such a pattern. `eco2 check` reports the other invalid ones too."""
+    return (
+        not compile_pattern(pattern) and not _ONLY_PCRE.search(pattern) and judge_pattern(pattern) is Validity.INVALID
+    )

@@ -14,6 +14,7 @@ from .field_rules import (
     Fault,
     Rule,
     check_fields,
+    list_argument_rules,
     list_pattern_rules,
 )
 from .series import Behaviour
@@ -84,14 +85,15 @@ _SHOVEL = (
 )
 _LOCAL_SOURCE = (
     *_list_rules(TEXT, "src-exchange src-exchange-key src-queue"),
-    *_list_rules(TABLE, "src-queue-args src-consumer-args"),
+    *list_argument_rules("src-queue-args"),
+    *list_argument_rules("src-consumer-args"),
     Rule("src-delete-after", _DELETE_AFTER),
     Rule("src-predeclared", BOOLEAN),
 )
 _LOCAL_DESTINATION = (
     *_list_rules(TEXT, "dest-exchange dest-exchange-key"),
     Rule("dest-queue", _QUEUE_NAME),
-    Rule("dest-queue-args", TABLE),
+    *list_argument_rules("dest-queue-args"),
     Rule("dest-predeclared", BOOLEAN),
 )
 _SOURCES = {
@@ -145,7 +147,7 @@ def check_parameter(fields: Mapping[str, Any], behaviour: Behaviour) -> Iterator
                 yield from _check_value(
                     {"value": member}, (Rule("upstream", TEXT, is_required=True), *_LINK), behaviour
                 )
-        case "federation-upstream-set":
+        case "federation-upstream-set" if value != {}:
             yield Fault("value must be a list of objects")
         case "shovel":
             yield from _check_shovel(fields, behaviour)

@@ -20,11 +20,12 @@ from .field_rules import (
     always,
     check_fields,
     is_list,
+    list_argument_rules,
     list_pattern_rules,
 )
 from .parameter_rules import check_parameter, check_policy_definition
 from .series import OLDEST, Behaviour
-from .settings import QUEUE_TYPES, Values, one_of
+from .settings import ANYTHING, POSITIVE, QUEUE_TYPES, Values, one_of
 
 _ATOM_LENGTH = 255
 """The broker converts tags and some names to Erlang atoms."""
@@ -45,11 +46,6 @@ def _is_base64(value: object) -> bool:
     return isinstance(value, str) and bool(_BASE64.fullmatch(re.sub(r"[ \t\r\n]", "", value)))
 
 
-def _has_null(value: object) -> bool:
-    items = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-    return value is None or any(map(_has_null, items))
-
-
 def _name_types(*other_names: str | None) -> Values:
     return Values(one_of(*QUEUE_TYPES).description, lambda value: value in (*QUEUE_TYPES, "undefined", *other_names))
 
@@ -61,22 +57,37 @@ _SHORT_TAGS = Values(
 )
 _NAME = Rule("name", TEXT, is_required=True, may_load=always)
 _VHOST = Rule("vhost", TEXT)
-_ARGUMENTS = (
-    Rule("arguments", TABLE, may_load=is_list),
-    Rule("arguments", Values("an object without null values", lambda value: not _has_null(value))),
-)
+_ARGUMENTS = list_argument_rules("arguments")
 _GRANT = (Rule("user", TEXT, is_required=True), Rule("vhost", TEXT, is_required=True))
 _VHOST_TAGS = (
     Rule("tags", Values(_TAGS.description, lambda value: value is None or _are_tags(value)), may_load=is_list),
     Rule("tags", _SHORT_TAGS),
+)
+_METADATA = (
+    *_VHOST_TAGS,
+    Rule("default_queue_type", _name_types(*_QUEUE_MODULES, "", None)),
+    Rule("default_queue_type", _name_types(*_QUEUE_MODULES), until=OLDEST.series),
+    Rule(
+        "default_queue_type",
+        _name_types("", None),
+        may_load=always,
+        effect="RabbitMQ refuses the queues that rely on it",
+        doubt="every queue has the argument x-queue-type",
+    ),
 )
 _LIMITS = (Rule("max-connections", INTEGER), Rule("max-channels", INTEGER))
 _HASH_RULES = (
     Rule("password_hash", Values("Base64, as `rabbitmqctl hash_password` prints it", _is_base64), may_load=is_list),
     Rule("hashing_algorithm", one_of(*_HASHES), may_load=always, effect="the user cannot log in"),
 )
-_OLD_USER_RULES = (Rule("administrator", Values("true or false", lambda value: str(value) in _OLD_FLAGS)),)
-_OLD_FLAGS = ("True", "False", "true", "false")
+_OLD_FLAG = Values("true or false", lambda value: isinstance(value, bool) or value in ("true", "false"))
+_EXCHANGE_ARGUMENTS = {
+    "x-consistent-hash": (
+        Rule("hash-header", TEXT),
+        Rule("hash-property", one_of("correlation_id", "message_id", "timestamp")),
+    ),
+    "x-recent-history": (Rule("x-recent-history-length", POSITIVE),),
+}
 _RULES: Mapping[str, Sequence[Rule]] = {
     "users": (
         _NAME,
@@ -92,19 +103,12 @@ _RULES: Mapping[str, Sequence[Rule]] = {
         Rule("tracing", BOOLEAN),
         *_VHOST_TAGS,
         Rule("metadata", OBJECT, until=OLDEST.series),
-        Rule(
-            "metadata",
-            Values("any value", always),
-            fields=(
-                *_VHOST_TAGS,
-                Rule("default_queue_type", _name_types(*_QUEUE_MODULES, "", None)),
-            ),
-        ),
+        Rule("metadata", ANYTHING, fields=_METADATA),
     ),
     "permissions": (*_GRANT, *(rule for key in ("configure", "write", "read") for rule in list_pattern_rules(key))),
     "topic_permissions": (
         *_GRANT,
-        Rule("exchange", TEXT, is_required=True),
+        Rule("exchange", TEXT, is_required=True, may_load=always),
         *(rule for key in ("write", "read") for rule in list_pattern_rules(key, may_be_list=True)),
     ),
     "global_parameters": (
@@ -142,6 +146,9 @@ def check_entry(section: str, fields: Mapping[str, Any], behaviour: Behaviour) -
             yield from _check_user(fields, behaviour)
         case "queues" if isinstance(arguments := fields.get("arguments"), dict):
             yield from _check_queue_arguments(arguments, behaviour)
+        case "exchanges" if isinstance(arguments := fields.get("arguments"), dict):
+            rules = _EXCHANGE_ARGUMENTS.get(str(fields.get("type")), ())
+            yield from check_fields(arguments, rules, behaviour.series, "arguments.")
         case "policies":
             yield from check_policy_definition(fields.get("definition"), behaviour, "definition.")
         case "parameters":
@@ -154,7 +161,7 @@ def _check_user(fields: Mapping[str, Any], behaviour: Behaviour) -> Iterator[Fau
     elif "password_hash" in fields:
         yield from check_fields(fields, _HASH_RULES, behaviour.series)
     if "tags" not in fields:
-        yield from check_fields(fields, _OLD_USER_RULES, behaviour.series)
+        yield from check_fields(fields, [Rule("administrator", _OLD_FLAG)], behaviour.series)
     if not fields.keys() & {"tags", "administrator"}:
         yield Fault("it has no field tags, which may be an empty list", is_missing=True)
 

@@ -31,6 +31,8 @@ class Behaviour:
     """The deprecated features that work only if rabbitmq.conf permits them."""
     max_hash_wildcards: int | None = None
     """The maximum number of ``#`` in the key of a topic binding."""
+    max_hash_weight: int | None = None
+    """The highest key of a binding to a consistent-hash exchange."""
     requires_khepri: bool = False
     """Khepri, the newer metadata store, also keeps exchanges that are not durable."""
     counts_every_requeue: bool = True
@@ -84,6 +86,7 @@ BEHAVIOURS = (
         exchange_types={**EXCHANGE_TYPES, "x-modulus-hash": ""},
         denied_features=(TRANSIENT_QUEUES, MASTER_LOCATOR),
         max_hash_wildcards=2,
+        max_hash_weight=10_000,
         requires_khepri=True,
         counts_every_requeue=False,
     ),

@@ -15,13 +15,15 @@ from eco2._cli.containers.engine import find_engine
 from tests.common.clients import wait_for
 from tests.containers.lone_broker import prepare_image
 
-PLUGINS = ("rabbitmq_consistent_hash_exchange", "rabbitmq_federation", "rabbitmq_shovel")
+PLUGINS = [
+    f"rabbitmq_{name}" for name in ("consistent_hash_exchange", "federation", "recent_history_exchange", "shovel")
+]
 _BOOTED = "Server startup complete"
 _FAILED = "BOOT FAILED"
 _SAVE_CPU = "--env=RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 +sbwt none +sbwtdcpu none +sbwtdio none"
 _SCRIPT = Path(__file__).with_name("load_files.erl")
 _SETTINGS = {
-    "rabbitmq.conf": "load_definitions = /files/boot.json\n",
+    "rabbitmq.conf": "load_definitions = /files/boot.json\nlisteners.tcp = none\n",
     # A single worker imports the entries in the file's order.
     "advanced.config": "[{rabbit, [{definition_import_work_pool_size, 1}]}].",
     "enabled_plugins": f"[{', '.join(PLUGINS)}].",
@@ -71,6 +73,9 @@ class LoadingBroker:
                 path.write_bytes(content)
         output = self._call("exec", self._name, "rabbitmqctl", "eval_file", f"/files/{_SCRIPT.name}")
         return [Outcome(**json.loads(line)) for line in output.splitlines() if line.startswith("{")]
+
+    def export(self) -> bytes:
+        return self._call("exec", self._name, "rabbitmqctl", "--silent", "export_definitions", "-").encode()
 
     def _has_logged(self, text: str) -> bool:
         return text in self._call("logs", self._name)

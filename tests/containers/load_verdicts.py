@@ -16,6 +16,8 @@ _REFUSALS = (
     *(Cause.INVALID_QUEUE, Cause.INVALID_EXCHANGE, Cause.INVALID_ARGUMENT, Cause.INVALID_BINDING),
     *(Cause.INVALID_POLICY, Cause.DEPRECATED_FEATURE, Cause.QUEUE_MIRRORING),
 )
+_WITHOUT_CLAIM = (Cause.INVALID_FIELD, Cause.MISSING_FIELD, Cause.NOT_CHECKED)
+"""These may name a fault without saying what the loader does with it."""
 _ONLY_FOR_CLIENTS = ("the default exchange cannot be bound", "alternate-exchange must be a string")
 """The loader stores these, where they have no effect."""
 _SKIPS = ("import skips names", "does not create all")
@@ -36,7 +38,7 @@ class Verdict:
         if SECRET in repr(texts):
             return "the output contains a password"
         refusal = outcome.error or self._find_skipped_queue(outcome)
-        is_doubted = any(problem.cause in (Cause.INVALID_FIELD, Cause.NOT_CHECKED) for problem in self.problems)
+        is_doubted = any(problem.cause in _WITHOUT_CLAIM for problem in self.problems)
         if refusal and not (self.claims or self.errors or is_doubted):
             return f"no finding, although the broker says {refusal}"
         return f"the broker loads it, although {self.claims[0].text}" if self.claims and not refusal else ""
@@ -49,7 +51,7 @@ class Verdict:
 
 def _claims_refusal(problem: Problem) -> bool:
     if problem.text.endswith(_ONLY_FOR_CLIENTS):
-        return False
+        return isinstance(problem.subject, Binding) and problem.subject.to_queue and not problem.subject.destination
     if problem.cause is Cause.MISSING_PLUGIN:
         return f"rabbitmq_{problem.root}" not in PLUGINS
     if problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE) and isinstance(problem.subject, Binding):

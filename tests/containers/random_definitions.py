@@ -32,7 +32,7 @@ def _parameter(component: str, name: str, value: object) -> dict[str, Any]:
 def _shovel(source: dict[str, Any], destination: dict[str, Any], **common: Any) -> dict[str, Any]:
     ends = {"src": {"uri": _URI} | source, "dest": {"uri": _URI} | destination}
     value = {f"{end}-{key}": item for end, fields in ends.items() for key, item in fields.items()}
-    return _parameter("shovel", "move", value | {key.replace("_", "-"): item for key, item in common.items()})
+    return _parameter("shovel", "-".join(source), value | {key.replace("_", "-"): item for key, item in common.items()})
 
 
 BASE = {
@@ -60,7 +60,10 @@ ADDITIONS: dict[str, dict[str, Any]] = {
         ]
     },
     "old user": {"users": [{"name": "old", "administrator": True}]},
-    "metadata": {"vhosts": [{"name": "staging", "metadata": _METADATA, "limits": []}]},
+    "metadata": {
+        "vhosts": [{"name": "staging", "metadata": _METADATA, "limits": []}],
+        "queues": [{"vhost": "staging", "name": "trial"}],
+    },
     "old vhost": {"vhosts": [{"name": "old", "description": "Old", "tags": "a,b", "tracing": False}]},
     "topic permission": {"topic_permissions": [_SHOP | {"user": "app", "exchange": "events"} | _RIGHTS]},
     "global parameter": {"global_parameters": [{"name": "region", "value": "north"}]},
@@ -98,6 +101,15 @@ ADDITIONS: dict[str, dict[str, Any]] = {
         "exchanges": [_SHOP | {"name": "spread", "type": "x-consistent-hash", "arguments": {"hash-header": "id"}}],
         "bindings": [_binding("spread", "orders", "queue", "1")],
     },
+    "local exchange": {
+        "exchanges": [
+            _SHOP | {"name": "near", "type": "x-local-random", "arguments": {"alternate-exchange": "events"}}
+        ],
+        "bindings": [_binding("near", "orders", "queue", "")],
+    },
+    "history exchange": {
+        "exchanges": [_SHOP | {"name": "last", "type": "x-recent-history", "arguments": {"x-recent-history-length": 5}}]
+    },
     "classic queue": {"queues": [_queue("jobs", {"x-message-ttl": 600_000, "x-dead-letter-exchange": "events"})]},
     "quorum queue": {"queues": [_queue("safe", {"x-queue-type": "quorum", "x-delivery-limit": -1})]},
     "stream": {"queues": [_queue("log", {"x-queue-type": "stream", "x-max-age": "7D"})]},
@@ -106,7 +118,7 @@ ADDITIONS: dict[str, dict[str, Any]] = {
 
 _VALUES = (
     *(None, True, False, 0, -1, 600_000, 600_000.0, 1.5),
-    *("", "true", "600000", "other", "한글", "(", "a" * 256, "a" * 1100),
+    *("", "true", "60", "other", "한글", "(", "a" * 256, "a" * 1100),
     *([], ["a"], [["a", "b"]], [None], {}, {"a": "b"}),
 )
 _URIS = (
@@ -127,7 +139,7 @@ _SPECIAL_VALUES: dict[str, tuple[Any, ...]] = {
     **dict.fromkeys(("source", "exchange"), ("amq.topic", "amq.rabbitmq.trace", "amq.rabbitmq.log", "amq.other")),
     "destination": ("amq.gen-1", "amq.topic", "events"),
     "destination_type": ("queue", "exchange", "Queue"),
-    "routing_key": ("#.#.#",),
+    "routing_key": ("#.#.#", "10001"),
     "type": ("fanout", "Topic", "x-random"),
     "tags": ([f"tag{number}" for number in range(33)], ["a" * 256], [{}], [1.5], "administrator"),
     "password_hash": (f"{SECRET}=", f"{SECRET}a", f"{SECRET}ab", f"{SECRET}ab==", f"{SECRET}\n", f"{SECRET}-_-_"),
@@ -144,6 +156,8 @@ _SPECIAL_VALUES: dict[str, tuple[Any, ...]] = {
 }
 _EXTRA_FIELDS: dict[str, dict[str, Any]] = {
     "users": {"password": SECRET, "password_hash": SECRET, "permissions": {"shop": {"configure": ""} | _RIGHTS}},
+    "vhosts": {"metadata": {"default_queue_type": "quorum"}},
+    "arguments": {"hash-property": "id", "x-match": "some", "x-dead-letter-routing-key": "failed"},
     "queues": {"exclusive": True, "type": "quorum"},
     "definition": {"federation-upstream": "north", "ha-mode": "all"},
     "value": {

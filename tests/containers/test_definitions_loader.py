@@ -64,11 +64,15 @@ def compare_files(loader: LoadingBroker, judge: Judge, seeds: range) -> None:
     assert all(outcome.error for outcome in loader.load(mistaken, is_import=True)), "an import accepts a mistake"
 
 
-def test_valid_file_loads_and_has_no_refusal(loader: LoadingBroker, judge: Judge) -> None:
-    [outcome] = loader.load([VALID])
-    verdict = judge(VALID)
-    assert (outcome.error, verdict.errors, verdict.find_disagreement(outcome)) == ("", [], "")
-    assert not [problem for problem in verdict.problems if problem.cause is Cause.INVALID_FIELD]
+def test_valid_file_and_its_export_load_without_faults(loader: LoadingBroker, judge: Judge) -> None:
+    """The export would omit the internal exchange, and then not load."""
+    valid = json.dumps(build_document(*(name for name in ADDITIONS if name != "internal exchange"))).encode()
+    outcomes = loader.load([valid])
+    export = loader.export()
+    outcomes += loader.load([export])
+    for verdict, outcome in zip(map(judge, (valid, export)), outcomes, strict=True):
+        assert (outcome.error, verdict.errors, verdict.claims) == ("", [], [])
+        assert not [problem for problem in verdict.problems if problem.cause is Cause.INVALID_FIELD]
 
 
 def test_file_that_only_an_import_accepts_gets_an_advisory(loader: LoadingBroker, judge: Judge) -> None:

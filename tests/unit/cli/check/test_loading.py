@@ -10,6 +10,8 @@ from tests.unit.cli.check.samples import BINDINGS, EXCHANGES, QUEUES, SOUND, VHO
 
 RIGHTS = {"user": "app", "vhost": "shop", "configure": "", "write": ".*", "read": ".*"}
 URI = f"amqp://app:{SECRET}@north"
+HASH = {"vhost": "shop", "name": "hash", "type": "x-consistent-hash"}
+WITH_HASH = {"exchanges": [*EXCHANGES["exchanges"], HASH]}
 POLICY = {"pattern": "^work$", "definition": {"max-length": 5}}
 
 
@@ -39,6 +41,8 @@ MISTAKES = [
     (add("users", name="new", password=SECRET, password_hash="", tags=[]), "invalid-field:new", "not both"),
     (add("users", name="new", password_hash="", hashing_algorithm="sha256", tags=""), "invalid-field:new", "log in"),
     (add("users", name="new", tags="", limits={"max-conections": 1}), "invalid-field:new", "is max-connections"),
+    (add("users", **VHOSTS["users"][0]), "duplicate:app", "in parallel"),
+    (SOUND | {"permissions": [RIGHTS, RIGHTS | {"read": ""}]}, "duplicate:app", "keeps only one"),
     (add("vhosts", name="new", metadata={"default_queue_type": "Quorum"}), "invalid-field:new", "one of classic"),
     (add("permissions", **RIGHTS | {"read": "*"}), "invalid-field:app", "read must be a regular expression"),
     (add("permissions", **RIGHTS | {"vhost": "/shop"}), "missing-vhost:app", "the closest name is shop"),
@@ -46,11 +50,13 @@ MISTAKES = [
     (add("topic_permissions", exchange="events", **RIGHTS), "missing-exchange:events", "refuses the file"),
     (add("exchanges", vhost="shop", name="amq.new", type="topic"), "invalid-name:amq.new", "skips"),
     (add("policies", vhost="shop", name="new", priority="1", **POLICY), "invalid-field:new", "without quotes"),
+    (add("exchanges", **HASH | {"arguments": {"hash-property": "id"}}), "invalid-field:hash", "message_id"),
+    (add_binding(source="hash", routing_key="10001") | WITH_HASH, "invalid-binding:hash:parked", "at most 10000"),
     (add_queue(durable="true"), "invalid-field:new", "refuses the file"),
     (add_queue(arguments=None), "invalid-field:new", "must be an object"),
     (add_queue(arguments={"note": None}), "invalid-field:new", "without null"),
     (add_queue(arguments={"x-max-priority": 1e1}), "invalid-field:new", "exponent"),
-    (add_binding(source="amq.topic", routing_key=None), "missing-field:amq.topic:parked", "refuses the file"),
+    (add_binding(source="amq.topic", routing_key=None), "missing-field:amq.topic:parked", "no routing_key"),
     (add_binding(destination="amq.gen-1"), "missing-queue:amq.*", "Remove the binding"),
     (add_binding(source="", destination="failed"), "missing-queue:failed", "refuses the file"),
     (add_parameter("operator_policy", POLICY), "missing-field:new", "value.priority"),
@@ -105,6 +111,24 @@ def test_rule_of_a_newer_series_does_not_apply_to_an_older_one(check) -> None:
     document = add("permissions", **RIGHTS | {"read": "a" * 1025})
     assert check(document, "--rabbitmq=4.2").findings == []
     assert "on RabbitMQ 4.3, read must be at most" in check(document).out
+
+
+@pytest.mark.parametrize(
+    ("pattern", "expected"),
+    [
+        *((pattern, []) for pattern in (r"^\p{L}+$", "(?<name>a)(?i)b", "[[:alpha:]_-]", "[[a]", r"\Q(\E", r"\\u")),
+        *((pattern, ["mistake"]) for pattern in (r"\u0041", r"\p{L}(", "a{70000}", "(?<=a+)b", "[:alpha:]")),
+        *((pattern, ["advisory"]) for pattern in (r"[\w-.]", r"\y")),
+    ],
+)
+def test_pattern_is_judged_as_by_pcre(check, pattern: str, expected: list[str]) -> None:
+    result = check(add("permissions", **RIGHTS | {"read": pattern}))
+    assert result.findings == [f"{level} invalid-field:app" for level in expected]
+
+
+def test_invalid_policy_pattern_is_reported_once(check) -> None:
+    document = add("policies", vhost="shop", name="new", **POLICY | {"pattern": "*"})
+    assert check(document).findings == ["mistake invalid-policy:new"]
 
 
 def test_utf_16_is_read_and_reported(check) -> None:
