@@ -92,7 +92,7 @@ user. It refuses if a policy limits that queue's deliveries, because reading cou
 | A queue or exchange with another type, durability or declared argument | Failure | Add one with another name. |
 | A queue or exchange with an undeclared argument | Warning | Add one with another name. |
 | An undeclared policy that outranks yours | Warning | Lower its priority, or narrow its pattern. |
-| An undeclared policy or operator policy that limits your queue | Warning | Declare it, or narrow its pattern. |
+| An undeclared policy or operator policy that limits your queue | Warning | Unless intended, narrow its pattern. |
 | An undeclared binding to your queue or exchange that no client may create | Warning | Declare or remove it. |
 
 ## Sharing and moving objects

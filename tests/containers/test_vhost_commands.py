@@ -375,6 +375,18 @@ def test_doctor_reports_changes_by_hand(shop: Shop) -> None:
         assert part in report
 
 
+def test_doctor_reports_undeclared_arguments_and_limits(shop: Shop) -> None:
+    shop.deploy(Queue(name="audit", defaults=False))
+    shop.request("DELETE", "queues", "audit")
+    arguments = {"x-queue-type": "quorum", "x-message-ttl": 1000, "x-dead-letter-exchange": "gone"}
+    shop.request("PUT", "queues", "audit", durable=True, arguments=arguments)
+    shop.request("PUT", "policies", "short", pattern="^audit$", definition={"max-length": 1})
+    shop.request("PUT", "operator-policies", "cap", pattern="^mails$", definition={"message-ttl": 1})
+    report = shop.compare()
+    for part in ('x-dead-letter-exchange is "gone"', "policy short (max-length)", "operator policy cap (message-ttl)"):
+        assert part in report
+
+
 def test_doctor_finds_no_difference_in_an_adopted_file(shop: Shop) -> None:
     shop.run_program(lambda mq: Vhost.from_definitions("old", ROOT / "tests" / "data" / "definitions.json", broker=mq))
     assert shop.compare() == ""

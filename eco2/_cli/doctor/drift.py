@@ -119,7 +119,7 @@ def describe_differences(broker: str, differences: Sequence[Difference], restart
                 remedy = "They can drop or reroute messages. See docs/how-to/queues.md#change-a-queue."
                 yield warning_finding("topology", f"{place} has undeclared arguments on {names}. {remedy}")
             case _Problem.LIMITED:
-                remedy = "It can drop messages. Declare it, or narrow its pattern."
+                remedy = "It can drop messages. Unless that is intended, narrow its pattern."
                 yield warning_finding("topology", f"{place} applies the undeclared {names}. {remedy}")
             case _Problem.OUTRANKED:
                 remedy = "Lower its priority or narrow its pattern, because RabbitMQ does not merge policies."
