@@ -8,7 +8,8 @@ from .files import InputError
 from .findings import Finding, group_problems, list_problems
 from .objects import Problems, format_names
 from .refusals import find_missing_ends
-from .vhost import Vhost
+from .unknown_sections import find_unknown_sections
+from .vhost import VhostModel
 
 MISTAKE_HINT = "Run `eco2 check` on the file."
 """Ends the warning about a certain mistake. The report of a pull request repeats such warnings."""
@@ -23,6 +24,8 @@ def list_adoption_warnings(contents: VhostContents) -> list[str]:
     hidden = [*find_missing_ends(vhost), *_follow_internal_exchanges(contents, vhost)]
     findings = group_problems(explain_missing_names(contents, vhost, hidden))
     warnings = [f"{_describe(finding)} {MISTAKE_HINT}" for finding in findings if finding.is_certain]
+    sections = find_unknown_sections(contents.file.root)
+    warnings += [f"{problem.text}. {MISTAKE_HINT}" for problem in sections if not problem.doubt]
     for finding in group_problems(find_ignored_types(contents, vhost)):
         warnings.append(f"{_describe(finding)} The component declares the stated type, which a broker may not have.")
     if temporary := [queue.name for queue in vhost.queues.values() if queue.auto_delete]:
@@ -39,7 +42,7 @@ def list_adoption_warnings(contents: VhostContents) -> list[str]:
     return warnings
 
 
-def _follow_internal_exchanges(contents: VhostContents, vhost: Vhost) -> Problems:
+def _follow_internal_exchanges(contents: VhostContents, vhost: VhostModel) -> Problems:
     """Yields the problems that vanish without the internal exchanges, which the operator cannot declare."""
     if internal := {vhost.exchanges[name] for name in contents.internal_exchanges}:
         declarable = [item for item in vhost.objects if item not in internal]
@@ -48,4 +51,4 @@ def _follow_internal_exchanges(contents: VhostContents, vhost: Vhost) -> Problem
 
 
 def _describe(finding: Finding) -> str:
-    return f"{finding.subject.origin.place}: {finding.text}. {finding.cause.fix}."
+    return f"{finding.subject.origin.place}: {finding.text}. {finding.fix}."

@@ -4,14 +4,17 @@ from typing import NamedTuple
 
 from .causes import Cause
 from .keys import ANY, Keys, format_keys
+from .names import get_topic, has_failure_name
 from .objects import Binding, Declared, Exchange, Problem, Problems, Queue
 from .refusals import DECLARED_ELSEWHERE
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route
 from .traffic import Traffic
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 _BOUND_ELSEWHERE = "another stack or a client adds a binding"
 _OTHER_KEYS = "publishers use only keys that do match"
+_SHOVEL_RUNS = "the shovel reads that key, and is always connected"
+_ADDRESSED_BY_NAME = "publishers address the queue by name, or a client binds it"
 _MOST_STOPS = 3
 
 
@@ -36,7 +39,7 @@ def list_dead_ends(traffic: Traffic) -> list[Problem]:
         if not binding.to_queue and binding.destination in vhost.exchanges:
             problems += _check_forwarding(traffic, binding)
     reported = {problem.root for problem in problems}
-    return [*problems, *(problem for problem in _find_unbound(vhost) if problem.name not in reported)]
+    return [*problems, *(problem for problem in _find_unbound(traffic) if problem.name not in reported)]
 
 
 def _check_all_dead_letters(traffic: Traffic) -> Problems:
@@ -91,12 +94,44 @@ def _check_forwarding(traffic: Traffic, binding: Binding) -> Problems:
         yield dead_end.to_problem(binding, f"a message from {binding.source}", doubt=_BOUND_ELSEWHERE)
 
 
-def _find_unbound(vhost: Vhost) -> Problems:
+def _find_unbound(traffic: Traffic) -> Problems:
+    """Reports an exchange without bindings, and one that lacks a binding to the queue of its name.
+
+    A fanout exchange often serves only temporary subscribers, so it is reported only if a queue seems to wait for it.
+    """
+    vhost = traffic.vhost
+    unreached = _list_unreached_queues(traffic)
+    unreached_by_topic = {get_topic(name): name for name in unreached}
+    by_topic = {get_topic(name): name for name in vhost.queues if not has_failure_name(name)}
     for name, exchange in vhost.exchanges.items():
-        has_route = name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange")
-        if not has_route and name not in BUILT_IN and exchange.type != "fanout":
-            text = f"{name} has no binding, so it drops every message"
+        if name in BUILT_IN or name in vhost.shovel_sources:
+            continue
+        topic = get_topic(name)
+        if name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange"):
+            if topic and topic in unreached_by_topic and not has_failure_name(name):
+                text = f"no message from {name} reaches the queue {unreached_by_topic[topic]}, which has no binding"
+                yield Problem(Cause.NO_ROUTE, exchange, text, _ADDRESSED_BY_NAME, root="unbound queue")
+            continue
+        text = f"{name} has no binding, so it drops every message"
+        if exchange.type != "fanout":
             yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+        elif waiting := by_topic.get(topic) or next(iter(unreached), ""):
+            text += f", and none reaches the queue {waiting}"
+            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+
+
+def _list_unreached_queues(traffic: Traffic) -> list[str]:
+    """Returns the queues to which no route leads, except for those that clients usually address by name."""
+    vhost = traffic.vhost
+    reached = {binding.destination for binding in vhost.list_objects(Binding) if binding.to_queue}
+    by_name = (queues for message, queues in traffic.receivers.items() if message.exchange == DEFAULT_EXCHANGE)
+    reached |= {queue.name for queues in by_name for queue in queues}
+    return [
+        name
+        for name, queue in vhost.queues.items()
+        if name not in reached and not has_failure_name(name)
+        if not (traffic.has_ttl(queue) and "dead-letter-exchange" in vhost.settings[queue])
+    ]
 
 
 def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
@@ -109,7 +144,7 @@ def _find_dead_end(traffic: Traffic, message: Message) -> _DeadEnd | None:
     return _explain_dead_end(traffic.vhost, message, route)
 
 
-def _find_diversion_by_headers(vhost: Vhost, route: Route) -> _DeadEnd | None:
+def _find_diversion_by_headers(vhost: VhostModel, route: Route) -> _DeadEnd | None:
     """A message whose headers match a binding misses the alternate exchange, and the model does not follow it."""
     for exchange in (vhost.exchanges[name] for name in route.exchanges):
         if exchange.routing_type != "headers" or "alternate-exchange" not in vhost.settings[exchange]:
@@ -122,7 +157,7 @@ def _find_diversion_by_headers(vhost: Vhost, route: Route) -> _DeadEnd | None:
     return None
 
 
-def _explain_dead_end(vhost: Vhost, message: Message, route: Route) -> _DeadEnd:
+def _explain_dead_end(vhost: VhostModel, message: Message, route: Route) -> _DeadEnd:
     stops = list(dict.fromkeys(route.exchanges))
     root = message.exchange or "amq.default"
     path = f"goes to {_describe_stops(stops)} with {_describe_keys(message.keys)}"
@@ -139,6 +174,8 @@ def _explain_dead_end(vhost: Vhost, message: Message, route: Route) -> _DeadEnd:
         name = format_keys(message.keys)
         doubt = DECLARED_ELSEWHERE if vhost.may_be_external(name) else ""
         return _DeadEnd(Cause.MISSING_QUEUE, name, f"{path}, which is not the name of a queue", doubt)
+    if any(name in vhost.shovel_sources for name in stops):
+        return _DeadEnd(Cause.NO_ROUTE, root, f"{path}, where only a shovel can get it", _SHOVEL_RUNS)
     is_shared = any(vhost.may_be_external(name) for name in stops if name in BUILT_IN or name not in vhost.bindings)
     return _DeadEnd(Cause.NO_ROUTE, root, f"{path}, which matches no binding", _BOUND_ELSEWHERE if is_shared else "")
 

@@ -10,10 +10,10 @@ from .definitions_file import FIELDS, RESERVED, VhostContents
 from .findings import list_problems
 from .objects import Binding, Declared, Destination, Policy, Problem, Problems
 from .refusals import DECLARED_ELSEWHERE, format_suggestion
-from .series import NEWEST, Series, find_behaviour
-from .settings import SETTINGS, find_intended
+from .series import NEWEST, Series, find_behaviour, format_series
+from .settings import CLASSIC, SETTINGS, find_intended
 from .typos import confirm_typos
-from .vhost import BUILT_IN, Vhost
+from .vhost import BUILT_IN, VhostModel
 
 _Named = TypeVar("_Named", bound=Destination | Policy)
 _OMITTED = {
@@ -22,11 +22,11 @@ _OMITTED = {
 }
 
 
-def build_model(contents: VhostContents, series: Series | None = None) -> Vhost:
+def build_model(contents: VhostContents, series: Series | None = None) -> VhostModel:
     """``series`` defaults to that of the file, or else to the newest."""
     is_only_policies = not (contents.queues or contents.exchanges or contents.bindings)
-    undeclared = list_omitted_exchanges(contents) | _list_omitted_queues(contents) | contents.shovel_queues
-    return Vhost(
+    undeclared = _list_omitted_names(contents) | contents.shovel_queues
+    return VhostModel(
         objects=[
             *_keep_first(contents.exchanges),
             *_keep_first(contents.queues),
@@ -40,17 +40,18 @@ def build_model(contents: VhostContents, series: Series | None = None) -> Vhost:
         # If an export uses what its own series denies by default, its broker probably permits that.
         permits=dict.fromkeys(find_behaviour(contents.file.series).denied_features),
         external=["*"] if is_only_policies else list(map(glob.escape, undeclared)),
+        shovel_sources=contents.shovel_sources,
     )
 
 
-def find_problems(contents: VhostContents, vhost: Vhost) -> Problems:
-    yield from _check_vhost_names(contents, vhost)
+def find_problems(contents: VhostContents, vhost: VhostModel) -> Problems:
     yield from find_ignored_types(contents, vhost)
     for section in FIELDS:
         for item in getattr(contents, section):
             yield from _check_unknown_fields(item, FIELDS[section])
     for binding in contents.bindings:
-        yield from _check_binding_fields(vhost, binding)
+        yield from _check_routing_key(vhost, binding)
+        yield from _check_special_source(vhost, binding)
     for items in (contents.exchanges, contents.queues, contents.policies):
         yield from _find_conflicts(items)
     yield from explain_missing_names(contents, vhost, list_problems(vhost))
@@ -65,15 +66,18 @@ def list_omitted_exchanges(contents: VhostContents) -> set[str]:
     return names - {exchange.name for exchange in contents.exchanges} - BUILT_IN.keys()
 
 
-def _list_omitted_queues(contents: VhostContents) -> set[str]:
-    """Returns the queues that may be exclusive. An export omits those, but keeps their bindings."""
-    names = {binding.destination for binding in contents.bindings if binding.to_queue}
-    return names - {queue.name for queue in contents.queues} if contents.file.may_be_export else set()
+def _list_omitted_names(contents: VhostContents) -> set[str]:
+    """Also returns the queues that may be exclusive."""
+    names = list_omitted_exchanges(contents) if contents.file.has_export_version else set()
+    if contents.file.may_omit_exclusive_queues:
+        bound = {binding.destination for binding in contents.bindings if binding.to_queue}
+        names |= bound - {queue.name for queue in contents.queues}
+    return names
 
 
-def explain_missing_names(contents: VhostContents, vhost: Vhost, problems: Iterable[Problem]) -> Problems:
+def explain_missing_names(contents: VhostContents, vhost: VhostModel, problems: Iterable[Problem]) -> Problems:
     """Separates typos from what an export omits, and skips what the broker declares itself."""
-    omitted = list_omitted_exchanges(contents) | _list_omitted_queues(contents)
+    omitted = _list_omitted_names(contents)
     for problem in confirm_typos(vhost, problems):
         if _is_generated_binding(contents, problem):
             continue
@@ -89,7 +93,7 @@ def _is_generated_binding(contents: VhostContents, problem: Problem) -> bool:
     return problem.root in contents.generated_names
 
 
-def find_ignored_types(contents: VhostContents, vhost: Vhost) -> Problems:
+def find_ignored_types(contents: VhostContents, vhost: VhostModel) -> Problems:
     for queue in vhost.queues.values():
         stated = contents.get_stated_type(queue)
         if stated != (imported := vhost.get_type(queue)):
@@ -109,19 +113,10 @@ def _find_conflicts(items: Sequence[Destination | Policy]) -> Problems:
     for item in items:
         first = by_name[item.name]
         if vars(replace(item, origin=None)) != vars(replace(first, origin=None)):
-            text = f"line {first.origin.position.line} declares {item.name} differently, and the broker keeps only one"
+            file, line = first.origin.position
+            place = f"line {line}" if file == item.origin.position.file else f"{file}:{line}"
+            text = f"{place} declares {item.name} differently, and the broker keeps only one"
             yield Problem(Cause.DUPLICATE, item, text)
-
-
-def _check_vhost_names(contents: VhostContents, vhost: Vhost) -> Problems:
-    listed = contents.file.listed_vhosts
-    for item in vhost.objects if contents.file.vhost_names else ():
-        if not item.origin.fields.get("vhost"):
-            text = "it has no field vhost, so RabbitMQ does not import it"
-            yield Problem(Cause.MISSING_FIELD, item, text, "the file is imported into a single vhost")
-        elif listed and contents.name != "/" and contents.name not in listed:
-            text = f"its vhost {contents.name} is not in the file's list of vhosts"
-            yield Problem(Cause.MISSING_VHOST, item, text, "the broker has that vhost already")
 
 
 def _check_unknown_fields(item: Declared, known: set[str]) -> Problems:
@@ -138,11 +133,23 @@ def _check_unknown_fields(item: Declared, known: set[str]) -> Problems:
             yield Problem(Cause.IGNORED_SETTING, item, f"{text}, which belongs in {container}")
 
 
-def _check_binding_fields(vhost: Vhost, binding: Binding) -> Problems:
-    if "destination_type" not in binding.origin.fields:
-        text = "it has no field destination_type, so RabbitMQ does not import it"
-        yield Problem(Cause.MISSING_FIELD, binding, text, "only Vhost.from_definitions reads the file")
+def _check_special_source(vhost: VhostModel, binding: Binding) -> Problems:
+    """Yields the refusals that the policy pack does not know."""
+    kind = source.type if (source := vhost.exchanges.get(binding.source)) else ""
+    queue = vhost.queues.get(binding.destination) if binding.to_queue else None
+    is_replicated = queue is not None and vhost.get_type(queue) != CLASSIC
+    if kind == "x-local-random" and (
+        binding.origin.fields.get("routing_key") != "" or is_replicated or not binding.to_queue
+    ):
+        yield Problem(Cause.INVALID_BINDING, binding, f"{binding.source} binds only classic queues, with an empty key")
+    highest = vhost.behaviour.max_hash_weight
+    if kind == "x-consistent-hash" and highest and binding.key.isdecimal() and float(binding.key) > highest:
+        text = f"on {format_series(vhost.behaviour.series)}, its weight can be at most {highest}"
+        yield Problem(Cause.INVALID_BINDING, binding, text)
+
+
+def _check_routing_key(vhost: VhostModel, binding: Binding) -> Problems:
     source = vhost.exchanges.get(binding.source)
-    if "routing_key" not in binding.origin.fields and source and source.routing_type in ("direct", "topic"):
-        text = "it has no field routing_key, so after RabbitMQ's import it matches none of your keys"
+    if binding.origin.fields.get("routing_key") is None and source and source.routing_type in ("direct", "topic"):
+        text = "it has no routing_key, so it fails RabbitMQ's import, or afterwards matches none of your keys"
         yield Problem(Cause.MISSING_FIELD, binding, text)

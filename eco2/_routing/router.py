@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from .key_index import KeyIndex
 from .keys import ANY, Keys, list_samples, parse_key, parse_pattern
 from .objects import Binding, Exchange, Queue
-from .vhost import Vhost
+from .vhost import VhostModel
 
 DEFAULT_EXCHANGE = ""
 _CHOOSING = ("x-consistent-hash", "x-modulus-hash", "x-random")
@@ -47,7 +47,7 @@ class Route:
 
 
 class Router:
-    def __init__(self, vhost: Vhost) -> None:
+    def __init__(self, vhost: VhostModel) -> None:
         self._vhost = vhost
         self._by_name = KeyIndex((parse_key(name), queue) for name, queue in vhost.queues.items())
         self._bindings = {
@@ -92,6 +92,25 @@ class Router:
                     visits.append(onward)
         route.arrivals = list(dict.fromkeys(route.arrivals))
         return route
+
+    def list_possible_receivers(self, message: Message) -> set[Queue]:
+        """Includes the queues that get the message only with certain headers, or if a plugin chooses them."""
+        route = self.route(message)
+        queues = {arrival.queue for arrival in route.arrivals}
+        visits = [message] if route.is_conditional else []
+        seen = {message}
+        for name, keys in visits:
+            if name not in self._bindings:
+                continue
+            found = self._bindings[name].find(keys)
+            bound = (self._vhost.queues.get(binding.destination) for binding, _ in found if binding.to_queue)
+            queues.update(filter(None, bound))
+            onward = {Message(binding.destination, shared) for binding, shared in found if not binding.to_queue}
+            if alternate := self._vhost.settings[self._vhost.exchanges[name]].get("alternate-exchange"):
+                onward.add(Message(alternate, keys))
+            visits += onward - seen
+            seen |= onward
+        return queues
 
     def _visit(self, route: Route, exchange: Exchange, keys: Keys, headers: Mapping[str, Any] | None) -> list[Message]:
         """Adds an exchange's deliveries to the route, and returns what it passes to other exchanges."""

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from .objects import Binding, Declared, Destination, Exchange, Policy, Queue, compile_pattern, is_invalid_pattern
 from .series import Behaviour, Series, find_behaviour, is_before_4
-from .settings import APPLY_TO, CLASSIC, EXCHANGE, QUORUM
+from .settings import APPLY_TO, CLASSIC, EXCHANGE, LENGTHS, QUORUM
 
 Kind = TypeVar("Kind", bound=Declared)
 
@@ -26,7 +26,7 @@ _POLICY_FIRST = ("overflow", "delayed-retry-type")
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class Vhost:
+class VhostModel:
     objects: Sequence[Declared]
     default_queue_type: str | None = CLASSIC
     """None if it is unknown. The model then assumes classic queues."""
@@ -42,6 +42,8 @@ class Vhost:
     """Patterns for the queues and exchanges that someone else may declare and bind."""
     existing: Collection[str] = ()
     """The exchanges that someone else is known to declare. Routes are not followed beyond them."""
+    shovel_sources: Collection[str] = ()
+    """The exchanges to which a shovel binds a queue of its own."""
     has_unread_objects: bool = False
 
     @cached_property
@@ -72,6 +74,22 @@ class Vhost:
             found[binding.source].append(binding)
         return dict(found)
 
+    def list_ignored_keys(self, exchange: Exchange) -> Mapping[str, set[str]]:
+        """Returns the keys with which destinations seem to select messages, although each of them gets all.
+
+        It is empty if they all have the same keys.
+        """
+        keys = defaultdict(set)
+        for binding in self.bindings.get(exchange.name, ()):
+            if exchange.routing_type == "fanout" or (exchange.routing_type == "headers" and not binding.conditions):
+                keys[binding.destination].add(binding.key)
+        selective = {name: own for name, own in keys.items() if own.isdisjoint(("", "#"))}
+        return selective if len(set(map(frozenset, selective.values()))) > 1 else {}
+
+    def get_subject(self, exchange: str) -> Declared:
+        """Returns the object at which to report a bound exchange. A built-in exchange has no declaration."""
+        return self.bindings[exchange][0] if exchange in BUILT_IN else self.exchanges[exchange]
+
     def may_be_external(self, name: str) -> bool:
         return any(fnmatchcase(name, pattern) for pattern in self.external)
 
@@ -84,9 +102,24 @@ class Vhost:
         unread = (policy for policy in self.list_objects(Policy) if not compile_pattern(policy.pattern))
         return [policy for policy in unread if not is_invalid_pattern(policy.pattern)]
 
+    @cached_property
+    def slow_policies(self) -> Mapping[Policy, list[Destination]]:
+        """The targets for which each pattern takes too long. The model does not apply the policy to them."""
+        found = defaultdict(list)
+        for policy, names in self._selections.items():
+            for target in () if all(names.values()) else self.destinations:
+                if names.get(target.name) is False and self.get_type(target) in APPLY_TO.get(policy.apply_to, ()):
+                    found[policy].append(target)
+        return dict(found)
+
+    @cached_property
+    def _selections(self) -> Mapping[Policy, Mapping[str, bool]]:
+        names = dict.fromkeys(target.name for target in self.destinations)
+        return {policy: policy.select(names) for policy in self.list_objects(Policy)}
+
     @property
     def is_complete(self) -> bool:
-        return not self.has_unread_objects and not self.unreadable_policies
+        return not (self.has_unread_objects or self.unreadable_policies or self.slow_policies)
 
     def get_type(self, target: Destination) -> str:
         if isinstance(target, Exchange):
@@ -104,8 +137,9 @@ class Vhost:
         """The policies whose patterns match each name, with the highest priority first."""
         found: dict[str, list[Policy]] = {target.name: [] for target in self.destinations}
         for policy in sorted(self.list_objects(Policy), key=lambda policy: -policy.priority):
-            for name in policy.select(found):
-                found[name].append(policy)
+            for name, matches in self._selections[policy].items():
+                if matches:
+                    found[name].append(policy)
         return found
 
     def list_matching_policies(self, target: Destination, *, is_operator: bool = False) -> list[Policy]:
@@ -145,9 +179,20 @@ class Vhost:
         keys = ["message-ttl", "max-age"]
         if settings.get("delivery-limit", -1) >= 0:
             keys.append("delivery-limit")
-        if settings.get("overflow", "drop-head") == "drop-head":
-            keys += ["max-length", "max-length-bytes"]
+        overflow = self.get_overflow(queue)
+        if overflow == "drop-head" or (overflow == "reject-publish-dlx" and "dead-letter-exchange" in settings):
+            keys += LENGTHS
         return {key: settings[key] for key in keys if key in settings}
+
+    def get_overflow(self, queue: Queue) -> str:
+        """Returns what the queue does when it is full. A quorum queue does not support ``reject-publish-dlx``."""
+        overflow = str(self.settings[queue].get("overflow", "drop-head"))
+        return "drop-head" if overflow == "reject-publish-dlx" and self.get_type(queue) == QUORUM else overflow
+
+    def confirms_dead_letters(self, queue: Queue) -> bool:
+        """Returns whether the queue keeps a dead letter until its targets have accepted it."""
+        is_requested = self.settings[queue].get("dead-letter-strategy") == "at-least-once"
+        return is_requested and self.get_overflow(queue) == "reject-publish"
 
     def find_source(self, target: Destination, key: str) -> Declared | None:
         """Returns the object that gives a setting its effective value, or None for a default."""

@@ -11,7 +11,7 @@ from eco2._routing.series import PERMIT_KEYS, Series, to_series
 from eco2._routing.settings import CLASSIC
 from eco2._routing.traffic import Traffic
 from eco2._routing.versions import image_version
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 
 from ..resources import Resource, Stack, as_mapping, as_sequence, known_or_none
 from ..workloads import CLUSTER
@@ -27,7 +27,7 @@ _CONTAINERS = "spec.override.statefulSet.spec.template.spec.containers"
 
 
 @dataclass(frozen=True, eq=False)
-class Topology:
+class DeclaredVhost:
     """What a stack declares in one vhost."""
 
     location: Location
@@ -42,8 +42,8 @@ class Topology:
         return [read_object(resource) for resource in self.resources]
 
     @cached_property
-    def vhost(self) -> Vhost:
-        return Vhost(
+    def vhost(self) -> VhostModel:
+        return VhostModel(
             objects=list(filter(None, self._objects)),
             default_queue_type=self._find_default_queue_type(),
             plugins=list_plugins(self.broker) if self.broker else None,
@@ -51,6 +51,7 @@ class Topology:
             permits=self._read_permits(),
             external=self._list_implied_names() if self._is_owned() else ["*"],
             existing={name for resource in self.resources for name in _list_existing_exchanges(resource)},
+            shovel_sources=self._list_shovel_sources(),
             has_unread_objects=bool(self.unread) or self.may_have_more,
         )
 
@@ -112,6 +113,10 @@ class Topology:
                 names += [f"{first_text(resource.get(path))}*" for path in ("metadata.name", "spec.name")]
         return list(filter(None, names))
 
+    def _list_shovel_sources(self) -> set[str]:
+        shovels = (resource for resource in self.resources if resource.kind == "Shovel")
+        return {name for shovel in shovels if (name := first_text(shovel.get("spec.srcExchange")))}
+
     def _find_default_queue_type(self) -> str | None:
         own = first_text(self.declaration.get("spec.defaultQueueType")) if self.declaration else ""
         if own != "":
@@ -150,7 +155,7 @@ def locate_broker(broker: Resource) -> tuple[str | None, str | None]:
 
 
 @lru_cache(maxsize=8)
-def read_topologies(stack: Stack) -> Mapping[Location, Topology]:
+def read_topologies(stack: Stack) -> Mapping[Location, DeclaredVhost]:
     """Returns the stack's vhosts. All rules share the result."""
     groups = defaultdict(list)
     for resource in (*stack.resources_of_kind(*DEFAULTS), *list_provider_resources(stack)):
@@ -161,7 +166,7 @@ def read_topologies(stack: Stack) -> Mapping[Location, Topology]:
     unknown = [location for location in groups if None in location]
     has_patches = bool(stack.find_patches(*DEFAULTS))
     return {
-        location: Topology(
+        location: DeclaredVhost(
             location,
             resources,
             broker=None if None in location[:2] else brokers.get(location[:2]),

@@ -6,15 +6,16 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from unicodedata import normalize
 
-from eco2._cli.check.report import Results, Scope
-from eco2._routing.json_file import Entry, check_values
+from eco2._cli.check.object_names import find_invalid_names, separate_repeated
+from eco2._cli.check.results import Results, Scope
+from eco2._routing.json_file import Entry, check_values, convert_numbers
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
-from eco2._routing.vhost import Vhost
+from eco2._routing.vhost import VhostModel
 from policies._topology.checks import find_problems
 from policies._topology.specs import DEFAULTS
-from policies._topology.vhosts import Topology, read_topologies
+from policies._topology.vhosts import DeclaredVhost, read_topologies
 from policies.resources import Properties, Resource, Stack
 
 _GROUP = "rabbitmq.com"
@@ -40,13 +41,15 @@ def _check_kind(document: Entry) -> None:
         raise document.make_error("kind", f"is {kind!r}, but must be {intended}")
 
 
-def check_manifests(results: Results, manifests: Sequence[Entry], series: Series | None) -> None:
+def check_manifests(
+    results: Results, manifests: Sequence[Entry], series: Series | None, *, may_have_more: bool
+) -> None:
     namespace = _guess_namespace(manifests)
-    stack = Stack(tuple(_Manifest(entry, namespace) for entry in manifests))
+    resources, repeated = separate_repeated(_Manifest(entry, namespace) for entry in manifests)
+    results.problems += [*repeated, *find_invalid_names(resources)]
+    stack = Stack(tuple(resources))
     topologies = {
-        location: _FileTopology(
-            location, found.resources, found.broker, may_have_more=bool(results.errors), series=series
-        )
+        location: _FileTopology(location, found.resources, found.broker, may_have_more=may_have_more, series=series)
         for location, found in read_topologies(stack).items()
     }
     problems = defaultdict(list)
@@ -73,16 +76,18 @@ class _Manifest(Resource):
         token = f"kubernetes:{_GROUP}/v1beta1:{entry.get('kind', str)}"
         metadata = entry.get("metadata", dict, {})
         fields = entry.fields | {"metadata": metadata | {"namespace": metadata.get("namespace") or namespace}}
+        fields["spec"] = convert_numbers(fields.get("spec"))
         urn = f"urn:pulumi:check::check::{token}::{entry.position}{entry.place}"
-        super().__init__(token, "unnamed", urn, Properties(lambda: (fields, frozenset())))
+        name = str(metadata.get("name") or metadata.get("generateName") or "unnamed")
+        super().__init__(token, name, urn, Properties(lambda: (fields, frozenset())))
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
-class _FileTopology(Topology):
+class _FileTopology(DeclaredVhost):
     series: Series | None
     """Overrides the series in the broker's image."""
 
     @cached_property
-    def vhost(self) -> Vhost:
+    def vhost(self) -> VhostModel:
         declared = super().vhost
         return replace(declared, series=self.series or declared.series or NEWEST.series)

@@ -1,22 +1,27 @@
 """The topology objects in the stack's state."""
 
+import asyncio
 import re
 from collections import defaultdict
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
 
 import grpc
-import pulumi
 
-from .._program import has_engine
-from .._state import decode_outputs, read_state
+from .._errors import hide_secrets, warn_once
+from .._program import current_program, has_engine
+from .._state import decode_outputs, export_resources, read_state
 from ..kubernetes._api import ClusterReadError
 from ..kubernetes._live import LiveCluster, Object
 from ..kubernetes._ownership import Declared, get_annotation
 from ..kubernetes._shared import SHARED
 from ._identity import TYPES, Identity, identify
 
+GUIDE = "See docs/reference/components/vhost.md#sharing-and-moving-objects."
 RELEASED = ".released"
-"""Ends the name of a retained resource that the next update drops. A program cannot read options from the state."""
+"""Ends the name of a retained resource that the next update drops."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -77,19 +82,38 @@ class DeployedTopology:
             if found.is_from_vhost:
                 self.by_address[found.declared.address].append(found)
 
+    async def read_options(self, found: DeployedObject) -> Mapping[str, Any]:
+        """Returns the resource as an export has it. It is empty if the export fails, or is from another backend."""
+        record: Mapping[str, Any] = (await self._export).get(found.urn, {})
+        return record if record.get("outputs", {}).get("metadata", {}).get("uid") == found.uid else {}
+
+    @cached_property
+    def _export(self) -> asyncio.Future[dict[str, Any]]:
+        return asyncio.ensure_future(export_resources())
+
+    def may_contain(self, found: DeployedObject) -> bool:
+        return bool(self.error) or any(other.urn == found.urn for other in self.by_identity[found.identity])
+
     def are_same_object(self, first: DeployedObject, second: DeployedObject) -> bool:
         """Compares two objects with one address, which could be on different clusters."""
         return first.uid == second.uid if first.uid else len(self.providers) == 1
 
     async def is_on_cluster(self, found: DeployedObject, cluster: LiveCluster | None) -> bool:
-        """The state does not tell a program which provider a resource has."""
+        """Warns and returns False if it cannot tell. The engine does not tell a program a resource's provider."""
         if not found.uid and len(self.providers) == 1:
             return True
+        reason = "the cluster is not known yet"
         try:
             if found.uid and cluster:
-                return (await found.declared.fetch_live_metadata(cluster) or {}).get("uid") == found.uid
-            reason = "the cluster is not known yet"
+                live = await found.declared.fetch_live_metadata(cluster)
+                if not live or live["uid"] in (other.uid for other in self.by_identity[found.identity]):
+                    return bool(live and live["uid"] == found.uid)
+                reason = "the cluster's object of that name has another UID"
         except ClusterReadError as error:
             reason = str(error)
-        pulumi.log.warn(f"Cannot tell which cluster {found.declared} is on: {reason}. Check that it is not deleted.")
+        message = (
+            f"Cannot tell which cluster {found.declared} is on: {reason}. Check that the update does not delete it, "
+            f"because a Vhost uses {found.identity}. {GUIDE}"
+        )
+        warn_once(hide_secrets(message, current_program().secrets))
         return False
