@@ -1,5 +1,6 @@
 """The result of a check, and its printed form."""
 
+import re
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -7,6 +8,9 @@ from enum import StrEnum
 
 from eco2._base.console import replace_control_characters
 from eco2._project.stack_file import qualify_setting_key
+
+_MAX_QUOTE_LENGTH = 400
+_LOGIN = re.compile(r"(?<=://)[^/\s]+@")
 
 
 class Severity(StrEnum):
@@ -52,3 +56,9 @@ def failed_finding(subject: str, text: str, settings: Mapping[str, str] | None =
 def set_command(stack: str, key: str, value: str) -> str:
     word = shlex.quote(value) if value else '""'
     return f"pulumi config set --stack {shlex.quote(stack)} {qualify_setting_key(key)} {word}"
+
+
+def quote_message(text: str) -> str:
+    """Formats text from the cluster to end a sentence. It truncates the text and removes credentials from URLs."""
+    cleaned = _LOGIN.sub("...@", " ".join(text.split())).rstrip(".")
+    return f"{cleaned}." if len(cleaned) <= _MAX_QUOTE_LENGTH else f"{cleaned[:_MAX_QUOTE_LENGTH]}..."

@@ -9,8 +9,8 @@ from eco2._base.console import say_to_stderr
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, read_environment
 from eco2._base.subprocesses import ProgramError
-from eco2._cli.setup.asking import Prompter, has_terminal
-from eco2._cli.setup.command import ask_passphrase_once
+from eco2._cli.asking import Prompter, has_terminal
+from eco2._cli.passphrase import ask_passphrase_once
 from eco2._cli.stack import Stack, load_stack
 from eco2._engine.pulumi import ENGINE_VARIABLES
 

@@ -128,3 +128,11 @@ def labels_of(obj: Object) -> dict[str, str]:
 def is_true(obj: Object, condition: str) -> bool:
     conditions = (obj.get("status") or {}).get("conditions") or ()
     return any(entry["type"] == condition and entry["status"] == "True" for entry in conditions)
+
+
+def namespaced_name(obj: Object) -> str:
+    return f"{namespace_of(obj)}/{name_of(obj)}"
+
+
+def is_ready(obj: Object) -> bool:
+    return is_true(obj, "Ready")

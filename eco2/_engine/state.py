@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from eco2._engine.markers import SPECIAL
 from eco2._engine.pulumi import Pulumi
 
 Resource = Mapping[str, Any]
@@ -12,8 +13,6 @@ Resource = Mapping[str, Any]
 
 DEPLOYMENT = "kubernetes:apps/v1:Deployment"
 JOB = "kubernetes:batch/v1:Job"
-_SPECIAL = "4dabf18193072939515e22adb298388d"
-"""The key with which Pulumi's state marks a special value, such as a secret."""
 
 
 @dataclass(frozen=True)
@@ -42,7 +41,7 @@ class State:
 
 
 def is_secret(value: object) -> bool:
-    return isinstance(value, Mapping) and _SPECIAL in value
+    return isinstance(value, Mapping) and SPECIAL in value
 
 
 def metadata_of(resource: Resource) -> Mapping[str, Any]:

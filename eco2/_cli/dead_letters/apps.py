@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from eco2._base.errors import CliError
 from eco2._cli.dead_letters.options import CELERY_OPTIONS, ECO2_OPTIONS, format_option, select_options
-from eco2._cli.doctor.brokers import CONSUMES
+from eco2._cli.workloads import CONSUMES
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from infra.library.celery._checks import LAUNCHER_FOLDER
 

@@ -9,10 +9,9 @@ from eco2._cli.dead_letters.apps import list_workers, run_in_app
 from eco2._cli.dead_letters.options import check_options
 from eco2._cli.dead_letters.vhost_actions import run_in_vhost
 from eco2._cli.dead_letters.vhosts import choose_vhost, list_vhosts
-from eco2._cli.doctor.snapshot import namespaced_name
 from eco2._cli.stack import Stack
 from eco2._cli.target import format_command, open_stack
-from eco2._engine.kubectl import ClusterClient, Object
+from eco2._engine.kubectl import ClusterClient, Object, namespaced_name
 
 
 def run_action(checkout: Checkout, arguments: Namespace) -> int:

@@ -9,9 +9,8 @@ from dataclasses import dataclass
 from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod, belongs_to_broker, find_referenced_broker
 from eco2._cli.dead_letters.session import Session, open_session
-from eco2._cli.doctor.port_forward import forward_pod_port
-from eco2._cli.doctor.snapshot import is_ready
-from eco2._engine.kubectl import ClusterClient, Object
+from eco2._cli.port_forward import forward_pod_port
+from eco2._engine.kubectl import ClusterClient, Object, is_ready
 from infra.library.rabbitmq._dead_letters import dead_letter_queue
 from infra.library.rabbitmq._queue_defaults import inbound_exchange
 from infra.library.rabbitmq.cluster import AMQP_PORT, AMQPS_PORT

@@ -5,12 +5,22 @@ from http import HTTPStatus
 
 import httpx
 
-from eco2._cli.doctor.port_forward import forward_port
-from eco2._cli.doctor.remedies import describe_command, quote_message, update_command
-from eco2._cli.doctor.snapshot import ClusterSnapshot, is_ready, namespaced_name
-from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.doctor.remedies import describe_command, update_command
+from eco2._cli.doctor.snapshot import ClusterSnapshot
+from eco2._cli.findings import Finding, failed_finding, ok_finding, quote_message, warning_finding
+from eco2._cli.port_forward import forward_port
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_true, labels_of, name_of, namespace_of
+from eco2._engine.kubectl import (
+    ClusterClient,
+    ClusterError,
+    Object,
+    is_ready,
+    is_true,
+    labels_of,
+    name_of,
+    namespace_of,
+    namespaced_name,
+)
 from infra.library.celery._pods import WEB_ADDRESS
 
 _ANSWER_SECONDS = 20

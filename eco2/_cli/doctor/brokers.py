@@ -8,16 +8,8 @@ from dataclasses import dataclass
 
 from eco2._cli.broker_pod import BrokerPod, belongs_to_broker, find_referenced_broker
 from eco2._cli.doctor.broker_support import check_support
-from eco2._cli.doctor.remedies import describe_command, quote_message, update_command
-from eco2._cli.doctor.snapshot import (
-    GRACE_SECONDS,
-    TOPOLOGY,
-    ClusterSnapshot,
-    find_condition,
-    is_ready,
-    join_names,
-    namespaced_name,
-)
+from eco2._cli.doctor.remedies import describe_command, update_command
+from eco2._cli.doctor.snapshot import GRACE_SECONDS, TOPOLOGY, ClusterSnapshot, find_condition, join_names
 from eco2._cli.doctor.topology import OPERATOR, TopologyChecker
 from eco2._cli.doctor.vhosts import (
     check_vhost,
@@ -25,13 +17,11 @@ from eco2._cli.doctor.vhosts import (
     get_queue_counter,
     select_vhost_objects,
 )
-from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.findings import Finding, failed_finding, ok_finding, quote_message, warning_finding
 from eco2._cli.stack import CELERY_APP, Stack
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
+from eco2._cli.workloads import CONSUMES
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from infra.library.kubernetes._shared import SHARED
-
-CONSUMES = "eco2.dev/consumes"
-"""The annotation that lists the queues a Deployment consumes."""
 
 _DEAD, _ARCHIVED = "dlq.", "archive."
 """Name prefixes of the queues that have no permanent consumer."""

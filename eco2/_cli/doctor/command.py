@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from eco2._base.console import say
-from eco2._cli.checks import CONTEXT, check_all
 from eco2._cli.doctor import apps, deployed, snapshot, trial
 from eco2._cli.doctor.operators import check_operators
 from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
-from eco2._cli.images.checks import merge_warnings
+from eco2._cli.preflight.checks import CONTEXT, check_all
+from eco2._cli.preflight.images import merge_warnings
 from eco2._cli.stack import Stack, load_stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
 

@@ -4,19 +4,13 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from eco2._cli.doctor import pods
-from eco2._cli.doctor.brokers import CONSUMES, BrokerChecker, is_scaled_to_zero
-from eco2._cli.doctor.remedies import describe_command, quote_message, update_command
-from eco2._cli.doctor.snapshot import (
-    GRACE_SECONDS,
-    ClusterSnapshot,
-    find_condition,
-    is_ready,
-    join_names,
-    namespaced_name,
-)
-from eco2._cli.findings import Finding, Severity, failed_finding, ok_finding, warning_finding
+from eco2._cli.doctor.brokers import BrokerChecker, is_scaled_to_zero
+from eco2._cli.doctor.remedies import describe_command, update_command
+from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, find_condition, join_names
+from eco2._cli.findings import Finding, Severity, failed_finding, ok_finding, quote_message, warning_finding
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, Object, name_of, namespace_of
+from eco2._cli.workloads import CONSUMES
+from eco2._engine.kubectl import ClusterClient, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._engine.watcher import find_extension_error
 
 _START_SECONDS = 120

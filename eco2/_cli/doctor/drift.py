@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import NamedTuple
 
-from eco2._cli.doctor.snapshot import join_names, namespaced_name
+from eco2._cli.doctor.snapshot import join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
-from eco2._engine.kubectl import Object, namespace_of
+from eco2._engine.kubectl import Object, namespace_of, namespaced_name
 from eco2._routing.definitions_file import DefinitionsFile, VhostContents
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Declared, Policy, Queue, compile_pattern

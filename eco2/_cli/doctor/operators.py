@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 
-from eco2._cli.doctor.snapshot import ClusterSnapshot, join_names, namespaced_name
+from eco2._cli.doctor.snapshot import ClusterSnapshot, join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
-from eco2._cli.subjects.operators import find_cloudnative_pg_version, find_deployment
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object
+from eco2._cli.preflight.operators import find_cloudnative_pg_version, find_deployment
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, namespaced_name
 from infra.library.postgres._versions import describe_failover_risk
 
 _OPERATORS = {

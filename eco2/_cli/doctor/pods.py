@@ -10,15 +10,15 @@ from eco2._cli.doctor.remedies import (
     describe_command,
     extract_log_message,
     image_setting,
-    quote_message,
     resources_setting,
     update_command,
     workload_setting,
 )
-from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, is_ready, join_names
-from eco2._cli.findings import Finding, failed_finding, warning_finding
+from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, join_names
+from eco2._cli.findings import Finding, failed_finding, quote_message, warning_finding
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
+from eco2._cli.workloads import find_owning_workload
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, labels_of, name_of, namespace_of
 from infra.library.kubernetes._pod_failures import Cause, Problem, container_statuses, diagnose_pod, last_termination
 from infra.library.kubernetes._rollout_status import format_delete_command, is_starting_up, list_blocking_pods
 
@@ -48,12 +48,6 @@ def find_unready_pods(snapshot: ClusterSnapshot) -> list[Object]:
         return pod["status"]["phase"] not in ("Succeeded", "Failed")
 
     return [pod for pod in snapshot.objects_of_kind("Pod") if is_due(pod) and not is_ready(pod)]
-
-
-def find_owning_workload(pod: Object) -> str:
-    """Returns NAMESPACE/NAME of the pod's Deployment or other owner, or of the pod itself if it has no owner."""
-    owner = next(iter(pod["metadata"].get("ownerReferences") or ()), pod["metadata"])
-    return f"{namespace_of(pod)}/{owner['name']}".removesuffix(f"-{labels_of(pod).get('pod-template-hash')}")
 
 
 def belongs_to_deployment(pod: Object) -> bool:

@@ -1,4 +1,4 @@
-"""Builds the settings and commands that doctor suggests, and formats quotes from the cluster."""
+"""Builds the settings and commands that doctor suggests, and extracts messages from logs."""
 
 import json
 import re
@@ -9,9 +9,6 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object, name_of, namespace_of
 from eco2._project.stack_file import qualify_setting_key
 from infra.config.keys import defaults
-
-_MAX_QUOTE_LENGTH = 400
-_LOGIN = re.compile(r"(?<=://)[^/\s]+@")
 
 _COMPONENTS = {
     "scan-api": "api",
@@ -53,12 +50,6 @@ def image_setting(stack: Stack, image: str) -> str:
     """Returns the full key of the setting that names this image, or ""."""
     keys = (stack.image_key, "appImage", *(key for key in defaults() if key.endswith("Image")))
     return next((qualify_setting_key(key) for key in keys if key and image and stack.get(key) == image), "")
-
-
-def quote_message(text: str) -> str:
-    """Formats text from the cluster to end a sentence. It truncates the text and removes credentials from URLs."""
-    cleaned = _LOGIN.sub("...@", " ".join(text.split())).rstrip(".")
-    return f"{cleaned}." if len(cleaned) <= _MAX_QUOTE_LENGTH else f"{cleaned[:_MAX_QUOTE_LENGTH]}..."
 
 
 def extract_log_message(line: str) -> str:

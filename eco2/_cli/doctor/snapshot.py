@@ -7,7 +7,13 @@ from datetime import UTC, datetime
 from functools import partial
 
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
+from eco2._engine.kubectl import (
+    ClusterClient,
+    Object,
+    labels_of,
+    namespace_of,
+    namespaced_name,
+)
 from eco2._engine.watcher import DATABASES
 from infra.library.kubernetes.labels import PART_OF
 
@@ -91,17 +97,9 @@ def take_snapshot(stack: Stack, cluster: ClusterClient) -> ClusterSnapshot:
     return ClusterSnapshot(relevant, datetime.now(UTC))
 
 
-def namespaced_name(obj: Object) -> str:
-    return f"{namespace_of(obj)}/{name_of(obj)}"
-
-
 def find_condition(obj: Object, name: str) -> Object:
     """Returns the object's condition with this name, or an empty dict."""
     return next((entry for entry in (obj.get("status") or {}).get("conditions") or () if entry["type"] == name), {})
-
-
-def is_ready(obj: Object) -> bool:
-    return is_true(obj, "Ready")
 
 
 def join_names(names: Iterable[str], limit: int = 4) -> str:

@@ -9,17 +9,11 @@ from functools import cached_property
 from eco2._cli.broker_pod import BrokerPod, find_referenced_broker
 from eco2._cli.doctor.drift import Difference, describe_differences, find_differences
 from eco2._cli.doctor.remedies import describe_command
-from eco2._cli.doctor.snapshot import (
-    GRACE_SECONDS,
-    TOPOLOGY,
-    ClusterSnapshot,
-    is_ready,
-    namespaced_name,
-)
+from eco2._cli.doctor.snapshot import GRACE_SECONDS, TOPOLOGY, ClusterSnapshot
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.preflight.operators import find_deployment
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.operators import find_deployment
-from eco2._engine.kubectl import ClusterError, Object, name_of, namespace_of
+from eco2._engine.kubectl import ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._routing.files import InputError
 from infra.library.kubernetes._broker_refusals import explain_refusal
 

@@ -14,9 +14,9 @@ import httpx
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.doctor.port_forward import forward_port
-from eco2._cli.doctor.remedies import quote_message, update_command
-from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.doctor.remedies import update_command
+from eco2._cli.findings import Finding, failed_finding, ok_finding, quote_message, warning_finding
+from eco2._cli.port_forward import forward_port
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object
 

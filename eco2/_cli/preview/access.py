@@ -6,8 +6,8 @@ from eco2._cli.preview import grants
 from eco2._cli.preview.differences import Difference, diff_values, get_value_at_path
 from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report
-from eco2._cli.render.plan import SECRET
 from eco2._engine.events import Step
+from eco2._engine.markers import SECRET
 
 _GRANTING_KINDS = Names(
     routes="gateway.networking.k8s.io/* networking.istio.io/* traefik.io/* */Ingress *:Listener* *FunctionUrl*",

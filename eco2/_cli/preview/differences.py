@@ -10,8 +10,8 @@ from typing import Any
 
 from eco2._cli.preview.injected.eco2_offline.protocol import ARCHIVE, ASSET, MANIFESTS
 from eco2._cli.preview.redaction import HIDDEN, redact
-from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
 from eco2._engine.events import Step
+from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
 
 _VALUE_CHARACTERS = 200
 _CONTEXT_CHARACTERS = 20

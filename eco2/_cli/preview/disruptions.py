@@ -7,8 +7,8 @@ from eco2._cli.preview import mounts, pods
 from eco2._cli.preview.differences import get_value_at_path
 from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report, Section
-from eco2._cli.render.plan import SECRET, UNKNOWN
 from eco2._engine.events import Json, Step
+from eco2._engine.markers import SECRET, UNKNOWN
 
 _REPLICA_PATHS = ("spec.replicas", "spec.instances", "spec.maxReplicaCount")
 _STORE_IMAGES = Names(

@@ -8,8 +8,8 @@ from eco2._cli.preview.broker_objects import find_needed_removals
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
-from eco2._cli.render.plan import SECRET, UNKNOWN
 from eco2._engine.events import Events, Step, is_default_provider
+from eco2._engine.markers import SECRET, UNKNOWN
 from infra.library._data import holds_data
 
 _JOB = "batch/Job"

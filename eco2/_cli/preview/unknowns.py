@@ -5,8 +5,8 @@ from pathlib import Path
 from eco2._cli.preview.injected.eco2_offline.protocol import Journal
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.sides import Side, has_changed
-from eco2._cli.render.plan import UNKNOWN
 from eco2._engine.events import Events
+from eco2._engine.markers import UNKNOWN
 from eco2._project.stack_file import read_stack_file
 
 ALTERNATIVE = "compare with the deployed stack, as docs/how-to/ci-and-gitops.md#compare-with-the-deployed-stack shows"

@@ -3,13 +3,13 @@
 from collections.abc import Sequence
 
 from eco2._base.errors import CliError
-from eco2._cli.checks import stack_architectures
 from eco2._cli.findings import Severity
 from eco2._cli.images import building
-from eco2._cli.images.checks import check_one_image
+from eco2._cli.preflight.checks import stack_architectures
+from eco2._cli.preflight.images import check_one_image
+from eco2._cli.preflight.tools import check_context
 from eco2._cli.release.releases import find_current_release, images_of
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.tools import check_context
 from eco2._cli.target import format_command
 from eco2._engine.history import Update
 from eco2._project.project import IMAGE

@@ -12,11 +12,19 @@ from queue import Empty, Queue
 
 from eco2._base.console import replace_control_characters, say
 from eco2._base.parallel import run_in_parallel
-from eco2._cli.doctor.pods import find_owning_workload
-from eco2._cli.doctor.snapshot import namespaced_name
 from eco2._cli.release.processes import read_workloads, select_processes
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, Unreachable, labels_of, name_of, namespace_of
+from eco2._cli.workloads import find_owning_workload
+from eco2._engine.kubectl import (
+    ClusterClient,
+    ClusterError,
+    Object,
+    Unreachable,
+    labels_of,
+    name_of,
+    namespace_of,
+    namespaced_name,
+)
 from infra.library.kubernetes._pod_failures import container_statuses
 from infra.library.kubernetes.labels import PART_OF
 

@@ -12,13 +12,12 @@ from contextlib import contextmanager, suppress
 
 from eco2._base.errors import CliError
 from eco2._base.processes import run_in_terminal
-from eco2._cli.doctor.brokers import CONSUMES
-from eco2._cli.doctor.snapshot import is_ready, namespaced_name
 from eco2._cli.release import one_off_job
 from eco2._cli.release.processes import app_of, read_workloads, select_processes
 from eco2._cli.stack import Stack
 from eco2._cli.target import format_command
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
+from eco2._cli.workloads import CONSUMES
+from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._engine.watcher import read_scale_ups
 from infra.library.celery._network import one_off_name
 from infra.library.kubernetes import _pod_failures as failures

@@ -8,12 +8,12 @@ from contextlib import suppress
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
-from eco2._cli.doctor.brokers import CONSUMES
 from eco2._cli.release import live_images, releases, rollouts, steps
 from eco2._cli.release.images import list_image_keys, require_app_image_key
 from eco2._cli.release.live_images import LiveObject
 from eco2._cli.stack import Stack
 from eco2._cli.target import format_command
+from eco2._cli.workloads import CONSUMES
 from eco2._engine import history
 from eco2._engine.events import format_urn
 from eco2._engine.jobs import is_own_job, stop_job

@@ -10,9 +10,9 @@ from tempfile import TemporaryDirectory
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.setup.asking import ask_on_terminal, has_terminal
-from eco2._cli.setup.plan import write_stack_settings
+from eco2._cli.asking import ask_on_terminal, has_terminal
 from eco2._cli.stack import Stack
+from eco2._cli.stack_settings import write_stack_settings
 from eco2._cli.target import open_stack
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.recovery import recover, with_adoption

@@ -7,14 +7,14 @@ An issuer alone never adds a load balancer, because the stack's owner may have p
 import shlex
 
 from eco2._base.errors import CliError
+from eco2._cli.preflight import access
+from eco2._cli.preflight.access import CLUSTER_IP, LOAD_BALANCER, SERVICE_TYPE
+from eco2._cli.preflight.eks import has_chosen_scheme
+from eco2._cli.preflight.platforms import is_eks
+from eco2._cli.preflight.settings import is_production
 from eco2._cli.setup.options import LATER, NONE
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from eco2._cli.subjects import access
-from eco2._cli.subjects.access import CLUSTER_IP, LOAD_BALANCER, SERVICE_TYPE
-from eco2._cli.subjects.eks import has_chosen_scheme
-from eco2._cli.subjects.platforms import is_eks
-from eco2._cli.subjects.settings import is_production
 from eco2._engine.kubectl import ClusterClient
 from infra.config.network import _is_private, cidrs
 from infra.library.checks import SettingsError

@@ -3,9 +3,9 @@
 import re
 
 from eco2._base.paths import Checkout
-from eco2._cli.checks import stack_architectures
 from eco2._cli.findings import Finding, Severity, set_command, warning_finding
-from eco2._cli.images.checks import BROKER_IMAGE, check_one_image, required_image_keys
+from eco2._cli.preflight.checks import stack_architectures
+from eco2._cli.preflight.images import BROKER_IMAGE, check_one_image, required_image_keys
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of

@@ -1,7 +1,5 @@
 """Runs `eco2 setup`, which adapts a stack's settings to the cluster so that `pulumi up` works."""
 
-import json
-import os
 import shlex
 import sys
 from collections.abc import Mapping, Sequence
@@ -9,35 +7,29 @@ from pathlib import Path
 
 from eco2._base.console import replace_control_characters, say, say_to_stderr
 from eco2._base.errors import CliError
-from eco2._base.subprocesses import call_program
-from eco2._cli import checks
+from eco2._cli.asking import Prompter
 from eco2._cli.findings import Finding, Severity
 from eco2._cli.images import building
 from eco2._cli.images.building import ImageBuild, LocalBuild
-from eco2._cli.images.checks import merge_warnings
 from eco2._cli.images.local import detect_local_cluster
+from eco2._cli.passphrase import ask_passphrase_once
+from eco2._cli.preflight import checks
+from eco2._cli.preflight.images import merge_warnings
+from eco2._cli.preflight.tools import check_context
 from eco2._cli.setup.access import describe_private_api, plan_access
-from eco2._cli.setup.asking import Prompter
 from eco2._cli.setup.broker import plan_broker_image
 from eco2._cli.setup.options import ARCHITECTURES, SetupOptions
-from eco2._cli.setup.plan import SetupPlan, write_stack_settings
+from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.setup.policy_file import PolicyFile
 from eco2._cli.setup.questions import Questions, plan_option_settings
 from eco2._cli.setup.releases import choose_operator_releases
 from eco2._cli.stack import Stack, load_stack
-from eco2._cli.subjects.tools import check_context
+from eco2._cli.stack_settings import write_stack_settings
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.build_context import warn_of_private_files
-from eco2._project.stack_file import qualify_setting_key, read_stack_file
+from eco2._project.stack_file import qualify_setting_key
 from infra.library.checks import SettingsError
 
-_PASSPHRASE = "PULUMI_CONFIG_PASSPHRASE"
-_PASSPHRASE_HELP = (
-    "\nPulumi encrypts the stack's secrets with a passphrase, which you choose when you create the stack. Keep it: the "
-    "secrets cannot be read without it.\n"
-    f"eco2 and Pulumi ask for it each time, unless you set {_PASSPHRASE}, or put it into a file and set "
-    f"{_PASSPHRASE}_FILE to that file's path."
-)
 _ESC_WARNING = (
     "warning: setup does not read a KUBECONFIG that the stack's ESC environment sets, but `pulumi up` does. If it sets "
     "one, run setup as: pulumi env run ENVIRONMENT --interactive -- eco2 setup …"
@@ -209,26 +201,3 @@ def _apply_plan(
         image = build.run()
         write_stack_settings(stack, {build.key: image}, {}, environment)
         say(f"Set {build.key} to {image}.")
-
-
-def ask_passphrase_once(stack: Stack, prompter: Prompter, secrets_provider: str = "") -> dict[str, str]:
-    """Asks for the passphrase once, because otherwise every Pulumi command would ask for it."""
-    if _PASSPHRASE in os.environ or os.environ.get(f"{_PASSPHRASE}_FILE"):
-        return {}
-    content = read_stack_file(stack.file) if stack.file.is_file() else {}
-    provider = content.get("secretsprovider") or ("" if stack.exists else secrets_provider)
-    if provider not in ("", "default", "passphrase"):
-        return {}
-    is_new = "encryptionsalt" not in content
-    if is_new and provider != "passphrase" and _is_in_pulumi_cloud(stack):
-        return {}
-    say_to_stderr(_PASSPHRASE_HELP)
-    passphrase = prompter.ask_passphrase(is_new=is_new)
-    prompter.require_all_answers()
-    return {_PASSPHRASE: passphrase}
-
-
-def _is_in_pulumi_cloud(stack: Stack) -> bool:
-    """Returns whether the backend is Pulumi Cloud, which needs no passphrase. Others use schemes such as s3:."""
-    backend = json.loads(call_program("pulumi", "whoami", "--json", "--non-interactive", folder=stack.folder))
-    return str(backend.get("url", "")).startswith(("https://", "http://"))

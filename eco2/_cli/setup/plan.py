@@ -1,18 +1,15 @@
 """Collects the settings that setup will write, and protects those that it must not change."""
 
 import shlex
-import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
-from pathlib import Path
 
 from eco2._base.console import replace_control_characters
 from eco2._base.errors import CliError
 from eco2._cli.findings import Finding, set_command
 from eco2._cli.images.building import UNBUILT
-from eco2._cli.pin import typed
+from eco2._cli.preflight.access import SERVICE_TYPE, is_private
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.access import SERVICE_TYPE, is_private
 from eco2._project.stack_file import PASSWORDS, qualify_setting_key
 
 SHIPPED_AWS = {"aws:region": "ap-northeast-2", "eco2:awsClusterName": "eco2-prod"}
@@ -153,23 +150,3 @@ class SetupPlan:
                 yield replace_control_characters(f"  # {self._reasons[key]}")
             yield replace_control_characters(f"  {key}: " + (value or '""'))
         yield from (f"  {key}: [secret]" for key in self.secrets)
-
-
-def write_stack_settings(
-    stack: Stack, values: Mapping[str, str], secrets: Mapping[str, str], environment: Mapping[str, str]
-) -> None:
-    """Writes all values or none, by having Pulumi edit a copy of the stack's file. Raises ``ProgramError``."""
-    with tempfile.TemporaryDirectory() as folder:
-        copy = Path(folder, stack.file.name)
-        # Pulumi would add empty lines to the comments of a file with CRLF line endings.
-        text, encoding = typed(stack.file) if stack.file.is_file() else ("", "utf-8")
-        if text:
-            copy.write_bytes(text.replace("\r\n", "\n").encode())
-        pulumi = replace(stack.pulumi, file=copy).with_variables(environment)
-        for key, secret in secrets.items():
-            pulumi.run("config", "set", "--secret", key, stdin=secret)
-        if values:
-            pairs = (f"--plaintext={key}={value}" for key, value in values.items())
-            pulumi.run("config", "set-all", *pairs)
-        stack.file.parent.mkdir(parents=True, exist_ok=True)
-        stack.file.write_text(copy.read_text("utf-8"), encoding, newline="\r\n" if "\r\n" in text else "\n")

@@ -9,9 +9,9 @@ from typing import Any
 
 from eco2._base.errors import CliError
 from eco2._cli.images.registry import Reference
+from eco2._cli.preflight.nodes import creates_storage_class, find_application_nodes, may_add_nodes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.nodes import creates_storage_class, find_application_nodes, may_add_nodes
 from eco2._engine.kubectl import ClusterClient, ClusterError
 from infra.library.kubernetes.resources import amount
 

@@ -11,15 +11,15 @@ from urllib.parse import urlsplit
 
 from eco2._base.console import replace_control_characters, say
 from eco2._base.errors import CliError
+from eco2._cli.asking import Prompter, read_file_or_stdin
 from eco2._cli.images.registry import Reference
+from eco2._cli.preflight.access import is_private
+from eco2._cli.preflight.settings import can_use_aws_backups, is_production
 from eco2._cli.setup import options as flags
 from eco2._cli.setup.access import may_be_open, wants_load_balancer
-from eco2._cli.setup.asking import Prompter, read_file_or_stdin
 from eco2._cli.setup.options import LATER, NONE, SetupOptions
 from eco2._cli.setup.plan import SetupPlan, is_copy_of_prod
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.access import is_private
-from eco2._cli.subjects.settings import can_use_aws_backups, is_production
 from eco2._project.stack_file import (
     BACKUP_SECRETS,
     MODEL_KEY,

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from eco2._cli.findings import Finding, warning_finding
 from eco2._cli.manifests import required_manifests
+from eco2._cli.preflight.operators import DEFINITIONS
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.operators import DEFINITIONS
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import TOPOLOGY
 from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS

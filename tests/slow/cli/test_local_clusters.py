@@ -17,13 +17,13 @@ import pytest
 from eco2._base import subprocesses
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError
-from eco2._cli import checks
 from eco2._cli.doctor import command as doctor
 from eco2._cli.findings import Finding, Severity
 from eco2._cli.images import building
-from eco2._cli.images import checks as image_checks
 from eco2._cli.images.local import detect_local_cluster
 from eco2._cli.images.registry import Reference, RegistryError, RegistryImage
+from eco2._cli.preflight import checks
+from eco2._cli.preflight import images as image_checks
 from eco2._cli.release.images import build_images, pin_image
 from eco2._cli.stack import Stack
 from eco2._engine.history import Update

@@ -3,7 +3,7 @@
 import pytest
 
 from eco2._cli import program
-from eco2._cli.subjects.memory import estimate_memory
+from eco2._cli.preflight.memory import estimate_memory
 from policies.rules.capacity import GIB, OTHER, get_node_pool, steady_request, surge_request
 from policies.workloads import list_all_pods
 from tests.unit.cli.check_results import Stacks

@@ -8,11 +8,11 @@ import yaml
 
 from eco2._cli import manifests as checks
 from eco2._cli.pin import pin
+from eco2._cli.preflight.operators import DEFINITIONS
 from eco2._cli.setup.command import apply_fixes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR, choose_operator_releases
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.operators import DEFINITIONS
 from eco2._project.stack_file import CLUSTER, TOPOLOGY, read_stack_file
 from infra.config.keys import defaults
 from infra.library.kubernetes import manifests

@@ -12,16 +12,17 @@ import pytest
 import yaml
 
 from eco2._base.errors import CliError
+from eco2._cli import asking
 from eco2._cli.images import building
-from eco2._cli.images import checks as image_checks
 from eco2._cli.images.building import ImageBuild
 from eco2._cli.images.registry import RegistryImage
 from eco2._cli.main import parser
-from eco2._cli.setup import asking, questions
+from eco2._cli.preflight import images as image_checks
+from eco2._cli.preflight.platforms import AUTO_MODE_DRIVER
 from eco2._cli.setup import command as setup
+from eco2._cli.setup import questions
 from eco2._cli.setup.options import BACKUP_VARIABLES, SetupOptions
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.platforms import AUTO_MODE_DRIVER
 from tests.unit.cli import clusters
 
 DIGEST = f"sha256:{'a' * 64}"

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from eco2._base.errors import CliError
+from eco2._cli.preflight.access import check_access
+from eco2._cli.preflight.eks import check_eks
 from eco2._cli.setup.command import _connect_to_cluster, apply_fixes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.access import check_access
-from eco2._cli.subjects.eks import check_eks
 from tests.slow.cli.test_setup import OPT_OUT_FLAGS, PROD, User
 from tests.slow.cli.test_setup import user as user
 from tests.unit.cli import clusters

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from eco2._cli.images import checks as image_checks
 from eco2._cli.images.registry import NotFound, Reference
+from eco2._cli.preflight import images as image_checks
 from eco2._cli.setup import broker
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 
-from eco2._cli import checks
 from eco2._cli.findings import Finding, Severity
+from eco2._cli.preflight import checks
 from eco2._cli.setup.command import apply_fixes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack

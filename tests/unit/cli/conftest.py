@@ -8,8 +8,8 @@ import yaml
 
 from eco2._base.subprocesses import ProgramError
 from eco2._cli import stack as stacks
+from eco2._cli.preflight import eks, tools
 from eco2._cli.setup import command as setup
-from eco2._cli.subjects import eks, tools
 from eco2._engine import pulumi as engine
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks

@@ -6,8 +6,8 @@ import pytest
 
 from eco2._cli.findings import Severity, failed_finding
 from eco2._cli.manifests import check_manifests, required_manifest_keys
+from eco2._cli.preflight import network, settings, tools
 from eco2._cli.setup.plan import SHIPPED_AWS, SHIPPED_NODES
-from eco2._cli.subjects import network, settings, tools
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, data_nodes, k8s_object, node, state_resource

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from eco2._cli.findings import Severity
-from eco2._cli.subjects.dns import check_dns
+from eco2._cli.preflight.dns import check_dns
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node

@@ -6,7 +6,7 @@ import pytest
 
 from eco2._base.subprocesses import ProgramError
 from eco2._cli.findings import Severity
-from eco2._cli.subjects import backups, eks, nodes, platforms, settings, versions
+from eco2._cli.preflight import backups, eks, nodes, platforms, settings, versions
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node, storage_class

@@ -10,7 +10,7 @@ from tests.common.clients import ROOT
 
 PROGRAM = """
 import os, sys
-from eco2._cli.setup.asking import Prompter
+from eco2._cli.asking import Prompter
 os.login_tty(os.dup(0))
 asker = Prompter(has_terminal=sys.stdin.isatty())
 model = asker.ask_text("Model?", "--model", default="builtin")

@@ -12,9 +12,10 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.findings import Finding, Severity
-from eco2._cli.images import building, checks
-from eco2._cli.images.checks import check_images, required_image_keys
+from eco2._cli.images import building
 from eco2._cli.images.registry import Reference, fetch_image_info
+from eco2._cli.preflight import images as checks
+from eco2._cli.preflight.images import check_images, required_image_keys
 from eco2._cli.stack import Stack
 from eco2._project import project
 from tests.common.podman import podman_environment

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from eco2._cli.preview.report import Section
-from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
 from eco2._engine.events import Step
+from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
 from tests.unit.cli.preview.steps import pod, report_of, step
 
 DEPLOYMENT = "apps/v1:Deployment"

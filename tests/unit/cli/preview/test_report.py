@@ -11,7 +11,7 @@ from eco2._base.errors import CliError
 from eco2._cli.preview.comparison import summarize_preview
 from eco2._cli.preview.differences import diff_values
 from eco2._cli.preview.report import Section
-from eco2._cli.render.plan import SECRET, SPECIAL, UNKNOWN
+from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
 from tests.unit.cli.preview.steps import report_of, step
 
 POLICY = "networking.k8s.io/v1:NetworkPolicy"

@@ -9,8 +9,8 @@ import pytest
 from eco2._cli.preview import risks
 from eco2._cli.preview.report import Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
-from eco2._cli.render.plan import SECRET, SPECIAL
 from eco2._engine.events import Events, Message, Step
+from eco2._engine.markers import SECRET, SPECIAL
 from infra.library.rabbitmq.definitions import any_of
 from tests.unit.cli.preview.steps import pod, report_of, step
 

@@ -3,7 +3,8 @@ import json
 import pytest
 
 from eco2._base.errors import CliError
-from eco2._cli.render.plan import UNKNOWN, find_unknown_paths, parse_plan, read_preview_errors
+from eco2._cli.render.plan import find_unknown_paths, parse_plan, read_preview_errors
+from eco2._engine.markers import UNKNOWN
 from tests.unit.conftest import SECRET, SPECIAL
 
 PLANNED = {

@@ -1,13 +1,11 @@
-"""The checks that setup and doctor share."""
+"""Lists the preflight checks, and runs them."""
 
 from collections.abc import Callable, Iterable, Mapping
 
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
 from eco2._cli.images import building
-from eco2._cli.images.checks import check_images, check_localhost, list_running_images
 from eco2._cli.manifests import check_manifests
-from eco2._cli.stack import Stack
-from eco2._cli.subjects import (
+from eco2._cli.preflight import (
     autopilot,
     backups,
     dns,
@@ -20,7 +18,9 @@ from eco2._cli.subjects import (
     tools,
     versions,
 )
-from eco2._cli.subjects.tools import CONTEXT as CONTEXT
+from eco2._cli.preflight.images import check_images, check_localhost, list_running_images
+from eco2._cli.preflight.tools import CONTEXT as CONTEXT
+from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Forbidden
 from infra.library.checks import SettingsError
 

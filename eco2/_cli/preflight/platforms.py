@@ -1,6 +1,6 @@
 """Recognises managed Kubernetes services, and clusters that create nodes on demand."""
 
-from eco2._cli.subjects.tools import read_server_version
+from eco2._cli.preflight.tools import read_server_version
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of
 
 AUTO_MODE_DRIVER = "ebs.csi.eks.amazonaws.com"

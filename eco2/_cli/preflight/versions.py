@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from eco2._cli.findings import Finding, ok_finding, warning_finding
 from eco2._cli.manifests import find_operator_version, required_manifests
+from eco2._cli.preflight.tools import parse_major_minor, read_server_version
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.tools import parse_major_minor, read_server_version
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import POSTGRES
 

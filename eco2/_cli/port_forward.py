@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import IO
 
-from eco2._cli.doctor.remedies import quote_message
+from eco2._cli.findings import quote_message
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, name_of, namespace_of
 
 _SECONDS = 60

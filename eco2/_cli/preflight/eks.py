@@ -8,12 +8,12 @@ from typing import Any
 
 from eco2._base.subprocesses import ProgramError, call_program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.preflight.access import CLUSTER_IP, LOAD_BALANCER, SERVICE_TYPE
+from eco2._cli.preflight.network import AWS_CONTROLLER_NAME
+from eco2._cli.preflight.nodes import has_ebs_driver
+from eco2._cli.preflight.operators import find_deployment
+from eco2._cli.preflight.platforms import find_daemon_set, is_auto_mode, is_eks
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.access import CLUSTER_IP, LOAD_BALANCER, SERVICE_TYPE
-from eco2._cli.subjects.network import AWS_CONTROLLER_NAME
-from eco2._cli.subjects.nodes import has_ebs_driver
-from eco2._cli.subjects.operators import find_deployment
-from eco2._cli.subjects.platforms import find_daemon_set, is_auto_mode, is_eks
 from eco2._engine.kubectl import ClusterClient, Object
 from infra.config.aws import ZONES
 from infra.config.services import _AWS_ANNOTATION

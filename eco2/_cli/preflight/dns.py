@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network
 
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.preflight import network
+from eco2._cli.preflight.platforms import SYSTEM, is_auto_mode, is_gke
 from eco2._cli.stack import Stack
-from eco2._cli.subjects import network
-from eco2._cli.subjects.platforms import SYSTEM, is_auto_mode, is_gke
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_true, labels_of, name_of, namespace_of
 from infra.config.network import labelled_pods
 from infra.library.kubernetes.flows import DNS_PORT

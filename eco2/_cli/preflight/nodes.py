@@ -3,8 +3,7 @@
 from collections.abc import Iterator
 
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
-from eco2._cli.stack import Stack
-from eco2._cli.subjects.platforms import (
+from eco2._cli.preflight.platforms import (
     AUTO_MODE_DRIVER,
     has_driver,
     has_node_autoscaler,
@@ -12,6 +11,7 @@ from eco2._cli.subjects.platforms import (
     is_auto_mode,
     open_node_pools,
 )
+from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of
 from infra.library.kubernetes.placement import DOMAIN
 

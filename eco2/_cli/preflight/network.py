@@ -6,9 +6,9 @@ from urllib.parse import urlsplit
 
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.manifests import required_manifest_keys
+from eco2._cli.preflight.operators import find_deployment
+from eco2._cli.preflight.platforms import SYSTEM, find_daemon_set, is_auto_mode, is_eks, is_gke
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.operators import find_deployment
-from eco2._cli.subjects.platforms import SYSTEM, find_daemon_set, is_auto_mode, is_eks, is_gke
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from eco2._project.stack_file import POSTGRES
 from infra.config.network import SERVICE_HOST, cidrs, port_numbers

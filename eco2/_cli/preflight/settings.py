@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, set_command, warning_finding
+from eco2._cli.preflight.access import check_access, is_private
+from eco2._cli.preflight.nodes import REPLICAS_OF_STORES, find_application_nodes
+from eco2._cli.preflight.platforms import has_node_autoscaler, is_autopilot
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.access import check_access, is_private
-from eco2._cli.subjects.nodes import REPLICAS_OF_STORES, find_application_nodes
-from eco2._cli.subjects.platforms import has_node_autoscaler, is_autopilot
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import BACKUP_SECRETS, MODEL_KEY, PASSWORDS, RECEIVERS
 from infra.config.settings import misspelt

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 from eco2._base.subprocesses import ProgramError
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._cli.preflight import eks
+from eco2._cli.preflight.platforms import is_eks
 from eco2._cli.stack import Stack
-from eco2._cli.subjects import eks
-from eco2._cli.subjects.platforms import is_eks
 from eco2._engine.kubectl import ClusterClient
 
 _SUBJECT = "backups"

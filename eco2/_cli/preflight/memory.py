@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from eco2._cli import program
 from eco2._cli.findings import Finding, ok_finding, warning_finding
+from eco2._cli.preflight.nodes import REPLICAS_OF_STORES, find_application_nodes, may_add_nodes
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.nodes import REPLICAS_OF_STORES, find_application_nodes, may_add_nodes
 from eco2._engine.kubectl import ClusterClient
 from infra.config.resources import Component
 from infra.config.settings import Settings

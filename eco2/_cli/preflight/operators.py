@@ -10,8 +10,8 @@ from shlex import quote
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.manifests import required_manifest_keys
+from eco2._cli.preflight.tools import parse_major_minor
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.tools import parse_major_minor
 from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
 from eco2._project.program_code import required_autoscalers
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, warning_finding
+from eco2._cli.preflight.platforms import is_autopilot
 from eco2._cli.stack import Stack
-from eco2._cli.subjects.platforms import is_autopilot
 from eco2._engine.kubectl import ClusterClient
 from infra.library.kubernetes.resources import amount
 

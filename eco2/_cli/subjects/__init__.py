@@ -1,1 +1,0 @@
-"""The checks that setup and doctor share, one module for each subject."""
