@@ -164,8 +164,8 @@ containers: $(VENV)/installed browser ## Test the application in containers: mak
 # A file that ONLY names runs whole, because all of its tests may be long.
 MARK := $(if $(ONLY),,-m 'not long')
 
-next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and the routing model on RabbitMQ 4.3
-	@$(RUN)/pytest --rabbitmq=4.3 $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model broker_settings vhost vhost_commands)
+next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and `eco2 check` on RabbitMQ 4.3
+	@$(RUN)/pytest --rabbitmq=4.3 $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands)
 
 plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
 
