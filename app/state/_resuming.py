@@ -66,5 +66,5 @@ class ResumingStore:
 
     def resume(self, scan: QueuedScan) -> bool:
         """Adds the scan to the outbox again. Returns False if it has moved since, or has been resumed too often."""
-        args = [_STEPS, scan.task_id, scan.position, scan.since_ms, MAX_RESUMPTIONS]
+        args: list[str | int] = [_STEPS, scan.task_id, scan.position, scan.since_ms, MAX_RESUMPTIONS]
         return bool(self._resume(keys=[task_key(scan.task_id), OUTBOX], args=args))

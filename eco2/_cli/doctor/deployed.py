@@ -9,7 +9,7 @@ from eco2._cli.doctor.remedies import describe_command, update_command
 from eco2._cli.doctor.snapshot import GRACE_SECONDS, ClusterSnapshot, find_condition, join_names
 from eco2._cli.findings import Finding, Severity, failed_finding, ok_finding, quote_message, warning_finding
 from eco2._cli.stack import Stack
-from eco2._cli.workloads import CONSUMES
+from eco2._cli.workloads import CONSUMES, find_owning_workload
 from eco2._engine.kubectl import ClusterClient, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._engine.watcher import find_extension_error
 
@@ -23,7 +23,7 @@ def check_deployment(stack: Stack, cluster: ClusterClient, snapshot: ClusterSnap
     examiner = pods.PodExaminer(stack, cluster, snapshot)
     waiting = pods.find_unready_pods(snapshot)
     pending = _find_pending_claims(snapshot, waiting)
-    stopped = _find_stopped_workloads(stack, snapshot, {pods.find_owning_workload(pod) for pod in waiting})
+    stopped = _find_stopped_workloads(stack, snapshot, {find_owning_workload(pod) for pod in waiting})
     pod_faults = [
         (pod, examiner.find_fault(pod))
         for pod in waiting
@@ -46,13 +46,11 @@ def check_deployment(stack: Stack, cluster: ClusterClient, snapshot: ClusterSnap
     excused = [pod for pod in waiting if has_failed(found) or pod not in unready]
     if starting:
         found.append(
-            warning_finding("pods", f"Pods of {join_names(map(pods.find_owning_workload, starting))} are starting.")
+            warning_finding("pods", f"Pods of {join_names(map(find_owning_workload, starting))} are starting.")
         )
     elif not waiting and not stopped and (ready := sum(map(is_ready, snapshot.objects_of_kind("Pod")))):
         found.append(ok_finding("pods", f"All {ready} pods are ready."))
-    found += BrokerChecker(
-        stack, cluster, snapshot, {*stopped, *map(pods.find_owning_workload, excused)}
-    ).check_brokers()
+    found += BrokerChecker(stack, cluster, snapshot, {*stopped, *map(find_owning_workload, excused)}).check_brokers()
     found += unexplained_findings(unready)
     if not has_failed(found) and not starting:
         found += _check_custom_resources(snapshot)

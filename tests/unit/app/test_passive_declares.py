@@ -12,7 +12,9 @@ APP = Path(topology.__file__).parent
 
 
 def inspected_queues(service: topology.Service) -> Iterable[str]:
-    """Returns the queues that the replay and the dead-letter command inspect. Both run as reward-worker."""
+    """Returns the queues that the search for lost messages, the replay and the dead-letter command inspect."""
+    if service.name == "scan-api":
+        return [task.queue for task in topology.CHAIN]
     if service.name != "reward-worker":
         return ()
     return (*topology.REPLAYED_QUEUES, *(queue.name for queue in (*topology.DEAD_LETTER_QUEUES, *topology.ARCHIVES)))

@@ -7,9 +7,9 @@ import pytest
 import yaml
 
 from eco2._base.subprocesses import ProgramError
+from eco2._cli import passphrase
 from eco2._cli import stack as stacks
 from eco2._cli.preflight import eks, tools
-from eco2._cli.setup import command as setup
 from eco2._engine import pulumi as engine
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks
@@ -62,7 +62,7 @@ def _edit(words: tuple[str, ...], values: dict[str, Any]) -> None:
 @pytest.fixture
 def pulumi(monkeypatch: pytest.MonkeyPatch) -> FakePulumi:
     cli = FakePulumi()
-    for module in (setup, engine, tools):
+    for module in (passphrase, engine, tools):
         monkeypatch.setattr(module, "call_program", cli)
     return cli
 
