@@ -42,5 +42,6 @@ def remove_leftovers(application: Application) -> None:
         started = None if busy else of_workers("scan_tasks_started_total")
         return not busy and not unwanted and started == before
 
+    application.suspend_search_for_lost_messages()  # The test may have emptied Redis.
     with application.amqp() as connection, application.redis() as store:
         wait_for("idle workers and empty queues", is_clean, WELL_SECONDS, every_seconds=0.1)

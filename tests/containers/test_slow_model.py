@@ -17,6 +17,7 @@ def test_twenty_scans_complete_against_one_slot_with_the_manuals_settings(
     (tmp_path / variables.NAME).write_text(manual.local_model_settings())
     settings = variables.read_variables(tmp_path / variables.NAME)
     del settings["MODEL_BASE_URL"]
+    model.http.delete("/control").raise_for_status()  # The counters include the calls of earlier tests.
     with application.env(WORKER, **settings), model.set(has_one_slot=True, vision_seconds=0.1, answer_seconds=0.1):
         submitted = [scans.submit_url(CAN) for _ in range(SCANS)]
         assert [scans.finish(task_id)["status"] for task_id in submitted] == ["completed"] * SCANS
