@@ -29,7 +29,10 @@ pulumi.ResourceHook = lambda name, *rest: hook(f"{name}-{next(numbers)}", *rest)
 RESTARTING = {
     "Deployment": "template",
     "StatefulSet": "template",
-    "RabbitmqCluster": "image resources affinity tls override delayStartSeconds terminationGracePeriodSeconds",
+    "RabbitmqCluster": (
+        "image resources affinity tls override delayStartSeconds terminationGracePeriodSeconds "
+        "rabbitmq.additionalConfig"
+    ),
     "Cluster": "resources affinity env postgresql.parameters.max_connections",
     "Prometheus": "image resources affinity retention retentionSize",
 }
