@@ -1,11 +1,35 @@
 """Queries a broker with RabbitMQ's CLI tools in its pod, where they need neither a password nor a certificate."""
 
+import base64
 import json
 import re
 from dataclasses import dataclass
 from typing import Any
 
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
+
+_LIST_OUTDATED_FORWARDERS = """
+ReadState = fun(Worker) ->
+    {status, _, _, Status} = sys:get_status(Worker),
+    {data, [{"State", State}]} = lists:last(lists:last(Status)),
+    State
+end,
+IsOutdated = fun(#{queue_ref := Name, exchange_ref := {resource, _, _, Exchange}, routing_key := Key}) ->
+    {ok, Queue} = rabbit_amqqueue:lookup(Name),
+    Read = fun(Setting) -> rabbit_queue_type_util:args_policy_lookup(Setting, fun(_, Own) -> Own end, Queue) end,
+    {Exchange, Key} =/= {Read(<<"dead-letter-exchange">>), Read(<<"dead-letter-routing-key">>)}
+end,
+States = [
+    ReadState(Worker)
+    || Node <- rabbit_nodes:list_running(), {_, Worker, _, _} <- supervisor:which_children({rabbit_fifo_dlx_sup, Node})
+],
+Outdated = [[Vhost, Name] || #{queue_ref := {resource, Vhost, _, Name}} <- lists:filter(IsOutdated, States)],
+base64:encode_to_string(iolist_to_binary(rabbit_json:encode(Outdated))).
+"""
+"""An Erlang program, because no command shows the route that a queue's dead-letter worker uses.
+
+Its result is Base64, because `rabbitmqctl eval` would print the names in Erlang's syntax.
+"""
 
 
 @dataclass(frozen=True)
@@ -37,6 +61,11 @@ class BrokerPod:
         if not (match := re.search(r"\{(\d+),\s*(\d+)\}", self._run("rabbitmqctl", "eval", program))):
             raise ClusterError(f"{name_of(self.pod)} does not report the size of the queue {queue}.")
         return int(match[1]), int(match[2])
+
+    def list_outdated_forwarders(self) -> list[tuple[str, str]]:
+        """Returns the vhost and name of each queue that does not use its configured route for dead letters."""
+        encoded = self._query("eval", _LIST_OUTDATED_FORWARDERS)
+        return [(vhost, queue) for vhost, queue in json.loads(base64.b64decode(encoded))]
 
     def export_definitions(self) -> Object:
         """Returns all vhosts, without internal exchanges and exclusive queues. Do not print it: it has credentials."""

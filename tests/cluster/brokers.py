@@ -6,8 +6,9 @@ from contextlib import contextmanager
 import amqp
 
 from app import topology
+from eco2._cli.doctor.forwarding import REAPPLY_POLICIES
 from lab.clients.brokers import connect_management_api
-from lab.clients.health import BROKER
+from lab.clients.health import BROKER, BROKER_PODS
 from lab.clients.shell import Shell
 from tests.common.clients import Broker, wait_for
 
@@ -16,6 +17,11 @@ from tests.common.clients import Broker, wait_for
 def connect_broker(shell: Shell) -> Iterator[Broker]:
     with connect_management_api(shell) as http:
         yield Broker(http, topology.VHOST)
+
+
+def repair_dead_letter_routes(shell: Shell) -> None:
+    """Runs doctor's fix for a race in RabbitMQ, which now and then blocks a retry queue of a new cluster."""
+    shell.kubectl("exec", f"{BROKER_PODS}-0", "--namespace=rabbitmq", "--", "rabbitmqctl", "eval", REAPPLY_POLICIES)
 
 
 def assert_stream_replicates(shell: Shell, broker: Broker) -> None:

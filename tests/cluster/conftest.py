@@ -18,7 +18,7 @@ from lab.clients.rewards import RewardRows
 from lab.clients.shell import Shell
 from lab.kubernetes.nodes import CONTROL
 from lab.records import LabRecord
-from tests.cluster.brokers import connect_broker
+from tests.cluster.brokers import connect_broker, repair_dead_letter_routes
 from tests.cluster.clients import Stack
 from tests.cluster.docs_reader import DocsReader, create_docs_reader
 from tests.cluster.environment import lab_stack
@@ -155,7 +155,10 @@ def shell(lab_existed: bool, pytestconfig: pytest.Config, request: pytest.Fixtur
         up = subprocess.run(up_command, cwd=ROOT, check=False)
     if up.returncode != 0:
         pytest.exit(f"the lab did not come up (exit {up.returncode}), see above and .lab/log", returncode=1)
-    yield Shell(read_environment())
+    shell = Shell(read_environment())
+    if stack == "prod":
+        repair_dead_letter_routes(shell)
+    yield shell
     if not lab_existed:
         with capture.global_and_fixture_disabled():
             subprocess.run([*LAB, "down"], cwd=ROOT, check=True)

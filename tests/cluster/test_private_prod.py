@@ -6,6 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from lab.deploy.stack_file import find_lab_defaults
+from tests.cluster.brokers import repair_dead_letter_routes
 from tests.cluster.new_user import LAB_FLAGS, ManifestServer, NewUser, create_new_user, empty_lab, shared_folder
 
 pytestmark = pytest.mark.long
@@ -26,6 +27,7 @@ def user() -> Iterator[NewUser]:
         user.run_shell("pulumi up --yes --skip-preview")
         for namespace in ("scan", "character", "auth"):
             user.shell.kubectl("rollout", "status", "deployment", f"--namespace={namespace}", "--timeout=180s")
+        repair_dead_letter_routes(user.shell)
         yield user
 
 
@@ -39,6 +41,7 @@ def test_stack_has_no_public_service_and_needs_no_exemption(user: NewUser) -> No
 def test_doctor_scans_through_a_port_forward(user: NewUser) -> None:
     output = user.run_shell("eco2 doctor --stack prod").stdout
     assert "reward decision completed" in output
+    assert re.search(r"(?m)^ok +dead-letter routes: ", output), output
     assert user.run_shell("pulumi stack output api_port_forward").stdout.strip() in output
     assert re.search(r"rabbitmq version: rabbitmq/eco2-rabbitmq runs RabbitMQ 4\.\d", output), output
 

@@ -33,7 +33,7 @@ from lab.clients.rewards import FLUSH_SECONDS, RewardRows
 from lab.clients.shell import Shell
 from lab.kubernetes.cluster import LabCluster
 from lab.kubernetes.image_store import ImageStore
-from tests.cluster.brokers import assert_stream_replicates, connect_broker
+from tests.cluster.brokers import assert_stream_replicates, connect_broker, repair_dead_letter_routes
 from tests.cluster.docs_reader import create_docs_reader
 from tests.cluster.environment import lab_stack
 from tests.cluster.outages import Lab
@@ -46,6 +46,9 @@ pytestmark = [pytest.mark.long, pytest.mark.every_stack, pytest.mark.timeout(270
 
 RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
 SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}
+STORES = ("rabbitmq", "redis", "postgres")
+RESTARTS_BY_STACK = {"dev": STORES, "prod": ("redis", "postgres")}
+"""The stores that the update restarts. For prod, the changelog announces them under "Before you upgrade"."""
 USERS = 10
 """These users earn a reward before the update, and scan the same item again during it."""
 DEAD = topology.dead_letter_queue(topology.SCAN_TASKS[0].queue)
@@ -94,6 +97,8 @@ def released_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: 
         old_broker = [f"--set=rabbitmqImage={OLD_BROKER}"] if stack == "dev" else []
         run_lab("up", f"--stack={stack}", f"--set=appImage={image}", *old_broker, PYTHONPATH=str(folder))
         shell = Shell(read_environment())
+        if stack == "prod":
+            repair_dead_letter_routes(shell)
         with httpx.Client(base_url=shell.environment["API_URL"], timeout=30) as http, connect_broker(shell) as broker:
             yield Lab(shell, Scans(http), broker)
     finally:
@@ -120,19 +125,22 @@ def move_to_next_series(lab: Lab, folder: Path) -> None:
 
 
 @contextmanager
-def brokers_restart_once(lab: Lab) -> Iterator[None]:
-    """Checks that the block replaces each broker's pod once, and waits until the stack is healthy."""
+def stores_restart_once(lab: Lab, *restarted: str) -> Iterator[None]:
+    """Checks that the block replaces each pod of these stores once, and no pod of the others.
+
+    It also waits until the stack is healthy.
+    """
 
     def list_scheduled_pods() -> set[tuple[str, str]]:
-        events = json.loads(lab.shell.kubectl("get", "events", "--namespace=rabbitmq", "--output=json"))["items"]
+        events = json.loads(lab.shell.kubectl("get", "events", "--all-namespaces", "--output=json"))["items"]
         pods = (event["involvedObject"] for event in events if event["reason"] == "Scheduled")
-        return {(pod["name"], pod["uid"]) for pod in pods}
+        return {(pod["name"], pod["uid"]) for pod in pods if pod["namespace"] in STORES}
 
     before = list_scheduled_pods()
     yield
     lab.wait_until_healthy()
-    brokers = [pod["metadata"]["name"] for pod in lab.shell.list_pods("rabbitmq", "rabbitmq")]
-    assert sorted(name for name, _ in list_scheduled_pods() - before) == sorted(brokers)
+    expected = [pod["metadata"]["name"] for store in restarted for pod in lab.shell.list_pods(store, store)]
+    assert sorted(name for name, _ in list_scheduled_pods() - before) == sorted(expected)
 
 
 def object_uids(shell: Shell) -> set[tuple[str, str, str]]:
@@ -197,10 +205,10 @@ def test_upgrade_under_load_keeps_stores_scans_and_rewards(
     old_series = broker_series(released_lab)
 
     with LoadGenerator(shell.environment["API_URL"], 1, rows.prefix).generate_load() as load:
-        with brokers_restart_once(released_lab):
+        with stores_restart_once(released_lab, *RESTARTS_BY_STACK[stack]):
             update(stack)
         if stack == "prod":
-            with brokers_restart_once(released_lab):
+            with stores_restart_once(released_lab, "rabbitmq"):
                 move_to_next_series(released_lab, tmp_path_factory.mktemp("reader"))
     sys.stdout.write(f"answers to POSTs during the update: {Counter(scan.fault or scan.status for scan in load)}\n")
 

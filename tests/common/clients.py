@@ -120,7 +120,11 @@ class Scans:
                 seen.append(state)
             return state["status"] in ("completed", "failed")
 
-        wait_for(f"the end of scan {task_id}", ended, timeout_seconds, every_seconds=0.05)
+        try:
+            wait_for(f"the end of scan {task_id}", ended, timeout_seconds, every_seconds=0.05)
+        except AssertionError as error:
+            error.add_note(f"The scan's states: {seen}")
+            raise
         return seen
 
     def finish(self, task_id: str, timeout_seconds: float = 60) -> Json:

@@ -1,6 +1,7 @@
 """Tests `eco2 dead-letters` and doctor's comparison on a real broker. tests/cluster adds kubectl and the operator."""
 
 import json
+import shlex
 import socket
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
@@ -18,6 +19,8 @@ from eco2._cli.dead_letters.letter import Letter
 from eco2._cli.dead_letters.properties import Properties
 from eco2._cli.dead_letters.session import open_session
 from eco2._cli.doctor.drift import describe_differences, find_differences
+from eco2._cli.doctor.forwarding import check_forwarding
+from eco2._cli.findings import Severity
 from eco2._cli.main import parser
 from eco2._engine.kubectl import ClusterClient
 from infra import Binding, Exchange, Queue, Vhost
@@ -390,3 +393,36 @@ def test_doctor_reports_undeclared_arguments_and_limits(shop: Shop) -> None:
 def test_doctor_finds_no_difference_in_an_adopted_file(shop: Shop) -> None:
     shop.run_program(lambda mq: Vhost.from_definitions("old", ROOT / "tests" / "data" / "definitions.json", broker=mq))
     assert shop.compare() == ""
+
+
+@pytest.mark.parametrize(
+    "outdate",
+    [
+        pytest.param("setelement(4, State, {resource, Vhost, exchange, undefined})", id="no route"),
+        pytest.param('setelement(5, State, <<"previous">>)', id="previous key", marks=pytest.mark.long),
+    ],
+)
+def test_doctor_finds_and_repairs_a_missed_dead_letter_route(shop: Shop, application: Application, outdate) -> None:
+    """The race needs several brokers, so the test puts the queue's dead-letter worker into the resulting state."""
+
+    def check():
+        return check_forwarding("mq/mq", BrokerPod(shop, POD), {(shop.vhost.vhost, "invoices")})
+
+    shop.deploy()
+    assert check().state is Severity.OK
+    application.rabbitmqctl(
+        "eval",
+        f"""Vhost = <<"{shop.vhost.vhost}">>,
+        [sys:replace_state(Worker, fun(State) -> {outdate} end)
+         || {{_, Worker, _, _}} <- supervisor:which_children(rabbit_fifo_dlx_sup),
+            element(2, sys:get_state(Worker)) =:= {{resource, Vhost, queue, <<"invoices">>}}].""",
+    )
+    shop.connection.channel().basic_publish_confirm(amqp.Message("held"), "events", "order.paid")
+    take(shop.vhost, "invoices", "reject_requeue_false")
+
+    finding = check()
+    assert finding.state is Severity.FAILED
+    assert f"invoices (vhost {shop.vhost.vhost})" in finding.text
+    shop.run("exec", *shlex.split(finding.command))
+    shop.expect("dlq.invoices", 1)
+    assert check().state is Severity.OK

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from eco2._cli.broker_pod import BrokerPod, belongs_to_broker, find_referenced_broker
 from eco2._cli.doctor.broker_support import check_support
+from eco2._cli.doctor.forwarding import check_forwarding
 from eco2._cli.doctor.remedies import describe_command, update_command
 from eco2._cli.doctor.snapshot import GRACE_SECONDS, TOPOLOGY, ClusterSnapshot, find_condition, join_names
 from eco2._cli.doctor.topology import OPERATOR, TopologyChecker
@@ -66,6 +67,12 @@ class BrokerChecker:
         yield from checker.check_topology(operator_runs=not self._is_excused(OPERATOR))
         if not checker.is_broker_empty:
             yield from self._check_vhosts(broker, server)
+            if len(pods) > 1:
+                yield check_forwarding(broker, server, self._list_declared_queues(broker))
+
+    def _list_declared_queues(self, broker: str) -> set[tuple[str, str]]:
+        specs = (obj["spec"] for obj in self.snapshot.objects_of_kind("Queue") if find_referenced_broker(obj) == broker)
+        return {(spec.get("vhost", "/"), spec["name"]) for spec in specs}
 
     def _check_vhosts(self, broker: str, server: BrokerPod) -> Iterator[Finding]:
         topology = [obj for obj in self.snapshot.objects_of_kind(*TOPOLOGY) if find_referenced_broker(obj) == broker]

@@ -1,0 +1,36 @@
+"""Finds the quorum queues that have missed the dead-letter route of their policy.
+
+With ``at-least-once``, a worker process beside the queue's leader forwards the dead letters. When the policy changes,
+that worker reads the route once, from its own broker's copy of the metadata. In a cluster, this copy can lag behind.
+The worker then keeps the previous route, or none, although every listing shows the new policy.
+"""
+
+import shlex
+from collections.abc import Collection
+
+from eco2._cli.broker_pod import BrokerPod
+from eco2._cli.doctor.snapshot import join_names
+from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
+from eco2._engine.kubectl import ClusterError, name_of, namespace_of
+
+SUBJECT = "dead-letter routes"
+REAPPLY_POLICIES = "lists:foreach(fun rabbit_quorum_queue:policy_changed/1, rabbit_amqqueue:list_by_type(quorum))."
+"""Makes each worker read its route again. Declaring an unchanged policy again would have no effect."""
+
+
+def check_forwarding(broker: str, server: BrokerPod, queues: Collection[tuple[str, str]]) -> Finding:
+    """``queues`` has the vhost and name of each queue that the stack declares on this broker."""
+    try:
+        outdated = server.list_outdated_forwarders()
+    except ClusterError as error:
+        return warning_finding(SUBJECT, f"Doctor cannot tell whether {broker} forwards dead letters. {error}")
+    names = [f"{name} (vhost {vhost})" for vhost, name in outdated if (vhost, name) in queues]
+    if not names:
+        return ok_finding(SUBJECT, f"None of the stack's queues on {broker} uses an outdated route.")
+    in_pod = f"kubectl -n {namespace_of(server.pod)} exec {name_of(server.pod)} -c rabbitmq --"
+    return failed_finding(
+        SUBJECT,
+        f"RabbitMQ has missed the dead-letter route of {join_names(names)}. Retries and dead letters stay there, or "
+        "follow the previous route. Apply the policies again, which keeps all messages.",
+        command=f"{in_pod} rabbitmqctl eval {shlex.quote(REAPPLY_POLICIES)}",
+    )
