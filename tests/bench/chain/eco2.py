@@ -25,7 +25,9 @@ def register_empty_steps(config: Config) -> None:
 def work() -> None:
     register_empty_steps(Config.from_environment())
     os.environ.update(METRICS_PORT="9900", SHUTDOWN_SECONDS="10")
-    # The empty steps need neither Redis nor a model.
+    # The empty steps need neither Redis nor a model. The worker still creates a Redis client, to report the scans that
+    # it holds. That client never connects, because these messages have no scan ID.
+    os.environ.update(REDIS_HOST="localhost", REDIS_PASSWORD="unused")
     KINDS["scan"] = WorkerKind("scan-worker")
     app.Worker(queues=KINDS["scan"].queues, concurrency=DEFAULTS["worker_concurrency"], loglevel="WARNING").start()
 
