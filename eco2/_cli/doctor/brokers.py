@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from eco2._cli.broker_pod import BrokerPod, belongs_to_broker, find_referenced_broker
 from eco2._cli.doctor.broker_support import check_support
 from eco2._cli.doctor.forwarding import check_forwarding
-from eco2._cli.doctor.remedies import describe_command, update_command
+from eco2._cli.doctor.remedies import broker_command, describe_command, update_command
 from eco2._cli.doctor.snapshot import GRACE_SECONDS, TOPOLOGY, ClusterSnapshot, find_condition, join_names
 from eco2._cli.doctor.topology import OPERATOR, TopologyChecker
 from eco2._cli.doctor.vhosts import (
@@ -114,7 +114,7 @@ class BrokerChecker:
             yield failed_finding(
                 "broker",
                 f"A {kind} alarm on {join_names(pods)} blocks all publishers. Drain the long queues, or raise {size}.",
-                command=f"kubectl -n {namespace_of(server.pod)} exec {pods[0]} -c rabbitmq -- {diagnostic}",
+                command=broker_command(namespace_of(server.pod), pods[0], diagnostic),
             )
 
     def _check_queues(self, broker: str, vhost: str, queues: Mapping[str, Object]) -> Iterator[Finding]:

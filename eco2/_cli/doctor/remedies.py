@@ -35,6 +35,10 @@ def describe_command(obj: Object) -> str:
     return f"kubectl -n {namespace_of(obj)} describe {kind} {name_of(obj)}"
 
 
+def broker_command(namespace: str, pod: str, command: str) -> str:
+    return f"kubectl -n {namespace} exec {pod} -c rabbitmq -- {command}"
+
+
 def workload_setting(workload: str, ending: str) -> str:
     """Returns the full key of a setting such as ``workerResources``, or "". ``workload`` is NAMESPACE/NAME."""
     name = workload.partition("/")[2]
