@@ -48,6 +48,7 @@ RELEASES = (
     Release("fe6e5cd79c074db1caf154b207b2c1b98bd2452e"),
     Release("76f7cb078d656d900ad108e1f44c41cd32f385ae"),
     Release("c132873b18558dae43d18df26f87c6bc60a13aca"),
+    Release("330062b964ed55da7a90968dc3b7bba5cbc74cba"),
 )
 POSTGRES_FORMATS = {
     1: RELEASES[0],
