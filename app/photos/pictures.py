@@ -14,7 +14,7 @@ from http import HTTPStatus
 from io import BytesIO
 from typing import Any, BinaryIO, TypeVar, cast
 
-import pi_heif
+import pillow_heif
 from PIL import ExifTags, Image, ImageOps, TiffImagePlugin
 
 from app.photos.avif import convert_to_png
@@ -30,7 +30,7 @@ MIN_DECODED_SIDE = 768
 Decoding at a larger scale and resizing takes four times the CPU time for the page's uploads of 1,600 pixels.
 """
 
-pi_heif.register_heif_opener(thumbnails=False, depth_images=False, aux_images=False)
+pillow_heif.register_heif_opener(thumbnails=False, depth_images=False, aux_images=False)
 PHOTO_FORMATS = "JPEG, PNG, WebP, HEIC, AVIF, GIF, TIFF or BMP"
 _FORMATS = ("JPEG", "PNG", "WEBP", "AVIF", "HEIF", "GIF", "TIFF", "BMP")
 """Formats are tried in this order, because the AVIF decoder rejects HEIF files but not the other way round."""

@@ -6,7 +6,6 @@ import struct
 import zlib
 from functools import cache, partial
 
-import pillow_heif
 import pytest
 from PIL import Image, ImageDraw, ImageFilter, PngImagePlugin
 
@@ -15,9 +14,6 @@ from app.photos.pictures import LONGEST_SIDE, DecoderPool, bytes_per_pixel, prep
 from tests.common.clients import ROOT
 from tests.common.platforms import linux_only
 from tests.common.processes import memory_within
-
-# The application's HEIC library can only decode, and the tests need to encode.
-pillow_heif.register_heif_opener()
 
 ORIENTATION = 0x0112
 GPS = 0x8825
