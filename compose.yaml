@@ -217,6 +217,7 @@ services:
 
   rabbitmq:
     <<: *service
+    # Volumes of earlier releases keep this series. For a new volume, `make run` writes a newer image to .env.
     image: ${RABBITMQ_IMAGE:-rabbitmq:4.2.9-management}
     # The hostname is fixed, because the data belongs to the node rabbit@rabbitmq.
     hostname: rabbitmq

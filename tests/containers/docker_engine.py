@@ -24,8 +24,9 @@ from eco2._base.cache import Cache, content_hash
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
 from eco2._cli.containers import podman
+from infra.library.rabbitmq._versions import NEWEST_IMAGE
 from lab import packages
-from lab.builder.images import APPLICATION, ImageBuilder, select_images
+from lab.builder.images import APPLICATION, NEXT_BROKER, ImageBuilder, select_images
 from lab.builder.tools import ToolBuilder
 from tests.common import docker_compose
 from tests.common.cleanup import DOCKER_CGROUP, remove_cgroups
@@ -218,14 +219,15 @@ def _daemon(programs: Path, folder: Path) -> Iterator[int]:
 
 def _official_images() -> dict[str, str]:
     defaults = dict(re.findall(r"\$\{(\w+)_IMAGE:-([\w./-]+:[\w.-]+)\}", (ROOT / "compose.yaml").read_text()))
-    return {name: defaults[name.upper()] for name in ("envoy", "postgres", "rabbitmq", "redis")}
+    images = {name: defaults[name.upper()] for name in ("envoy", "postgres", "rabbitmq", "redis")}
+    return images | {NEXT_BROKER: NEWEST_IMAGE}
 
 
 def _load_images(docker: Docker) -> None:
     tags = _official_images()
     tags |= {"python": "python:3.13-slim", "python-builder": "builder", "postgres": "postgres"}
     cache = Cache(get_cache_root())
-    wanted = select_images({*APPLICATION} - {"app"})
+    wanted = select_images({*APPLICATION, NEXT_BROKER} - {"app"})
     with (
         closing(ToolBuilder(cache, [])) as tools,
         closing(ImageBuilder(cache, ROOT, tools, wanted)) as images,

@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from eco2._base.processes import run
+from infra import Cluster
+from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES
 from tests.common import manual
 from tests.common.clients import ROOT, wait_for
 from tests.common.releases import RELEASES
@@ -54,6 +56,10 @@ def scan(shell: Shell, output_of_run: str) -> str:
     return shell(output_of_run.splitlines()[-1])
 
 
+def read_broker_series(shell: Shell) -> str:
+    return shell("docker compose exec -T rabbitmq printenv RABBITMQ_VERSION").rpartition(".")[0]
+
+
 def test_readme_commands_print_the_answer_that_it_shows(shell: Shell) -> None:
     assert "join the group `docker`" in shell("make run", in_group=False, fails=True)
 
@@ -64,10 +70,25 @@ def test_readme_commands_print_the_answer_that_it_shows(shell: Shell) -> None:
     assert session[scan_photo].removesuffix("…\n") in shell(scan_photo)
     limits = shell("docker inspect --format='{{index .HostConfig.LogConfig.Config \"max-size\"}}' $(docker ps -aq)")
     assert set(limits.splitlines()) == {"10m"}
+    assert read_broker_series(shell) == NEWEST_SERIES
 
     shell(stop)
     assert not shell("docker ps --all --quiet")
     assert "_postgres" in shell("docker volume ls --quiet")
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("prebuilt_image")
+def test_broker_keeps_its_series_until_its_volume_is_deleted(shell: Shell) -> None:
+    shell(f"RABBITMQ_IMAGE={Cluster().images.rabbitmq} {WITHOUT_BUILD}")
+    older = read_broker_series(shell)
+    shell(WITHOUT_BUILD)
+    assert read_broker_series(shell) == older
+
+    shell(f"make stop DATA=delete; {WITHOUT_BUILD}")
+    assert read_broker_series(shell) == NEWEST_SERIES
+    shell(f"sed -i /RABBITMQ_IMAGE/d .env; {WITHOUT_BUILD}")
+    assert NEWEST_IMAGE in shell("docker compose config --images")
 
 
 @pytest.mark.long

@@ -13,7 +13,7 @@ from eco2._base.paths import Checkout
 from eco2._base.processes import CommandError
 from eco2._cli.containers import broker, issuer, model_trial, project, variables
 from eco2._cli.containers.compose import Compose
-from eco2._cli.containers.engine import find_engine
+from eco2._cli.containers.engine import find_engine, uses_lab_images
 from eco2._cli.containers.watch import FailureWatcher, watch_for_failures
 
 _HEALTH_PORT = 9000
@@ -29,13 +29,15 @@ def start_application(checkout: Checkout) -> None:
 
 
 def prepare_project(checkout: Checkout) -> tuple[Compose, dict[str, int]]:
-    """Writes the project's name and passwords, and returns its engine and published ports. Raises ``CliError``."""
+    """Completes the project's ``.env``, and returns its engine and published ports. Raises ``CliError``."""
     compose_file = checkout.root / "compose.yaml"
     file = checkout.folder / variables.NAME
     ports = variables.get_published_ports(variables.read_variables(file), compose_file)
     compose = find_engine(checkout)
     project.resolve_project_name(compose)
     variables.ensure_passwords(file, compose_file)
+    if not uses_lab_images():
+        broker.choose_official_image(compose)
     if not compose.read("ps", "--quiet").strip():
         _check_free({name: port for name, port in ports.items() if name != "KAFKA_PORT" or compose.has_kafka})
     return compose, ports

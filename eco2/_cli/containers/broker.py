@@ -1,15 +1,62 @@
-"""Upgrades the broker's data from one RabbitMQ release series to the next. See docs/how-to/upgrade.md."""
+"""Matches the broker's image with the RabbitMQ release series of its data. See docs/how-to/upgrade.md."""
 
+import os
 import re
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
+from eco2._cli.containers import env_file, project, variables
 from eco2._cli.containers.compose import Compose
 from eco2._routing.versions import parse_version
-from infra.library.rabbitmq._versions import find_upgrade_problem
+from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES, find_upgrade_problem
+
+_IMAGE = "RABBITMQ_IMAGE"
+_CHOSEN_IMAGE = "ECO2_CHOSEN_RABBITMQ_IMAGE"
+"""A copy of the value that this module wrote. Any other value of ``RABBITMQ_IMAGE`` is the user's."""
+_REGISTRY = "docker.io"
+"""Unlike Docker, Podman has no default registry."""
 
 _INSPECT_SCRIPT = 'echo "version=$RABBITMQ_VERSION"; cat /var/lib/rabbitmq/mnesia/*-feature_flags 2>/dev/null || true'
 """Prints the image's version and the feature flags enabled in the data. Each series has a flag named after it."""
+
+
+def choose_official_image(compose: Compose) -> None:
+    """Gives a new volume the newest image, and keeps the series of an existing one. Raises ``CliError``.
+
+    The choice is stored in ``.env``, where ``docker compose`` also reads it. The default of compose.yaml stays on the
+    older series, because the volumes of earlier releases have no such entry.
+    """
+    file = compose.checkout.folder / variables.NAME
+    stored = variables.read_variables(file)
+    current = stored.get(_IMAGE, "")
+    if os.environ.get(_IMAGE) or current not in ("", stored.get(_CHOSEN_IMAGE)):
+        return
+    image = _find_image_for_volume(compose, current)
+    if image != current:
+        values = dict.fromkeys((_IMAGE, _CHOSEN_IMAGE), image)
+        env_file.append_variables(file, values if image else {}, without=values)
+
+
+def _find_image_for_volume(compose: Compose, current: str) -> str:
+    """An empty string stands for the default of compose.yaml."""
+    newest = f"{_REGISTRY}/{NEWEST_IMAGE}"
+    volume = f"{compose.compose_variables[project.NAME]}_rabbitmq"
+    if volume not in compose.run_engine("volume", "ls", "--quiet").split():
+        return newest
+    [default] = re.findall(rf"\{{{_IMAGE}:-(.+)\}}", (compose.checkout.root / "compose.yaml").read_text())
+    options = ("--rm", "--network=none", f"--volume={volume}:/var/lib/rabbitmq:ro", "--entrypoint=sh")
+    seen = compose.run_engine("run", *options, current or f"{_REGISTRY}/{default}", "-c", _INSPECT_SCRIPT)
+    series = _parse_data_series(seen)
+    if series == NEWEST_SERIES:
+        return newest
+    # Keep the choice if it fits the data, or if the data's series is unknown.
+    return current if not series or f":{series}." in current else ""
+
+
+def _parse_data_series(seen: str) -> str:
+    """Returns the series in the output of ``_INSPECT_SCRIPT``, or an empty string."""
+    flags = [(int(major), int(minor)) for major, minor in re.findall(r"rabbitmq_(\d+)\.(\d+)\.0", seen)]
+    return "{}.{}".format(*max(flags)) if flags else ""
 
 
 def check_data(compose: Compose) -> bool:
@@ -19,8 +66,7 @@ def check_data(compose: Compose) -> bool:
     """
     seen = compose.read("run", "--rm", "--no-deps", "-T", "--entrypoint=sh", "rabbitmq", "-c", _INSPECT_SCRIPT)
     image = "".join(re.findall(r"(?m)^version=(\S*)", seen))
-    flags = [(int(major), int(minor)) for major, minor in re.findall(r"rabbitmq_(\d+)\.(\d+)\.0", seen)]
-    data = "{}.{}".format(*max(flags)) if flags else ""
+    data = _parse_data_series(seen)
     if refusal := find_upgrade_problem(parse_version(data), parse_version(image)):
         raise CliError(f"{refusal} Nothing was changed; see docs/how-to/upgrade.md")
     return bool(data) and not (image.startswith(f"{data}.") and "khepri_db" in seen)

@@ -8,8 +8,9 @@ from datetime import date
 from eco2._routing.versions import Version as Version
 from eco2._routing.versions import image_version as image_version
 
-NEWEST_IMAGE = "rabbitmq:4.3.8-management"
-"""The image that `eco2 setup` gives a stack that has not been deployed."""
+NEWEST_SERIES = "4.3"
+NEWEST_IMAGE = f"rabbitmq:{NEWEST_SERIES}.8-management"
+"""The image that `eco2 setup` gives a stack that has not been deployed, and `make run` a new volume."""
 
 END_OF_SUPPORT: dict[Version, date] = {(4, 2): date(2026, 7, 31), (4, 3): date(2027, 1, 31), (4, 4): date(2027, 7, 31)}
 """The last day of each series' community support. Older series have none."""

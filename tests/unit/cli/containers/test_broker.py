@@ -1,4 +1,4 @@
-"""Tests how `make run` checks the broker's image against the feature flags in its data."""
+"""Tests how `make run` chooses the broker's image, and checks it against the feature flags in its data."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -7,11 +7,18 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.containers.broker import check_data
+from eco2._cli.containers.broker import check_data, choose_official_image
+from eco2._cli.containers.variables import read_variables
+from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from tests.common.clients import ROOT
 
 FLAGS_4_0 = "[classic_mirrored_queue_version,\n 'rabbitmq_4.0.0',restart_streams]."
 FLAGS_4_2 = "['rabbitmq_4.2.0','rabbitmq_4.0.0',\n 'rabbitmq_4.1.0',restart_streams]."
 WITH_KHEPRI = FLAGS_4_2.replace("[", "[khepri_db,")
+FLAGS_4_3 = WITH_KHEPRI.replace("[", "['rabbitmq_4.3.0',")
+NEWEST = f"docker.io/{NEWEST_IMAGE}"
+EARLIER_PATCH = "docker.io/rabbitmq:4.3.1-management"
+CHOSEN_EARLIER = f"RABBITMQ_IMAGE={EARLIER_PATCH}\nECO2_CHOSEN_RABBITMQ_IMAGE={EARLIER_PATCH}\n"
 
 
 def lacks_flags(image: str, flags: str) -> bool:
@@ -38,3 +45,43 @@ def test_incompatible_broker_image_is_rejected(image: str, flags: str, sentence:
 
 def test_image_with_unknown_version_is_allowed() -> None:
     assert lacks_flags("", FLAGS_4_2)
+
+
+def choose_image(folder, stored: str, flags: str | None) -> str | None:
+    """Returns the image in ``.env`` afterwards. ``flags`` is None if the project has no volume."""
+    file = folder / ".env"
+    file.write_text(f"API_PORT=8001\n{stored}")
+    outputs = {"volume": "other_rabbitmq" if flags is None else "shop_rabbitmq", "run": flags}
+    compose: Any = SimpleNamespace(
+        run_engine=lambda command, *_: outputs[command],
+        checkout=SimpleNamespace(folder=folder, root=ROOT),
+        compose_variables={"COMPOSE_PROJECT_NAME": "shop"},
+    )
+    choose_official_image(compose)
+    assert read_variables(file)["API_PORT"] == "8001"
+    return read_variables(file).get("RABBITMQ_IMAGE")
+
+
+@pytest.mark.parametrize(
+    ("stored", "flags", "expected"),
+    [
+        pytest.param("", None, NEWEST, id="new volume"),
+        pytest.param("", WITH_KHEPRI, None, id="volume of an earlier release"),
+        pytest.param("", FLAGS_4_0, None, id="volume of the first release"),
+        pytest.param("", "", None, id="unreadable volume"),
+        pytest.param("", FLAGS_4_3, NEWEST, id="deleted choice"),
+        pytest.param(CHOSEN_EARLIER, FLAGS_4_3, NEWEST, id="new patch release"),
+        pytest.param(CHOSEN_EARLIER, "", EARLIER_PATCH, id="interrupted first start"),
+        pytest.param(CHOSEN_EARLIER, WITH_KHEPRI, None, id="restored older volume"),
+        pytest.param("RABBITMQ_IMAGE=mirror/mq:4.2.9", None, "mirror/mq:4.2.9", id="user's image"),
+        pytest.param(f"{CHOSEN_EARLIER}RABBITMQ_IMAGE=mq:4.4.1", FLAGS_4_3, "mq:4.4.1", id="user's upgrade"),
+    ],
+)
+def test_official_image_follows_the_volume(stored, flags, expected, tmp_path, monkeypatch) -> None:
+    monkeypatch.delenv("RABBITMQ_IMAGE", raising=False)
+    assert choose_image(tmp_path, stored, flags) == expected
+
+
+def test_image_from_the_environment_is_not_stored(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("RABBITMQ_IMAGE", "mirror/mq:4.2.9")
+    assert choose_image(tmp_path, "", None) is None
