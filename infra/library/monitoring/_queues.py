@@ -12,6 +12,7 @@ from .._inputs import derive
 from ..kubernetes.labels import selector
 from ..rabbitmq.cluster import METRICS_PORT_NAME
 from ._component import ComponentMonitoring
+from ._held_dead_letters import build_held_alert
 from .panels import Panel, Unit
 from .queries import _build_job_selector, _build_queue_matcher
 from .rules import Alert, critical, warning
@@ -69,7 +70,8 @@ class WatchedQueues:
 
     def _build_endpoint(self, job: str, broker: str, vhost: str) -> dict[str, Any]:
         """Returns an endpoint that uses the pods' port, because a TLS broker's Service may list only the TLS port."""
-        families = (*QUEUE_FAMILIES, "queue_delivery_metrics", *(["queue_metrics"] if self.capacities else []))
+        needs_bytes = self.capacities or self.may_delay
+        families = (*QUEUE_FAMILIES, "queue_delivery_metrics", *(["queue_metrics"] if needs_bytes else []))
         page = endpoint(METRICS_PORT_NAME) | _per_queue_endpoint(vhost, families)
         page["targetPort"] = page.pop("port")
         kept = "|".join((*map(re.escape, self.names), *self.patterns))
@@ -99,6 +101,7 @@ class WatchedQueues:
                 summary="{{ $labels.queue }} has {{ $value }} messages",
                 description=f"These {wording.message}s were {wording.dead_letter_causes}. They are not retried.",
             )
+        yield build_held_alert(wording.alert_prefix, f'job="{job}"', may_delay=self.may_delay)
         yield critical(
             name=f"{wording.alert_prefix}QueueMissing",
             expr=f"(count({_query_queues(job, 'messages', self.names)}) or vector(0)) < {len(self.names)}",

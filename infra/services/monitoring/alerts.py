@@ -8,6 +8,7 @@ import pulumi
 
 from ..._app import topology
 from ...config.monitoring import Alerts
+from ...library.monitoring._held_dead_letters import build_held_alert
 from ...library.monitoring.brokers import (
     _certificate_expiry_alert,
     _missing_broker_alerts,
@@ -160,6 +161,7 @@ def messages(settings: Alerts) -> Iterator[Alert]:
         summary="{{ $labels.queue }} has {{ $value }} messages",
         description="Automatic replays have not emptied the queue. A dependency is down or rejects the messages.",
     )
+    yield build_held_alert("", f'vhost="{topology.VHOST}"')
     yield warning(
         name="ArchiveGrew",
         expr=f"{messages_in(queries.ARCHIVES)} > min_over_time({messages_in(queries.ARCHIVES)}[{ARCHIVE_WINDOW}])",

@@ -91,6 +91,16 @@ def vhost_contents(name: str, total: str, unacked: str = "0x20", unit: str = "")
     return [vhost_queue(name, f"messages{unit}", total), vhost_queue(name, f"messages_unacked{unit}", unacked)]
 
 
+def vhost_withheld_message(ready_bytes: str) -> list[dict[str, str]]:
+    """The message is neither ready nor unacknowledged."""
+    return [
+        *vhost_contents("orders", "1x20"),
+        *vhost_contents("orders", "108x20", unit="_bytes"),
+        vhost_queue("orders", "messages_ready", "0x20"),
+        vhost_queue("orders", "messages_ready_bytes", ready_bytes),
+    ]
+
+
 def vhost_progress(name: str, unacked: str, acked: str) -> list[dict[str, str]]:
     return [vhost_queue(name, "messages_unacked", unacked), vhost_queue(name, "messages_acked_total", acked)]
 
@@ -118,6 +128,22 @@ MISSING = "CeleryQueueMissing"
 MEMORY = "rabbitmq_alarms_memory_used_watermark"
 DISK = "rabbitmq_alarms_free_disk_space_watermark"
 CASES = {
+    "a vhost's dead letter is held": AlertCase(
+        alert="VhostDeadLettersHeld", given=vhost_withheld_message("0x20"), silent=[4], fires=[6]
+    ),
+    "a delayed redelivery is not held": AlertCase(
+        alert="VhostDeadLettersHeld", given=vhost_withheld_message("108x20"), silent=[19]
+    ),
+    "a delayed task is held when it is due": AlertCase(
+        alert="CeleryDeadLettersHeld",
+        given=[
+            queue("celery_delayed_9", "messages", "1x20"),
+            queue("celery_delayed_9", "messages_ready", "1x8 0x12"),
+            queue("celery_delayed_9", "messages_unacked", "0x20"),
+        ],
+        silent=[8, 13],
+        fires=[15],
+    ),
     "a vhost's consumer is gone": AlertCase(
         alert="VhostQueueWithoutConsumers",
         given=[*vhost_contents("orders", "3x20"), vhost_queue("orders", "consumers", "1x2 0x17")],
@@ -361,7 +387,7 @@ def test_app_monitor_keeps_only_own_and_delay_queues() -> None:
 
 def test_app_without_redis_has_no_redis_alert() -> None:
     app_alerts = {alert["alert"] for alert in alerts() if alert["labels"].get("celery_app") == "blog"}
-    assert app_alerts == {UNCONSUMED, TOO_LONG, MISSING, "CeleryDeadLetters"}
+    assert app_alerts == {UNCONSUMED, TOO_LONG, MISSING, "CeleryDeadLetters", "CeleryDeadLettersHeld"}
 
 
 def test_long_names_give_valid_unique_dashboard_uids() -> None:

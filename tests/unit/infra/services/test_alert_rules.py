@@ -48,7 +48,7 @@ def posts(status: str, values: str) -> dict[str, str]:
 
 @dataclass(frozen=True, kw_only=True)
 class AlertCase:
-    """An alert's input series, sampled once a minute, and the minutes at which it must fire or stay silent."""
+    """An alert's input series, and the minutes at which it must fire or stay silent."""
 
     alert: str
     given: Sequence[dict[str, str]]
@@ -56,6 +56,7 @@ class AlertCase:
     fires: Sequence[int] = ()
     computed_every: int = 1
     """The evaluation interval in minutes. Rules that span days are slow to evaluate every minute."""
+    sample_interval: str = "1m"
 
 
 def gateway_series(metric: str, values: str, **labels: str) -> dict[str, str]:
@@ -99,7 +100,25 @@ def certificate(days: int, **labels: str) -> dict[str, str]:
     return series("certmanager_certificate_expiration_timestamp_seconds", f"{days * 86400}x90", **labels)
 
 
+def retries(total: str, ready: str = "0x80", unacked: str = "0x80") -> list[dict[str, str]]:
+    return [queue(RUNG, total), queue(RUNG, ready, "_ready"), queue(RUNG, unacked, "_unacked")]
+
+
 CASES = {
+    "one retry is held": AlertCase(alert="DeadLettersHeld", given=retries("0x4 1x9 0x5"), silent=[9, 16], fires=[11]),
+    "held retries pile up": AlertCase(alert="DeadLettersHeld", given=retries("9+50x20", "8x20"), fires=[6, 19]),
+    "one retry is held while a few others pass": AlertCase(
+        alert="DeadLettersHeld", given=retries(" ".join(["1x8 2"] * 8)), sample_interval="15s", fires=range(6, 19)
+    ),
+    "retries wait for their delay": AlertCase(
+        alert="DeadLettersHeld", given=retries("9x20", "7x20", "2x20"), silent=[19]
+    ),
+    "steady retries are in transit at every scrape": AlertCase(
+        alert="DeadLettersHeld",
+        given=retries(" ".join(["3 1 1 2 7 4 4 9 32 2"] * 8)),
+        sample_interval="15s",
+        silent=range(19),
+    ),
     "events that nobody works on": AlertCase(
         alert="EventsWait", given=waiting_events("0x4 3x20", "0+9x4 36x20"), silent=[4, 8], fires=[18]
     ),
@@ -431,7 +450,7 @@ def run_alert_case(case: AlertCase, groups: Sequence[dict[str, Any]], tmp_path: 
         "evaluation_interval": f"{case.computed_every}m",
         "tests": [
             {
-                "interval": "1m",
+                "interval": case.sample_interval,
                 "input_series": list(case.given),
                 "promql_expr_test": [
                     {"expr": query, "eval_time": f"{minute}m", "exp_samples": [{"labels": "{}", "value": value}]}
