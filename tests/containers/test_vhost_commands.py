@@ -20,6 +20,7 @@ from eco2._cli.dead_letters.properties import Properties
 from eco2._cli.dead_letters.session import open_session
 from eco2._cli.doctor.drift import describe_differences, find_differences
 from eco2._cli.doctor.forwarding import check_forwarding
+from eco2._cli.doctor.policies import check_policies
 from eco2._cli.findings import Severity
 from eco2._cli.main import parser
 from eco2._engine.kubectl import ClusterClient
@@ -27,7 +28,7 @@ from infra import Binding, Exchange, Queue, Vhost
 from tests.common.clients import ROOT, wait_for
 from tests.containers.alarms import disk_alarm
 from tests.containers.application import Application
-from tests.containers.vhosts import LiveVhost, open_vhost, take
+from tests.containers.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take
 
 LABELS = {"app.kubernetes.io/name": "mq", "app.kubernetes.io/component": "rabbitmq"}
 POD = {
@@ -398,7 +399,7 @@ def test_doctor_finds_no_difference_in_an_adopted_file(shop: Shop) -> None:
 @pytest.mark.parametrize(
     "outdate",
     [
-        pytest.param("setelement(4, State, {resource, Vhost, exchange, undefined})", id="no route"),
+        pytest.param(MISSING_ROUTE, id="no route"),
         pytest.param('setelement(5, State, <<"previous">>)', id="previous key", marks=pytest.mark.long),
     ],
 )
@@ -410,13 +411,7 @@ def test_doctor_finds_and_repairs_a_missed_dead_letter_route(shop: Shop, applica
 
     shop.deploy()
     assert check().state is Severity.OK
-    application.rabbitmqctl(
-        "eval",
-        f"""Vhost = <<"{shop.vhost.vhost}">>,
-        [sys:replace_state(Worker, fun(State) -> {outdate} end)
-         || {{_, Worker, _, _}} <- supervisor:which_children(rabbit_fifo_dlx_sup),
-            element(2, sys:get_state(Worker)) =:= {{resource, Vhost, queue, <<"invoices">>}}].""",
-    )
+    application.rabbitmqctl("eval", build_outdating_program(shop.vhost.vhost, "invoices", outdate))
     shop.connection.channel().basic_publish_confirm(amqp.Message("held"), "events", "order.paid")
     take(shop.vhost, "invoices", "reject_requeue_false")
 
@@ -426,3 +421,31 @@ def test_doctor_finds_and_repairs_a_missed_dead_letter_route(shop: Shop, applica
     shop.run("exec", *shlex.split(finding.command))
     shop.expect("dlq.invoices", 1)
     assert check().state is Severity.OK
+
+
+def test_doctor_applies_a_missed_policy_and_the_runbook_frees_the_retries(shop: Shop, application: Application) -> None:
+    """The race cannot be timed, so the test removes the policy from the queue's record."""
+
+    def check():
+        server = BrokerPod(shop, POD)
+        declared = {(shop.vhost.vhost, name) for name in ("invoices", "retry.invoices", "dlq.invoices")}
+        return list(check_policies(server, server.export_definitions(), declared))
+
+    shop.deploy(retry_after="1s")
+    application.rabbitmqctl(
+        "eval",
+        f"""Name = rabbit_misc:r(<<"{shop.vhost.vhost}">>, queue, <<"retry.invoices">>),
+        Queue = rabbit_amqqueue:update(Name, fun(Old) -> amqqueue:set_policy(Old, undefined) end),
+        rabbit_quorum_queue:policy_changed(Queue).""",
+    )
+    shop.vhost.publish("retry.invoices", "order.paid", "without a TTL")
+
+    [finding] = check()
+    assert "the policy of retry.invoices in" in finding.text
+    for step in finding.command.split(" && "):
+        shop.run("exec", *shlex.split(step))
+    assert not check()
+
+    shop.vhost.publish("retry.invoices", "order.paid", "blocked")
+    assert take(shop.vhost, "retry.invoices", "reject_requeue_false")["payload"] == "without a TTL"
+    shop.expect("invoices", 2)

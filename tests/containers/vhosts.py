@@ -13,6 +13,8 @@ from infra import Cluster, RabbitMQ
 from tests.common.clients import Broker, Json, wait_for
 from tests.unit.conftest import Recording, record
 
+MISSING_ROUTE = "setelement(4, State, {resource, Vhost, exchange, undefined})"
+
 
 @dataclass(frozen=True)
 class LiveVhost(Broker):
@@ -88,3 +90,11 @@ def take(vhost: Broker, queue: str, answer: str = "ack_requeue_false") -> Json:
     path = f"/api/queues/{vhost.vhost}/{queue}/get"
     [message] = wait_for(f"a message in {queue}", lambda: vhost.http.post(path, json=body).raise_for_status().json())
     return message
+
+
+def build_outdating_program(vhost: str, queue: str, new_state: str) -> str:
+    """Returns Erlang that changes the state of the queue's dead-letter worker, as a missed policy does."""
+    return f"""Vhost = <<"{vhost}">>,
+        [sys:replace_state(Worker, fun(State) -> {new_state} end)
+         || {{_, Worker, _, _}} <- supervisor:which_children(rabbit_fifo_dlx_sup),
+            element(2, sys:get_state(Worker)) =:= {{resource, Vhost, queue, <<"{queue}">>}}]."""

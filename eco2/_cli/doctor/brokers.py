@@ -68,11 +68,7 @@ class BrokerChecker:
         if not checker.is_broker_empty:
             yield from self._check_vhosts(broker, server)
             if len(pods) > 1:
-                yield check_forwarding(broker, server, self._list_declared_queues(broker))
-
-    def _list_declared_queues(self, broker: str) -> set[tuple[str, str]]:
-        specs = (obj["spec"] for obj in self.snapshot.objects_of_kind("Queue") if find_referenced_broker(obj) == broker)
-        return {(spec.get("vhost", "/"), spec["name"]) for spec in specs}
+                yield check_forwarding(broker, server, checker.declared_queues)
 
     def _check_vhosts(self, broker: str, server: BrokerPod) -> Iterator[Finding]:
         topology = [obj for obj in self.snapshot.objects_of_kind(*TOPOLOGY) if find_referenced_broker(obj) == broker]

@@ -87,9 +87,8 @@ def find_differences(applied: Sequence[Object], known: Sequence[Object], export:
     found = [Difference(_Problem.MISSING, "", f"the vhost {vhost}") for vhost in lost]
     found += _compare_entries(declared, expected, actual)
     found += _find_undeclared_bindings(declared, expected, actual)
-    file = DefinitionsFile(Entry("", export, {}))
     for vhost in sorted(vhosts - lost):
-        found += _find_undeclared_policies(_build_model(VhostContents(file, vhost)), declared, expected)
+        found += _find_undeclared_policies(build_vhost_model(export, vhost), declared, expected)
     return found
 
 
@@ -250,8 +249,9 @@ def _may_bind(rights: Object, binding: Object) -> bool:
     return is_in_vhost and permits("read", binding["source"]) and permits("write", binding["destination"])
 
 
-def _build_model(contents: VhostContents) -> VhostModel:
-    """Returns what the routing model needs to choose policies."""
+def build_vhost_model(export: Object, vhost: str) -> VhostModel:
+    """Returns what the routing model needs to choose policies. Raises ``InputError``."""
+    contents = VhostContents(DefinitionsFile(Entry("", export, {})), vhost)
     queues = [replace(queue, arguments={_TYPE: contents.get_stated_type(queue)}) for queue in contents.queues]
     objects = [*queues, *contents.exchanges, *contents.policies, *contents.operator_policies]
     return VhostModel(objects=objects, series=contents.file.series)

@@ -1,8 +1,6 @@
 """Finds the quorum queues that have missed the dead-letter route of their policy.
 
-With ``at-least-once``, a worker process beside the queue's leader forwards the dead letters. When the policy changes,
-that worker reads the route once, from its own broker's copy of the metadata. In a cluster, this copy can lag behind.
-The worker then keeps the previous route, or none, although every listing shows the new policy.
+infra/library/rabbitmq/_route_refresh.py explains the race. Its timer heals it, but not every broker has that timer.
 """
 
 import shlex

@@ -8,6 +8,7 @@ from functools import cached_property
 
 from eco2._cli.broker_pod import BrokerPod, find_referenced_broker
 from eco2._cli.doctor.drift import Difference, describe_differences, find_differences
+from eco2._cli.doctor.policies import check_policies
 from eco2._cli.doctor.remedies import describe_command
 from eco2._cli.doctor.snapshot import GRACE_SECONDS, TOPOLOGY, ClusterSnapshot
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
@@ -41,6 +42,11 @@ class TopologyChecker:
             yield ok_finding("topology", f"All {len(objects)} RabbitMQ objects are ready, and the broker matches them.")
 
     @property
+    def declared_queues(self) -> set[tuple[str, str]]:
+        """The vhost and name of each queue."""
+        return _identify_queues(self._objects)
+
+    @property
     def is_broker_empty(self) -> bool:
         found = self._comparison
         return isinstance(found, list) and any(difference.is_empty_broker for difference in found)
@@ -71,11 +77,18 @@ class TopologyChecker:
             yield warning_finding("topology", text, command=describe_command(pending[0]))
 
     @cached_property
-    def _comparison(self) -> list[Difference] | ClusterError | InputError:
+    def _own_applied_objects(self) -> list[Object]:
         own = {(kind, path) for kind in TOPOLOGY for path in self.stack.list_object_names(kind)}
-        applied = [obj for obj in self._objects if _is_applied(obj) and (obj["kind"], namespaced_name(obj)) in own]
+        return [obj for obj in self._objects if _is_applied(obj) and (obj["kind"], namespaced_name(obj)) in own]
+
+    @cached_property
+    def _export(self) -> Object:
+        return self.server.export_definitions()
+
+    @cached_property
+    def _comparison(self) -> list[Difference] | ClusterError | InputError:
         try:
-            return find_differences(applied, self._objects, self.server.export_definitions()) if self._objects else []
+            return find_differences(self._own_applied_objects, self._objects, self._export) if self._objects else []
         except (ClusterError, InputError) as error:
             return error
 
@@ -83,7 +96,10 @@ class TopologyChecker:
         found = self._comparison
         if not isinstance(found, list):
             return [warning_finding("topology", f"{self.broker} could not be compared with its objects. {found}")]
-        return list(describe_differences(self.broker, found, self._find_restart_command()))
+        return [
+            *describe_differences(self.broker, found, self._find_restart_command()),
+            *check_policies(self.server, self._export, _identify_queues(self._own_applied_objects)),
+        ]
 
     def _find_restart_command(self) -> str:
         """The operator declares all objects when it starts. Returns "" if the user cannot see its Deployment."""
@@ -91,6 +107,10 @@ class TopologyChecker:
             if operator := find_deployment(self.server.cluster, OPERATOR):
                 return f"kubectl -n {namespace_of(operator)} rollout restart deploy/{name_of(operator)}"
         return ""
+
+
+def _identify_queues(objects: Sequence[Object]) -> set[tuple[str, str]]:
+    return {(obj["spec"].get("vhost", "/"), obj["spec"]["name"]) for obj in objects if obj["kind"] == "Queue"}
 
 
 def _is_applied(obj: Object) -> bool:

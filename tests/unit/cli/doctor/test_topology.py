@@ -121,11 +121,12 @@ def test_undeclared_argument_is_a_warning(cluster: DeployedCluster, kind: str, a
 @pytest.mark.parametrize("kind", ["policy", "operator policy"])
 def test_undeclared_policy_is_a_warning_if_it_can_drop_messages(cluster: DeployedCluster, kind: str) -> None:
     declare(cluster, "Queue", "orders", durable=True, vhost="/")
-    cluster.queues["orders"] = {"name": "orders"}
+    cluster.queues["orders"] = {"name": "orders", "policy": "all", "operator_policy": ""}
     place = {"name": "all", "vhost": "/"}
     body = {"pattern": ".*", "apply-to": "queues", "priority": 0}
     for definition, count in (({"queue-version": 2}, 0), ({"message-ttl": 1000}, 1)):
         body["definition"] = definition
+        cluster.queues["orders"]["effective_policy_definition"] = definition
         parameter = {**place, "component": "operator_policy", "value": body}
         cluster.definitions |= {"policies": [place | body]} if kind == "policy" else {"parameters": [parameter]}
         assert [f"the undeclared {kind} all (message-ttl)" in line for line in cluster.problems()] == [True] * count
