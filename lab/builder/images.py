@@ -14,6 +14,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.parallel import collect_results
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
+from infra.library.rabbitmq._versions import NEWEST_SERIES
 from lab.builder import conda
 from lab.builder.archives import SEARCH_PATH, ImageConfig, write_archive, write_layer
 from lab.builder.debian import (
@@ -109,7 +110,7 @@ BROKER = "rabbitmq"
 OLD_BROKER = "rabbitmq-before"
 NEXT_BROKER = "rabbitmq-next"
 DEFAULT_SERIES = RABBITMQ.version.rpartition(".")[0]
-NEXT_SERIES = "4.3"
+NEXT_SERIES = NEWEST_SERIES
 BROKER_BY_SERIES = {DEFAULT_SERIES: BROKER, NEXT_SERIES: NEXT_BROKER}
 SERIES_VARIABLE = "ECO2_LAB_RABBITMQ"
 """The environment variable through which tests select the series of every broker that they start."""

@@ -17,7 +17,8 @@ from app import topology
 from eco2._base.console import say
 from lab.clients import database, sentinels
 from lab.clients.apis import Json
-from lab.clients.health import API, BROKER_PODS, BROKER_PROGRAM, WORKER, Lab
+from lab.clients.brokers import BROKER_PODS
+from lab.clients.health import API, BROKER_PROGRAM, WORKER, Lab
 from lab.clients.processes import kill_in
 from lab.clients.shell import ROOT, Shell
 from lab.clients.waiting import wait_for

@@ -10,6 +10,8 @@ from app import topology
 from lab.clients.apis import Json, open_management_client
 from lab.clients.shell import Shell
 
+BROKER = "eco2-rabbitmq"
+BROKER_PODS = f"{BROKER}-server"
 FANOUTS = {exchange for service in topology.SERVICES for exchange in service.listens}
 
 
@@ -34,6 +36,12 @@ def count_expected_listeners(shell: Shell) -> Counter[str]:
 
 def connect_management_api(shell: Shell) -> httpx.Client:
     """Returns a client for the current brokers. A stack that is created again has another address."""
-    user = shell.read_secret("rabbitmq", "eco2-rabbitmq-default-user")
-    address = shell.get_cluster_ip("rabbitmq", "eco2-rabbitmq")
+    user = shell.read_secret("rabbitmq", f"{BROKER}-default-user")
+    address = shell.get_cluster_ip("rabbitmq", BROKER)
     return open_management_client(f"http://{address}:15672", (user["username"], user["password"]))
+
+
+def run_rabbitmqctl(shell: Shell, *arguments: str, pod: str = f"rabbitmq/{BROKER_PODS}-0") -> str:
+    """Returns the command's output, without headings. ``pod`` is a broker's NAMESPACE/NAME."""
+    namespace, _, name = pod.partition("/")
+    return shell.kubectl("exec", name, f"--namespace={namespace}", "--", "rabbitmqctl", "--silent", *arguments)

@@ -10,7 +10,7 @@ import redis
 from app import topology
 from lab.clients import database
 from lab.clients.apis import BrokerApi, Json
-from lab.clients.brokers import count_expected_listeners, count_listeners
+from lab.clients.brokers import BROKER, count_expected_listeners, count_listeners, run_rabbitmqctl
 from lab.clients.processes import find_processes, kill_processes
 from lab.clients.sentinels import RedisGroup
 from lab.clients.shell import Shell
@@ -18,8 +18,6 @@ from lab.clients.waiting import wait_for
 
 API = "scan-api"
 WORKER = "scan-worker"
-BROKER = "eco2-rabbitmq"
-BROKER_PODS = f"{BROKER}-server"
 BROKER_PROGRAM = "beam.smp"
 REDIS_PROGRAM = "redis-server"
 RECOVERY_SECONDS = 300
@@ -69,16 +67,12 @@ class Lab:
     def trigger_disk_alarm(self) -> Iterator[None]:
         """Raise a disk alarm within the block, so that the broker accepts no messages."""
         # The management API's value is a few seconds old, and may come from an earlier alarm.
-        limit = self._run_rabbitmqctl("eval", "rabbit_disk_monitor:get_disk_free_limit().").strip()
+        limit = run_rabbitmqctl(self.shell, "eval", "rabbit_disk_monitor:get_disk_free_limit().").strip()
         try:
-            self._run_rabbitmqctl("set_disk_free_limit", "100000GB")
+            run_rabbitmqctl(self.shell, "set_disk_free_limit", "100000GB")
             yield
         finally:
-            self._run_rabbitmqctl("set_disk_free_limit", limit)
-
-    def _run_rabbitmqctl(self, *arguments: str) -> str:
-        pod = f"{BROKER_PODS}-0"
-        return self.shell.kubectl("exec", pod, "--namespace=rabbitmq", "--", "rabbitmqctl", "--quiet", *arguments)
+            run_rabbitmqctl(self.shell, "set_disk_free_limit", limit)
 
     def is_broker_responding(self) -> bool:
         try:

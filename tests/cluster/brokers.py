@@ -1,17 +1,12 @@
 """Helpers for the lab's RabbitMQ brokers."""
 
-import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
-from types import SimpleNamespace
 
 import amqp
 
 from app import topology
-from eco2._cli.broker_pod import BrokerPod
-from eco2._cli.doctor.forwarding import REAPPLY_POLICIES
-from lab.clients.brokers import connect_management_api
-from lab.clients.health import BROKER, BROKER_PODS
+from lab.clients.brokers import BROKER, connect_management_api
 from lab.clients.shell import Shell
 from tests.common.clients import Broker, wait_for
 
@@ -20,14 +15,6 @@ from tests.common.clients import Broker, wait_for
 def connect_broker(shell: Shell) -> Iterator[Broker]:
     with connect_management_api(shell) as http:
         yield Broker(http, topology.VHOST)
-
-
-def repair_dead_letter_routes(shell: Shell) -> None:
-    """Runs doctor's fix only if its query finds an outdated route, so that the fix cannot hide another fault."""
-    server = BrokerPod(SimpleNamespace(run=shell.kubectl), shell.ready_pods("rabbitmq", "rabbitmq")[0])
-    if outdated := server.list_outdated_forwarders():
-        warnings.warn(f"Repairing the outdated dead-letter routes of {outdated}.", stacklevel=2)
-        shell.kubectl("exec", f"{BROKER_PODS}-0", "--namespace=rabbitmq", "--", "rabbitmqctl", "eval", REAPPLY_POLICIES)
 
 
 def assert_stream_replicates(shell: Shell, broker: Broker) -> None:

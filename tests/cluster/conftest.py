@@ -1,5 +1,6 @@
 """Fixtures for the cluster tests. The lab is started once, and removed at the end if these tests started it."""
 
+import os
 import subprocess
 import sys
 import uuid
@@ -11,20 +12,20 @@ import httpx
 import pytest
 
 from eco2._base.paths import Checkout, read_environment
-from lab.builder.images import NEXT_SERIES, get_selected_series
+from lab.builder.images import NEXT_SERIES, SERIES_VARIABLE, get_selected_series
 from lab.chaos.command import HIGH_AVAILABILITY
 from lab.clients.database import find_instance_pods, run_query
 from lab.clients.rewards import RewardRows
 from lab.clients.shell import Shell
 from lab.kubernetes.nodes import CONTROL
 from lab.records import LabRecord
-from tests.cluster.brokers import connect_broker, repair_dead_letter_routes
+from tests.cluster.brokers import connect_broker
 from tests.cluster.clients import Stack
 from tests.cluster.docs_reader import DocsReader, create_docs_reader
 from tests.cluster.environment import lab_stack
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
-from tests.cluster.profiles import profiles_of
+from tests.cluster.profiles import SETUP_OPERATOR, profiles_of
 from tests.cluster.workloads import BEAT
 from tests.common.broker_series import require_next_broker
 from tests.common.brokers import quick_retries
@@ -38,6 +39,8 @@ ALERTING = "test_alerting.py"
 """This file adds receivers to the stack in its own update, so the nodes need the Alertmanager image."""
 MOVE = "test_move.py"
 """This file starts with single stores and leaves a stack with ``HIGH_AVAILABILITY``."""
+OPERATOR_UPGRADE = "test_topology_operator.py"
+"""This file starts with the default topology operator."""
 FIRST = (GROWTH, MOVE, "test_recovery.py")
 """These files create the state that the other tests start from."""
 LAST = (
@@ -122,6 +125,7 @@ def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str,
     return {
         # Prod runs without tracing, so that both configurations are tested.
         **(TRACING if stack == "dev" else {}),
+        **(SETUP_OPERATOR if stack == "prod" and OPERATOR_UPGRADE not in files else {}),
         **({"rabbitmqReplicas": "1"} if GROWTH in files else {}),
         **({"alertmanagerImage": "alertmanager"} if ALERTING in files else {}),
         **(HIGH_AVAILABILITY if is_high and MOVE not in files else {}),
@@ -129,7 +133,10 @@ def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str,
 
 
 @pytest.fixture(scope="session", autouse=True)
-def selected_broker() -> None:
+def selected_broker(pytestconfig: pytest.Config) -> None:
+    """Prod runs the series that `eco2 setup` chooses. Dev runs the older default, which existing stacks have."""
+    if pytestconfig.getoption("--stack") == "prod" and not os.environ.get(SERIES_VARIABLE):
+        os.environ[SERIES_VARIABLE] = NEXT_SERIES
     if get_selected_series() == NEXT_SERIES:
         require_next_broker()
 
@@ -155,10 +162,7 @@ def shell(lab_existed: bool, pytestconfig: pytest.Config, request: pytest.Fixtur
         up = subprocess.run(up_command, cwd=ROOT, check=False)
     if up.returncode != 0:
         pytest.exit(f"the lab did not come up (exit {up.returncode}), see above and .lab/log", returncode=1)
-    shell = Shell(read_environment())
-    if stack == "prod":
-        repair_dead_letter_routes(shell)
-    yield shell
+    yield Shell(read_environment())
     if not lab_existed:
         with capture.global_and_fixture_disabled():
             subprocess.run([*LAB, "down"], cwd=ROOT, check=True)

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 from app import topology
 from lab.clients import health
+from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.health import API, WORKER
 from lab.clients.shell import Shell
 from tests.common.clients import Broker, Json, Scans, wait_for
@@ -78,12 +79,12 @@ class Lab(health.Lab):
     @contextmanager
     def memory_alarm(self) -> Iterator[None]:
         """Raises the broker's memory alarm during the block, which blocks publishers."""
-        share = self._run_rabbitmqctl("eval", "vm_memory_monitor:get_vm_memory_high_watermark().").strip()
+        share = run_rabbitmqctl(self.shell, "eval", "vm_memory_monitor:get_vm_memory_high_watermark().").strip()
         try:
-            self._run_rabbitmqctl("set_vm_memory_high_watermark", "absolute", "1MB")
+            run_rabbitmqctl(self.shell, "set_vm_memory_high_watermark", "absolute", "1MB")
             yield
         finally:
-            self._run_rabbitmqctl("set_vm_memory_high_watermark", share)
+            run_rabbitmqctl(self.shell, "set_vm_memory_high_watermark", share)
 
     @contextmanager
     def api_pods(self, count: int) -> Iterator[list[Json]]:
@@ -116,7 +117,7 @@ class Lab(health.Lab):
     def messages_in(self, queue: str) -> int:
         """Returns the queue's current message count. The management API's count may be several seconds old."""
         command = ("list_queues", f"--vhost={topology.VHOST}", "name", "messages", "--formatter=json")
-        listed = self._run_rabbitmqctl(*command)
+        listed = run_rabbitmqctl(self.shell, *command)
         return {item["name"]: int(item["messages"]) for item in json.loads(listed)}[queue]
 
     def outbox_entries(self) -> float:

@@ -2,8 +2,16 @@
 
 import pytest
 
+from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
+from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
+
 PROFILES = {"dev": ("--stack=dev",), "prod": ("--stack=prod",), "ha": ("--stack=prod", "--high-availability")}
 """The pytest options that select each profile."""
+
+SETUP_OPERATOR = {"topologyOperatorImage": TOPOLOGY_OPERATOR_NEXT, "topologyOperatorVersion": NEWEST_TOPOLOGY_OPERATOR}
+"""The settings of the topology operator that `eco2 setup` chooses."""
+PROD_OPTIONS = ("--stack=prod", *(f"--set={key}={value}" for key, value in SETUP_OPERATOR.items()))
+"""The options of `eco2 up` that keep prod on that operator."""
 
 
 def profiles_of(item: pytest.Item) -> list[str]:

@@ -12,6 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from infra.library.rabbitmq.cluster import METRICS_PORT
 from lab.clients.shell import Shell
+from tests.cluster.profiles import PROD_OPTIONS
 from tests.common.clients import ROOT, Json, wait_for
 
 SCALING_SECONDS = 180
@@ -25,7 +26,7 @@ _COUNTS = {
 
 def install_autoscalers(**settings: str) -> None:
     """Installs the add-ons that these settings need, without changing the lab's stack."""
-    asking = ("--stack=prod", "--no-deploy", *(f"--set={key}={value}" for key, value in settings.items()))
+    asking = (*PROD_OPTIONS, "--no-deploy", *(f"--set={key}={value}" for key, value in settings.items()))
     subprocess.run([sys.executable, "-m", "eco2", "up", *asking], cwd=ROOT, check=True)
 
 

@@ -22,6 +22,10 @@ def named_queues(queues: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [queue for queue in without_builtins(queues) if not is_anonymous(queue["name"])]
 
 
+def read_username(shell: Shell, namespace: str, service: str) -> str:
+    return shell.get("users", service, namespace=namespace)["status"]["username"]
+
+
 def test_each_fanout_listener_has_exclusive_queue(broker: Broker, shell: Shell) -> None:
     expected = count_expected_listeners(shell)
     assert all(expected.values()), f"a fanout exchange has no listeners: {expected}"
@@ -115,7 +119,7 @@ def test_user_permissions_match_topology(broker: Broker, shell: Shell) -> None:
     }
     expected = {}
     for service in topology.SERVICES:
-        user = shell.read_secret(service.namespace, f"{service.name}-user-credentials")["username"]
+        user = read_username(shell, service.namespace, service.name)
         expected[user] = (service.configure, service.write, service.read)
     administrator = shell.read_secret("rabbitmq", "eco2-rabbitmq-default-user")["username"]
     actual.pop(administrator, None)
@@ -154,7 +158,7 @@ def test_worker_prefetch_is_per_consumer(broker: Broker) -> None:
 
 def test_publishers_use_confirms(broker: Broker, shell: Shell, scans: Scans, model: ModelControl) -> None:
     scans.finish(scans.submit_url("https://photos.example.com/can.jpg"))  # the relay connects on its first publish
-    api = shell.read_secret("scan", "scan-api-user-credentials")["username"]
+    api = read_username(shell, "scan", "scan-api")
 
     def confirming() -> bool:
         """The management API reports a channel's confirm mode a few seconds after the channel opens."""

@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from infra.library.celery._vhost import dead_letter_queue
+from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
 from tests.cluster.docs_reader import DocsReader
@@ -155,9 +156,11 @@ def test_added_brokers_replicate_queued_messages(notes: Notes) -> None:
     notes.configured(testBrokers="3").update()
 
     def is_replicated() -> bool:
-        command = ("rabbitmqctl", "list_queues", f"--vhost={APP}", "name", "messages", "online", "--formatter=json")
-        done = notes.stack.shell("kubectl", "exec", "-n", BROKER, f"{BROKER}-server-2", "--", *command, check=False)
-        queues = json.loads(done.stdout) if done.returncode == 0 else []
+        command = ("list_queues", f"--vhost={APP}", "name", "messages", "online", "--formatter=json")
+        try:
+            queues = json.loads(run_rabbitmqctl(notes.stack.shell, *command, pod=f"{BROKER}/{BROKER}-server-2"))
+        except AssertionError:
+            return False  # The new broker is still starting.
         return [(queue["messages"], len(queue["online"])) for queue in queues if queue["name"] == UNREAD] == [(1, 3)]
 
     wait_for("the message on three brokers", is_replicated, 600, every_seconds=10)

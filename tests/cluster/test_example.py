@@ -14,6 +14,7 @@ import pytest
 import yaml
 
 from eco2._base.paths import Checkout, read_environment
+from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.processes import find_processes, kill_in, kill_processes
 from lab.clients.shell import Shell
 from tests.certificates import Authority
@@ -339,13 +340,13 @@ def test_app_in_second_stack_runs_and_exports_metrics(shop: Shop, prometheus: Pr
 
 @pytest.mark.usefixtures("second_stack")
 def test_tls_broker_has_only_encrypted_connections(shop: Shop) -> None:
-    listing = ("rabbitmqctl", "list_connections", "ssl", "--silent")
-    assert set(shop.shell.kubectl("exec", "-n=secure", "secure-server-0", "--", *listing).split()) == {"true"}
+    encrypted = run_rabbitmqctl(shop.shell, "list_connections", "ssl", pod="secure/secure-server-0")
+    assert set(encrypted.split()) == {"true"}
 
 
 def test_second_stack_is_stable_and_leaves_first_unchanged(shop: Shop, second_stack: Stack) -> None:
     second_stack.pulumi("preview", "--expect-no-changes")
     second_stack.pulumi("destroy", "--yes", "--skip-preview")
-    vhosts = shop.shell.kubectl("exec", "-n=mq", "mq-server-0", "--", "rabbitmqctl", "list_vhosts", "--silent")
+    vhosts = run_rabbitmqctl(shop.shell, "list_vhosts", pod="mq/mq-server-0")
     assert set(vhosts.split()) - {"/"} == {"shop"}
     assert_each_feature_works(shop.python("-m", "app.demo"))

@@ -10,9 +10,10 @@ from base64 import b64decode
 import pytest
 
 from app import topology
-from lab.clients.health import BROKER_PODS
+from lab.clients.brokers import BROKER_PODS
 from tests.cluster.docs_reader import DocsReader
 from tests.cluster.outages import Lab
+from tests.cluster.profiles import PROD_OPTIONS
 from tests.common.clients import ROOT, Broker, Json, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.prod]
@@ -29,7 +30,7 @@ def test_scaling_to_three_brokers_keeps_messages(broker: Broker, lab: Lab, docs_
         broker.publish(topology.DLX.name, QUEUE, body)
     assert [queue["node"] for queue in broker.list_in_vhost("queues") if queue["name"] == QUEUE] == [node(0)]
 
-    subprocess.run([sys.executable, "-m", "eco2", "up", "--stack=prod"], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "eco2", "up", *PROD_OPTIONS], cwd=ROOT, check=True)
 
     # Continuous membership reconciliation runs once a minute.
     lab.wait_until_healthy()

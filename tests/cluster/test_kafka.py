@@ -16,6 +16,7 @@ from lab.clients.processes import find_cgroup_processes, kill_processes
 from lab.clients.rewards import Pair, RewardRows
 from lab.clients.shell import Shell
 from tests.cluster.outages import Lab
+from tests.cluster.profiles import PROD_OPTIONS
 from tests.common import manual, topics
 from tests.common.clients import ROOT, ModelControl, Scans, wait_for
 from tests.common.collector import SETTINGS as TRACING
@@ -46,7 +47,7 @@ def kafka_enabled(lab: Lab, pytestconfig: pytest.Config) -> Iterator[None]:
     """Enables Kafka in the lab's stack for the tests in this module."""
     traced = [f"--set={key}={value}" for key, value in TRACING.items()]
     is_prod = pytestconfig.getoption("--high-availability")
-    stack = ["--stack=prod", "--set=highAvailability=true"] if is_prod else traced
+    stack = [*PROD_OPTIONS, "--set=highAvailability=true"] if is_prod else traced
     try:
         run_lab(*DOCUMENTED_COMMAND.split()[3:], *stack)
         lab.wait_until_healthy()

@@ -5,7 +5,8 @@ from kombu import Connection
 
 from app import topology
 from app.deadletters.broker import ConfirmingPublisher
-from lab.clients.health import BROKER, BROKER_PODS, RECOVERY_SECONDS
+from lab.clients.brokers import BROKER, BROKER_PODS
+from lab.clients.health import RECOVERY_SECONDS
 from lab.clients.rewards import RewardRows
 from tests.cluster.docs_reader import DocsReader
 from tests.cluster.outages import Lab

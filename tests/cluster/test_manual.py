@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from app import topology
-from lab.clients.health import BROKER_PODS
+from lab.clients.brokers import BROKER_PODS
 from lab.clients.shell import Shell
 from tests.cluster.docs_reader import DocsReader
 from tests.cluster.monitoring import Prometheus

@@ -17,6 +17,7 @@ from lab.clients.rewards import RewardRows
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
 from tests.cluster.docs_reader import DocsReader
+from tests.cluster.profiles import PROD_OPTIONS
 from tests.cluster.store_contents import LOCALE, all_rows, assert_moved, write_before_move
 from tests.common.clients import ROOT, Scans, wait_for
 from tests.common.rewards import CAN, assert_all_granted_once, submit
@@ -42,7 +43,7 @@ def test_enabling_high_availability_keeps_data(
     locale = database.run_query(shell, LOCALE)
 
     # The lab also loads the images and writes the stack settings that highAvailability needs.
-    lab_up = [sys.executable, "-m", "eco2", "up", f"--stack={stack.name}", *HA_OPTIONS]
+    lab_up = [sys.executable, "-m", "eco2", "up", *PROD_OPTIONS, *HA_OPTIONS]
     refused = subprocess.run(lab_up, cwd=ROOT, capture_output=True, text=True, check=False)
     assert refused.returncode != 0
     assert "pulumi config set eco2:moveStores forward" in refused.stdout + refused.stderr

@@ -15,6 +15,7 @@ import pytest
 
 from app import topology
 from infra.services import namespaces
+from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
 from tests.cluster.brokers import connect_broker
 from tests.cluster.reachability import Pod, Row, enforces_before_nat, mismatches, probe_all_pairs, running_pods
@@ -182,8 +183,7 @@ def test_service_ip_follows_policies_of_its_pods(
 
 
 def test_broker_lists_queues_led_by_other_nodes(shell: Shell) -> None:
-    command = ("rabbitmqctl", "--quiet", "list_queues", f"--vhost={topology.VHOST}", "name", "--formatter=json")
-    listed = shell.kubectl("exec", "eco2-rabbitmq-server-0", "--namespace=rabbitmq", "--", *command)
+    listed = run_rabbitmqctl(shell, "list_queues", f"--vhost={topology.VHOST}", "name", "--formatter=json")
     with connect_broker(shell) as broker:
         queues = {queue["name"] for queue in broker.list_in_vhost("queues") if queue["type"] == "quorum"}
     assert queues <= {queue["name"] for queue in json.loads(listed)}

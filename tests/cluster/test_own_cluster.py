@@ -16,7 +16,7 @@ import httpx
 import pytest
 
 from app import topology
-from lab.clients.health import BROKER_PODS
+from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
 from lab.kubernetes.nodes import REGISTRY
 from tests.cluster.new_user import LAB_FLAGS, ManifestServer, NewUser, create_new_user, empty_lab, shared_folder
@@ -270,10 +270,6 @@ def deleted(shell: Shell, *which: str) -> Iterator[None]:
         shell.kubectl("create", "--filename=-", stdin=found)
 
 
-def rabbitmqctl(shell: Shell, *words: str) -> str:
-    return shell.kubectl("exec", "--namespace=rabbitmq", f"{BROKER_PODS}-0", "--", "rabbitmqctl", *words)
-
-
 def test_doctor_reports_pending_volume(user: NewUser, deployed: Shell) -> None:
     """A second PostgreSQL pod claims a volume while the StorageClass is missing."""
     scale = ("scale", "statefulset/postgres", "--namespace=postgres")
@@ -311,17 +307,17 @@ def test_doctor_reports_queue_without_consumers(user: NewUser, deployed: Shell) 
     queue = topology.VISION.queue
     listing = ("list_queues", f"--vhost={topology.VHOST}", "name", "consumers")
     with scaled(deployed, ("scan", "scan-worker"), 0):
-        wait_for("the broker's count", lambda: f"\n{queue}\t0\n" in rabbitmqctl(deployed, *listing))
+        wait_for("the broker's count", lambda: f"{queue}\t0" in run_rabbitmqctl(deployed, *listing).splitlines())
         assert_doctor_reports(user, "no consumer", queue)
 
 
 def test_doctor_reports_full_broker_disk(user: NewUser, deployed: Shell) -> None:
-    limit = json.loads(rabbitmqctl(deployed, "status", "--formatter=json"))["disk_free_limit"]
-    rabbitmqctl(deployed, "set_disk_free_limit", "100000GB")
+    limit = json.loads(run_rabbitmqctl(deployed, "status", "--formatter=json"))["disk_free_limit"]
+    run_rabbitmqctl(deployed, "set_disk_free_limit", "100000GB")
     try:
         assert_doctor_reports(user, "disk alarm")
     finally:
-        rabbitmqctl(deployed, "set_disk_free_limit", str(limit))
+        run_rabbitmqctl(deployed, "set_disk_free_limit", str(limit))
 
 
 @pytest.mark.usefixtures("deployed")

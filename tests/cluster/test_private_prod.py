@@ -6,7 +6,6 @@ from collections.abc import Iterator
 import pytest
 
 from lab.deploy.stack_file import find_lab_defaults
-from tests.cluster.brokers import repair_dead_letter_routes
 from tests.cluster.new_user import LAB_FLAGS, ManifestServer, NewUser, create_new_user, empty_lab, shared_folder
 
 pytestmark = pytest.mark.long
@@ -27,7 +26,6 @@ def user() -> Iterator[NewUser]:
         user.run_shell("pulumi up --yes --skip-preview")
         for namespace in ("scan", "character", "auth"):
             user.shell.kubectl("rollout", "status", "deployment", f"--namespace={namespace}", "--timeout=180s")
-        repair_dead_letter_routes(user.shell)
         yield user
 
 

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from lab.clients.health import BROKER
+from lab.clients.brokers import BROKER
 from lab.clients.shell import Shell
 from tests.cluster.brokers import assert_stream_replicates
 from tests.common.clients import Broker, Json

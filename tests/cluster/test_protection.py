@@ -2,7 +2,7 @@
 
 import pytest
 
-from lab.clients.health import BROKER
+from lab.clients.brokers import BROKER
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
 

@@ -5,7 +5,7 @@ from base64 import b64decode
 import pytest
 
 from app import topology
-from lab.clients.health import BROKER
+from lab.clients.brokers import BROKER
 from lab.clients.shell import Shell
 from tests.cluster.brokers import connect_broker
 from tests.cluster.docs_reader import DocsReader

@@ -27,13 +27,14 @@ from lab.builder.building import build_images_in_background, build_tools_in_back
 from lab.builder.images import NEXT_BROKER, OLD_BROKER, ONLY_FOR_ECO2, SERIES_VARIABLE
 from lab.chaos.clients import PHOTO, SCAN_TIMEOUT_SECONDS
 from lab.chaos.measuring import REWARD_SECONDS, LoadGenerator, count_duplicate_rewards
+from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.database import run_query
-from lab.clients.health import API, BROKER_PODS
+from lab.clients.health import API
 from lab.clients.rewards import FLUSH_SECONDS, RewardRows
 from lab.clients.shell import Shell
 from lab.kubernetes.cluster import LabCluster
 from lab.kubernetes.image_store import ImageStore
-from tests.cluster.brokers import assert_stream_replicates, connect_broker, repair_dead_letter_routes
+from tests.cluster.brokers import assert_stream_replicates, connect_broker
 from tests.cluster.docs_reader import create_docs_reader
 from tests.cluster.environment import lab_stack
 from tests.cluster.outages import Lab
@@ -47,7 +48,7 @@ pytestmark = [pytest.mark.long, pytest.mark.every_stack, pytest.mark.timeout(270
 RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
 SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}
 STORES = ("rabbitmq", "redis", "postgres")
-RESTARTS_BY_STACK = {"dev": STORES, "prod": ("redis", "postgres")}
+RESTARTS_BY_STACK = {"dev": STORES, "prod": ("rabbitmq",)}
 """The stores that the update restarts. For prod, the changelog announces them under "Before you upgrade"."""
 USERS = 10
 """These users earn a reward before the update, and scan the same item again during it."""
@@ -97,8 +98,6 @@ def released_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: 
         old_broker = [f"--set=rabbitmqImage={OLD_BROKER}"] if stack == "dev" else []
         run_lab("up", f"--stack={stack}", f"--set=appImage={image}", *old_broker, PYTHONPATH=str(folder))
         shell = Shell(read_environment())
-        if stack == "prod":
-            repair_dead_letter_routes(shell)
         with httpx.Client(base_url=shell.environment["API_URL"], timeout=30) as http, connect_broker(shell) as broker:
             yield Lab(shell, Scans(http), broker)
     finally:
@@ -171,8 +170,7 @@ def broker_series(lab: Lab) -> str:
 
 def disabled_feature_flags(shell: Shell) -> list[str]:
     """Returns the disabled flags that RabbitMQ requires before an upgrade to its next release series."""
-    listing = ("rabbitmqctl", "--quiet", "list_feature_flags", "name", "state", "stability", "--formatter=json")
-    flags = json.loads(shell.kubectl("exec", f"{BROKER_PODS}-0", "--namespace=rabbitmq", "--", *listing))
+    flags = json.loads(run_rabbitmqctl(shell, "list_feature_flags", "name", "state", "stability", "--formatter=json"))
     return [flag["name"] for flag in flags if flag["state"] != "enabled" and flag["stability"] != "experimental"]
 
 

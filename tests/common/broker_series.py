@@ -1,5 +1,7 @@
 """Provides the RabbitMQ series that ``--rabbitmq`` selects."""
 
+import os
+
 import pytest
 
 from eco2._base.paths import Checkout
@@ -10,10 +12,10 @@ from lab.builder.images import NEXT_BROKER
 
 
 def require_next_broker() -> None:
-    """Builds the lab's image of the next series. Skips the test if Debian no longer has that series."""
+    """Builds the lab's image of the next series. If Debian no longer has it, the test is skipped, or fails in CI."""
     packages.install_missing(packages.IMAGE_BUILD_PACKAGES)
     try:
         with build_application_images(Checkout.locate_current(), requested=[NEXT_BROKER]) as images:
             images.node_archives()
     except SeriesUnavailableError as error:
-        pytest.skip(str(error))
+        (pytest.fail if os.environ.get("CI") else pytest.skip)(str(error))

@@ -2,9 +2,10 @@
 
 import os
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,10 +28,11 @@ class LoneBroker(NamedTuple):
     amqp_port: int
     metrics_port: int
     login: tuple[str, str]
+    rabbitmqctl: Callable[..., str]
 
 
 @contextmanager
-def run_lone_broker(folder: Path, advanced_config: str = "") -> Iterator[LoneBroker]:
+def run_lone_broker(folder: Path, advanced_config: str = "", env_config: str = "") -> Iterator[LoneBroker]:
     compose = find_engine(replace(Checkout.locate_current(), called_in=folder))
     name = instance_name("broker")
     password = uuid.uuid4().hex
@@ -39,6 +41,7 @@ def run_lone_broker(folder: Path, advanced_config: str = "") -> Iterator[LoneBro
     for file, text in (
         ("rabbitmq.conf", f"default_user = test\ndefault_pass = {password}\n"),
         ("advanced.config", advanced_config or (ROOT / "compose" / "advanced.config").read_text()),
+        ("rabbitmq-env.conf", env_config),
         ("enabled_plugins", "[rabbitmq_management, rabbitmq_prometheus]."),
     ):
         (folder / file).write_text(text)
@@ -51,7 +54,8 @@ def run_lone_broker(folder: Path, advanced_config: str = "") -> Iterator[LoneBro
     try:
         wait_for("the broker runs", lambda: "Server startup complete" in call_engine("logs", container), 240, 2)
         with open_management_client(f"http://127.0.0.1:{ports[15672]}", ("test", password)) as http:
-            yield LoneBroker(http, ports[5672], ports[15692], ("test", password))
+            rabbitmqctl = partial(call_engine, "exec", container, "rabbitmqctl")
+            yield LoneBroker(http, ports[5672], ports[15692], ("test", password), rabbitmqctl)
     finally:
         call_engine("rm", "--force", "--volumes", container)
 

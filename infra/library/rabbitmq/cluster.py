@@ -20,6 +20,7 @@ from ..kubernetes.resources import amount, quantity, requirements, resources_of
 from ..kubernetes.security import container_context, pod_context
 from . import _versions as _rabbitmq_versions
 from ._config_file import format_config
+from ._route_refresh import build_env_config
 from .objects import TIMEOUTS, RabbitmqObject
 
 COMPONENT = "rabbitmq"
@@ -246,6 +247,7 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
             "additionalPlugins": reshape(list, args.plugins),
             "additionalConfig": broker_config(settings, args.additional_config),
             "advancedConfig": _ADVANCED_CONFIG,
+            **({"envConfig": derive(build_env_config, args.images.rabbitmq)} if settings.replicas > 1 else {}),
         },
         # Enable the feature flags after each upgrade, because the next release series requires them.
         "autoEnableAllFeatureFlags": True,
