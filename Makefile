@@ -232,7 +232,7 @@ lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
 	@{ echo '# For `pulumi install`. Written by `make lock`, without hashes: pip refuses them beside an editable package.'; \
 	echo '--editable ..'; grep -oE '^[^ ]+==[^ ]+' infra/requirements.lock; } >stacks/requirements.txt
-	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/requirements.lock
+	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 --constraint requirements.lock - -o app/requirements.lock
 	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 eco2/_cli/containers/requirements.in -o eco2/_cli/containers/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --no-deps --python-version 3.13 compose/dev/requirements.in -o compose/dev/requirements.lock
@@ -247,6 +247,7 @@ lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --no-emit-package openvino-telemetry tests/bench/model/requirements.in -o tests/bench/model/requirements.lock
 	@for series in 5.4 5.5 5.6; do printf '%s\n' "celery==$$series.*" "kombu==$$series.*" "amqp<5.4" | \
 	$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/celery-$$series.lock || exit; done
+	@echo gevent | $(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/gevent.lock
 	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
 	@echo pika | $(UV) compile --no-header --no-annotate --python-version 3.13 - -o examples/queues/requirements.txt
 	@printf '%s\n' $(OF_DJANGO) | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/django/requirements.txt

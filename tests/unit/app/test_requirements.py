@@ -1,14 +1,24 @@
-"""Tests that app/requirements.lock, the image's only source of packages, covers everything that the app imports."""
+"""Tests that the images' lock files, their only source of packages, are complete and have the tested versions."""
 
 import ast
 import re
 import sys
 from collections.abc import Iterator
-from importlib.metadata import PackageNotFoundError, PackagePath, distribution
+from importlib.metadata import PackageNotFoundError, PackagePath, distribution, version
 from itertools import accumulate
 from pathlib import Path
 
+import pillow_heif
+import pytest
+from packaging.version import Version
+
 APP = Path(__file__).parents[3] / "app"
+OLDEST_LIBHEIF = Version("1.23.7")
+"""No advisory is known for this release. Each of 1.23.1 to 1.23.5 fixed some, including code execution by a photo."""
+
+
+def locked_versions(folder: Path) -> dict[str, str]:
+    return dict(re.findall(r"(?m)^([a-z0-9-]+)==(\S+)", (folder / "requirements.lock").read_text()))
 
 
 def imported_modules() -> Iterator[str]:
@@ -29,7 +39,7 @@ def imported_modules() -> Iterator[str]:
 
 def installed_modules() -> Iterator[str]:
     """Yields every module, with its parent packages, of those of the image's distributions that are installed here."""
-    for name in re.findall(r"^([a-z0-9-]+)==", (APP / "requirements.lock").read_text(), re.MULTILINE):
+    for name in locked_versions(APP):
         try:
             files = distribution(name).files or []
         except PackageNotFoundError:
@@ -47,3 +57,18 @@ def test_image_has_every_module_that_the_app_imports() -> None:
     needed = set(imported_modules())
     assert needed >= {"celery", "fastapi", "opentelemetry.exporter.otlp.proto.http.trace_exporter"}
     assert needed <= set(installed_modules()), f"the image lacks these modules: {needed - set(installed_modules())}"
+
+
+def test_app_image_has_the_versions_that_the_tests_run() -> None:
+    assert not locked_versions(APP).items() - locked_versions(APP.parent).items()
+
+
+@pytest.mark.parametrize("image", [APP, APP / "builtin_model"], ids=lambda folder: folder.name)
+@pytest.mark.parametrize("package", ["pillow", "pillow-heif"])
+def test_image_has_the_photo_decoders_that_the_tests_run(image: Path, package: str) -> None:
+    assert locked_versions(image)[package] == version(package)
+
+
+def test_libheif_has_the_known_security_fixes() -> None:
+    """Audits of Python packages do not see the libraries inside a wheel."""
+    assert Version(pillow_heif.libheif_version()) >= OLDEST_LIBHEIF
