@@ -57,6 +57,11 @@ class Buildah:
         """Write an image to an archive, under the name ``saved_name``."""
         run([*self._command, "push", name, f"docker-archive:{archive}:{saved_name}"])
 
+    def run_in_archive(self, archive: Path, *command: str) -> str:
+        """Run a command in the archive's image, and return its output. The container stays in the storage."""
+        container = run([*self._command, "from", "--quiet", f"docker-archive:{archive}"]).strip()
+        return run([*self._command, "run", "--isolation", "chroot", container, "--", *command])
+
     def prune_unnamed(self) -> None:
         """Remove images whose tags later builds have taken over."""
         run([*self._command, "rmi", "--prune"])

@@ -1,4 +1,4 @@
-"""Writes a CycloneDX bill of materials with the Python and Debian packages in an image's layers."""
+"""Writes a CycloneDX bill of materials with an image's Python packages, Debian packages and native photo decoders."""
 
 import json
 import re
@@ -15,10 +15,12 @@ from cyclonedx.output import make_outputter
 from cyclonedx.schema import OutputFormat, SchemaVersion
 from packageurl import PackageURL
 
+from eco2._base.cache import Cache
 from eco2._base.console import say
-from eco2._base.paths import Checkout
+from eco2._base.paths import Checkout, get_cache_root
 from lab import packages
 from lab.builder.building import build_application_images
+from lab.builder.dockerfiles import Buildah
 
 SCHEMA = SchemaVersion.V1_6
 
@@ -35,13 +37,21 @@ def write_sbom(checkout: Checkout, out: Path) -> None:
     """Write the bill of materials of the app's image. Build the image first if it is missing."""
     packages.install_missing(packages.IMAGE_BUILD_PACKAGES)
     with build_application_images(checkout) as images:
-        text = build_sbom(images.wait_for_archive("app"))
+        archive = images.wait_for_archive("app")
+        text = build_sbom(archive, read_decoder_versions(archive))
     out.parent.mkdir(parents=True, exist_ok=True)
     out.write_text(text + "\n")
     say(f"{out}")
 
 
-def build_sbom(archive: Path) -> str:
+def read_decoder_versions(archive: Path) -> dict[str, str]:
+    """Run the image, and return the versions of its photo decoders by ``vendor:product``."""
+    program = Path(__file__).with_name("_photo_decoders.py").read_text()
+    with Cache(get_cache_root()).temporary_directory() as storage:
+        return dict(json.loads(Buildah(storage).run_in_archive(archive, "python", "-c", program)))
+
+
+def build_sbom(archive: Path, decoder_versions: Mapping[str, str]) -> str:
     """Return the bill of materials of an archive from ``buildah push``. The output is reproducible."""
     files: dict[str, bytes] = {}
     with tarfile.open(archive) as tar:
@@ -54,7 +64,7 @@ def build_sbom(archive: Path) -> str:
     # This is the digest of the configuration, which covers the content of all layers.
     identity = manifest["Config"].removesuffix(".json")
     root = Component(type=ComponentType.CONTAINER, name=name, version=f"sha256:{identity}", bom_ref=identity)
-    components = [*list_python_packages(files), *list_debian_packages(files)]
+    components = [*list_python_packages(files), *list_debian_packages(files), *list_decoders(decoder_versions)]
     bom = Bom(
         serial_number=uuid.uuid5(uuid.NAMESPACE_OID, identity),
         metadata=BomMetaData(component=root, timestamp=created),
@@ -97,6 +107,14 @@ def list_debian_packages(files: Mapping[str, bytes]) -> Iterator[Component]:
             yield _build_sbom_component(
                 PackageURL("deb", release["ID"], package["Package"], package["Version"], qualifiers)
             )
+
+
+def list_decoders(versions: Mapping[str, str]) -> Iterator[Component]:
+    """Yield the native libraries. They belong to no package index, so scanners need their CPE names."""
+    for library, version in versions.items():
+        component = _build_sbom_component(PackageURL("generic", None, library.partition(":")[2], version))
+        component.cpe = f"cpe:2.3:a:{library}:{version}:*:*:*:*:*:*:*"
+        yield component
 
 
 def _build_sbom_component(url: PackageURL) -> Component:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from cyclonedx.validation.json import JsonStrictValidator
 
+from lab.builder._photo_decoders import read_versions
 from lab.builder.sbom import SCHEMA
 
 pytestmark = pytest.mark.long
@@ -16,7 +17,7 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.privileged
-def test_sbom_lists_locked_packages_and_python(tmp_path: Path) -> None:
+def test_sbom_lists_locked_packages_python_and_decoders(tmp_path: Path) -> None:
     out = tmp_path / "app.cdx.json"
     subprocess.run(["make", "--no-print-directory", "sbom", f"OUT={out}"], cwd=ROOT, check=True, capture_output=True)
     text = out.read_text()
@@ -26,3 +27,5 @@ def test_sbom_lists_locked_packages_and_python(tmp_path: Path) -> None:
     pypi = {purl for purl in purls if purl.startswith("pkg:pypi/")}
     assert pypi == {f"pkg:pypi/{name}@{version}" for name, version in locked}
     assert any(re.match(r"pkg:deb/debian/python3@", purl) for purl in purls)
+    tested = {f"pkg:generic/{library.partition(':')[2]}@{version}" for library, version in read_versions().items()}
+    assert {purl for purl in purls if purl.startswith("pkg:generic/")} == tested

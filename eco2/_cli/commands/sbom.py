@@ -1,6 +1,7 @@
 """Write the app image's software bill of materials (CycloneDX).
 
-It lists the Python and Debian packages in the image that the lab builds: the same Dockerfile on the lab's Debian base.
+It lists the Python packages, Debian packages and native photo decoders in the image that the lab builds: the same
+Dockerfile on the lab's Debian base.
 """
 
 from argparse import ArgumentParser, Namespace
