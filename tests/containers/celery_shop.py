@@ -72,8 +72,13 @@ def mounted_launcher(folder: Path) -> Path:
 
 def install_celery(series: str, folder: Path) -> Path:
     """Installs an older Celery and its dependencies below ``folder``, and returns the entry for PYTHONPATH."""
-    lock = Shop.FOLDER / f"celery-{series}.lock"
-    target = folder / f"celery-{series}"
+    return install_locked(f"celery-{series}", folder)
+
+
+def install_locked(name: str, folder: Path) -> Path:
+    """Installs one of the shop's lock files below ``folder``, and returns the entry for PYTHONPATH."""
+    lock = Shop.FOLDER / f"{name}.lock"
+    target = folder / name
     options = ("--quiet", "--require-hashes", "--no-deps", f"--python={sys.executable}", f"--target={target}")
     subprocess.run([UV, "--system-certs", "pip", "install", *options, "--requirement", lock], check=True)
     return target

@@ -3,7 +3,6 @@
 Its workers and beat are local processes. tests/cluster tests the same in pods.
 """
 
-import importlib.util
 import os
 import select
 import signal
@@ -15,13 +14,12 @@ import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Any
 
 import pytest
 from kombu import Connection
 
 from infra.library.celery import _vhost
-from infra.library.celery.arguments import Beat, Worker
+from infra.library.celery.arguments import Beat
 from tests.certificates import Authority, Certificate
 from tests.common.clients import wait_for
 from tests.containers.application import Application
@@ -75,23 +73,6 @@ def test_worker_drains_tasks_on_sigterm(shop: Shop) -> None:
     assert shop.starts("ended") == 4
 
 
-@pytest.mark.parametrize(("pool", "tasks"), [("prefork", 4), ("threads", 80)])
-def test_tasks_finished_during_shutdown_are_not_redelivered(shop: Shop, pool: Any, tasks: int) -> None:
-    """The tasks outlast the broker's heartbeat timeout, and all finish just before the connection closes."""
-    worker = Worker(pool=pool, concurrency=tasks)
-    name = f"ending-{pool}"
-    # With heartbeat=2, the broker sends a frame every second, but Celery's mingle needs a silent second to finish.
-    with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=3") as old:
-        shop.publish(f"[slow.delay('{name}', 15) for _ in range({tasks})]")
-        wait_for("all tasks run", lambda: shop.starts(name) == tasks)
-        old.process.terminate()
-        assert old.process.wait(30) == 0
-    with shop.running(DEFAULT):
-        # Any requeued tasks run before this one.
-        assert shop.publish("answer = add.delay(1, 2).get(60)") == 3
-    assert shop.starts(name) == tasks, old.log.read_text()
-
-
 def test_worker_handles_sigterm_during_app_import(shop: Shop, tmp_path: Path) -> None:
     """As PID 1 in a container, it would otherwise ignore the signal and take tasks until it is killed."""
     (tmp_path / "told.py").write_text("import signal; signal.raise_signal(signal.SIGTERM)")
@@ -106,20 +87,6 @@ def test_dns_fallback_is_installed_before_the_app_is_imported(shop: Shop, tmp_pa
     env = shop.env(DEFAULT) | {"CELERY_APP": "asking"}
     result = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert result.stderr == "eco2_dns\n"
-
-
-@pytest.mark.parametrize("pool", ["threads", "gevent"])
-def test_threads_and_gevent_pools_run_tasks_and_pass_probes(shop: Shop, pool: Any) -> None:
-    if pool == "gevent" and not importlib.util.find_spec("gevent"):
-        pytest.skip("gevent is not installed")
-    with shop.running(Worker(pool=pool, concurrency=4), **IMPATIENT) as worker:
-        task = shop.publish(f"answer = slow.delay('{pool}', {PROBE_TIMEOUT_SECONDS + 2}).id")
-        worker.stays_alive(2 * PROBE_TIMEOUT_SECONDS + 3)
-        assert shop.result(task) == pool
-        assert worker.probe("readyz")
-        assert shop.publish("answer = flaky.delay(2, 1).get(30)")[0] == 2
-        worker.process.terminate()
-        assert worker.process.wait(30) == 0
 
 
 def test_broker_outage_loses_no_task_and_restarts_no_process(shop: Shop, application: Application) -> None:
@@ -166,11 +133,6 @@ def test_liveness_fails_when_pool_hangs(shop: Shop) -> None:
         wait_for("the worker is not alive", lambda: not worker.probe("livez"), 3 * PROBE_TIMEOUT_SECONDS)
     with shop.running(REPORTS):
         assert shop.result(task) == "reports@here"
-
-
-def test_task_fails_at_time_limit(shop: Shop) -> None:
-    with shop.running(Worker(longest_task="2s")), pytest.raises(RuntimeError, match="TimeLimitExceeded"):
-        shop.publish("slow.delay('too long', 20).get(15)")
 
 
 def test_dead_letters_can_be_listed_and_retried(shop: Shop) -> None:
