@@ -10,7 +10,7 @@ import re
 import sys
 
 import pillow_heif
-from PIL import Image, _avif, features
+from PIL import _avif, _imaging, features
 
 
 def read_versions() -> dict[str, str]:
@@ -31,7 +31,7 @@ def read_versions() -> dict[str, str]:
 
 
 def _call_linked_function(name: str) -> str:
-    function = ctypes.CDLL(Image.core.__file__)[name]
+    function = ctypes.CDLL(_imaging.__file__)[name]
     function.restype = ctypes.c_char_p
     return str(function().decode())
 

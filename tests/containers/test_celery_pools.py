@@ -49,12 +49,13 @@ def test_tasks_finished_during_shutdown_are_not_redelivered(shop: Shop, pool: An
     """The tasks outlast the broker's heartbeat timeout, and all finish just before the connection closes."""
     worker = Worker(pool=pool, concurrency=tasks)
     name = f"ending-{pool}"
-    # With heartbeat=2, the broker sends a frame every second, but Celery's mingle needs a silent second to finish.
-    with shop.running(worker, CELERY_BROKER_URL=f"{shop.env(worker)['CELERY_BROKER_URL']}?heartbeat=3") as old:
-        shop.publish(f"[slow.delay('{name}', 15) for _ in range({tasks})]")
+    # The broker sends a frame every 3 seconds. A gevent worker needs 2 silent seconds to notice its shutdown.
+    # In the URL, the value would also apply to connections on which Celery sends no heartbeats.
+    with shop.running(worker, **shop.module("short_heartbeat", "app.conf.broker_heartbeat = 6")) as old:
+        shop.publish(f"[slow.delay('{name}', 25) for _ in range({tasks})]")
         wait_for("all tasks run", lambda: shop.starts(name) == tasks)
         old.process.terminate()
-        assert old.process.wait(30) == 0
+        assert old.process.wait(90) == 0
     with shop.running(DEFAULT):
         # Any requeued tasks run before this one.
         assert shop.publish("answer = add.delay(1, 2).get(60)") == 3
