@@ -32,16 +32,16 @@ class LoneBroker(NamedTuple):
 
 
 @contextmanager
-def run_lone_broker(folder: Path, advanced_config: str = "", env_config: str = "") -> Iterator[LoneBroker]:
+def run_lone_broker(folder: Path, advanced_config: str = "", **variables: str) -> Iterator[LoneBroker]:
     compose = find_engine(replace(Checkout.locate_current(), called_in=folder))
     name = instance_name("broker")
     password = uuid.uuid4().hex
     ports = dict(zip((5672, 15672, 15692), free_ports(name), strict=False))
     options = [f"--publish=127.0.0.1:{outer}:{inner}" for inner, outer in ports.items()]
+    options += [f"--env={name}={value}" for name, value in variables.items()]
     for file, text in (
         ("rabbitmq.conf", f"default_user = test\ndefault_pass = {password}\n"),
         ("advanced.config", advanced_config or (ROOT / "compose" / "advanced.config").read_text()),
-        ("rabbitmq-env.conf", env_config),
         ("enabled_plugins", "[rabbitmq_management, rabbitmq_prometheus]."),
     ):
         (folder / file).write_text(text)

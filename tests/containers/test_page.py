@@ -88,10 +88,9 @@ def test_page_resumes_scan_after_reload(page: ScanPage, photo: Path, model: Mode
 
 
 def test_page_uploads_undecodable_photo_unchanged(page: ScanPage, photo: Path, tmp_path: Path) -> None:
-    pillow_heif.register_heif_opener()
     heic = tmp_path / "IMG_0001.HEIC"
     with Image.open(photo) as picture:
-        picture.save(heic, "HEIF")
+        pillow_heif.from_pillow(picture).save(heic)
     page.choose(heic)
     expect(page.find("#preview-image")).to_be_hidden()  # the browser cannot display it
     page.find("#submit").click()

@@ -5,26 +5,31 @@ from collections.abc import Iterator
 import pytest
 
 from infra import Queue, Vhost
-from infra.library.rabbitmq._route_refresh import build_env_config
+from infra.library.rabbitmq._route_refresh import build_timer_variables
 from tests.common.clients import wait_for
 from tests.containers.lone_broker import LoneBroker, run_lone_broker
-from tests.containers.vhosts import MISSING_ROUTE, build_outdating_program, open_vhost, take
+from tests.containers.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take
 
-ENV_CONFIG = build_env_config("rabbitmq")
+VARIABLES = build_timer_variables()
+PROGRAM = VARIABLES["ECO2_ROUTE_REFRESH"]
 
 
 @pytest.fixture(scope="module")
 def lone_broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LoneBroker]:
-    with run_lone_broker(tmp_path_factory.mktemp("broker"), env_config=ENV_CONFIG) as running:
+    with run_lone_broker(tmp_path_factory.mktemp("broker"), **VARIABLES) as running:
         yield running
+
+
+def retry_without_route(broker: LoneBroker, vhost: LiveVhost) -> None:
+    vhost.deploy(lambda mq: Vhost("shop", broker=mq, queues=[Queue(name="invoices", retry_after="1s")]))
+    program = build_outdating_program(vhost.vhost, "retry.invoices", MISSING_ROUTE)
+    wait_for("a worker without a route", lambda: "undefined}" in broker.rabbitmqctl("eval", program))
+    vhost.publish("retry.invoices", "order.paid", "42")
 
 
 def assert_missed_route_heals(broker: LoneBroker) -> None:
     with open_vhost(broker.http, broker.amqp_port) as vhost:
-        vhost.deploy(lambda mq: Vhost("shop", broker=mq, queues=[Queue(name="invoices", retry_after="1s")]))
-        program = build_outdating_program(vhost.vhost, "retry.invoices", MISSING_ROUTE)
-        wait_for("a worker without a route", lambda: "exchange,undefined}" in broker.rabbitmqctl("eval", program))
-        vhost.publish("retry.invoices", "order.paid", "42")
+        retry_without_route(broker, vhost)
         assert take(vhost, "invoices")["payload"] == "42"
         assert not vhost.messages("invoices")
 
@@ -42,6 +47,19 @@ def test_timer_survives_a_stopped_application(lone_broker: LoneBroker) -> None:
 
 
 @pytest.mark.long
-def test_broker_boots_without_the_modules_that_the_timer_calls(tmp_path) -> None:
-    with run_lone_broker(tmp_path, env_config=ENV_CONFIG.replace("rabbit_", "renamed_")) as broker:
-        assert broker.rabbitmqctl("eval", "rabbit:is_serving().").strip() == "true"
+@pytest.mark.parametrize(
+    "program",
+    [
+        pytest.param(PROGRAM.replace("->", "=>"), id="syntax error"),
+        pytest.param(PROGRAM.replace("_dlx_sup", "_renamed"), id="renamed supervisor"),
+        pytest.param(PROGRAM.replace('"4.', '"9.'), id="untested series"),
+    ],
+)
+def test_broker_runs_without_a_working_timer(program: str, tmp_path) -> None:
+    with (
+        run_lone_broker(tmp_path, **VARIABLES | {"ECO2_ROUTE_REFRESH": program}) as broker,
+        open_vhost(broker.http, broker.amqp_port) as vhost,
+    ):
+        retry_without_route(broker, vhost)
+        broker.rabbitmqctl("eval", "timer:sleep(timer:seconds(16)).")
+        assert not vhost.messages("invoices")

@@ -93,8 +93,8 @@ def take(vhost: Broker, queue: str, answer: str = "ack_requeue_false") -> Json:
 
 
 def build_outdating_program(vhost: str, queue: str, new_state: str) -> str:
-    """Returns Erlang that changes the state of the queue's dead-letter worker, as a missed policy does."""
+    """Returns Erlang that changes the state of the queue's dead-letter worker, and prints the worker's exchange."""
     return f"""Vhost = <<"{vhost}">>,
-        [sys:replace_state(Worker, fun(State) -> {new_state} end)
+        [element(4, sys:replace_state(Worker, fun(State) -> {new_state} end))
          || {{_, Worker, _, _}} <- supervisor:which_children(rabbit_fifo_dlx_sup),
             element(2, sys:get_state(Worker)) =:= {{resource, Vhost, queue, <<"{queue}">>}}]."""

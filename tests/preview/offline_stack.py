@@ -23,7 +23,7 @@ EFFECTS = {**COMPONENTS, "settings": SETTINGS}
 ONLY_WARN = "pulumi.ResourceHookOptions = partial(pulumi.ResourceHookOptions, ignore_errors=True)"
 """Makes one preview report all refusals. It would otherwise stop at the first."""
 UP = "up --yes --skip-preview"
-_ENGINE = {"PULUMI_DEBUG_COMMANDS": "true", "PULUMI_EXPERIMENTAL": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
+_ENGINE = {"PULUMI_DEBUG_COMMANDS": "true", "PULUMI_SKIP_CHECKPOINTS": "true"}
 """Enables the event log, and saves the state only at the end."""
 
 

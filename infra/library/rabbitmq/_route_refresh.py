@@ -11,38 +11,42 @@ queue cannot get the route as arguments.
 import json
 import re
 
-from ._versions import image_version
-
-TESTED_SERIES = ((4, 2), (4, 3))
+TESTED_SERIES = ("4.2", "4.3")
 """The timer uses RabbitMQ's internals. Add a series once tests/cluster/test_dead_letter_routes.py passes on it."""
 
 _PROGRAM = """
-% The process is not linked to the boot, so an error in it cannot stop the broker.
+RefreshRoute = fun(Worker) ->
+    Queue = element(2, sys:get_state(Worker)),
+    % RabbitMQ sends the same request after a policy change. It would crash the worker of a deleted queue.
+    rabbit_amqqueue:exists(Queue) andalso gen_server:cast(Worker, {dlx_event, self(), lookup_topology})
+end,
+% A worker can end at any time, and the supervisor is missing while RabbitMQ is stopped.
+RefreshRoutes = fun() ->
+    catch [catch RefreshRoute(Worker) || {_, Worker, _, _} <- supervisor:which_children(rabbit_fifo_dlx_sup)]
+end,
+% Ask the broker for its version, because an image's tag may have none.
+[Major, Minor | _] = string:tokens(rabbit_misc:version(), "."),
+lists:member(Major ++ "." ++ Minor, TESTED_SERIES) orelse exit(normal),
+timer:apply_repeatedly(timer:seconds(10), erlang, apply, [RefreshRoutes, []]),
+% The timer ends with the process that started it.
+timer:sleep(infinity).
+"""
+
+_LOADER = """
 spawn(fun() ->
-    RefreshRoute = fun(Worker) ->
-        Queue = element(2, sys:get_state(Worker)),
-        % RabbitMQ sends the same request after a policy change. It would crash the worker of a deleted queue.
-        (rabbit_amqqueue:exists(Queue)) andalso (gen_server:cast(Worker, {dlx_event, self(), lookup_topology}))
-    end,
-    % A worker can end at any time, and the supervisor is missing while RabbitMQ is stopped.
-    RefreshRoutes = fun() ->
-        catch([catch(RefreshRoute(Worker)) || {_, Worker, _, _} <- supervisor:which_children(rabbit_fifo_dlx_sup)])
-    end,
-    % The image's tag may have no version.
-    [Major, Minor | _] = string:tokens(rabbit_misc:version(), "."),
-    IsTested = lists:member([list_to_integer(Major), list_to_integer(Minor)], TESTED_SERIES),
-    (IsTested) andalso (timer:apply_repeatedly(timer:seconds(10), erlang, apply, [RefreshRoutes, []])),
-    % The timer ends with the process that started it.
-    timer:sleep(infinity)
+    {ok, Tokens, _} = erl_scan:string(os:getenv("ECO2_ROUTE_REFRESH")),
+    {ok, Expressions} = erl_parse:parse_exprs(Tokens),
+    erl_eval:exprs(Expressions, [])
 end)
 """
-"""Erlang that must stay valid without whitespace, because RabbitMQ's start script splits its arguments there."""
+"""Parses and runs the program in a process of its own, so that no error in it can stop the broker from booting."""
 
 
-def build_env_config(image: str) -> str | None:
-    """Returns the rabbitmq-env.conf that starts the timer, or None if the image's tag names an untested series."""
-    version = image_version(image)
-    if version and version[:2] not in TESTED_SERIES:
-        return None
-    expression = re.sub(r"%.*|\s", "", _PROGRAM.replace("TESTED_SERIES", json.dumps(TESTED_SERIES)))
-    return f"SERVER_ADDITIONAL_ERL_ARGS='-eval {expression}'\n"
+def build_timer_variables() -> dict[str, str]:
+    """Returns the environment variables that start the timer. They leave the operator's ``envConfig`` to users."""
+    program = re.sub("%.*", "", _PROGRAM).replace("TESTED_SERIES", json.dumps(TESTED_SERIES))
+    return {
+        "ECO2_ROUTE_REFRESH": " ".join(program.split()),
+        # RabbitMQ's start script splits this value at whitespace.
+        "RABBITMQ_SERVER_START_ARGS": "-eval " + "".join(_LOADER.split()),
+    }

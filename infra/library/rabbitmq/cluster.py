@@ -20,7 +20,7 @@ from ..kubernetes.resources import amount, quantity, requirements, resources_of
 from ..kubernetes.security import container_context, pod_context
 from . import _versions as _rabbitmq_versions
 from ._config_file import format_config
-from ._route_refresh import build_env_config
+from ._route_refresh import build_timer_variables
 from .objects import TIMEOUTS, RabbitmqObject
 
 COMPONENT = "rabbitmq"
@@ -247,7 +247,6 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
             "additionalPlugins": reshape(list, args.plugins),
             "additionalConfig": broker_config(settings, args.additional_config),
             "advancedConfig": _ADVANCED_CONFIG,
-            **({"envConfig": derive(build_env_config, args.images.rabbitmq)} if settings.replicas > 1 else {}),
         },
         # Enable the feature flags after each upgrade, because the next release series requires them.
         "autoEnableAllFeatureFlags": True,
@@ -305,16 +304,19 @@ def affinity(name: str, settings: BrokerSettings) -> AffinityArgs:
 
 
 def pod_override(args: BrokerArgs) -> dict[str, Any]:
-    """Returns overrides for the operator's pod template: Pod Security ``restricted`` and a faster readiness probe."""
+    """Returns overrides for the operator's pods: Pod Security ``restricted``, a faster probe and the route timer."""
     # The operator decides whether the root is read-only. Its releases after 2.22.3 refuse an explicit `false`.
     hardened = {"securityContext": container_context(read_only_root=None), "imagePullPolicy": args.images.pull_policy}
     probe = readiness("amqps" if args.settings.tls_secret else "amqp")
+    container: dict[str, Any] = {"name": "rabbitmq", **hardened, "readinessProbe": probe}
+    if args.settings.replicas > 1:
+        container["env"] = [{"name": name, "value": value} for name, value in build_timer_variables().items()]
     return {
         # The operator uses the same group.
         "securityContext": pod_context(fs_group=0),
         "priorityClassName": args.storage.priority_class or None,
         "initContainers": [{"name": "setup-container", **hardened}],
-        "containers": [{"name": "rabbitmq", **hardened, "readinessProbe": probe}],
+        "containers": [container],
     }
 
 
