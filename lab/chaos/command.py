@@ -18,7 +18,7 @@ from eco2._base.console import say
 from eco2._base.paths import Checkout, read_environment
 from lab.chaos.faults import FAULTS, LONG, SHORT
 from lab.chaos.measuring import FaultRun, run_fault, wait_for_final_results
-from lab.chaos.result import FaultResult, format_refusals, format_table
+from lab.chaos.result import FaultResult, format_table, list_remarks
 from lab.clients.apis import BrokerApi, ModelControl
 from lab.clients.brokers import connect_management_api
 from lab.clients.health import Lab
@@ -57,20 +57,19 @@ def run_chaos_tests(only: str, rate: float, short: bool) -> int:
         lab.wait_until_healthy()
         for name in names:
             say(f"{name} ...")
-            try:
-                trials.append(run_fault(name, lab, model, SHORT if short else LONG, rate))
-            except AssertionError as error:
-                say(f"  failed: {error}")
-                continue
+            trials.append(run_fault(name, lab, model, SHORT if short else LONG, rate))
             results.append(trials[-1].result())
-            if refused := format_refusals(results[-1]):
-                say(f"  POST was not accepted: {refused}")
+            for remark in list_remarks(results[-1]):
+                say(f"  {remark}")
             write_results(results)
         # Count again: late rewards may have arrived, and later faults must not have removed earlier rewards.
         results = wait_for_final_results(*trials)
     write_results(results)
     say(f"\n{format_table(results)}")
-    return 1 if len(results) < len(names) or any(result.has_data_errors for result in results) else 0
+    failed = [result for result in results if not result.has_passed]
+    for result in failed:
+        say("\n  ".join([f"\n{result.fault} did not pass.", *list_remarks(result)]))
+    return 1 if failed else 0
 
 
 def write_results(results: list[FaultResult]) -> None:

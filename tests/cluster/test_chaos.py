@@ -29,6 +29,7 @@ DETECTION_SECONDS = 20
 @pytest.mark.parametrize("name", [name for name in FAULTS if name not in {*TESTED_ELSEWHERE, *WITH_REPLICAS}])
 def test_chaos_fault_recovers_without_loss_or_duplicates(name: str, lab: Lab, model_client: ModelControl) -> None:
     trial = run_fault(name, lab, model_client, SHORT, PER_SECOND, lab.shell.environment["API_URL"])
+    assert not trial.failure, f"{trial.result()}"
     [result] = wait_for_final_results(trial)
     bad = [scan for scan in trial.scans if scan.task_id and scan.state != "completed"]
     assert not result.has_data_errors, f"{result}: {bad[:5]}"

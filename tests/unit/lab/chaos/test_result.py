@@ -66,4 +66,4 @@ def test_table_has_header_and_one_row_per_fault() -> None:
     ).splitlines()
     assert [line.split()[0] for line in lines] == ["fault", "pod-kill", "cut"]
     assert len({len(line) for line in lines}) == 1
-    assert lines[2].split()[1:] == ["6", "4", "2", "2", "0", "3.5", "7", "100", "0", "2.5", "67", "1", "10"]
+    assert lines[2].split()[1:] == ["6", "4", "2", "2", "0", "3.5", "7", "100", "0", "2.5", "67", "1", "10", "0"]
