@@ -59,6 +59,24 @@ def test_moved_label_matches_newest_row_in_any_order(catalogue: Catalogue) -> No
     assert catalogue.snapshot.match("종이").code == "char-new"  # type: ignore[union-attr]
 
 
+def test_label_moved_to_an_earlier_row_matches_that_row(catalogue: Catalogue) -> None:
+    moved = row("char-eco", version=31)
+    catalogue.apply(moved)
+    assert catalogue.snapshot.match("종이") == moved
+
+
+def test_repeated_change_is_ignored(catalogue: Catalogue) -> None:
+    assert catalogue.apply(row(version=20))
+    assert not catalogue.apply(row(version=20))
+
+
+def test_change_keeps_other_rows_but_reload_replaces_them(catalogue: Catalogue) -> None:
+    catalogue.apply(row(version=20))
+    assert len(catalogue.snapshot.active) == len(CHARACTERS)
+    catalogue.replace([row(version=1)])
+    assert catalogue.snapshot.active == (row(version=1),)
+
+
 def test_snapshot_is_immutable(catalogue: Catalogue) -> None:
     held = catalogue.snapshot
     catalogue.apply(row(version=40, dialog="later"))

@@ -1,18 +1,18 @@
-"""Tests which reward a scan earns. tests/containers/test_character.py tests how decisions are stored."""
+"""Tests which reward a scan earns. tests/containers/test_decisions.py tests how decisions are stored."""
 
 import pytest
 
 from app.character.catalogue.snapshot import Catalogue
 from app.character.decisions import find_earned_character
-from app.character.rewards import RewardRequest
+from app.character.rewards import Character, RewardRequest
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE
-from tests.unit.app.character.conftest import request
+from tests.unit.app.character.conftest import request, row
 
 
 def test_clean_recyclable_waste_with_rules_earns_its_character(catalogue: Catalogue) -> None:
+    catalogue.apply(row(version=99))
     character = find_earned_character(request(), catalogue.snapshot)
-    assert character is not None
-    assert character.code == "char-paper"
+    assert character == Character(code="char-paper", name="페이피", type="종이 캐릭터", dialog="안녕!")
 
 
 @pytest.mark.parametrize(

@@ -6,10 +6,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
+from unittest.mock import Mock
 
 import grpc
 import pytest
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
+from prometheus_client import REGISTRY
 from sqlalchemy.exc import IntegrityError, InternalError, OperationalError, TimeoutError
 
 from app.character import character_pb2, character_pb2_grpc
@@ -50,6 +52,8 @@ class FakeDecisions:
         )
     )
     questions: list[RewardRequest] = field(default_factory=list)
+    recorded: list[RewardRequest] = field(default_factory=list)
+    erased: list[str] = field(default_factory=list)
 
     def decide(self, question: RewardRequest, catalogue: Snapshot) -> Decision:
         self.questions.append(question)
@@ -58,9 +62,12 @@ class FakeDecisions:
         return Decision(reward=self.answer, is_repeated=False)
 
     def record_scan(self, scan: RewardRequest) -> None:
-        self.questions.append(scan)
+        self.recorded.append(scan)
         if isinstance(self.answer, Exception):
             raise self.answer
+
+    def erase_user(self, user_id: str) -> None:
+        self.erased.append(user_id)
 
     def user(self, user_id: str) -> User:
         return USERS.get(user_id, NOBODY)
@@ -143,7 +150,7 @@ def test_request_round_trips_over_grpc(service: Service) -> None:
     )
     service.client.grant_reward(expected)
     service.client.record_scan(expected)
-    assert service.decisions.questions == [expected, expected]
+    assert service.decisions.questions == service.decisions.recorded == [expected]
 
 
 def test_get_user_returns_full_history(service: Service) -> None:
@@ -168,6 +175,49 @@ def get_user(service: Service, user_id: str) -> character_pb2.GetUserResponse:
     with grpc.insecure_channel(f"127.0.0.1:{service.port}") as channel:
         stub = character_pb2_grpc.CharacterServiceStub(channel)
         return stub.GetUser(character_pb2.GetUserRequest(user_id=user_id), timeout=5)
+
+
+def test_erase_user_erases_only_a_valid_user(service: Service) -> None:
+    with grpc.insecure_channel(f"127.0.0.1:{service.port}") as channel:
+        erase = character_pb2_grpc.CharacterServiceStub(channel).EraseUser
+        erase(character_pb2.EraseUserRequest(user_id="u1"), timeout=30)
+        with pytest.raises(grpc.RpcError, match="INVALID_ARGUMENT"):
+            erase(character_pb2.EraseUserRequest(), timeout=30)
+    assert service.decisions.erased == ["u1"]
+
+
+def test_expired_call_does_not_reach_the_database(catalogue: Catalogue) -> None:
+    decisions = FakeDecisions()
+    context = Mock(is_active=lambda: False, invocation_metadata=tuple, abort=Mock(side_effect=grpc.RpcError))
+    request = character_pb2.GrantRewardRequest(task_id=TASK, user_id="u1")
+    with pytest.raises(grpc.RpcError):
+        CharacterService(catalogue, decisions, decisions.user).GrantReward(request, context)
+    assert context.abort.call_args.args[0] is grpc.StatusCode.DEADLINE_EXCEEDED
+    assert not decisions.questions
+
+
+@pytest.mark.parametrize(
+    ("metric", "labels"),
+    [
+        ("character_calls_total", {"method": "GrantReward", "code": "OK"}),
+        ("character_calls_total", {"method": "GrantReward", "code": "INVALID_ARGUMENT"}),
+        ("character_decisions_total", {"status": "granted", "repeated": "false"}),
+    ],
+)
+def test_calls_and_decisions_are_counted(service: Service, metric: str, labels: dict[str, str]) -> None:
+    before = REGISTRY.get_sample_value(metric, labels) or 0
+    service.ask()
+    with pytest.raises(CharacterRefused):
+        service.ask(user_id="")
+    assert REGISTRY.get_sample_value(metric, labels) == before + 1
+
+
+def test_database_outage_is_logged_without_user_data(service: Service, caplog: pytest.LogCaptureFixture) -> None:
+    service.decisions.answer = OperationalError("INSERT", {"user_id": "minji"}, LOST)
+    with pytest.raises(CharacterUnavailable):
+        service.ask()
+    assert str(LOST) in caplog.text
+    assert "minji" not in caplog.text
 
 
 def test_request_may_omit_completion_time(service: Service) -> None:
@@ -222,7 +272,7 @@ def test_database_error_returns_unavailable(service: Service, failure: Exception
 @pytest.mark.parametrize("fault", [IntegrityError("INSERT", {}, LOST), AssertionError("internal error")])
 def test_internal_error_is_retryable(service: Service, fault: Exception) -> None:
     service.decisions.answer = fault
-    with pytest.raises(CharacterUnavailable):
+    with pytest.raises(CharacterUnavailable, match=r"INTERNAL|UNKNOWN"):
         service.ask()
 
 
@@ -309,3 +359,8 @@ def test_unknown_reward_status_raises() -> None:
     assert unknown.status == character_pb2.REWARD_STATUS_UNSPECIFIED
     with pytest.raises(CharacterUnavailable):
         read_reward(unknown)
+
+
+def test_response_without_a_time_is_dated_now() -> None:
+    before = datetime.now(UTC)
+    assert read_reward(character_pb2.GrantRewardResponse(status="NONE")).decided_at >= before

@@ -7,9 +7,12 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 from uuid import uuid4
 
 import pytest
+from amqp.exceptions import AccessRefused
+from kombu.exceptions import OperationalError
 
 from app.character.rewards import Character
 from app.events import CONTENT_TYPE, RewardGranted, write_event
@@ -58,15 +61,17 @@ class FakeBroker:
         self.rejected: list[int] = []
         self.is_slow = False
         self.heartbeats = 0
+        self.prefetch = 0
+        self.is_cancelled = False
+        self.auto_decode = True
+        self.health = ConsumerHealth(lambda: self.now)
         self._script = list(script)
         self._tag = 0
         self._running: list[Callable[[], None]] = []
         clock = SimpleNamespace(monotonic=lambda: self.now, time=lambda: self.now, sleep=lambda _: None)
         monkeypatch.setattr(consumer, "time", clock)
         connection: Any = self
-        self.consumer = BatchConsumer(
-            connection, "test", self._save, health=ConsumerHealth(), size=SIZE, seconds=SECONDS
-        )
+        self.consumer = BatchConsumer(connection, "test", self._save, health=self.health, size=SIZE, seconds=SECONDS)
         self.consumer._saver = SimpleNamespace(submit=self._submit, shutdown=lambda **_: None)  # type: ignore
 
     def run(self) -> None:
@@ -116,6 +121,7 @@ class FakeBroker:
         self.heartbeats += 1
 
     def basic_consume(self, queue: str, callback: Callable[[Any], None]) -> str:
+        assert not self.auto_decode, "bodies must stay bytes until they are validated"
         self._callback = callback
         return "tag"
 
@@ -126,11 +132,15 @@ class FakeBroker:
         assert not requeue, "requeueing would redeliver the message in a loop"
         self.rejected.append(delivery_tag)
 
-    def basic_qos(self, *_: Any) -> None: ...
+    def basic_qos(self, _size: int, count: int, is_global: bool) -> None:
+        assert not is_global, "quorum queues refuse a global prefetch"
+        self.prefetch = count
 
-    def basic_cancel(self, _: str) -> None: ...
+    def basic_cancel(self, _: str) -> None:
+        self.is_cancelled = True
 
-    def connect(self) -> None: ...
+    def connect(self) -> None:
+        self._tag = 0
 
     def clone(self) -> "FakeBroker":
         return self
@@ -187,6 +197,7 @@ def test_next_batch_fills_during_save(script: Script) -> None:
     assert seen == [[(3, True)]], "the acknowledgement does not cover exactly the saved batch"
     assert broker.acks == [(3, True), (5, True)]
     assert broker.store.calls == [3, 2]
+    assert broker.prefetch == 2 * SIZE
 
 
 def test_unreadable_message_is_dead_lettered_individually(script: Script) -> None:
@@ -266,3 +277,62 @@ def test_row_fallback_applies_only_to_data_errors(script: Script) -> None:
     broker.store.is_down = True
     broker.run()
     assert broker.store.calls == [2], "the batch was retried row by row during an outage"
+
+
+def test_full_batch_does_not_wait_for_the_timeout(script: Script) -> None:
+    broker = script("a", "b", "c", 60.0)
+    broker.run()
+    assert broker.store.called_at == [100]
+
+
+@pytest.mark.parametrize(
+    ("users", "rejected", "acks"), [(("a", "b", "bad"), [3], [(2, True)]), (("bad",) * 3, [1, 2, 3], [])]
+)
+def test_rejected_message_is_never_acknowledged(
+    script: Script, users: tuple[str, ...], rejected: list[int], acks: list[tuple[int, bool]]
+) -> None:
+    """The broker closes a channel that settles a message twice."""
+    broker = script(*users)
+    broker.run()
+    assert (broker.rejected, broker.acks) == (rejected, acks)
+
+
+@pytest.mark.parametrize("failure", [ConnectionResetError, AccessRefused, OperationalError])
+def test_reconnect_forgets_the_messages_of_the_lost_connection(
+    script: Script, monkeypatch: pytest.MonkeyPatch, failure: type[Exception]
+) -> None:
+    """Their delivery tags would acknowledge other messages on the new connection."""
+    monkeypatch.setattr(consumer, "_FIRST_WAIT_SECONDS", 0)
+    broker = script("a", "b", Mock(side_effect=failure), "c")
+    broker.run()
+    assert (broker.store.saved, broker.acks) == (["c"], [(1, True)])
+
+
+def test_reconnects_back_off_until_one_succeeds(script: Script, monkeypatch: pytest.MonkeyPatch) -> None:
+    waits: list[float] = []
+    broker = script(Mock(side_effect=OSError))
+    monkeypatch.setattr(broker, "connect", Mock(side_effect=[*[OSError] * 4, None, OSError, None]))
+    monkeypatch.setattr(broker.consumer._stopping, "wait", waits.append)
+    broker.run()
+    assert waits == [1, 2, 4, 4, 0.5, 1]
+
+
+def test_idle_consumer_is_healthy_until_it_stops(script: Script) -> None:
+    seen: list[bool] = []
+    broker = script(120.0, lambda: seen.extend([broker.health.is_alive, broker.health.is_ready]))
+    broker.run()
+    assert seen == [True, True]
+    assert broker.is_cancelled
+    assert not broker.health.is_ready
+
+
+def test_shutdown_saves_all_held_messages_in_batches(script: Script) -> None:
+    def stop_during_save() -> None:
+        broker.consumer.stop()
+        broker.is_slow = False
+        broker.finish()
+
+    broker = script(*"abcdefg", stop_during_save)
+    broker.is_slow = True
+    broker.run()
+    assert broker.store.calls == [3, 3, 1]

@@ -10,6 +10,7 @@ import pytest
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError, StatementError, TimeoutError
 
+from app import topology
 from app.character.rewards import Character
 from app.db.database import DatabaseWatch
 from app.events import RewardGranted
@@ -21,7 +22,7 @@ from app.events.saving import (
     save_ownerships,
     save_user_characters,
 )
-from app.savers.__main__ import SaverHealth
+from app.savers.__main__ import KINDS, SaverHealth
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -90,6 +91,21 @@ def test_batch_is_one_idempotent_statement() -> None:
     assert copies.endswith("WHERE user_characters.updated_at < excluded.updated_at"), (
         "an older event could overwrite a newer one"
     )
+
+
+@pytest.mark.parametrize(
+    ("kind", "queue", "table"),
+    [
+        ("character", topology.SAVE_OWNERSHIP, "character_ownerships"),
+        ("users", topology.SAVE_CHARACTER, "user_characters"),
+    ],
+)
+def test_each_saver_writes_its_queue_to_its_own_table(kind: str, queue: str, table: str) -> None:
+    database: Any = FakeDatabase()
+    consumed, create_save = KINDS[kind]
+    create_save(database)([event()])
+    assert consumed == queue
+    assert database.statements[0].startswith(f"INSERT INTO {table} ")
 
 
 def wrap_error(error: psycopg.Error) -> SQLAlchemyError:

@@ -3,12 +3,14 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from celery import exceptions
 from redis.exceptions import ConnectionError
 
+from app import clients
 from app._failures import PermanentFailure, TemporaryFailure
 from app.character.client import CharacterRefused, CharacterUnavailable
 from app.character.rewards import Character, Reward, RewardRequest, RewardStatus
@@ -36,6 +38,8 @@ class FakeDependencies:
     answer: Reward | Exception = field(default_factory=lambda: reward(RewardStatus.GRANTED))
     publishing: Exception | None = None
     showing: Exception | None = None
+    languages: dict[str, str] = field(default_factory=dict)
+    changes_record: bool = True
     calls: list[tuple[str, Any]] = field(default_factory=list)
 
     def grant_reward(self, request: RewardRequest) -> Reward:
@@ -55,13 +59,13 @@ class FakeDependencies:
             raise self.publishing
 
     def get_scan_language(self, task_id: str) -> str:
-        return "ko"
+        return self.languages.get(task_id, "ko")
 
     def store_reward(self, task_id: str, reward: Mapping[str, Any]) -> bool:
         self.calls.append(("show", (task_id, dict(reward))))
         if self.showing:
             raise self.showing
-        return True
+        return self.changes_record
 
     @property
     def called(self) -> list[str]:
@@ -109,6 +113,33 @@ def test_ineligible_result_is_shown_before_character_call(fields: dict[str, bool
     fakes = FakeDependencies(answer=reward(RewardStatus.NONE))
     assert run(fakes, REQUEST | fields) is True
     assert fakes.called == ["show", "ask"]
+
+
+def test_reward_is_shown_in_the_scans_language_but_published_untranslated() -> None:
+    character = Character(code="char-paper", name="페이피", type="종이 캐릭터", dialog="운영자의 대사")
+    fakes = FakeDependencies(answer=replace(reward(RewardStatus.GRANTED), character=character), languages={TASK: "en"})
+    run(fakes)
+    shown = {"code": "char-paper", "name": "Papy", "type": "Paper character", "dialog": "운영자의 대사"}
+    assert dict(fakes.calls)["show"] == (TASK, {"status": "granted", "character": shown})
+    assert dict(fakes.calls)["publish"].character == character
+
+
+@pytest.mark.parametrize("has_rules", [True, False])
+def test_repeated_reward_reports_no_change(has_rules: bool) -> None:
+    fakes = FakeDependencies(answer=reward(RewardStatus.NONE), changes_record=False)
+    assert run(fakes, REQUEST | {"has_rules": has_rules}) is False
+
+
+@pytest.mark.parametrize(("bus", "called"), [("rabbitmq", ["ask", "publish", "show"]), ("kafka", ["record"])])
+def test_event_bus_determines_who_decides_the_reward(
+    environment: Mapping[str, str], monkeypatch: pytest.MonkeyPatch, bus: str, called: list[str]
+) -> None:
+    monkeypatch.setenv("EVENT_BUS", bus)
+    monkeypatch.setenv("CHARACTER_HOST", "127.0.0.1")
+    monkeypatch.setattr(clients, "app", SimpleNamespace(settings=None))
+    fakes = FakeDependencies()
+    replace(clients.rewards.__wrapped__(), characters=fakes, publish=fakes.publish, rewards=fakes).run(REQUEST)
+    assert fakes.called == called
 
 
 def test_kafka_mode_only_records_scan() -> None:
@@ -166,6 +197,12 @@ def test_invalid_reward_request_is_dead_lettered(fault: str) -> None:
         run(fakes, BAD_REQUESTS[fault])
     assert fakes.calls == []
     assert len(str(failure.value)) < 300, "the error message was not truncated"
+
+
+def test_invalid_request_is_reported_without_its_values() -> None:
+    with pytest.raises(PermanentFailure, match="user_id") as failure:
+        run(FakeDependencies(), REQUEST | {"user_id": "minji kim"})
+    assert "minji" not in str(failure.value)
 
 
 def record(**fields: str) -> Any:
