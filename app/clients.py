@@ -9,11 +9,11 @@ import socket
 import threading
 import uuid
 from dataclasses import replace
-from functools import cache
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from app import topology
 from app.celery import app
+from app.runtime._caching import cache
 from app.settings import (
     BrokerSettings,
     EventBus,
