@@ -7,6 +7,7 @@ from pathlib import Path
 
 import psycopg
 
+from app.settings import PostgresSettings
 from eco2._base.processes import run
 from tests.common.clients import wait_for
 from tests.containers.application import Application
@@ -54,3 +55,12 @@ def promote(application: Application) -> None:
             return False
 
     wait_for("the promotion", is_promoted, 120, every_seconds=1)
+
+
+def read_postgres_settings(application: Application) -> PostgresSettings:
+    """Returns the settings with which this process can connect to the application's database."""
+    return PostgresSettings(
+        postgres_host="127.0.0.1",
+        postgres_port=application.port("postgres", PORT),
+        postgres_password=application.exec("postgres", "printenv", "POSTGRES_PASSWORD").stdout.strip(),
+    )

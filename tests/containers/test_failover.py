@@ -8,12 +8,11 @@ from sqlalchemy import Connection, Engine, text
 
 from app.db.database import create_database
 from app.kafka.slot import DeliveryTracker, ReplicationSlot, read_progress
-from app.settings import PostgresSettings
 from lab.clients.rewards import RewardRows
 from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.rewards import assert_all_granted_once, submit
 from tests.containers.application import CHARACTER, COPIES, OWNERSHIPS, Application
-from tests.containers.postgres_failover import PORT, severed
+from tests.containers.postgres_failover import read_postgres_settings, severed
 
 CLIENTS = (CHARACTER, OWNERSHIPS, COPIES)
 SOON_SECONDS = 60
@@ -63,11 +62,7 @@ def test_lost_commit_response_grants_once(
 @pytest.fixture
 def database(application: Application) -> Iterator[Engine]:
     """Provides a database with two test tables instead of the application's."""
-    settings = PostgresSettings(
-        postgres_host="127.0.0.1",
-        postgres_port=application.port("postgres", PORT),
-        postgres_password=application.exec("postgres", "printenv", "POSTGRES_PASSWORD").stdout.strip(),
-    )
+    settings = read_postgres_settings(application)
     application.query("CREATE SCHEMA marks")
     application.query("CREATE TABLE marks.events (position bigint GENERATED ALWAYS AS IDENTITY)")
     application.query("CREATE TABLE marks.outbox_progress (LIKE public.outbox_progress)")
