@@ -18,7 +18,7 @@ from app.messaging.fanout import FanoutListener
 DATABASE_UP = Gauge("character_database_up", "1 while the database accepts writes.")
 
 _STALL_SECONDS = 60
-"""The liveness threshold. Connecting and loading may block the listener for about 15 s."""
+"""The liveness threshold. Connecting and loading may block the listener for about 40 s."""
 
 _CHECK_SECONDS = 1.0
 

@@ -1,4 +1,4 @@
-"""Connections to PostgreSQL. Every operation has a timeout, so callers fail fast while the database is unavailable.
+"""Connections to PostgreSQL. Callers fail fast while the database is unreachable, but wait for a slow one.
 
 After a failover, clients drop a connection that is silent or read-only, and reconnect to the same address.
 """
@@ -17,8 +17,11 @@ from app.settings import PostgresSettings
 
 logger = logging.getLogger(__name__)
 
-_CONNECT_SECONDS = 2
-_STATEMENT_SECONDS = 2
+_CONNECT_SECONDS = 20
+"""A slow server keeps working on an abandoned login, so retrying sooner would only add to its load. A waiting login
+holds its place in the pool, which bounds that load. An unreachable server fails earlier, after ``_SILENCE_SECONDS``."""
+_STATEMENT_SECONDS = 10
+"""This is long enough for a slow server to finish its work, which a retry would otherwise repeat."""
 _LOCK_SECONDS = 1
 _SILENCE_SECONDS = 3
 """A connection counts as broken when sent data stays unacknowledged for this long."""

@@ -26,7 +26,7 @@ POSTGRES_PORT = 5432
 PAPER = Classification(major_category=RECYCLABLE, middle_category="종이")
 ANSWER_SECONDS = 20
 DEADLINE_SECONDS = 2
-"""The same deadline as reward-worker uses."""
+"""A short deadline, for calls that cannot succeed."""
 MARGIN_SECONDS = 10
 """A margin for busy machines."""
 
