@@ -1,7 +1,8 @@
 """The language host: installs and runs Python programs and policy packs for the engine.
 
 The official host is a Go program that comes with the Pulumi CLI as a download. This one chooses a project's
-environment by the same rules (``toolchains``). It tells a policy pack nothing about its stack's configuration.
+environment by the same rules (``toolchains``). It tells a policy pack nothing about its stack's configuration, and
+ignores the runtime option ``typechecker``.
 """
 
 import json
@@ -68,8 +69,14 @@ class LanguageHost(language_pb2_grpc.LanguageRuntimeServicer):
 
     def Run(self, request: Any, context: grpc.ServicerContext) -> Any:
         """Run a program, whose output goes to this process's."""
+        variables = os.environ | {
+            "PULUMI_CONFIG": json.dumps(dict(request.config)),
+            "PULUMI_CONFIG_SECRET_KEYS": json.dumps(list(request.configSecretKeys)),
+        }
         with _open_toolchain(request.info, context) as toolchain:
-            child = toolchain.start(plugin.__file__, program.__file__, self._engine, stdin=subprocess.PIPE)
+            child = toolchain.start(
+                plugin.__file__, program.__file__, self._engine, variables=variables, stdin=subprocess.PIPE
+            )
         threading.Thread(target=lambda: self._answers.put(_wait_for_result(child, request)), daemon=True).start()
         try:
             return self._answers.get()

@@ -34,13 +34,13 @@ def run_program(request: Any, engine: str) -> int:
         stack=request.stack,
         root_directory=request.info.root_directory,
         parallel=request.parallel,
-        engine_address=engine,
-        monitor_address=request.monitor_address,
+        engine_address=engine or None,
+        monitor_address=request.monitor_address or None,
         preview=request.dryRun,
         organization=request.organization,
     )
     pulumi.runtime.set_all_config(dict(request.config), list(request.configSecretKeys))
-    entry_point = os.path.join(request.info.program_directory, request.info.entry_point)
+    entry_point = request.info.entry_point
     sys.argv = [entry_point, *request.args]
     os.chdir(request.pwd)
 
@@ -48,13 +48,16 @@ def run_program(request: Any, engine: str) -> int:
         runpy.run_path(entry_point, run_name="__main__")
 
     loop = asyncio.new_event_loop()
+    asyncio.set_event_loop(loop)
     with ThreadPoolExecutor(max(request.parallel, 1) * CALLS_PER_PARALLEL_STEP) as calls:
         loop.set_default_executor(calls)
         try:
             loop.run_until_complete(pulumi.runtime.run_in_stack(run_entry_point))
+        except getattr(pulumi.runtime.settings, "_ErrorAlreadyReported", ()):
+            pass  # Newer SDKs raise this after a failure that the engine has shown.
         except pulumi.RunError as error:
             pulumi.log.error(str(error))
-        except (Exception, SystemExit) as error:
+        except Exception as error:
             text = format_program_traceback(error, request.info.root_directory)
             pulumi.log.error(f"Program failed with an unhandled exception:\n{text}")
         else:
@@ -65,7 +68,9 @@ def run_program(request: Any, engine: str) -> int:
 def format_program_traceback(error: BaseException, root: str) -> str:
     """Return the traceback, starting at the first frame in the project's folder."""
     frames = traceback.extract_tb(error.__traceback__)
-    first = next((i for i, frame in enumerate(frames) if frame.filename.startswith(root + os.sep)), 0)
+    # A program that is a single file has a relative name, and a frozen module has one in angle brackets.
+    files = ("" if frame.filename.startswith("<") else os.path.abspath(frame.filename) for frame in frames)
+    first = next((index for index, file in enumerate(files) if file.startswith(root + os.sep)), 0)
     return "".join(traceback.format_exception(type(error), error, error.__traceback__, limit=first - len(frames)))
 
 

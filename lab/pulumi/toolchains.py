@@ -52,17 +52,21 @@ class Toolchain(ABC):
         stdout: int | None = None,
     ) -> subprocess.Popen[bytes]:
         """Start the environment's Python, with the environment activated."""
-        if self.virtualenv:
-            path = f"{self.virtualenv / 'bin'}:{variables.get('PATH', '')}"
-            variables = {**variables, "PATH": path, "VIRTUAL_ENV": str(self.virtualenv)}
+        if virtualenv := self._find_virtualenv():
+            path = f"{virtualenv / 'bin'}:{variables.get('PATH', '')}"
+            variables = {**variables, "PATH": path, "VIRTUAL_ENV": str(virtualenv)}
+            variables.pop("PYTHONHOME", None)
         command = [self._find_python(), "-u", *arguments]
         return subprocess.Popen(command, cwd=self.folder, env=variables, stdin=stdin, stdout=stdout)
 
+    def _find_virtualenv(self) -> Path | None:
+        return self.virtualenv
+
     def _find_python(self) -> str:
-        if not self.virtualenv:
+        if not (virtualenv := self._find_virtualenv()):
             return _python_on_path()
-        if not (python := self.virtualenv / "bin" / "python").is_file():
-            raise CliError(f"{self.virtualenv} is not a virtual environment. Run `pulumi install` to create it")
+        if not (python := virtualenv / "bin" / "python").is_file():
+            raise CliError(f"{virtualenv} is not a virtual environment. Run `pulumi install` to create it")
         return str(python)
 
 
@@ -118,10 +122,8 @@ class Poetry(Toolchain):
         except CliError:
             list(self.install_requirements())
 
-    def _find_python(self) -> str:
-        return str(
-            Path(run([_find_program("poetry"), "env", "info", "--path"], cwd=self.folder).strip(), "bin", "python")
-        )
+    def _find_virtualenv(self) -> Path:
+        return Path(run([_find_program("poetry"), "env", "info", "--path"], cwd=self.folder).strip())
 
 
 def resolve_toolchain(root: Path, folder: Path, options: Mapping[str, Any], *, is_plugin: bool = False) -> Toolchain:

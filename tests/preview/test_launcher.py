@@ -1,4 +1,4 @@
-"""Runs failing programs with the official launcher of the lab's Pulumi release, and with the locked SDK."""
+"""Runs programs with the official launcher of the lab's Pulumi release, and with the locked SDK."""
 
 import json
 import shutil
@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from pulumi.runtime.proto import language_pb2 as language
 
 from eco2._cli.preview import tracebacks
 from tests.common.clients import ROOT
@@ -17,14 +18,33 @@ pytestmark = [
 ]
 
 
-def launch(folder: Path, program: str) -> str:
-    """Returns stderr. Without an engine, the SDK logs there."""
+def run_launcher(folder: Path, entry_point: str) -> subprocess.CompletedProcess[str]:
     download = ["go", "mod", "download", "-json", "github.com/pulumi/pulumi/sdk/v3"]
     module = json.loads(subprocess.check_output(download, cwd=ROOT / "lab" / "tools"))
     launcher = Path(module["Dir"], "python", "cmd", "pulumi-language-python-exec")
-    (folder / "__main__.py").write_text(program)
     options = ["--project=shop", "--stack=dev", "--parallel=1", "--dry_run=true"]
-    return subprocess.run([sys.executable, launcher, *options, folder], capture_output=True, text=True).stderr
+    return subprocess.run([sys.executable, launcher, *options, entry_point], cwd=folder, capture_output=True, text=True)
+
+
+def launch(folder: Path, program: str) -> str:
+    """Returns stderr. Without an engine, the SDK logs there."""
+    (folder / "__main__.py").write_text(program)
+    return run_launcher(folder, str(folder)).stderr
+
+
+@pytest.mark.parametrize(("entry_point", "code"), [(".", 0), ("__main__.py", 3)])
+def test_lab_starts_and_ends_a_program_like_the_official_launcher(tmp_path: Path, entry_point: str, code: int) -> None:
+    seen = "sys.argv, __file__, __name__, os.getcwd(), pulumi.get_stack(), pulumi.runtime.is_dry_run()"
+    (tmp_path / "__main__.py").write_text(
+        f"import os, sys, pulumi, infra.library.checks\nprint({seen})\nsys.exit({code})"
+    )
+    info = language.ProgramInfo(root_directory=str(tmp_path), program_directory=str(tmp_path), entry_point=entry_point)
+    request = language.RunRequest(project="shop", stack="dev", dryRun=True, pwd=str(tmp_path), info=info)
+    command = [sys.executable, ROOT / "lab" / "pulumi" / "program.py", ""]
+    own = subprocess.run(command, input=request.SerializeToString(), capture_output=True)
+    official = run_launcher(tmp_path, entry_point)
+    assert own.stdout.decode() == official.stdout != ""
+    assert own.returncode == official.returncode == code
 
 
 def test_refused_argument_is_one_line(tmp_path: Path) -> None:

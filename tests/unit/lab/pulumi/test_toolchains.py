@@ -54,3 +54,14 @@ def test_uv_uses_parent_project_environment(tmp_path, monkeypatch):
     toolchain = resolve_toolchain(tmp_path / "deploy", tmp_path / "deploy", {})
     toolchain.ensure_environment()
     assert toolchain.evaluate_expression("sys.prefix") == str(tmp_path / ".venv")
+
+
+@pytest.mark.parametrize("name", ["pip", "poetry"])
+def test_program_runs_in_an_activated_environment(tmp_path, monkeypatch, name):
+    (poetry := tmp_path / "poetry").write_text(f"#!/bin/sh\necho '{sys.prefix}'\n")
+    poetry.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    toolchain = resolve_toolchain(tmp_path, tmp_path, {"toolchain": name, "virtualenv": sys.prefix})
+    script = "import os; print(*map(os.getenv, ('VIRTUAL_ENV', 'PATH', 'PYTHONHOME')))"
+    child = toolchain.start("-c", script, variables={"PATH": "/bin", "PYTHONHOME": "/missing"}, stdout=subprocess.PIPE)
+    assert child.communicate()[0].decode() == f"{sys.prefix} {sys.prefix}/bin:/bin None\n"
