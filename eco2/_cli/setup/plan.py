@@ -18,8 +18,8 @@ SHIPPED_NODES = {"eco2:rabbitmqNodeDomain": "data"}
 """The initial values in the Celery example's stack file. Setup may replace them until the stack has an image."""
 _SHIPPED_DEFAULTS = {"eco2:storageClass": "gp3", **SHIPPED_NODES}
 """The defaults that Pulumi.prod.yaml repeats. Setup may replace them until the stack is deployed."""
-_PROD_KEYS = ("awsClusterName", "protectData")
-"""Together, these keys identify Pulumi.prod.yaml and its copies. A dev stack on EKS also sets awsClusterName."""
+_PROD_KEYS = ("awsClusterName", "protectData", "rabbitmqTerminationGraceSeconds", "authzReplicas", "characterReplicas")
+"""Any two of these keys identify an edited copy of Pulumi.prod.yaml. A dev stack on EKS also sets awsClusterName."""
 
 _SIZES = ("CpuRequest", "CpuLimit", "MemoryRequest", "MemoryLimit")
 """Suffixes of the keys that --set may replace, because the initial stack files already set many of them."""
@@ -47,7 +47,7 @@ _FIXED = (
 
 
 def is_copy_of_prod(stack: Stack) -> bool:
-    return stack.is_eco2 and all(map(stack.is_chosen, _PROD_KEYS))
+    return stack.is_eco2 and (stack.name == "prod" or sum(map(stack.is_chosen, _PROD_KEYS)) >= 2)
 
 
 class SetupPlan:

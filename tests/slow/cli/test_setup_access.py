@@ -105,6 +105,24 @@ def test_access_does_not_depend_on_protect_data(
         assert ("Anybody who reaches" if expected == "LoadBalancer" else "API is private") in capsys.readouterr().out
 
 
+@pytest.mark.parametrize(
+    ("name", "deleted"),
+    [
+        ("prod", "protectData"),
+        ("prod", "protectData|aws|Replicas|Seconds"),
+        ("staging", "protectData"),
+        ("staging", "protectData|aws"),
+    ],
+)
+def test_prod_with_deleted_lines_stays_private(user: User, name: str, deleted: str) -> None:
+    user.cluster = clusters.gke()
+    lines = (user.folder / "Pulumi.prod.yaml").read_text().splitlines(keepends=True)
+    (user.folder / f"Pulumi.{name}.yaml").write_text("".join(line for line in lines if not re.search(deleted, line)))
+    for command in (NEW, AGAIN):
+        assert user.setup(command.replace("--stack prod", f"--stack {name}")) == 0
+        assert user.config(name)["apiServiceType"] == "ClusterIP"
+
+
 @pytest.mark.parametrize("has_terminal", [False, True])
 def test_dev_with_a_load_balancer_is_asked_or_warned(
     user: User, capsys: pytest.CaptureFixture[str], has_terminal: bool
