@@ -86,7 +86,7 @@ class Events:
     """The steps that have begun to create or update a resource, by URN."""
     succeeded: dict[str, bool] = field(default_factory=dict)
     """Whether each of the ``writes`` has succeeded, as soon as it has ended."""
-    warnings: list[str] = field(default_factory=list)
+    warnings: list[Message] = field(default_factory=list)
     errors: list[Message] = field(default_factory=list)
     stderr: str = ""
     """What the program, the policy packs and the plugins have written to stderr."""
@@ -140,8 +140,8 @@ class Events:
                     self.errors.append(Message(str(rest.get("urn", "")), text))
             case {"diagnosticEvent": {"severity": "info#err", "message": text}}:
                 self.stderr += _COLOR.sub("", text).rstrip() + "\n"
-            case {"diagnosticEvent": {"severity": "warning", "message": text}}:
-                self.warnings.append(_to_plain_text(text))
+            case {"diagnosticEvent": {"severity": "warning", "message": text, **rest}}:
+                self.warnings.append(Message(str(rest.get("urn", "")), _to_plain_text(text)))
             case {"policyEvent": policy}:
                 found = self.violations if policy["enforcementLevel"] == "mandatory" else self.advisories
                 # The first of several lines is the rule's description.

@@ -21,6 +21,8 @@ from infra.library._rollback import ROLLED_BACK_AT
 SECRETS = (MODEL_KEY, *PASSWORDS)
 """A workspace generates values for these keys."""
 
+ALL_SECRETS = (*SECRETS, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET)
+
 _CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster", ROLLED_BACK_AT)
 """These keys describe the stack's real cluster, which a preview and the lab must not use."""
 
@@ -82,7 +84,7 @@ def parse_overrides(pairs: Iterable[tuple[str, str]], schema: Mapping[str, Any])
     """
     values = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in pairs}
     for key in values:
-        if key in (*SECRETS, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET):
+        if key in ALL_SECRETS:
             raise CliError(
                 f"--set {key}: secrets are not accepted on the command line, which other users can read. "
                 "See docs/contributing/lab.md#set-a-secret"

@@ -285,4 +285,25 @@ class TestProd:
         checkout.edit(PROD, "redisStorage: 20Gi", "redisStorage: 30Gi")
         report = preview_prod(checkout)
         assert 'limits.memory: "1Gi" -> "2Gi"' in section(report, Section.RESTARTS)
-        assert "30Gi" in report
+        assert "from 20Gi to 30Gi" in section(report, Section.IRREVERSIBLE)
+
+    @pytest.mark.long
+    def test_misspelt_setting_and_larger_broker_need_a_review(self, checkout: Repository) -> None:
+        checkout.append(PROD, "  eco2:clientCidr: 203.0.113.0/24")
+        checkout.edit(PROD, "rabbitmqReplicas: 3", "rabbitmqReplicas: 5")
+        checkout.edit(PROD, "rabbitmqStorage: 50Gi", "rabbitmqStorage: 100Gi")
+        report = preview_prod(checkout)
+        assert report.startswith("Review carefully")
+        streams, misspelling = section(report, Section.WARNINGS).splitlines()
+        assert "streams do not" in streams
+        assert "did you mean eco2:clientCidrs?" in misspelling
+        assert re.search(r"(?s)from 3 to 5.*from 50Gi to 100Gi", section(report, Section.IRREVERSIBLE))
+
+    @pytest.mark.long
+    def test_new_queue_and_shorter_ttl_are_readable(self, checkout: Repository) -> None:
+        checkout.edit("app/topology.py", "(VISION, RULE, ANSWER)", '(VISION, RULE, scan_step("scan.label"), ANSWER)')
+        checkout.edit("app/topology.py", "_REWARD_TTL = timedelta(hours=24)", "_REWARD_TTL = timedelta(hours=2)")
+        report = preview_prod(checkout)
+        assert "86400000 (1 d) -> 7200000 (2 h)" in section(report, Section.SAFEGUARDS)
+        assert re.search(r"changes the expression of the alerts .*QueueTooLong", report)
+        assert not re.search(r"\.expr|\$labels", report)

@@ -94,6 +94,8 @@ def test_report_predicts_deletions_and_replacements(predict, tmp_path: Path, cou
         named = {(REMOVALS[verb], rest.partition(", which")[0]) for verb, rest in titles if verb in REMOVALS}
         if named != removed or own.is_blocked != (get_effect(number) == Effect.LOSES_DATA):
             mistakes.append(f"{CASES[number]}: the engine has removed {removed}, but the report says:\n{own.text()}")
+        if CASES[number].change == "larger" and Section.IRREVERSIBLE not in own.entries:
+            mistakes.append(f"{CASES[number]} cannot be undone, but the report says:\n{own.text()}")
     assert not mistakes, "\n\n".join(mistakes)
 
 

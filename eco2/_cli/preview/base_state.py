@@ -14,7 +14,7 @@ from eco2._base.cache import Cache, content_hash
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, get_cache_root
-from eco2._cli.preview import failures, state
+from eco2._cli.preview import diagnostics, failures, state
 from eco2._cli.preview.commits import Commit
 from eco2._cli.preview.environments import Environments
 from eco2._cli.preview.injected.eco2_offline.protocol import Journal
@@ -30,12 +30,16 @@ _CACHE_KIND = "preview-states"
 _CACHED_STATES = 10
 _READS = "reads"
 """The file with a digest of what the base has read from outside its commit."""
+_WARNINGS = "warnings.json"
 
 
 def restore_state(
     scratch: Checkout, stack: str, commit: Commit, environments: Environments, manifests: Mapping[str, str]
-) -> Journal:
-    """Fills the scratch folder with the base's state and its passphrase. Raises ``BrokenBase``."""
+) -> tuple[Journal, list[str]]:
+    """Fills the scratch folder with the base's state and its passphrase.
+
+    Returns the base's journal and warnings. Raises ``BrokenBase``.
+    """
     base = environments.base
     here = Path(__file__).parent
     code = (here, here.parents[1] / "_engine", scratch.lab / "pulumi", scratch.tools / "go.mod")
@@ -64,7 +68,7 @@ def restore_state(
     _forget_changed_secrets(scratch, base, stack)
     journal = Journal.read(scratch.scratch / JOURNAL) or Journal()
     (scratch.scratch / JOURNAL).unlink()
-    return journal
+    return journal, json.loads((scratch.scratch / _WARNINGS).read_text())
 
 
 def _save_state(workspace: Workspace, environments: Environments, python: str, target: Checkout) -> None:
@@ -93,6 +97,7 @@ def _save_state(workspace: Workspace, environments: Environments, python: str, t
         shutil.copytree(checkout.backend / folder, target.backend / folder)
     shutil.copy(checkout.passphrase, target.passphrase)
     journal.write(target.scratch / JOURNAL)
+    (target.scratch / _WARNINGS).write_text(json.dumps(diagnostics.list_offline_warnings(events, workspace, base)))
     (target.scratch / _READS).write_text(_digest_reads(journal))
 
 

@@ -8,7 +8,17 @@ from tempfile import TemporaryDirectory
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.preview import failures, offline, planning, policy_changes, providers, risks, routing, unknowns
+from eco2._cli.preview import (
+    diagnostics,
+    failures,
+    offline,
+    planning,
+    policy_changes,
+    providers,
+    risks,
+    routing,
+    unknowns,
+)
 from eco2._cli.preview.base_state import restore_state
 from eco2._cli.preview.commits import Commit
 from eco2._cli.preview.environments import Environments
@@ -37,10 +47,12 @@ def compare_with_commit(checkout: Checkout, stack: str, ref: str, overrides: Map
             if base := find_base(root, head, stack):
                 _compare_sides(report, scratch, stack, commit, Environments(head, base), overrides)
             else:
-                events = _check_alone(report, scratch, stack, head, overrides)
+                events, warnings = _check_alone(report, scratch, stack, head, overrides)
                 _describe_new_stack(report, events, stack, root, head)
+                diagnostics.add_new_warnings(report, warnings)
         except BrokenBase as error:
-            _check_alone(report, scratch, stack, head, overrides)
+            _, warnings = _check_alone(report, scratch, stack, head, overrides)
+            diagnostics.add_uncompared_warnings(report, warnings)
             _describe_broken_base(report, str(error).replace(f"{root}/", ""))
     return report
 
@@ -52,6 +64,7 @@ def summarize_preview(event_log: Path) -> Report:
     failures.add_failures(report, events)
     risks.add_changes(report, events)
     routing.add_changes(report, events)
+    diagnostics.add_uncompared_warnings(report, diagnostics.list_warnings(events))
     report.notes.append("Drift appears only if the preview ran with --refresh.")
     return report
 
@@ -76,7 +89,7 @@ def _compare_sides(
     for doubt in environments.list_doubts():
         report.add(Section.NOT_COMPARED, doubt)
     manifests = planning.ensure_manifests(scratch, planning.read_stack_settings(scratch, stack), overrides)
-    base_journal = restore_state(scratch, stack, commit, environments, manifests)
+    base_journal, base_warnings = restore_state(scratch, stack, commit, environments, manifests)
     workspace = planning.create_offline_workspace(scratch, stack, overrides, manifests)
     offline.link_stand_ins(workspace, base_journal.plugins)
     options = planning.policy_pack_options(scratch, stack)
@@ -88,17 +101,25 @@ def _compare_sides(
     providers.add_changes(report, events, old, new)
     unknowns.add_changes(report, base_journal, journal)
     unknowns.add_hidden_code_changes(report, events, journal, base, head, has_esc=bool(new.environments))
+    diagnostics.add_new_warnings(report, diagnostics.list_offline_warnings(events, workspace, head), base_warnings)
+    if report.entries.keys() == {Section.SETTINGS}:
+        report.notes.append("The changed settings affect no resource. If they should, check their names.")
     report.notes.append(_LIMITS)
 
 
-def _check_alone(report: Report, scratch: Checkout, stack: str, head: Side, overrides: Mapping[str, str]) -> Events:
-    """Previews the working tree from an empty state, and adds its errors and policy violations."""
+def _check_alone(
+    report: Report, scratch: Checkout, stack: str, head: Side, overrides: Mapping[str, str]
+) -> tuple[Events, list[str]]:
+    """Previews the working tree from an empty state, and adds its errors and policy violations.
+
+    Returns the events and the warnings.
+    """
     options = planning.policy_pack_options(scratch, stack)
     workspace = planning.create_offline_workspace(scratch, stack, overrides)
     python = Environments(head, head).prepare_head()
     events, journal = offline.run_preview(workspace, *options, head=head, python=python)
     _add_failures(report, events, journal)
-    return events
+    return events, diagnostics.list_offline_warnings(events, workspace, head)
 
 
 def _describe_new_stack(report: Report, events: Events, stack: str, base_root: Path, head: Side) -> None:

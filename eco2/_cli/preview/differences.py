@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
+from eco2._cli.preview import units
 from eco2._cli.preview.injected.eco2_offline.protocol import ARCHIVE, ASSET, MANIFESTS
 from eco2._cli.preview.redaction import HIDDEN, redact
 from eco2._engine.events import Step
@@ -61,9 +62,9 @@ class Difference:
 
     def _format(self) -> list[str]:
         if self.old is None:
-            return [f"{self.path}: added {_truncate_text(format_value(self.new))}"]
+            return [f"{self.path}: added {_truncate_text(format_value(self.new, self.path))}"]
         if self.new is None:
-            return [f"{self.path}: removed {_truncate_text(format_value(self.old), _REMOVED_CHARACTERS)}"]
+            return [f"{self.path}: removed {_truncate_text(format_value(self.old, self.path), _REMOVED_CHARACTERS)}"]
         if _is_secret(self.old) or _is_secret(self.new):
             return [f"{self.path}: the secret value changes"]
         if is_asset(self.old) and is_asset(self.new):
@@ -71,8 +72,8 @@ class Difference:
         if all(isinstance(text, str) and "\n" in text for text in (self.old, self.new)):
             _, _, *lines = difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0, lineterm="")
             return [f"{self.path}:", *(f"  {line[0]} {_truncate_text(line[1:])}" for line in lines if line[0] != "@")]
-        old = format_value(self.old)
-        new = format_value(self.new)
+        old = format_value(self.old, self.path)
+        new = format_value(self.new, self.path)
         if max(len(old), len(new)) > _VALUE_CHARACTERS:
             old, new = _omit_common_start(old, new)
             old, new = (text[::-1] for text in _omit_common_start(old[::-1], new[::-1]))
@@ -150,7 +151,7 @@ def get_item_name(item: Any) -> str:
     """Returns what identifies an item of a list. Several mounts can have the same name, so their path comes first."""
     if not isinstance(item, Mapping):
         return ""
-    name = item.get("mountPath") or item.get("name") or item.get("alert")
+    name = item.get("mountPath") or item.get("name") or item.get("alert") or item.get("record")
     return name if isinstance(name, str) else ""
 
 
@@ -175,16 +176,19 @@ def get_value_at_path(value: Any, path: str) -> Any:
     return value
 
 
-def format_value(value: Any) -> str:
-    """Formats a value on one line."""
+def format_value(value: Any, path: str = "") -> str:
+    """Formats a value on one line. Its ``path`` tells whether a number is a duration or a size."""
     if _is_secret(value):
         return HIDDEN
     if is_asset(value):
         return "[file]" if value[SPECIAL] == ASSET else "[archive]"
     if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{key}: {format_value(item)}" for key, item in value.items()) + "}"
+        fields = (f"{key}: " + format_value(item, f"{path}.{key}") for key, item in value.items())
+        return "{" + ", ".join(fields) + "}"
     if isinstance(value, list):
         return f"[{', '.join(map(format_value, value))}]"
+    if converted := units.convert(path, value):
+        return f"{json.dumps(value)} ({converted})"
     return "[known after the update]" if is_unknown(value) else json.dumps(value, ensure_ascii=False)
 
 

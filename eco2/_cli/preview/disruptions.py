@@ -56,18 +56,14 @@ def _read_major_versions(kind: str, inputs: Json) -> dict[str, str]:
     """Returns the versions by their path, or by their container's name."""
     values = {path: get_value_at_path(inputs, path) for path in _STORE_VERSIONS.get(kind, _CLOUD_VERSIONS)}
     for container in pods.list_objects(pods.get_template(kind, inputs), "spec.containers"):
-        if _get_name_and_tag(container.get("image")).partition(":")[0] in _STORE_IMAGES:
+        if pods.get_name_and_tag(container.get("image")).partition(":")[0] in _STORE_IMAGES:
             values[str(container.get("name"))] = container["image"]
     known = {name: value for name, value in values.items() if isinstance(value, str | int | float) and value != UNKNOWN}
     return {name: _parse_major_version(value) for name, value in known.items()}
 
 
-def _get_name_and_tag(image: object) -> str:
-    return str(image).partition("@")[0].rpartition("/")[2]
-
-
 def _parse_major_version(version_or_image: object) -> str:
-    number = re.search(r"\d+", _get_name_and_tag(version_or_image).rpartition(":")[2])
+    number = re.search(r"\d+", pods.get_name_and_tag(version_or_image).rpartition(":")[2])
     return number[0] if number else "an unknown one"
 
 

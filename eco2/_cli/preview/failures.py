@@ -25,7 +25,7 @@ _NEEDS_HELM = "the lab's plugin has no component resources"
 def add_failures(report: Report, events: Events) -> None:
     """Adds the errors, refusals and mandatory violations."""
     report.hide_secrets([message.text for message in (*events.errors, *events.violations, *events.advisories)])
-    report.hide_secrets(events.stderr)
+    report.hide_secrets([events.stderr, *(warning.text for warning in events.warnings)])
     violations = [violation for violation in events.violations if not is_undecided(violation)]
     _add_violations(report, violations)
     for error in _list_causes(events):

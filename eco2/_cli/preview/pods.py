@@ -22,6 +22,10 @@ def get_template(kind: str, inputs: Json) -> Json:
     return get_object(inputs, _TEMPLATES[kind]) if kind in _TEMPLATES else {}
 
 
+def get_name_and_tag(image: object) -> str:
+    return str(image).partition("@")[0].rpartition("/")[2]
+
+
 def get_object(value: Any, path: str) -> Json:
     found = get_value_at_path(value, path)
     return found if isinstance(found, Mapping) else {}

@@ -43,7 +43,7 @@ _FORMATS = {
     "Bearer SECRET": r"\b(?:Bearer|Basic) ([\w.~+/=-]{12,})",
     "password=SECRET": rf"""(?i)(?:{_NAME}|[?&](?:key|sig|signature))["']?\s*=\s*["']?([^\s"'&;$<{{(\[][^\s"'&;]*)""",
     '"password": "SECRET"': rf"""(?i){_NAME}["']\s*:\s*["']([^"'$<{{]+)""",
-    "--password SECRET": rf"""(?i)--[\w-]{{0,60}}{_NAME} ["']?([^\s"'$-][^\s"']*)""",
+    "--password SECRET": rf"""(?i)(?<!config set )--[\w-]{{0,60}}{_NAME} ["']?([^\s"'$-][^\s"']*)""",
     "password SECRET, as a whole line": (
         rf"(?im)^[ \t]*(?:[\w.-]{{0,60}}{_NAME}|requirepass|masterauth)[ \t:]+"
         r"""["']?([^\s"'$<{(\[]\S*?)["']?[ \t]*$"""

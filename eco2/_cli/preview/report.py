@@ -21,6 +21,8 @@ class Section(Enum):
     ERRORS = "Errors", "failed"
     REFUSED = "Refused changes", "refused"
     DATA_LOSS = "Data that would be lost", "losing data"
+    IRREVERSIBLE = "Changes that cannot be undone", "irreversible"
+    WARNINGS = "New warnings", "with a warning"
     NOT_COMPARED = "Changes that could not be compared", "not compared"
     DISRUPTIONS = "Possible outages and hidden data", "disruptive"
     SAFEGUARDS = "Changed safeguards", "changing safeguards"
@@ -32,8 +34,8 @@ class Section(Enum):
 
 
 _ROUTINE = {Section.SETTINGS, Section.RESTARTS, Section.OTHER, Section.ADVISORIES}
-_UNGROUPED = {Section.SETTINGS, Section.ERRORS, Section.REFUSED, Section.DATA_LOSS}
-_UNABRIDGED = {Section.ERRORS, Section.ACCESS}
+_UNGROUPED = {Section.SETTINGS, Section.ERRORS, Section.REFUSED, Section.DATA_LOSS, Section.WARNINGS}
+_UNABRIDGED = {Section.ERRORS, Section.WARNINGS, Section.ACCESS}
 
 
 @dataclass

@@ -3,7 +3,18 @@
 import re
 from dataclasses import replace
 
-from eco2._cli.preview import access, advisories, data, differences, disruptions, restarts, safeguards, workers
+from eco2._cli.preview import (
+    access,
+    advisories,
+    alerts,
+    data,
+    differences,
+    disruptions,
+    irreversible,
+    restarts,
+    safeguards,
+    workers,
+)
 from eco2._cli.preview.broker_objects import find_needed_removals
 from eco2._cli.preview.differences import Difference, get_value_at_path
 from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
@@ -39,6 +50,7 @@ def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) 
         if not (is_compared or (is_default_provider(step.urn) and step.operation in ("create", "delete"))):
             _add_step(report, step, steps, is_stand_in=has_stand_ins and not step.is_kubernetes)
     disruptions.add_changes(report, [step for step in steps if step.urn not in failed])
+    irreversible.add_changes(report, changed)
     advisories.add_advisories(report, events, changed)
     if not events.errors and (outputs := report.format_changes(differences.diff_values(*events.outputs))):
         report.add(Section.OTHER, "update the stack's outputs", outputs)
@@ -75,10 +87,13 @@ def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: boo
     if step.operation in ("delete", "replace") and step.kind != _JOB:
         _add_removal(report, step, title, _format_changes(report, step, changes))
     elif changes:
+        by_entry: dict[tuple[Section, str], list[Difference]] = {}
         for change in changes:
             section, remark = _classify(step, change, is_stand_in=is_stand_in)
             if section is not Section.OTHER or not grants or not access.is_listed_as_grant(change):
-                report.add(section, title + remark, _format_changes(report, step, [change]))
+                by_entry.setdefault((section, title + remark), []).append(change)
+        for entry, found in by_entry.items():
+            report.add(*entry, _format_changes(report, step, found))
     elif values := safeguards.list_new_values(step, stack):
         if lines := [line for line in report.format_changes(values) if line not in grants]:
             report.add(Section.SAFEGUARDS, title, lines)
@@ -122,6 +137,8 @@ def _changes_unknown_value(change: Difference) -> bool:
 
 def _format_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:
     """Shortens the paths within a pod, so that the same edit reads the same for every workload."""
+    if step.kind == alerts.KIND:
+        return alerts.format_changes(report, step, changes)
     main = f"containers[{get_value_at_path(step.new, f'{_POD}containers[0].name')}]."
     lines = []
     for change in changes:

@@ -48,7 +48,7 @@ def add_changes(report: Report, events: Events) -> None:
         new = Stack(tuple(_to_resource(step, step.new) for step in steps if step.new))
         _add_problems(report, old, new)
         _add_lines(report, _LOSS, _list_new_discards(old, new))
-    mistakes = (text for text in events.warnings if text.endswith(MISTAKE_HINT))
+    mistakes = (warning.text for warning in events.warnings if warning.text.endswith(MISTAKE_HINT))
     _add_lines(report, "mistakes in a definitions file", mistakes)
     failed = {error.urn for error in events.errors}
     for step in steps:

@@ -1,6 +1,6 @@
 """Compares a stack's settings, and the other entries of its file and of Pulumi.yaml."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -8,6 +8,7 @@ from typing import Any
 from eco2._cli.preview import safeguards
 from eco2._cli.preview.differences import diff_values
 from eco2._cli.preview.report import Report, Section
+from eco2._engine.settings import ALL_SECRETS
 from eco2._project.stack_file import (
     find_stack_file,
     qualify_keys,
@@ -15,6 +16,7 @@ from eco2._project.stack_file import (
     read_declared_settings,
     read_stack_file,
 )
+from infra.config.settings import misspelt
 
 _PROGRAM_ENTRIES = (
     "author",
@@ -39,6 +41,8 @@ class Settings:
     """The Pulumi ESC environments."""
     entries: Mapping[str, Any]
     """The files' other entries, such as ``backend`` and ``secretsprovider``."""
+    declared: Collection[str] = ()
+    """The full keys that Pulumi.yaml declares."""
 
     @classmethod
     def read(cls, folder: Path, stack: str, overrides: Mapping[str, str]) -> "Settings":
@@ -49,7 +53,8 @@ class Settings:
         config |= {qualify_setting_key(key): value for key, value in overrides.items()}
         environments = content.pop("environment", None) or None
         entries = {key: value for key, value in project.items() if key not in _PROGRAM_ENTRIES} | content
-        return cls(config, environments, entries)
+        declared = qualify_keys(project.get("config") or {}, project["name"])
+        return cls(config, environments, entries, declared.keys())
 
 
 def add_setting_changes(report: Report, old: Settings, new: Settings) -> None:
@@ -59,6 +64,7 @@ def add_setting_changes(report: Report, old: Settings, new: Settings) -> None:
     for change in changes:
         title, *details = report.format_changes([change])
         report.add(Section.SETTINGS, title, details)
+    _add_warnings(report, old, new)
     if names := dict.fromkeys(change.path for change in changes if safeguards.changes_setting(change)):
         report.add(Section.SAFEGUARDS, f"change the setting{'s' * (len(names) > 1)} {', '.join(names)}")
     for change in diff_values(old.entries, new.entries):
@@ -70,3 +76,14 @@ def add_setting_changes(report: Report, old: Settings, new: Settings) -> None:
         report.add(Section.NOT_COMPARED, "change the stack's Pulumi ESC environments", lines)
     if old.environments or new.environments:
         report.caveats.append("The values of the stack's Pulumi ESC environments were not read.")
+
+
+def _add_warnings(report: Report, old: Settings, new: Settings) -> None:
+    """The program cannot always warn of these mistakes, because a preview replaces or drops the stack's secrets."""
+    changed = [key for key, value in new.config.items() if str(value) != str(old.config.get(key))]
+    for warning in misspelt(key for key in changed if key not in new.declared):
+        report.add(Section.WARNINGS, warning)
+    for key in map(qualify_setting_key, ALL_SECRETS):
+        report.hide_secrets({"secrets": [old.config.get(key), new.config.get(key)]})
+        if key in changed and new.config[key] and not isinstance(new.config[key], Mapping):
+            report.add(Section.WARNINGS, f"{key} is stored unencrypted. Use: pulumi config set --secret {key}")

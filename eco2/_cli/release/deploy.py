@@ -7,7 +7,7 @@ from pathlib import Path
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
-from eco2._cli.preview import failures, risks, routing
+from eco2._cli.preview import diagnostics, failures, risks, routing
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.release import rollouts, steps
 from eco2._cli.release.images import list_image_keys
@@ -78,7 +78,7 @@ def _build_report(stack: Stack, events: Events) -> Report:
         routing.add_changes(report, events)
     else:
         report.add(Section.OTHER, f"create a new stack with {len(events.writes)} resources")
-    report.notes += [line for warning in dict.fromkeys(events.warnings) for line in f"warning: {warning}".splitlines()]
+    diagnostics.add_uncompared_warnings(report, diagnostics.list_warnings(events))
     return report
 
 

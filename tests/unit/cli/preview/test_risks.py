@@ -96,7 +96,7 @@ def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
         ("random:index/randomPassword:RandomPassword", {"length": 8}, {"length": 9}, Section.DATA_LOSS),
         (DATABASE, {"timezoneFile": "a"}, {"timezoneFile": "b"}, Section.NOT_COMPARED),
         (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 10}, Section.NOT_COMPARED),
-        (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 30}, Section.OTHER),
+        (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 30}, Section.IRREVERSIBLE),
         (DATABASE, {"tags": {"name": "a"}}, {"tags": {"name": "b", "backup": "c"}}, Section.OTHER),
         (DATABASE, {"parameterGroupName": "a"}, {"parameterGroupName": "b"}, Section.OTHER),
         (DATABASE, {"deletionProtection": True}, {"deletionProtection": False}, Section.SAFEGUARDS),

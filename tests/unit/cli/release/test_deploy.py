@@ -9,7 +9,7 @@ from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.release import deploy
 from eco2._cli.stack import Stack, load_stack
-from eco2._engine.events import Events, Step
+from eco2._engine.events import Events, Message, Step
 from eco2._engine.history import Update
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.state import State
@@ -43,6 +43,13 @@ def test_new_project_refuses_to_lose_data(stack, update, yes, capsys):
         deploy.deploy(stack, [], {}, {}, yes=yes)
     assert "Blocked:" in capsys.readouterr().out
     update.assert_not_called()
+
+
+def test_warning_is_shown_although_nothing_changes(stack, monkeypatch, capsys):
+    events = Events(has_summary=True, warnings=[Message("", "eco2:clientCidr is not a setting")])
+    monkeypatch.setattr(Pulumi, "preview", lambda *_: events)
+    deploy.deploy(stack, [], {}, {}, yes=True)
+    assert "warning: eco2:clientCidr is not a setting" in capsys.readouterr().out
 
 
 def test_accepted_data_loss_is_deployed_without_a_warning(stack, update, capsys):

@@ -1,0 +1,52 @@
+"""Reports the warnings of the program, its hooks, the providers and the engine."""
+
+import re
+from collections.abc import Collection, Iterable
+
+from eco2._cli.preview.report import Report, Section
+from eco2._cli.preview.sides import Side
+from eco2._engine.events import Events, format_urn
+from eco2._engine.workspace import Workspace
+
+_STACK = "::pulumi:pulumi:Stack::"
+_STAND_IN = re.compile(r"using pulumi-\S+ from \$PATH")
+"""The engine warns about each plugin that an offline preview has replaced."""
+
+
+def list_warnings(events: Events) -> list[str]:
+    """Returns each warning once, with its resource."""
+    texts = (
+        f"{format_urn(warning.urn)}: {warning.text}" if warning.urn and _STACK not in warning.urn else warning.text
+        for warning in events.warnings
+        if warning.text
+    )
+    return list(dict.fromkeys(texts))
+
+
+def list_offline_warnings(events: Events, workspace: Workspace, side: Side) -> list[str]:
+    """Returns the warnings with relative paths, because each side of a comparison runs in its own folders."""
+    texts = [text for text in list_warnings(events) if not _STAND_IN.match(text)]
+    for folder in (workspace.checkout.scratch, side.project, side.root):
+        texts = [text.replace(f"{folder}/", "").replace(str(folder), ".") for text in texts]
+    return texts
+
+
+def add_new_warnings(report: Report, warnings: Iterable[str], known: Collection[str] = ()) -> None:
+    """Adds the warnings that are neither ``known`` from the base nor already in the report."""
+    for text in _omit_reported(report, warnings):
+        if text not in known:
+            title, *details = text.splitlines()
+            report.add(Section.WARNINGS, title, details)
+
+
+def add_uncompared_warnings(report: Report, warnings: Iterable[str]) -> None:
+    """Lists the warnings below the changes. Without a base, it is unknown which of them are new."""
+    if texts := _omit_reported(report, warnings):
+        report.caveats.append("The verdict does not cover these warnings, because it is unknown which are new:")
+        report.caveats += [f"  {line}" for text in texts for line in f"warning: {text}".splitlines()]
+
+
+def _omit_reported(report: Report, warnings: Iterable[str]) -> list[str]:
+    """The module ``routing`` lists the mistakes in a definitions file as changed safeguards."""
+    reported = {line for details in report.entries.get(Section.SAFEGUARDS, {}).values() for line in details}
+    return [text for text in warnings if text not in reported]
