@@ -72,6 +72,8 @@ class Difference:
         if all(isinstance(text, str) and "\n" in text for text in (self.old, self.new)):
             _, _, *lines = difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0, lineterm="")
             return [f"{self.path}:", *(f"  {line[0]} {_truncate_text(line[1:])}" for line in lines if line[0] != "@")]
+        if self.is_within("metadata.annotations") and (items := _describe_changed_items(self.old, self.new)):
+            return [f"{self.path}: {items}"]
         old = format_value(self.old, self.path)
         new = format_value(self.new, self.path)
         if max(len(old), len(new)) > _VALUE_CHARACTERS:
@@ -222,6 +224,22 @@ def _redact_value(value: Any, secrets: Collection[str]) -> Any:
     if isinstance(value, list):
         return [_redact_value(item, secrets) for item in value]
     return redact(value, secrets) if isinstance(value, str) else HIDDEN if str(value) in secrets else value
+
+
+def _describe_changed_items(old: Any, new: Any) -> str:
+    """Compares two comma-separated lists. Returns "" unless their common items exist and keep their order."""
+    if not (isinstance(old, str) and isinstance(new, str)):
+        return ""
+    before = old.split(",")
+    after = new.split(",")
+    kept = [item for item in before if item in after]
+    if not kept or kept != [item for item in after if item in before]:
+        return ""
+    edits = []
+    for verb, items in (("added", after), ("removed", before)):
+        if changed := [format_value(item) for item in items if item not in kept]:
+            edits.append(f"{verb} {_truncate_text(', '.join(changed))}")
+    return "; ".join(edits)
 
 
 def _shorten_path(path: str) -> str:

@@ -6,11 +6,11 @@ from dataclasses import replace
 from eco2._cli.preview import (
     access,
     advisories,
-    alerts,
     data,
     differences,
     disruptions,
     irreversible,
+    monitoring,
     restarts,
     safeguards,
     workers,
@@ -137,13 +137,15 @@ def _changes_unknown_value(change: Difference) -> bool:
 
 def _format_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:
     """Shortens the paths within a pod, so that the same edit reads the same for every workload."""
-    if step.kind == alerts.KIND:
-        return alerts.format_changes(report, step, changes)
+    if step.kind == monitoring.RULES_KIND:
+        return monitoring.format_rule_changes(report, step, changes)
     main = f"containers[{get_value_at_path(step.new, f'{_POD}containers[0].name')}]."
     lines = []
     for change in changes:
         if change.path.startswith("spec.template.metadata.annotations") and _DIGEST.fullmatch(str(change.new)):
             lines.append("uses a changed Secret or ConfigMap")
+        elif dashboard := monitoring.describe_dashboard_query(change):
+            lines.append(dashboard)
         elif (step.kind, change.path) != (_JOB, "metadata.name"):
             lines += report.format_changes([replace(change, path=change.path.removeprefix(_POD).removeprefix(main))])
     return lines

@@ -276,3 +276,12 @@ def worker(name: str, old: str, new: str, parent: str) -> list[Step]:
 def test_only_the_usual_permissions_of_a_new_worker_are_ok(parent: str, pattern: str, verdict: str) -> None:
     steps = [*worker("mail", "^(mail)$", "^(mail)$", parent), *worker("mail-v2.eu", "", pattern, parent)]
     assert report_of(*steps).text().startswith(verdict)
+
+
+@pytest.mark.parametrize(
+    ("new", "expected"),
+    [("a,x,y,b", 'added "x", "y"; removed "c"'), ("b,a", '"a,b,c" -> "b,a"'), ("x", '"a,b,c" -> "x"')],
+)
+def test_list_in_an_annotation_shows_its_changed_items(new: str, expected: str) -> None:
+    update = step("update", DEPLOYMENT, annotated("eco2.dev/consumes", "a,b,c"), annotated("eco2.dev/consumes", new))
+    assert f"consumes: {expected}\n" in report_of(update).text()

@@ -1,5 +1,6 @@
-"""Tests how the report describes a changed PrometheusRule."""
+"""Tests how the report describes changed alerts and dashboards."""
 
+import json
 from typing import Any
 
 from eco2._cli.preview.report import Section
@@ -37,3 +38,9 @@ def test_removed_backup_alert_is_a_changed_safeguard() -> None:
 def test_unknown_rules_do_not_count_as_removed() -> None:
     [line] = describe({"db": [alert("A")]}, {"db": UNKNOWN})
     assert line.endswith("-> [known after the update]")
+
+
+def test_dashboard_is_named_once() -> None:
+    sides = ({"data": {"mq.json": json.dumps({"panels": [{"targets": [{"expr": expr}]}] * 2})}} for expr in "ab")
+    text = report_of(step("update", "core/v1:ConfigMap", *sides)).text()
+    assert text.endswith("update ConfigMap shop/x\n    changes queries of the dashboard mq.json\n")

@@ -1,4 +1,4 @@
-"""Names the changed rules of a PrometheusRule, whose expressions and annotations are too long to print."""
+"""Names changed alerts, recording rules and dashboards, because their PromQL is too long to print."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -9,12 +9,19 @@ from eco2._cli.preview.differences import Difference, get_item_name
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Json, Step
 
-KIND = "monitoring.coreos.com/PrometheusRule"
+RULES_KIND = "monitoring.coreos.com/PrometheusRule"
 _RULE_FIELD = re.compile(r"spec\.groups\[.+?\]\.rules\[(?P<rule>.+?)\]\.(?P<path>(?P<field>\w+).*)")
 _LONG_FIELDS = {"expr": "expression", "annotations": "annotations"}
+_DASHBOARD_QUERY = re.compile(r"data\.(?P<file>.+?)\.panels\[.+\]\.expr")
 
 
-def format_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:
+def describe_dashboard_query(change: Difference) -> str:
+    """Returns "" unless the change is to a query of a Grafana dashboard in a ConfigMap."""
+    match = _DASHBOARD_QUERY.fullmatch(change.path)
+    return f"changes queries of the dashboard {match['file']}" if match else ""
+
+
+def format_rule_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:
     """Returns a line for each kind of edit. Short values, such as a severity, are printed as usual."""
     recorded = {get_item_name(rule) for rule in _list_rules([step.old, step.new]) if "record" in rule}
     names: dict[str, set[str]] = {}
