@@ -10,6 +10,9 @@ from tests.preview.repository import create_small_project, section
 PREVIEW = "eco2 preview --base main"
 PROGRAM = """
 import os, pulumi
+from pulumi_kubernetes.batch.v1 import Job
+# When the provider compares this Job, it warns that it has no cluster.
+Job("migrate", metadata={"name": "migrate", "annotations": {"pulumi.com/replaceUnready": "true"}})
 pulumi.log.warn(f"{os.path.abspath(__file__)} runs in {os.getcwd()} with {os.environ['KUBECONFIG']}")
 for key in pulumi.runtime.get_config_env():
     if key.startswith("shop:"):

@@ -9,8 +9,12 @@ from eco2._engine.events import Events, format_urn
 from eco2._engine.workspace import Workspace
 
 _STACK = "::pulumi:pulumi:Stack::"
-_STAND_IN = re.compile(r"using pulumi-\S+ from \$PATH")
-"""The engine warns about each plugin that an offline preview has replaced."""
+_OFFLINE_EFFECTS = (
+    r"^using pulumi-\S+ from \$PATH",
+    r"Cluster is unreachable(, | but )skip",
+    r"^Cannot check whether .*another stack",
+)
+"""These warnings appear only because an offline preview has stand-in plugins and no cluster."""
 
 
 def list_warnings(events: Events) -> list[str]:
@@ -25,7 +29,7 @@ def list_warnings(events: Events) -> list[str]:
 
 def list_offline_warnings(events: Events, workspace: Workspace, side: Side) -> list[str]:
     """Returns the warnings with relative paths, because each side of a comparison runs in its own folders."""
-    texts = [text for text in list_warnings(events) if not _STAND_IN.match(text)]
+    texts = [text for text in list_warnings(events) if not re.search("|".join(_OFFLINE_EFFECTS), text)]
     for folder in (workspace.checkout.scratch, side.project, side.root):
         texts = [text.replace(f"{folder}/", "").replace(str(folder), ".") for text in texts]
     return texts
