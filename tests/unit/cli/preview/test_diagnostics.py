@@ -11,6 +11,7 @@ from eco2._cli.preview.diagnostics import add_new_warnings, list_warnings
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
 from eco2._engine.events import Events, Message
+from infra.config.settings import config_keys, misspelt
 
 
 def compare_settings(old: dict[str, Any], new: dict[str, Any]) -> Report:
@@ -55,6 +56,11 @@ def test_mistake_in_a_setting_is_reported_when_it_changes(old: Any, new: Any, ex
     assert "hunter2" not in text
     assert not compare_settings(new, new).entries
     assert Section.WARNINGS not in compare_settings(new, {}).entries
+
+
+def test_report_and_program_agree_on_unknown_settings() -> None:
+    keys = [f"eco2:{key}" for key in (*config_keys(), "refuseDataLoss", "clientCidr", "x" * 40)]
+    assert list(compare_settings({}, dict.fromkeys(keys, "")).entries[Section.WARNINGS]) == misspelt(keys)
 
 
 def test_valid_settings_get_no_warning() -> None:
