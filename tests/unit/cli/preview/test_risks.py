@@ -96,7 +96,7 @@ def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
         ("random:index/randomPassword:RandomPassword", {"length": 8}, {"length": 9}, Section.DATA_LOSS),
         (DATABASE, {"timezoneFile": "a"}, {"timezoneFile": "b"}, Section.NOT_COMPARED),
         (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 10}, Section.NOT_COMPARED),
-        (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 30}, Section.OTHER),
+        (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 30}, Section.IRREVERSIBLE),
         (DATABASE, {"tags": {"name": "a"}}, {"tags": {"name": "b", "backup": "c"}}, Section.OTHER),
         (DATABASE, {"parameterGroupName": "a"}, {"parameterGroupName": "b"}, Section.OTHER),
         (DATABASE, {"deletionProtection": True}, {"deletionProtection": False}, Section.SAFEGUARDS),
@@ -276,3 +276,12 @@ def worker(name: str, old: str, new: str, parent: str) -> list[Step]:
 def test_only_the_usual_permissions_of_a_new_worker_are_ok(parent: str, pattern: str, verdict: str) -> None:
     steps = [*worker("mail", "^(mail)$", "^(mail)$", parent), *worker("mail-v2.eu", "", pattern, parent)]
     assert report_of(*steps).text().startswith(verdict)
+
+
+@pytest.mark.parametrize(
+    ("new", "expected"),
+    [("a,x,y,b", 'added "x", "y"; removed "c"'), ("b,a", '"a,b,c" -> "b,a"'), ("x", '"a,b,c" -> "x"')],
+)
+def test_list_in_an_annotation_shows_its_changed_items(new: str, expected: str) -> None:
+    update = step("update", DEPLOYMENT, annotated("eco2.dev/consumes", "a,b,c"), annotated("eco2.dev/consumes", new))
+    assert f"consumes: {expected}\n" in report_of(update).text()
