@@ -1,16 +1,10 @@
-"""Parses a text as JSON or as YAML. Only YAML needs a package."""
+"""The values of a JSON or YAML text, with their lines."""
 
-import re
 from dataclasses import dataclass, field
-from importlib.util import find_spec
-from pathlib import Path
 from typing import Any, NamedTuple
 
-from eco2._routing.files import InputError, Position
-from eco2._routing.json_file import Entry, parse_json
-
-_JSON_START = re.compile(r'\s*(\[|/[/*]|\{\s*["}/]|\Z)')
-"""Empty input counts as JSON, where it is an error: the command before the pipe has probably failed."""
+from eco2._routing.files import Position
+from eco2._routing.json_file import Entry
 
 
 class Span(NamedTuple):
@@ -33,21 +27,3 @@ class Documents:
     @property
     def entries(self) -> list[Entry]:
         return [Entry("", value, self.positions) for value in self.values if isinstance(value, dict)]
-
-
-def is_json(name: str, text: str) -> bool:
-    suffix = Path(name).suffix.lower()
-    return suffix == ".json" or (suffix not in (".yaml", ".yml") and bool(_JSON_START.match(text)))
-
-
-def load_json(text: str, file: str) -> Documents:
-    root = parse_json(text, file)
-    return Documents([root.fields], dict(root.positions))
-
-
-def load_yaml(text: str, file: str) -> Documents:
-    if not find_spec("yaml"):
-        raise InputError("the file is not JSON, and YAML needs PyYAML. Run: python3 -m pip install pyyaml")
-    from eco2._cli.check.yaml_file import parse_yaml
-
-    return parse_yaml(text, file)

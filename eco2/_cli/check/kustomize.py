@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Any
 
-from eco2._cli.check.documents import load_yaml
+from eco2._cli.check.parsers import load_yaml
 from eco2._cli.check.patches import PatchError, apply_operations, merge
 from eco2._cli.check.reader import Reader
 from eco2._cli.check.results import TooMuchInput, report_unread
