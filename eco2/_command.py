@@ -13,4 +13,9 @@ def main() -> int:
     from eco2._cli import main as command
 
     os.environ[FOLDER] = os.getcwd()
-    return command.main()
+    try:
+        return command.main()
+    except ModuleNotFoundError as error:
+        fix = "Install eco2 again without --no-deps. See docs/how-to/install.md."
+        sys.stderr.write(f"error: this command needs the Python module {error.name}. {fix}\n")
+        return 1

@@ -25,6 +25,7 @@ class Cause(Enum):
     DUPLICATE = "Declare it once, or give each its own name"
     LOAD_ORDER = "Move the declaration to an earlier file, or rename the files"
     LOAD_FOLDER = "Move it out of the folder"
+    UNLISTED_FILE = "Add the file to the resources of a kustomization, or delete it"
 
     # The broker accepts a declaration, but does not apply it.
     UNSUPPORTED_POLICY = "Remove that key, or write a separate policy for each queue type"

@@ -106,7 +106,7 @@ class LoadCheck:
         doubt = OTHER_SERIES if fault.depends_on_series and not is_modelled(self._series) else fault.doubt
         return item.report(cause, f"{fault.text}. {REFUSED}" if fault.is_refused else fault.text, doubt)
 
-    def find_missing_owners(self) -> Problems:
+    def find_missing_owners(self, *, is_at_boot: bool) -> Problems:
         """A broker that loads definitions at boot creates neither the vhost ``/`` nor the user ``guest``."""
         for item in self._list_all(*_IN_VHOST):
             if "vhost" not in item.fields:
@@ -115,6 +115,11 @@ class LoadCheck:
         grants = list(self._list_all("permissions", "topic_permissions"))
         yield from self._find_unlisted("vhost", Cause.MISSING_VHOST, [*self._list_all(*_IN_VHOST), *grants])
         yield from self._find_unlisted("user", Cause.MISSING_USER, grants)
+        if is_at_boot and not grants and not any(self._list_all("users")):
+            whole = _Item("", self.file.root.fields, self.file.root.positions, "")
+            text = "it has no users, and a new broker that loads definitions at boot creates no default user"
+            problem = whole.report(Cause.MISSING_USER, text, "the users come from elsewhere", target="users")
+            yield replace(problem, own_fix="Add a user and its permissions")
         for user in self._list_all("users"):
             if user.fields.get("permissions"):
                 text = f"RabbitMQ imports a user's own field permissions before the vhosts, so {NO_BOOT}"

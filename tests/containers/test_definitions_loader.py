@@ -118,3 +118,14 @@ def test_emptied_broker_agrees_with_a_boot(loader: LoadingBroker, tmp_path: Path
     for file, outcome in zip(files, loader.load(files), strict=True):
         with new_broker.boot(file) as has_booted:
             assert has_booted == (not outcome.error), outcome.error
+
+
+@pytest.mark.long
+def test_boot_without_users_creates_none(judge: Judge, tmp_path: Path) -> None:
+    """The command finds the broker's rabbitmq.conf beside the file."""
+    content = json.dumps(SOUND | {"users": []}).encode()
+    broker = LoadingBroker(tmp_path)
+    with broker.boot(content) as has_booted:
+        assert has_booted
+        assert json.loads(broker.export())["users"] == []
+    assert [problem.cause for problem in judge(content).problems] == [Cause.MISSING_USER]

@@ -39,5 +39,6 @@ def test_light_installation_checks_a_pull_request(tmp_path: Path) -> None:
     assert "1 accepted" in run("eco2 check definitions.json --accept no-route:invoices")
     run("eco2 check definitions.json --diagram > topology.mmd", fails=True)
     assert (user.folder / "topology.mmd").read_text().startswith("flowchart")
+    assert "without --no-deps" in run("eco2 doctor 2>&1", fails=True)
     (user.folder / "definitions.json").unlink()
     assert "Found 0 mistakes and 0 advisories" in run(job)

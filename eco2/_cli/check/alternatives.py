@@ -1,67 +1,112 @@
-"""Separates the files that describe alternatives, such as dev and prod, from those that complete each other."""
+"""Separates the files that describe alternatives, such as dev and prod, from those that complete each other.
+
+Only its contents make a file or folder an alternative to its sibling. The words in which their names differ are their
+labels, which assign the files in other folders to the same environments.
+"""
 
 import re
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from itertools import takewhile
-from operator import eq
-from typing import Protocol, TypeVar
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from itertools import accumulate, combinations, dropwhile, permutations
+from pathlib import Path
+from typing import TypeVar
 
 from eco2._cli.check.results import TooMuchInput
 
-_MOST_COMPARISONS = 2_000_000
-_ENVIRONMENTS = {
-    **{name: name for name in ("local", "test", "qa", "uat", "sandbox", "demo", "preprod", "acceptance")},
-    **dict.fromkeys(("dev", "develop", "development"), "dev"),
-    **dict.fromkeys(("stg", "stage", "staging"), "staging"),
-    **dict.fromkeys(("prd", "prod", "production"), "prod"),
-}
+_MOST_COPIES = 1500
+_MOST_WORDS = 12
+_SEPARATOR = re.compile(r"[\W_]")
+Keys = set[tuple[Hashable, ...]]
+_Comparison = Callable[[Keys, Keys, bool], bool]
+"""Tells from their objects whether two sides are alternatives. The last argument says whether one is a folder."""
+_T = TypeVar("_T")
 
 
-class _Item(Protocol):
-    @property
-    def name(self) -> str: ...
-
-    @property
-    def environments(self) -> frozenset[str]: ...
-
-    @property
-    def keys(self) -> Collection[Hashable]:
-        """Within one environment, only items with a common key can be alternatives."""
-
-
-_T = TypeVar("_T", bound=_Item)
-
-
-def find_environments(path: str) -> frozenset[str]:
-    return frozenset(_ENVIRONMENTS[word] for word in re.findall("[a-z]+", path.lower()) if word in _ENVIRONMENTS)
-
-
-def combine(items: Sequence[_T], are_alternatives: Callable[[_T, _T], bool]) -> Iterator[list[_T]]:
-    """Yields groups without alternatives, until each item is in one. An item that all share is in every group."""
-    covered: set[_T] = set()
-    for count, seed in enumerate(item for item in items if item not in covered):
-        if count * len(items) > _MOST_COMPARISONS:
-            raise TooMuchInput(f"there are too many files like {seed.name}. Name fewer files, or use --exclude.")
-        closest = sorted(items, key=lambda item: (item is not seed, -_count_common_start(seed.name, item.name)))
-        group = set(_select_compatible(closest, are_alternatives))
-        covered |= group
-        yield [item for item in items if item in group]
+def combine(files: Mapping[Path, Keys], are_alternatives: _Comparison) -> Iterator[list[Path]]:
+    """Yields groups without alternatives, until each file is in one. A file that all share is in every group."""
+    tree = _Tree(files, are_alternatives)
+    labels = {file: tree.list_labels(file) for file in files}
+    # Where labels leave a choice, similar ones go together: one team's prod is another team's production.
+    prefixes = {file: {prefix for label in labels[file] for prefix in accumulate(label)} for file in files}
+    remaining = sorted(files, key=lambda file: -len(labels[file]))
+    while remaining:
+        seed = remaining[0]
+        group: set[Path] = set()
+        excluded: set[str] = set()
+        owners: dict[Hashable, Path] = {}
+        for file in sorted(files, key=lambda file: (file is not seed, -len(prefixes[file] & prefixes[seed]))):
+            others = {owners[key] for key in files[file] if key in owners}
+            conflicts = (are_alternatives(files[file], files[other], False) for other in others)
+            if excluded.isdisjoint(labels[file]) and not any(conflicts):
+                group.add(file)
+                excluded.update(*(tree.rivals[label] for label in labels[file]))
+                owners.update(dict.fromkeys(files[file], file))
+        remaining = [file for file in remaining if file not in group]
+        yield [file for file in files if file in group]
 
 
-def _select_compatible(items: Iterable[_T], are_alternatives: Callable[[_T, _T], bool]) -> Iterator[_T]:
-    environments: set[frozenset[str]] = set()
-    owners: dict[Hashable, _T] = {}
-    for item in items:
-        if not all(item.environments <= other or other <= item.environments for other in environments):
-            continue
-        if not any(are_alternatives(item, other) for other in {owners[key] for key in item.keys if key in owners}):
-            environments.add(item.environments)
-            owners.update(dict.fromkeys(item.keys, item))
-            yield item
+class _Tree:
+    def __init__(self, files: Mapping[Path, Keys], are_alternatives: _Comparison) -> None:
+        self._children: dict[Path, set[Path]] = defaultdict(set)
+        self._variants: dict[Path, set[str]] = defaultdict(set)
+        """The labels that fill the gap in a path such as ``orders * yaml``."""
+        for path in {path for file in files for path in (file, *file.parents[:-1])}:
+            self._children[path.parent].add(path)
+            for pattern, label in _split(path.name).items():
+                self._variants[path.parent / pattern].add(label)
+        self.rivals: dict[str, set[str]] = defaultdict(set)
+        """The labels that each label excludes."""
+        for pair in self._find_alternatives(dict(files), are_alternatives):
+            for first, second in permutations(_split(path.name) for path in pair):
+                for pattern in first.keys() & second.keys():
+                    self.rivals[first[pattern]] |= {second[pattern]} - {first[pattern]}
+
+    def _find_alternatives(self, keys: dict[Path, Keys], are_alternatives: _Comparison) -> Iterator[tuple[Path, Path]]:
+        """Siblings with few common objects also count, if other such siblings differ in the same words."""
+        differences: Counter[frozenset[str]] = Counter()
+        for folder in sorted(self._children, key=lambda folder: -len(folder.parts)):
+            children = {path: keys[path] for path in self._children[folder]}
+            for first, second in _list_overlaps(children):
+                words = frozenset(_SEPARATOR.split(first.name)) ^ frozenset(_SEPARATOR.split(second.name))
+                differences[words] += 1
+                has_folder = first in self._children or second in self._children
+                if differences[words] > 1 or are_alternatives(keys[first], keys[second], has_folder):
+                    yield first, second
+                    # What only some of its environments declare says nothing about the whole folder.
+                    children[first] = children[first] & keys[second]
+                    children[second] = children[second] & keys[first]
+            keys[folder] = set().union(*children.values())
+
+    def list_labels(self, file: Path) -> set[str]:
+        """A label counts as the whole name of a folder, or if a sibling has a rival label in its place."""
+        labels: set[str] = set()
+        steps = reversed((file, *file.parents[:-1]))
+        for path in dropwhile(lambda step: len(self._children[step.parent]) == 1, steps):
+            for pattern, label in _split(path.name).items():
+                rivals = self.rivals[label]
+                counts = rivals if pattern == "*" and path != file else rivals & self._variants[path.parent / pattern]
+                if counts and rivals.isdisjoint(labels):
+                    labels.add(label)
+        return labels
 
 
-def _count_common_start(first: str, second: str) -> int:
-    return sum(1 for _ in takewhile(bool, map(eq, first, second)))
+@cache
+def _split(name: str) -> dict[str, str]:
+    """Returns each run of words in a name, longest first, by the pattern that remains without it."""
+    words = _SEPARATOR.split(name, maxsplit=_MOST_WORDS)
+    spans = sorted(combinations(range(len(words) + 1), 2), key=lambda span: span[0] - span[1])
+    return {" ".join([*words[:start], "*", *words[end:]]): " ".join(words[start:end]) for start, end in spans}
+
+
+def _list_overlaps(siblings: dict[Path, Keys]) -> set[tuple[Path, Path]]:
+    owners = defaultdict(list)
+    for path, keys in siblings.items():
+        for key in keys:
+            owners[key].append(path)
+            if len(owners[key]) > _MOST_COPIES:
+                raise TooMuchInput(f"there are too many files like {path.name}. Name fewer files, or use --exclude.")
+    return {pair for paths in set(map(tuple, owners.values())) for pair in combinations(paths, 2)}
 
 
 def connect(items: Sequence[_T], list_links: Callable[[_T], Iterable[Hashable]]) -> list[list[_T]]:

@@ -9,7 +9,7 @@ from eco2._cli.check.acceptance import Acceptances
 from eco2._cli.check.formats import FORMATS
 from eco2._cli.check.inputs import check_inputs
 from eco2._cli.check.report import Report
-from eco2._cli.check.results import Failure, Results
+from eco2._cli.check.results import Failure, Results, TooMuchInput
 from eco2._routing.diagram import draw_vhosts
 from eco2._routing.files import InputError
 from eco2._routing.series import NEWEST, Series, parse_series
@@ -34,7 +34,7 @@ def _make_report(arguments: Namespace) -> Report:
         series = _parse_series_option(arguments.rabbitmq)
         accepted = Acceptances.read(arguments.accept, arguments.accept_file)
         results = check_inputs(arguments.files, arguments.exclude, series)
-    except InputError as error:
+    except (InputError, TooMuchInput) as error:
         return Report(Results(errors=[Failure("", str(error))]), Acceptances([]))
     return Report(results, accepted, has_chosen_series=bool(series))
 

@@ -6,21 +6,20 @@ import os
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from typing import Any
 
 from eco2._cli.check import signs
 from eco2._cli.check.definitions import Part, validate
 from eco2._cli.check.documents import Documents, Span
-from eco2._cli.check.images import find_image_series
-from eco2._cli.check.manifests import list_manifests
+from eco2._cli.check.manifests import Manifest, list_manifests
 from eco2._cli.check.parsers import is_json, load_json, load_yaml
-from eco2._cli.check.placeholders import TEMPLATE, quote_placeholders
+from eco2._cli.check.placeholders import TEMPLATE, needs_rendering, quote_placeholders
 from eco2._cli.check.results import report_unread
 from eco2._routing.definitions_file import FIELDS, is_definitions
 from eco2._routing.files import Decoded, InputError, Position, decode_bytes
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
-from eco2._routing.series import Series
 
 IS_TEMPLATE = "it is a template, which must be rendered first"
 _IS_SCRIPT = "it is a script or another text, and neither JSON nor YAML"
@@ -34,27 +33,25 @@ _LITERAL = re.compile(r"\A[\w.-]+\.json=")
 """The start of a literal in a kustomization's generator."""
 _JSON_TOKEN = re.compile(r'"(?:[^"\\\n]|\\.)*+"?|[{\n]')
 _ERROR_LINE = re.compile(r"^line (\d+)(, column \d+)?")
-_HELM_SOURCE = re.compile(r"(?m)^---\n(?:# Source: (\S+)$)?")
+_HELM_SOURCE = re.compile(r"# Source: (\S+)")
 
 
 @dataclass(eq=False, repr=False)
 class Contents:
     name: str
     parts: list[Part] = field(default_factory=list)
-    manifests: list[Entry] = field(default_factory=list)
+    manifests: list[Manifest] = field(default_factory=list)
     unread: list[Problem] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
     has_other_queues: bool = False
     """Whether it lists queues in the format of an application or a chart."""
-    series: set[Series] = field(default_factory=set)
-    """The series of the broker images that it names."""
-    templates: dict[int, str] = field(default_factory=dict)
-    """In the output of Helm, the template that starts at each line."""
+    templates: dict[Position, str] = field(default_factory=dict)
+    """In the output of Helm, the template that produced each line."""
 
 
 def read_contents(name: str, text: str, encoding: str, *, is_named: bool) -> Contents:
     """A file that the user has not named counts as definitions only if it has fields that are typical of them."""
-    contents = Contents(name, series=find_image_series(text))
+    contents = Contents(name)
     documents = load_json(text, name) if is_json(name, text) else load_yaml(text, name)
     if is_json(name, text) and _is_definitions(root := documents.entries[0], name, is_named=is_named):
         try:
@@ -64,7 +61,7 @@ def read_contents(name: str, text: str, encoding: str, *, is_named: bool) -> Con
             if is_named or signs.mentions_topology(text, os.path.basename(name)):
                 raise
     contents.manifests += list_manifests(documents.entries)
-    contents.templates = dict(_list_templates(text)) if "# Source: " in text else {}
+    contents.templates = dict(_list_templates(name, text)) if "# Source: " in text else {}
     search = _Search(contents, documents, text.split("\n"), {id(entry.fields) for entry in contents.manifests})
     for value in documents.values:
         search.visit(value, (), 1)
@@ -78,12 +75,12 @@ def _is_definitions(root: Entry, name: str, *, is_named: bool) -> bool:
     return signs.has_definitions_fields(root.fields) or (has_queues and bool(signs.DEFINITIONS_FILE.search(name)))
 
 
-def _list_templates(text: str) -> Iterator[tuple[int, str]]:
-    line, start = 1, 0
-    for match in _HELM_SOURCE.finditer(text):
-        line += text.count("\n", start, match.start())
-        start = match.start()
-        yield line, match[1] or ""
+def _list_templates(name: str, text: str) -> Iterator[tuple[Position, str]]:
+    template = ""
+    for number, (previous, line) in enumerate(pairwise(text.split("\n")), start=2):
+        if previous == "---":
+            template = match[1] if (match := _HELM_SOURCE.fullmatch(line)) else ""
+        yield Position(name, number), template
 
 
 @dataclass(frozen=True, repr=False)
@@ -168,7 +165,7 @@ class _Search:
     def _add_json(self, text: str, key: str, span: Span, encoding: str) -> bool:
         """Returns whether the text is meant as definitions."""
         is_meant = signs.mentions_topology(text, key) and "apiVersion" not in text
-        if not is_meant and not signs.is_worth_parsing(text) and not signs.DEFINITIONS_FILE.search(key):
+        if not is_meant and not signs.WORTH_PARSING.search(text) and not signs.DEFINITIONS_FILE.search(key):
             return False
         try:
             root = self._parse_json(text, span)
@@ -176,7 +173,7 @@ class _Search:
                 folder = os.path.abspath(self.contents.name)
                 self.contents.parts.append(Part(key, folder, validate(root), encoding=encoding))
         except InputError as error:
-            if is_meant and TEMPLATE.search(text):
+            if is_meant and needs_rendering(key, text):
                 self._skip(span.line, key, IS_TEMPLATE)
             elif is_meant:
                 message = str(error) if _ERROR_LINE.match(str(error)) else f"line {span.line}: {error}"

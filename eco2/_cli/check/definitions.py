@@ -2,18 +2,18 @@
 
 import glob
 import os
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from eco2._cli.check.alternatives import find_environments
+from eco2._cli.check.alternatives import Keys
 from eco2._cli.check.placeholders import doubt_placeholders
 from eco2._cli.check.results import Place, Results, Scope
 from eco2._cli.check.signs import SECTIONS, list_mappings
 from eco2._routing.causes import Cause
 from eco2._routing.definitions_checks import build_model, find_problems
-from eco2._routing.definitions_file import DefinitionsFile, VhostContents
+from eco2._routing.definitions_file import FIELDS, DefinitionsFile, VhostContents
 from eco2._routing.files import Position
 from eco2._routing.json_file import Entry
 from eco2._routing.load_checks import LoadCheck
@@ -21,6 +21,7 @@ from eco2._routing.objects import Declared, Problem, Problems
 from eco2._routing.series import Series
 from eco2._routing.unknown_sections import find_unknown_sections
 
+_IDENTITY = ("vhost", "name", "source", "destination", "routing_key")
 _ROUTES = ("dead-letter-exchange", "alternate-exchange")
 
 
@@ -51,10 +52,6 @@ class Part:
     encoding: str = "utf-8"
 
     @cached_property
-    def environments(self) -> frozenset[str]:
-        return find_environments(os.path.basename(self.name))
-
-    @cached_property
     def declared(self) -> set[Name]:
         return {
             Name(kind, _get_vhost(fields), str(fields.get("name")))
@@ -67,8 +64,10 @@ class Part:
         return {name for name in self.declared if name.kind == "queue"}
 
     @property
-    def keys(self) -> set[Name]:
-        return self.queues
+    def keys(self) -> Keys:
+        """Identifies its queues, or else its other routing objects."""
+        entries = (fields for section in FIELDS for fields in self.list_section(section))
+        return {*self.queues} or {tuple(str(fields.get(key)) for key in _IDENTITY) for fields in entries}
 
     @cached_property
     def needs(self) -> list[Use]:
@@ -117,6 +116,7 @@ class Load:
     is_certain: bool = True
     """False if it is only likely that the broker loads these parts, and in this order."""
     has_unread_files: bool = False
+    is_at_boot: bool = False
 
 
 def validate(root: Entry) -> Entry:
@@ -144,14 +144,19 @@ def check_load(results: Results, load: Load, series: Series | None, external: Co
             results.vhosts.append((contents.name, vhost))
             scope = Scope(file, contents.name)
             problems += [replace(problem, scope=scope) for problem in find_problems(contents, vhost)]
-    results.problems += doubt_placeholders(_adjust_to_charts(load, problems), vhosts)
+    for problem in doubt_placeholders(problems, vhosts):
+        if load.parts[0].is_values and problem.cause is Cause.MISSING_FIELD:
+            problem = replace(problem, doubt=problem.doubt or "the chart adds it")
+        results.problems.append(problem)
     return bool(vhosts)
 
 
 def _check_loading(load: Load, file: DefinitionsFile, series: Series | None) -> Problems:
+    """A chart adds its own vhost and user."""
     check = LoadCheck(file, series)
     faults = [problem for part in load.parts for problem in check.find_faults(part.root, part.encoding)]
-    missing = [*check.find_missing_features(), *(() if load.parts[0].is_values else check.find_missing_owners())]
+    owners = () if load.parts[0].is_values else check.find_missing_owners(is_at_boot=load.is_at_boot)
+    missing = [*check.find_missing_features(), *owners]
     if load.has_unread_files:
         missing = [replace(problem, doubt=problem.doubt or "an unreadable file solves it") for problem in missing]
     for problem in (*faults, *missing):
@@ -169,37 +174,20 @@ def _merge(parts: Sequence[Part]) -> Entry:
     return Entry("", fields, positions | {id(fields): parts[0].root.position})
 
 
-def _adjust_to_charts(load: Load, problems: Iterable[Problem]) -> Iterable[Problem]:
-    """A chart adds its own vhost and user, and may add fields."""
-    if not load.parts[0].is_values:
-        return problems
-    return (
-        replace(problem, doubt="the chart adds it")
-        if problem.cause is Cause.MISSING_FIELD and not problem.doubt
-        else problem
-        for problem in problems
-    )
-
-
 def _check_order(load: Load) -> Problems:
     first = {name: index for index, part in reversed(list(enumerate(load.parts))) for name in part.declared}
+    doubt = "" if load.is_certain else "the files are renamed on their way to the broker, or imported in another order"
     for index, part in enumerate(load.parts):
+        looks_complete = not load.is_certain and part.queues and any(part.list_section("vhosts"))
         for name, position, must_exist in part.needs:
             if name not in first:
                 continue
             subject = Declared(origin=Place(position, f"use of {name.kind} {name.name}"))
             other = os.path.basename(load.parts[first[name]].name)
-            if not load.is_certain and part.queues and any(part.list_section("vhosts")):
+            if looks_complete and name.kind in ("queue", "exchange"):
                 text = f"this file looks complete, but only {other} declares {name.name}"
                 cause = Cause.MISSING_QUEUE if name.kind == "queue" else Cause.MISSING_EXCHANGE
-                if name.kind in ("queue", "exchange"):
-                    yield Problem(cause, subject, text, "one broker loads both", root=name.name, scope=part)
-                    continue
-            if must_exist and first[name] > index:
+                yield Problem(cause, subject, text, "one broker loads both", root=name.name, scope=part)
+            elif must_exist and first[name] > index:
                 text = f"the broker loads files in the order of their names, and fails here, before it reaches {other}"
-                doubt = (
-                    ""
-                    if load.is_certain
-                    else "the files are renamed on their way to the broker, or imported in another order"
-                )
                 yield Problem(Cause.LOAD_ORDER, subject, text, doubt, root=doubt, target=name.name, scope=load)

@@ -10,6 +10,7 @@ from eco2._cli.check.results import Failure, Results
 from eco2._routing.files import InputError
 
 MOST_ENTRIES = 500_000
+_SAMPLE_BYTES = 2**20
 _CANDIDATE = re.compile(r"(?i)\.(jsonc?|ya?ml)(\.\w+)?$|\.tpl$|^kustomization$|definitions?$")
 _DEPENDENCIES = ("node_modules", "site-packages", ".terraform", ".tox")
 _CACHE = re.compile(r"\.(git|hg|svn|\w+_cache|\..*)|__pycache__")
@@ -67,3 +68,12 @@ def list_load_folder(folder: str) -> list[str]:
     if any(name.endswith(".conf") for name in names):
         return []
     return [os.path.normpath(os.path.join(folder, name)) for name in names]
+
+
+def read_sample(name: str) -> str | None:
+    """Returns the start of a file of any size and encoding."""
+    try:
+        with open(name, "rb") as stream:
+            return stream.read(_SAMPLE_BYTES).decode("latin-1")
+    except OSError:
+        return None

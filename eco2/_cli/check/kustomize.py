@@ -6,10 +6,12 @@ kustomize itself would lose the objects' lines, download remote bases, and need 
 import os
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
+from functools import cache
 from typing import Any
 
+from eco2._cli.check.manifests import BROKER, Manifest
 from eco2._cli.check.parsers import load_yaml
 from eco2._cli.check.patches import PatchError, apply_operations, merge
 from eco2._cli.check.reader import Reader
@@ -19,47 +21,17 @@ from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
 from policies._topology.specs import DEFAULTS
+from policies.resources import get_value_at_path
 
 FILE_NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 _DEEPEST = 20
 _MOST_STEPS = 1_000_000
 """Kustomizations that include each other several times can multiply a few files."""
 _PATCH_FIELDS = ("patchesStrategicMerge", "patches", "patchesJson6902")
+_NOT_APPLIED = "a step of the kustomization that was not applied solves it"
 _INSTALLS_OPERATOR = re.compile(r"(cluster|topology)-operator|cert-manager")
 _SIMPLE_PATTERN = re.compile(r"(?:[\w/|^$-]|\\\.|\.[*+]?)*")
 _SIMPLE_SELECTOR = re.compile(r"\s*([\w./-]+)\s*(==?|!=)\s*([\w.-]*)\s*")
-
-
-@dataclass(frozen=True, eq=False, repr=False)
-class Item:
-    """One of the operators' objects, as the build has changed it so far."""
-
-    fields: dict[str, Any]
-    position: Position
-    former: tuple[dict[str, Any], ...] = ()
-    """Its earlier metadata. A patch can select it by any name or namespace that it has had."""
-    patches: tuple[Position, ...] = ()
-
-    @property
-    def metadata(self) -> dict[str, Any]:
-        return _get_mapping(self.fields, "metadata")
-
-    def list_values(self, key: str) -> list[str]:
-        return [str(metadata.get(key) or "default") for metadata in (self.metadata, *self.former)]
-
-    def change(self, fields: dict[str, Any]) -> "Item":
-        return replace(self, fields=fields, former=(*self.former, self.metadata))
-
-
-@dataclass(eq=False, repr=False)
-class Build:
-    items: list[Item] = field(default_factory=list)
-    files: set[str] = field(default_factory=set)
-    """The absolute paths of its resources, patches and other kustomizations."""
-    gaps: list[Problem] = field(default_factory=list)
-    may_have_more: bool = False
-    may_differ: bool = False
-    """Whether a step that may change the objects was left out."""
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -75,10 +47,6 @@ class Kustomization:
         return [item for value in values if isinstance(value, list) for item in value if item]
 
     @property
-    def is_component(self) -> bool:
-        return self.entry.fields.get("kind") == "Component"
-
-    @property
     def patch_files(self) -> set[str]:
         paths = (patch.get("path") if isinstance(patch, dict) else patch for patch in self.list_values(*_PATCH_FIELDS))
         return {os.path.abspath(self.locate(path)) for path in paths if path}
@@ -88,123 +56,123 @@ def find_kustomization(folder: str) -> str | None:
     return next(filter(os.path.isfile, (os.path.normpath(os.path.join(folder, name)) for name in FILE_NAMES)), None)
 
 
-class Builder:
+class Loader:
+    """Loads each kustomization once, and bounds the work of all builds."""
+
     def __init__(self, reader: Reader) -> None:
-        self.faults: dict[str, str] = {}
-        """The fault of each unreadable kustomization."""
-        self._reader = reader
-        self._loaded: dict[str, Kustomization | None] = {}
+        self.reader = reader
+        self.faults: list[Problem] = []
+        self.load = cache(self._load)
         self._steps = 0
 
-    def load(self, name: str) -> Kustomization | None:
+    def _load(self, name: str) -> Kustomization | None:
         """Returns None for an unreadable file, and for Flux's object of the same name."""
-        if name not in self._loaded:
-            try:
-                entries = load_yaml(self._reader.decode(name).text, name).entries
-            except InputError as error:
-                self.faults[name] = str(error).rstrip(".")
-                entries = []
-            self._loaded[name] = (
-                Kustomization(name, entries[0]) if entries and "spec" not in entries[0].fields else None
-            )
-        return self._loaded[name]
-
-    def build(self, kustomization: Kustomization) -> Build:
-        build = Build()
-        build.items = self._run(build, kustomization, [], ())
-        return build
-
-    def _run(self, build: Build, source: Kustomization, items: list[Item], parents: tuple[str, ...]) -> list[Item]:
-        """Follows kustomize's order of steps. A component starts with the items of its parent."""
-        parents = (*parents, os.path.abspath(source.name))
-        for path in source.list_values("resources", "bases"):
-            items += self._include(build, source, path, [], parents)
-        self._read_generators(build, source)
-        for path in source.list_values("components"):
-            items = self._include(build, source, path, items, parents)
-        for patch in source.list_values("patchesStrategicMerge", "patches"):
-            items = self._patch(build, source, patch, items)
-        items = [_set_metadata(source, item) for item in items]
-        for patch in source.list_values("patchesJson6902"):
-            items = self._patch(build, source, patch, items)
-        if items and (step := _find_other_transformation(source)):
-            build.may_differ = True
-            _add_gap(build, source, step, "only kustomize applies this step")
-        return items
-
-    def _include(
-        self, build: Build, source: Kustomization, path: object, items: list[Item], parents: tuple[str, ...]
-    ) -> list[Item]:
-        self._count(1 + len(items))
-        name = source.locate(path)
-        if os.path.isfile(name):
-            build.files.add(os.path.abspath(name))
-            entries = self._reader.read(name).manifests
-            build.may_have_more |= os.path.abspath(name) in self._reader.failed
-            return items + [Item(entry.fields, entry.position) for entry in entries]
-        file = find_kustomization(name)
-        if file and os.path.abspath(file) not in parents and len(parents) < _DEEPEST and (inner := self.load(file)):
-            build.files.add(os.path.abspath(file))
-            return self._run(build, inner, items, parents)
-        # The address of a remote resource may contain a token.
-        is_remote = bool(re.search(r"[:@?]|^[\w-]+\.\w+/", str(path)))
-        if not (is_remote and _INSTALLS_OPERATOR.search(str(path))):
-            build.may_have_more = True
-            if is_remote:
-                _add_gap(build, source, "a remote resource", "the command downloads nothing")
-            else:
-                _add_gap(build, source, f"resource {path}", "it is missing or unreadable, or includes itself")
-        return items
-
-    def _read_generators(self, build: Build, source: Kustomization) -> None:
-        """The files of a generated ConfigMap or Secret may be definitions."""
-        for generator in list_mappings(source.list_values("configMapGenerator", "secretGenerator")):
-            for path in files if isinstance(files := generator.get("files"), list) else ():
-                if os.path.isfile(name := source.locate(str(path).rpartition("=")[2])) and ".json" in str(path):
-                    self._reader.read(name)
-        for step in filter(source.list_values, ("helmCharts", "generators")):
-            build.may_have_more = True
-            _add_gap(build, source, step, "only kustomize runs this step")
-
-    def _patch(self, build: Build, source: Kustomization, patch: Any, items: list[Item]) -> list[Item]:
-        if not isinstance(patch, dict):
-            patch = {"patch" if "\n" in str(patch) or "{" in str(patch) else "path": patch}
-        position = source.entry.positions.get(id(patch), source.entry.position)
-        name = source.locate(patch["path"]) if patch.get("path") else None
-        if name:
-            build.files.add(os.path.abspath(name))
-        target = _get_mapping(patch, "target")
-        self._count(len(items))
         try:
-            if not any(_is_target(item, target) for item in items):
-                return items
-            if name and not os.path.isfile(name):
-                raise PatchError("its file is missing")
-            documents = load_yaml(self._reader.decode(name).text if name else str(patch.get("patch")), name or "")
-            for body in filter(None, documents.values):
-                start = documents.positions.get(id(body), Position(name, 1)) if name else position
-                items = list(_apply_patch(items, body, target, start))
-        except (InputError, PatchError) as error:
-            build.may_differ = True
-            build.gaps.append(report_unread(position, "a patch", f"it was not applied: {str(error).rstrip('.')}"))
-        return items
+            entries = load_yaml(self.reader.decode(name).text, name).entries
+        except InputError as error:
+            self.faults.append(report_unread(Position(name, 1), "the file", str(error).rstrip(".")))
+            return None
+        return Kustomization(name, entries[0]) if entries and "spec" not in entries[0].fields else None
 
-    def _count(self, steps: int) -> None:
+    def count(self, steps: int) -> None:
         self._steps += steps
         if self._steps > _MOST_STEPS:
             raise TooMuchInput("the kustomizations are too large. Name fewer folders, or pipe kustomize's output.")
 
 
-def _add_gap(build: Build, source: Kustomization, title: str, reason: str) -> None:
-    build.gaps.append(report_unread(source.entry.position, title, reason))
+class Build:
+    def __init__(self, loader: Loader, source: Kustomization) -> None:
+        self.files: set[str] = set()
+        """The absolute paths of its resources, patches and other kustomizations."""
+        self.gaps: list[Problem] = []
+        self._loader = loader
+        self._incomplete: set[Kustomization] = set()
+        items = self._run(source, [], ())
+        has_unread = bool(self.files & loader.reader.failed)
+        self.items = [replace(item, source=source.name, is_beside_unread=has_unread) for item in items]
+
+    def _skip(self, source: Kustomization, title: str, reason: str) -> None:
+        self.gaps.append(report_unread(source.entry.position, title, reason))
+        self._incomplete.add(source)
+
+    def _run(self, source: Kustomization, items: list[Manifest], parents: tuple[str, ...]) -> list[Manifest]:
+        """Follows kustomize's order of steps. A component starts with the items of its parent."""
+        parents = (*parents, os.path.abspath(source.name))
+        for path in source.list_values("resources", "bases"):
+            items += self._include(source, path, [], parents)
+        self._read_generators(source)
+        for path in source.list_values("components"):
+            items = self._include(source, path, items, parents)
+        for patch in source.list_values("patchesStrategicMerge", "patches"):
+            items = self._patch(source, patch, items)
+        items = [_set_metadata(source, item) for item in items]
+        for patch in source.list_values("patchesJson6902"):
+            items = self._patch(source, patch, items)
+        if items and (step := _find_other_transformation(source)):
+            self._skip(source, step, "only kustomize applies this step")
+            items = [replace(item, doubt=_NOT_APPLIED) for item in items]
+        return [replace(item, may_have_more=True) for item in items] if source in self._incomplete else items
+
+    def _include(
+        self, source: Kustomization, path: object, items: list[Manifest], parents: tuple[str, ...]
+    ) -> list[Manifest]:
+        self._loader.count(1 + len(items))
+        name = source.locate(path)
+        if os.path.isfile(name):
+            self.files.add(os.path.abspath(name))
+            return items + self._loader.reader.read(name).manifests
+        file = find_kustomization(name)
+        inner = self._loader.load(file) if file else None
+        if inner and os.path.abspath(inner.name) not in parents and len(parents) < _DEEPEST:
+            self.files.add(os.path.abspath(inner.name))
+            return self._run(inner, items, parents)
+        # The address of a remote resource may contain a token.
+        if not re.search(r"[:@?]|^[\w-]+\.\w+/", str(path)):
+            self._skip(source, f"resource {path}", "it is missing or unreadable, or includes itself")
+        elif not _INSTALLS_OPERATOR.search(str(path)):
+            self._skip(source, "a remote resource", "the command downloads nothing")
+        return items
+
+    def _read_generators(self, source: Kustomization) -> None:
+        """The files of a generated ConfigMap or Secret may be definitions."""
+        for generator in list_mappings(source.list_values("configMapGenerator", "secretGenerator")):
+            for path in files if isinstance(files := generator.get("files"), list) else ():
+                if os.path.isfile(name := source.locate(str(path).rpartition("=")[2])) and ".json" in str(path):
+                    self._loader.reader.read(name)
+        for step in filter(source.list_values, ("helmCharts", "generators")):
+            self._skip(source, step, "only kustomize runs this step")
+
+    def _patch(self, source: Kustomization, patch: Any, items: list[Manifest]) -> list[Manifest]:
+        if not isinstance(patch, dict):
+            patch = {"patch" if "\n" in str(patch) or "{" in str(patch) else "path": patch}
+        position = source.entry.positions.get(id(patch), source.entry.position)
+        name = source.locate(patch["path"]) if patch.get("path") else None
+        if name:
+            self.files.add(os.path.abspath(name))
+        target = _get_mapping(patch, "target")
+        self._loader.count(len(items))
+        try:
+            if not any(_is_target(item, target) for item in items):
+                return items
+            if name and not os.path.isfile(name):
+                raise PatchError("its file is missing")
+            text = self._loader.reader.decode(name).text if name else str(patch.get("patch"))
+            documents = load_yaml(text, name or "")
+            for body in filter(None, documents.values):
+                start = documents.positions.get(id(body), Position(name, 1)) if name else position
+                items = list(_apply_patch(items, body, target, start))
+        except (InputError, PatchError) as error:
+            items = [replace(item, doubt=_NOT_APPLIED) for item in items]
+            self.gaps.append(report_unread(position, "a patch", f"it was not applied: {str(error).rstrip('.')}"))
+        return items
 
 
-def _get_mapping(fields: dict[str, Any], key: str) -> dict[str, Any]:
-    value = fields.get(key)
+def _get_mapping(fields: dict[str, Any], path: str) -> dict[str, Any]:
+    value = get_value_at_path(fields, path)
     return value if isinstance(value, dict) else {}
 
 
-def _apply_patch(items: list[Item], body: Any, target: dict[str, Any], position: Position) -> Iterator[Item]:
+def _apply_patch(items: list[Manifest], body: Any, target: dict[str, Any], position: Position) -> Iterator[Manifest]:
     chosen = _select_items(items, body, target)
     for item in items:
         if item not in chosen:
@@ -213,7 +181,7 @@ def _apply_patch(items: list[Item], body: Any, target: dict[str, Any], position:
             yield replace(item.change(fields), patches=(*item.patches, position))
 
 
-def _select_items(items: list[Item], body: object, target: dict[str, Any]) -> set[Item]:
+def _select_items(items: list[Manifest], body: object, target: dict[str, Any]) -> set[Manifest]:
     if target and isinstance(body, dict | list):
         return {item for item in items if _is_target(item, target)}
     if not isinstance(body, dict):
@@ -224,15 +192,15 @@ def _select_items(items: list[Item], body: object, target: dict[str, Any]) -> se
     return chosen
 
 
-def _merge_object(item: Item, body: dict[str, Any]) -> dict[str, Any] | None:
+def _merge_object(item: Manifest, body: dict[str, Any]) -> dict[str, Any] | None:
     """A merge patch does not change what identifies the object."""
     identity = {key: item.fields.get(key) for key in ("apiVersion", "kind")}
-    metadata = {key: item.metadata.get(key) for key in ("name", "namespace")}
+    metadata = {key: _get_mapping(item.fields, "metadata").get(key) for key in ("name", "namespace")}
     merged = merge(item.fields, body)
     return None if merged is None else dict(merge(merged, identity | {"metadata": metadata}))
 
 
-def _is_same_object(item: Item, body: dict[str, Any]) -> bool:
+def _is_same_object(item: Manifest, body: dict[str, Any]) -> bool:
     metadata = _get_mapping(body, "metadata")
     return (
         all(body.get(key) == item.fields.get(key) for key in ("apiVersion", "kind"))
@@ -241,12 +209,12 @@ def _is_same_object(item: Item, body: dict[str, Any]) -> bool:
     )
 
 
-def _is_target(item: Item, target: dict[str, Any]) -> bool:
+def _is_target(item: Manifest, target: dict[str, Any]) -> bool:
     group, _, version = str(item.fields.get("apiVersion")).partition("/")
     values = {"kind": [str(item.fields.get("kind"))], "group": [group], "version": [version]}
     values |= {key: item.list_values(key) for key in ("name", "namespace")}
     return all(_matches(str(target[key]), values[key]) for key in values if target.get(key)) and all(
-        _is_selected(_get_mapping(item.metadata, f"{key}s"), str(target[f"{key}Selector"]))
+        _is_selected(_get_mapping(item.fields, f"metadata.{key}s"), str(target[f"{key}Selector"]))
         for key in ("label", "annotation")
         if target.get(f"{key}Selector")
     )
@@ -273,17 +241,14 @@ def _is_selected(labels: dict[str, Any], selector: str) -> bool:
     return True
 
 
-def _set_metadata(source: Kustomization, item: Item) -> Item:
+def _set_metadata(source: Kustomization, item: Manifest) -> Manifest:
     fields = source.entry.fields
     labels = dict(_get_mapping(fields, "commonLabels"))
     for label in list_mappings(fields.get("labels")):
         labels |= _get_mapping(label, "pairs")
-
-    def rename(name: object) -> str:
-        return f"{fields.get('namePrefix') or ''}{name}{fields.get('nameSuffix') or ''}"
-
+    name = item.get_text("metadata.name")
     metadata = {
-        "name": (name := item.metadata.get("name")) and rename(name),
+        "name": name and f"{fields.get('namePrefix') or ''}{name}{fields.get('nameSuffix') or ''}",
         "namespace": fields.get("namespace"),
         "labels": labels,
         "annotations": _get_mapping(fields, "commonAnnotations"),
@@ -296,6 +261,6 @@ def _find_other_transformation(source: Kustomization) -> str | None:
     fields = source.entry.fields
     for replacement in list_mappings(fields.get("replacements")):
         kinds = [_get_mapping(target, "select").get("kind") for target in list_mappings(replacement.get("targets"))]
-        if not kinds or any(kind in (None, "RabbitmqCluster", *DEFAULTS) for kind in kinds):
+        if not kinds or any(kind in (None, BROKER, *DEFAULTS) for kind in kinds):
             return "replacements"
     return next(filter(fields.get, ("transformers", "configurations")), None)

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from eco2._cli.check.alternatives import combine, connect
+from eco2._cli.check.alternatives import Keys, combine, connect
 from eco2._cli.check.definitions import Load, Name, Part, list_route_exchanges
 from eco2._cli.check.folders import list_load_folder
 from eco2._routing.json_file import Entry
@@ -48,14 +48,18 @@ def _list_chart_loads(parts: Sequence[Part]) -> Iterator[Load]:
 
 
 def _guess_groups(parts: Sequence[Part]) -> list[list[Part]]:
-    """Joins the parts that need each other, unless they are alternatives."""
-    groups = {tuple(group): group for choice in combine(parts, _are_alternatives) for group in _connect(choice)}
+    """Joins the parts that need each other, unless they are alternatives. Parts of one file may share a name."""
+    paths = {Path(Path(part.name).name, f"part{index}"): part for index, part in enumerate(parts)}
+    choices = combine({path: part.keys for path, part in paths.items()}, _are_alternatives)
+    groups = {tuple(group): group for choice in choices for group in _connect([paths[path] for path in choice])}
     joined = {part for group in groups if len(group) > 1 for part in group}
     return [group for group in groups.values() if len(group) > 1 or group[0] not in joined]
 
 
-def _are_alternatives(first: Part, second: Part) -> bool:
-    return 2 * len(first.queues & second.queues) > min(len(first.queues), len(second.queues))
+def _are_alternatives(first: Keys, second: Keys, _has_folder: bool) -> bool:
+    """Parts often repeat some of each other's exchanges, but rarely their queues."""
+    choose = min if any(isinstance(key, Name) for key in first) else max
+    return 2 * len(first & second) > choose(len(first), len(second))
 
 
 def _connect(parts: Sequence[Part]) -> list[list[Part]]:

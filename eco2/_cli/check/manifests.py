@@ -4,25 +4,81 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from pathlib import Path
+from typing import Any
 from unicodedata import normalize
 
 from eco2._cli.check.object_names import find_invalid_names, separate_repeated
+from eco2._cli.check.placeholders import doubt_placeholders
 from eco2._cli.check.results import Results, Scope
+from eco2._routing.files import Position
 from eco2._routing.json_file import Entry, check_values, convert_numbers
+from eco2._routing.objects import Problems, format_names
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
 from eco2._routing.vhost import VhostModel
 from policies._topology.checks import find_problems
-from policies._topology.specs import DEFAULTS
+from policies._topology.specs import DEFAULTS, REFERENCE
 from policies._topology.vhosts import DeclaredVhost, read_topologies
-from policies.resources import Properties, Resource, Stack
+from policies.resources import Properties, Resource, Stack, get_value_at_path
 
 _GROUP = "rabbitmq.com"
 _ROUTING_KINDS = ("Exchange", "Queue", "Binding", "Policy", "OperatorPolicy")
+BROKER = "RabbitmqCluster"
+_NAMES = ("spec.name", "spec.source", "spec.destination")
+_ROUTES = ("spec.arguments.x-dead-letter-exchange", "spec.definition.dead-letter-exchange")
+_REFUSALS = ("invalid-", "duplicate", "deprecated-feature", "queue-mirroring")
+"""No further object can solve these causes."""
 
 
-def list_manifests(documents: Iterable[Entry]) -> Iterator[Entry]:
+@dataclass(frozen=True, eq=False, repr=False)
+class Manifest:
+    """One of the operators' objects, with the changes that kustomizations have made so far."""
+
+    fields: dict[str, Any]
+    position: Position
+    source: str = ""
+    """The kustomization that built it."""
+    is_named: bool = False
+    """Whether the user has named its file. Such files are likely to belong together."""
+    patches: tuple[Position, ...] = ()
+    former: tuple["Manifest", ...] = ()
+    """Its earlier versions. A patch can select it by any name or namespace that it has had."""
+    doubt: str = ""
+    """The condition under which its problems, and those of the objects that use it, are no mistakes."""
+    may_have_more: bool = False
+    """Whether its own kustomization has a chart or a resource that was not read."""
+    is_beside_unread: bool = False
+    """Whether its folder or build has an unreadable file with signs of a topology, which any object may need."""
+
+    def get_text(self, *paths: str) -> str:
+        """Returns the first value that is set."""
+        return str(next(filter(None, (get_value_at_path(self.fields, path) for path in paths)), ""))
+
+    @cached_property
+    def broker(self) -> str:
+        reference = self.get_text(f"spec.{REFERENCE}.name", f"spec.{REFERENCE}.connectionSecret.name")
+        return self.get_text("metadata.name") if self.fields.get("kind") == BROKER else reference
+
+    @cached_property
+    def broker_namespace(self) -> str:
+        return self.get_text(f"spec.{REFERENCE}.namespace", "metadata.namespace")
+
+    @property
+    def names(self) -> set[str]:
+        """The queues and exchanges that it declares or binds."""
+        paths = _NAMES if self.fields["kind"] in ("Queue", "Exchange", "Binding") else ()
+        return set(map(self.get_text, paths)) - {""}
+
+    def list_values(self, key: str) -> list[str]:
+        return [version.get_text(f"metadata.{key}") or "default" for version in (self, *self.former)]
+
+    def change(self, fields: dict[str, Any]) -> "Manifest":
+        return replace(self, fields=fields, former=(*self.former, self))
+
+
+def list_manifests(documents: Iterable[Entry]) -> Iterator[Manifest]:
     """Yields the objects of RabbitMQ's API group, also from the lists that kubectl prints."""
     for document in documents:
         if str(document.fields.get("kind")).endswith("List"):
@@ -31,7 +87,7 @@ def list_manifests(documents: Iterable[Entry]) -> Iterator[Entry]:
             _check_kind(document)
             document.get("metadata", dict, {})
             check_values(document.get("spec", dict, {}), ("spec",))
-            yield document
+            yield Manifest(document.fields, document.position)
 
 
 def _check_kind(document: Entry) -> None:
@@ -41,43 +97,54 @@ def _check_kind(document: Entry) -> None:
         raise document.make_error("kind", f"is {kind!r}, but must be {intended}")
 
 
-def check_manifests(
-    results: Results, manifests: Sequence[Entry], series: Series | None, *, may_have_more: bool
-) -> None:
-    namespace = _guess_namespace(manifests)
-    resources, repeated = separate_repeated(_Manifest(entry, namespace) for entry in manifests)
-    results.problems += [*repeated, *find_invalid_names(resources)]
+def check_manifests(results: Results, manifests: Sequence[Manifest], series: Series | None) -> None:
+    may_have_more = any(item.is_beside_unread for item in manifests)
+    # Helm prints a namespace only where a template has one. If those agree, the other objects go there too.
+    namespaces = {item.get_text("metadata.namespace") for item in manifests} - {""}
+    namespace = namespaces.pop() if len(namespaces) == 1 else ""
+    folders = (None if item.is_named else Path(item.source or item.position.file).parent for item in manifests)
+    resources, repeated = separate_repeated([_Resource(item, namespace) for item in manifests], folders)
     stack = Stack(tuple(resources))
     topologies = {
         location: _FileTopology(location, found.resources, found.broker, may_have_more=may_have_more, series=series)
         for location, found in read_topologies(stack).items()
     }
-    problems = defaultdict(list)
-    for problem in find_problems(stack, list(topologies.values())):
-        problems[problem.scope].append(problem)
-    results.problems += problems[None]
+    found = defaultdict(list)
+    for problem in (*repeated, *find_invalid_names(resources), *find_problems(stack, list(topologies.values()))):
+        found[problem.scope].append(problem)
+    problems = [replace(problem, scope=stack) for problem in found[None]]
     for location, topology in topologies.items():
-        scope = Scope(location, str(location.vhost))
+        scope = Scope(topology, str(location.vhost))
         if any(resource.kind in _ROUTING_KINDS for resource in topology.resources):
             results.vhosts.append((scope.vhost, topology.vhost))
-        confirmed = confirm_typos(topology.vhost, problems[location])
-        results.problems += [replace(problem, scope=scope) for problem in confirmed]
+        problems += [replace(problem, scope=scope) for problem in confirm_typos(topology.vhost, found[location])]
+    _add_problems(results, doubt_placeholders(problems, [each.vhost for each in topologies.values()]), manifests)
 
 
-def _guess_namespace(manifests: Sequence[Entry]) -> str:
-    """Helm prints a namespace only where a template has one. If those agree, the other objects go there too."""
-    names = {str(name) for entry in manifests if (name := entry.get("metadata", dict, {}).get("namespace"))}
-    return names.pop() if len(names) == 1 else ""
+def _add_problems(results: Results, problems: Problems, manifests: Sequence[Manifest]) -> None:
+    """What a build has left out casts no doubt on unrelated objects."""
+    doubts = {name: item.doubt for item in manifests if item.doubt for name in item.names}
+    for problem in problems:
+        item: Manifest = problem.subject.origin.manifest
+        doubt = problem.doubt or item.doubt
+        if not doubt and not problem.cause.id.startswith(_REFUSALS):
+            used = (doubts.get(item.get_text(path), "") for path in (*_NAMES, *_ROUTES))
+            doubt = "a resource that was not read solves it" if item.may_have_more else max(used)
+        results.problems.append(problem := replace(problem, doubt=doubt))
+        if item.source:
+            patches = format_names([f"{file}:{line}" for file, line in item.patches])
+            results.sources[problem] = f"{item.source}, patched by {patches}" if patches else item.source
 
 
-class _Manifest(Resource):
-    def __init__(self, entry: Entry, namespace: str) -> None:
-        self.position = entry.position
-        token = f"kubernetes:{_GROUP}/v1beta1:{entry.get('kind', str)}"
-        metadata = entry.get("metadata", dict, {})
-        fields = entry.fields | {"metadata": metadata | {"namespace": metadata.get("namespace") or namespace}}
+class _Resource(Resource):
+    def __init__(self, manifest: Manifest, namespace: str) -> None:
+        self.manifest = manifest
+        self.position = manifest.position
+        token = f"kubernetes:{_GROUP}/v1beta1:{manifest.fields['kind']}"
+        metadata = dict(manifest.fields.get("metadata") or {})
+        fields = manifest.fields | {"metadata": metadata | {"namespace": metadata.get("namespace") or namespace}}
         fields["spec"] = convert_numbers(fields.get("spec"))
-        urn = f"urn:pulumi:check::check::{token}::{entry.position}{entry.place}"
+        urn = f"urn:pulumi:check::check::{token}::{id(manifest)}"
         name = str(metadata.get("name") or metadata.get("generateName") or "unnamed")
         super().__init__(token, name, urn, Properties(lambda: (fields, frozenset())))
 

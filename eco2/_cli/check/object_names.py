@@ -12,7 +12,7 @@ _FORMATS = {
     "name": (re.compile(rf"{_LABEL}(\.{_LABEL})*"), 253, "lowercase letters, digits, '-' and '.'"),
     "namespace": (re.compile(_LABEL), 63, "lowercase letters, digits and '-'"),
 }
-_PLACEHOLDER = re.compile(r"[$<{]|RELEASE-NAME")
+_PLACEHOLDER = re.compile(r"[$<{%]|@@|__.+__|RELEASE-NAME")
 """A tool such as Flux or envsubst still replaces it."""
 
 
@@ -26,27 +26,28 @@ def find_invalid_names(resources: Iterable[Resource]) -> Problems:
                 yield _make_problem(Cause.INVALID_RESOURCE, resource, f"metadata.{field} must be a string")
             elif value and not _PLACEHOLDER.search(value) and (len(value) > longest or not pattern.fullmatch(value)):
                 text = f"metadata.{field} must be up to {longest} {characters}, with a letter or digit at each end"
-                yield _make_problem(Cause.INVALID_RESOURCE, resource, text)
+                doubt = "it is a placeholder that a script replaces" if value.isupper() else ""
+                yield _make_problem(Cause.INVALID_RESOURCE, resource, text, doubt)
 
 
-def separate_repeated(resources: Iterable[Resource]) -> tuple[list[Resource], list[Problem]]:
+def separate_repeated(resources: Iterable[Resource], folders: Iterable[object]) -> tuple[list[Resource], list[Problem]]:
     """Returns the objects to check, and those that repeat a name. A second version of one queue is not checked."""
-    first_by_title: dict[str, Resource] = {}
+    seen: dict[object, tuple[Resource, object]] = {}
     kept, problems = [], []
-    for resource in resources:
-        first = first_by_title.setdefault(resource.title, resource) if resource.get("metadata.name") else resource
+    for resource, folder in zip(resources, folders, strict=True):
+        key = resource.title if resource.get("metadata.name") else resource
+        first, first_folder = seen.setdefault(key, (resource, folder))
         is_copy = first.get("spec") == resource.get("spec")
+        has_same_subject = first.get("spec.name") == resource.get("spec.name")
         if first is not resource:
             text = "an earlier object has the same kind and metadata.name, so Kubernetes keeps only one of them"
             doubt = "you apply them with kubectl, which accepts an exact copy" if is_copy else ""
+            if has_same_subject and folder != first_folder:
+                doubt = doubt or "their folders are separate environments. Check those one at a time"
             problems.append(_make_problem(Cause.DUPLICATE, resource, text, doubt))
-        if first is resource or not (is_copy or _has_same_subject(first, resource)):
+        if first is resource or not (is_copy or (has_same_subject and first.get("spec.name"))):
             kept.append(resource)
     return kept, problems
-
-
-def _has_same_subject(first: Resource, second: Resource) -> bool:
-    return bool(first.get("spec.name")) and first.get("spec.name") == second.get("spec.name")
 
 
 def _make_problem(cause: Cause, resource: Resource, text: str, doubt: str = "") -> Problem:

@@ -7,7 +7,9 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 
+from eco2._cli.check.parsers import is_json, load_json, load_yaml
 from eco2._routing.causes import Cause
+from eco2._routing.files import InputError
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Binding, Problem, Problems
 from eco2._routing.vhost import VhostModel
@@ -18,7 +20,20 @@ PLACEHOLDER = re.compile(
 )
 TEMPLATE = re.compile(r"\{[{%]|[$#]\{|<%|@@|: +(?:\$|__)[A-Z(]")
 _STRING_OR_PLACEHOLDER = re.compile(rf'"(?:[^"\\\n]|\\.)*+"?|{PLACEHOLDER.pattern}')
+_STATEMENT = re.compile(rf"""(?m)(?<!["'])\{{[{{#]|%\{{|(?:^|[\]{{}},])[ \t]*+(?:{PLACEHOLDER.pattern})""")
+"""These parts of a template may stand for more than one value."""
 _DOUBT = "the placeholder gets a suitable value before the broker reads it"
+
+
+def needs_rendering(name: str, text: str) -> bool:
+    """Returns False if an unreadable text would have a syntax error whatever the values of its placeholders."""
+    filled = PLACEHOLDER.sub("1", text)
+    if name.endswith((".json", ".yaml", ".yml")) and not _STATEMENT.search(text) and not TEMPLATE.search(filled):
+        try:
+            (load_json if is_json(name, filled) else load_yaml)(filled, name)
+        except InputError:
+            return False
+    return bool(TEMPLATE.search(text))
 
 
 def quote_placeholders(text: str) -> str:

@@ -5,13 +5,14 @@ import sys
 from pathlib import Path
 
 from eco2._cli.check import signs
+from eco2._cli.check.brokers import Brokers
 from eco2._cli.check.contents import IS_TEMPLATE, Contents, read_contents
-from eco2._cli.check.placeholders import TEMPLATE
+from eco2._cli.check.folders import read_sample
+from eco2._cli.check.placeholders import needs_rendering
 from eco2._cli.check.results import STANDARD_INPUT, Failure, Results, TooMuchInput, report_unread
 from eco2._routing.files import Decoded, InputError, Position, decode_file, decode_stream
 
 MOST_MIB = 1024
-_SAMPLE_BYTES = 2**20
 
 
 class Reader:
@@ -20,6 +21,7 @@ class Reader:
         """What each file contains, by its absolute path."""
         self.failed: set[str] = set()
         """The absolute paths of the unreadable files that may have a part of a topology."""
+        self.brokers = Brokers()
         self._results = results
         self._size = 0
 
@@ -30,6 +32,7 @@ class Reader:
             self._results.skipped.pop(name, None)
             contents = self.files[path] = self._read(name, is_named=is_named)
             self._results.problems += contents.unread
+            self._results.sources.update(contents.templates.items())
             self._results.errors += [Failure(name, message) for message in contents.errors]
             if contents.unread or contents.errors:
                 self.failed.add(path)
@@ -50,23 +53,15 @@ class Reader:
         text = None
         try:
             text, encoding = self.decode(name)
-            if is_named or signs.is_worth_parsing(text):
+            if is_named or signs.WORTH_PARSING.search(text):
+                self.brokers.add(os.path.abspath(name), text)
                 return read_contents(name, text, encoding, is_named=is_named)
         except InputError as error:
-            text = _read_sample(name) if text is None and not is_named else text
+            text = read_sample(name) if text is None and not is_named else text
             if not is_named and text is not None and not signs.mentions_topology(text, os.path.basename(name)):
                 self._results.skipped[name] = "could not parse, and saw no sign of a topology in"
-            elif not is_named and text and TEMPLATE.search(text):
+            elif not is_named and text and needs_rendering(name, text):
                 return Contents(name, unread=[report_unread(Position(name, 1), "the file", IS_TEMPLATE)])
             else:
                 return Contents(name, errors=[str(error)])
         return Contents(name)
-
-
-def _read_sample(name: str) -> str | None:
-    """Returns the start of a file that is too large or has another encoding."""
-    try:
-        with open(name, "rb") as stream:
-            return stream.read(_SAMPLE_BYTES).decode("latin-1")
-    except OSError:
-        return None

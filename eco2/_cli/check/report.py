@@ -86,7 +86,7 @@ class Report:
         """Lists a finding once, even if several environments share its file."""
         sources: dict[Record, list[str]] = defaultdict(list)
         for finding in group_problems(problems):
-            record = _make_record(finding, self.results.sources.get(finding.problems[0]))
+            record = _make_record(finding, self.results)
             sources[record] += record.sources
         records = (replace(record, sources=tuple(dict.fromkeys(found))) for record, found in sources.items())
         return sorted(records, key=lambda record: (record.level != MISTAKE, record.file, record.line))
@@ -118,9 +118,10 @@ class Report:
         yield f"Found {found}{accepted}."
 
 
-def _make_record(finding: Finding, source: str | None) -> Record:
+def _make_record(finding: Finding, results: Results) -> Record:
     first = finding.problems[0]
-    file, line = finding.subject.origin.position
+    file, line = position = finding.subject.origin.position
+    source = results.sources.get(first) or results.sources.get(position)
     return Record(
         file=file,
         line=line,

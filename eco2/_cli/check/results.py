@@ -47,8 +47,8 @@ class Results:
     """The name and the model of each vhost."""
     problems: list[Problem] = field(default_factory=list)
     """The origin of each subject has a ``position``."""
-    sources: dict[Problem, str] = field(default_factory=dict)
-    """What else produced a problem's subject, such as a kustomization."""
+    sources: dict[Problem | Position, str] = field(default_factory=dict)
+    """The kustomization that built a problem's subject, or the Helm template that produced a line."""
     notes: list[str] = field(default_factory=list)
     errors: list[Failure] = field(default_factory=list)
     skipped: dict[str, str] = field(default_factory=dict)
@@ -59,4 +59,4 @@ def report_unread(position: Position, title: str, reason: str) -> Problem:
     """Returns an advisory for something that may hold a topology. Users accept it by the file's name."""
     subject = Declared(origin=Place(position, title))
     doubt = "it has no topology, or you also check its final form"
-    return Problem(Cause.NOT_READ, subject, reason, doubt, target=position.file, scope=position)
+    return Problem(Cause.NOT_READ, subject, reason, doubt, target=position.file, scope=title)

@@ -7,7 +7,7 @@ from typing import Any
 from eco2._routing.definitions_file import FIELDS
 
 SECTIONS = (*FIELDS, "vhosts", "users", "permissions", "topic_permissions", "parameters", "global_parameters")
-_WORTH_PARSING = re.compile(
+WORTH_PARSING = re.compile(
     r"rabbit|Rabbit|vhost|queues|exchanges|destination_type|routing_key|apply-to|password_hash|hashing_algorithm"
     r"|definitions?\.json|\"(?:pattern|tags)\"|e(?:y[AJ]|w[ko0])[A-Za-z0-9+/]{20}"
 )
@@ -37,10 +37,6 @@ _LIKELY_FIELDS = {
     "users": ({"name", "password", "tags"},),
 }
 """These count only in a file that has a list of vhosts, or nothing but RabbitMQ's sections."""
-
-
-def is_worth_parsing(text: str) -> bool:
-    return bool(_WORTH_PARSING.search(text))
 
 
 def mentions_topology(text: str, file_name: str = "") -> bool:

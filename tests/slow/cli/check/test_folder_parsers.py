@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from eco2._cli.check.contents import read_contents
-from eco2._cli.check.kustomize import Builder
+from eco2._cli.check.kustomize import Build, Loader
 from eco2._cli.check.placeholders import quote_placeholders
 from eco2._cli.check.reader import Reader
 from eco2._cli.check.results import Results
@@ -72,8 +72,8 @@ def write_layers(base: dict, component: dict, overlay: dict) -> None:
 def test_build_agrees_with_kustomize(check, base: dict, component: dict, overlay: dict) -> None:
     write_layers(base, component, overlay)
     real = subprocess.run(["kubectl", "kustomize", "prod"], capture_output=True, text=True)
-    builder = Builder(Reader(Results()))
-    build = builder.build(builder.load("prod/kustomization.yaml"))
+    loader = Loader(Reader(Results()))
+    build = Build(loader, loader.load("prod/kustomization.yaml"))
     assert bool(build.gaps) == bool(real.returncode), real.stderr
     if not build.gaps:
         found, expected = [item.fields for item in build.items], list(yaml.safe_load_all(real.stdout))

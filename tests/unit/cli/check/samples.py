@@ -13,6 +13,20 @@ _ENDS = {"source": "dead", "destination": "parked"}
 BINDINGS = {"bindings": [_ENDS | {"vhost": "shop", "destination_type": "queue", "routing_key": "failed"}]}
 SOUND = VHOSTS | EXCHANGES | QUEUES | BINDINGS
 NO_ROUTE = SOUND | {"bindings": [BINDINGS["bindings"][0] | {"routing_key": "other"}]}
+UNRELATED = {
+    "package.json": {"dependencies": {"rabbitmq-client": "5"}},
+    "function.json": {"bindings": [{"type": "rabbitMQTrigger", "name": "message", "direction": "in"}]},
+    "seed.json": {"users": [{"name": "rabbit", "password": SECRET}], "policies": ["read"]},
+    "markets.json": {"exchanges": ["nyse"]},
+    "list.json": '["queues"]',
+    "tsconfig.json": '{"include": ["queues"], // comment\n}',
+    "ecs.yaml": 'data:\n  task-definitions.json: \'[{"name": "rabbitmq"}]\'',
+    "app.json": {"url": "amqp://mq", "queues": [{"name": "a", "vhost": "/", "deadLetterExchange": "b"}]},
+    "broker.json": {"queues": [{"name": "a", "durable": True}], "bindings": [{"exchange": "b", "queue": "a"}]},
+    "compose.yaml": "services: {rabbitmq: {image: rabbitmq}}",
+    "chart/templates/service.yaml": "{{- if .Values.rabbitmq }}\nkind: Service",
+    "node_modules/a/definitions.json": NO_ROUTE,
+}
 
 
 def manifest(kind: str, object_name: str, **spec) -> str:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.cli.check.conftest import SECRET, write_files
+from tests.unit.cli.check.conftest import write_files
 from tests.unit.cli.check.samples import (
     BINDINGS,
     EXCHANGES,
@@ -14,26 +14,13 @@ from tests.unit.cli.check.samples import (
     NO_ROUTE,
     QUEUES,
     SOUND,
+    UNRELATED,
     VHOSTS,
     inside,
     manifest,
 )
 
 PARTS = {"1-vhosts.json": VHOSTS, "2-queues.json": QUEUES, "3-exchanges.json": EXCHANGES, "4-bindings.json": BINDINGS}
-UNRELATED = {
-    "package.json": {"dependencies": {"rabbitmq-client": "5"}},
-    "function.json": {"bindings": [{"type": "rabbitMQTrigger", "name": "message", "direction": "in"}]},
-    "seed.json": {"users": [{"name": "rabbit", "password": SECRET}], "policies": ["read"]},
-    "markets.json": {"exchanges": ["nyse"]},
-    "list.json": '["queues"]',
-    "tsconfig.json": '{"include": ["queues"], // comment\n}',
-    "ecs.yaml": 'data:\n  task-definitions.json: \'[{"name": "rabbitmq"}]\'',
-    "app.json": {"url": "amqp://mq", "queues": [{"name": "a", "vhost": "/", "deadLetterExchange": "b"}]},
-    "broker.json": {"queues": [{"name": "a", "durable": True}], "bindings": [{"exchange": "b", "queue": "a"}]},
-    "compose.yaml": "services: {rabbitmq: {image: rabbitmq}}",
-    "chart/templates/service.yaml": "{{- if .Values.rabbitmq }}\nkind: Service",
-    "node_modules/a/definitions.json": NO_ROUTE,
-}
 
 
 @pytest.mark.parametrize("folder", ["conf.d", "definitions"])

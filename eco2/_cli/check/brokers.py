@@ -1,0 +1,54 @@
+"""Collects what manifests, Compose files and charts' values say about the broker that loads a definitions file."""
+
+import os
+import re
+from collections import defaultdict
+from pathlib import Path
+
+from eco2._cli.check.folders import read_sample
+from eco2._routing.series import NEWEST, Series
+
+_VERSION = r"""["']?(\d{1,2})(?:\.(\d{1,2}))?\b"""
+_IMAGE = re.compile(rf"""(?m)^[ -]*+image: ["']?(?:[\w.:/-]{{1,200}}/)?rabbitmq:{_VERSION}""")
+_REPOSITORY_AND_TAG = re.compile(
+    rf"""(?m)^( ++)repository: ["']?(?:[\w.:/-]{{1,200}}/)?rabbitmq["']?\n(?:\1[^\n]*+\n){{0,5}}?\1tag: {_VERSION}"""
+)
+_LAST_SERIES = {3: (3, 13), NEWEST.series[0]: NEWEST.series}
+"""What a tag without a minor version stands for."""
+_MOUNT = re.compile(r"""(?:[\s"'\[](?=\.\.?/)|PWD\}?/)([\w./-]{0,500}\w)""")
+_LOADS_AT_BOOT = re.compile(r"(?m)^[ \t]*+(?:load_definitions|definitions\.local\.path) *=")
+
+
+class Brokers:
+    """All paths are absolute."""
+
+    def __init__(self) -> None:
+        self._mounted: dict[str, set[Series]] = defaultdict(set)
+        self._beside: dict[str, set[Series]] = defaultdict(set)
+        self._boot_folders: set[str] = set()
+
+    def add(self, path: str, text: str) -> None:
+        folder = os.path.dirname(path)
+        if series := _find_image_series(text):
+            self._beside[folder] |= series
+            for mount in (path, *_MOUNT.findall(text)):
+                self._mounted[os.path.normpath(os.path.join(folder, mount))] |= series
+        if _LOADS_AT_BOOT.search(text):
+            self._boot_folders.add(folder)
+
+    def find_series(self, path: str) -> Series | None:
+        """An image is a better guide than the version that once exported the file."""
+        above = (self._mounted[str(folder)] for folder in Path(path).parents)
+        found = self._mounted[path] or self._beside[os.path.dirname(path)] or set().union(*above)
+        return min(found) if len(found) == 1 else None
+
+    def loads_at_boot(self, path: str) -> bool:
+        settings = Path(path).parent.glob("*.conf") if os.path.isfile(path) else ()
+        texts = (read_sample(str(file)) or "" for file in settings if file.is_file())
+        return os.path.dirname(path) in self._boot_folders or any(map(_LOADS_AT_BOOT.search, texts))
+
+
+def _find_image_series(text: str) -> set[Series]:
+    versions = (match.groups()[-2:] for pattern in (_IMAGE, _REPOSITORY_AND_TAG) for match in pattern.finditer(text))
+    found = ((int(major), int(minor)) if minor else _LAST_SERIES.get(int(major)) for major, minor in versions)
+    return set(filter(None, found))
