@@ -65,9 +65,9 @@ class _Tree:
     def _find_alternatives(self, keys: dict[Path, Keys], are_alternatives: _Comparison) -> Iterator[tuple[Path, Path]]:
         """Siblings with few common objects also count, if other such siblings differ in the same words."""
         differences: Counter[frozenset[str]] = Counter()
-        for folder in sorted(self._children, key=lambda folder: -len(folder.parts)):
+        for folder in sorted(self._children, key=lambda folder: folder.parts, reverse=True):
             children = {path: keys[path] for path in self._children[folder]}
-            for first, second in _list_overlaps(children):
+            for first, second in sorted(_list_overlaps(children)):
                 words = frozenset(_SEPARATOR.split(first.name)) ^ frozenset(_SEPARATOR.split(second.name))
                 differences[words] += 1
                 has_folder = first in self._children or second in self._children
@@ -101,7 +101,7 @@ def _split(name: str) -> dict[str, str]:
 
 def _list_overlaps(siblings: dict[Path, Keys]) -> set[tuple[Path, Path]]:
     owners = defaultdict(list)
-    for path, keys in siblings.items():
+    for path, keys in sorted(siblings.items()):
         for key in keys:
             owners[key].append(path)
             if len(owners[key]) > _MOST_COPIES:
