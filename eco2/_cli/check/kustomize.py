@@ -152,7 +152,7 @@ class Build:
         target = _get_mapping(patch, "target")
         self._loader.count(len(items))
         try:
-            if not any(_is_target(item, target) for item in items):
+            if (target or self._incomplete) and not any(_is_target(item, target) for item in items):
                 return items
             if name and not os.path.isfile(name):
                 raise PatchError("its file is missing")
