@@ -49,6 +49,27 @@ jobs:
       # Root is needed to download promtool with apt, and for the lab's privileged tests.
       - run: sudo env "PATH=$PATH" make unit
 
+  # Runs the quick tests and the smoke scan in a shallow clone, on the oldest and the newest supported Python.
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.14"]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+        with:
+          python-version: ${{ matrix.python }}
+      - run: make unit FOLDERS=tests/unit
+      # Unlike `make test`, this fails if the container engine is unavailable.
+      - run: make smoke
+
   # These runners have no container engine, so `make test` skips its scan.
   macos:
     runs-on: macos-15
@@ -59,7 +80,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          fetch-depth: 0
       - uses: ./.github/actions/setup
       - run: make test test-slow
 

@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 import threading
+import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -15,6 +16,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 import yaml
+
+from lab.wheels import NEWEST_PYTHON
 
 ROOT = Path(__file__).parents[2]
 WORKFLOWS = [*sorted((ROOT / ".github" / "workflows").glob("*.yml")), ROOT / "eco2/_project/eco2-preview.yml"]
@@ -127,9 +130,15 @@ def test_checks_of_every_pull_request_also_run_in_a_merge_queue(file: Path) -> N
 
 def test_make_targets_exist() -> None:
     called = {target for script in scripts() for target in re.findall(r"\bmake (\S+)", script)}
-    assert {"lint", "unit", "preview"} <= called
+    assert {"lint", "unit", "smoke", "preview"} <= called
     declared = set(re.findall(r"^([\w./-]+):", (ROOT / "Makefile").read_text().replace("$(VENV)", ".venv"), re.M))
     assert called <= declared
+
+
+def test_pull_requests_test_the_oldest_and_newest_python() -> None:
+    oldest = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["requires-python"].removeprefix(">=")
+    job = read(ROOT / ".github" / "workflows" / "pull-request.yml")["jobs"]["test"]
+    assert job["strategy"]["matrix"]["python"] == [oldest, "{}.{}".format(*NEWEST_PYTHON)]
 
 
 def test_every_stack_has_preview_drift_and_update_jobs() -> None:

@@ -1,5 +1,9 @@
 name: Set up
 description: Installs the Python environment that the Pulumi program and the policies use
+inputs:
+  python-version:
+    description: The version of Python. The default is the oldest supported one.
+    default: "3.11"
 outputs:
   pulumi-version:
     description: The version of Pulumi's Python SDK. Install the same version of the CLI.
@@ -9,7 +13,7 @@ runs:
   steps:
     - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
       with:
-        python-version: "3.11"
+        python-version: ${{ inputs.python-version }}
     - shell: bash
       run: make .venv/deployable
     - id: versions
