@@ -45,7 +45,11 @@ def parser() -> argparse.ArgumentParser:
         prog=program,
         usage="%(prog)s [--help] [--version] COMMAND ...",
         description="Run, deploy and check Eco², or a Celery application of your own.",
-        epilog=f"Run `{program} COMMAND --help` for a command's options and an example.",
+        epilog=(
+            f"Run `{program} COMMAND --help` for a command's options and an example.\n\n"
+            "Messages refer to pages of the manual, such as docs/how-to/upgrade.md. Its index is:\n"
+            f"  {Checkout.locate_current().root / 'docs' / 'README.md'}"
+        ),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     top.add_argument("--version", action="version", version=f"eco2 {_get_installed_version()}")

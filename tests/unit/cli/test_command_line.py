@@ -48,3 +48,7 @@ def test_help_and_make_run_need_only_standard_library() -> None:
     for title, names in GROUPS.items():
         group = shown.partition(f"{title}:\n")[2].partition("\n\n")[0]
         assert tuple(line.split()[0] for line in group.splitlines()) == names
+
+
+def test_help_ends_with_the_path_of_the_manual() -> None:
+    assert Path(parser().format_help().splitlines()[-1].strip()).samefile(ROOT / "docs" / "README.md")
