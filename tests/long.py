@@ -21,7 +21,7 @@ from xml.etree import ElementTree
 import pytest
 
 from eco2._base.console import say
-from eco2._base.processes import run
+from eco2._base.processes import CommandError, run
 from lab.records import LabRecord
 from tests.cluster.profiles import PROFILES, profiles_of
 from tests.common.cleanup import OWNER, cleaned_up_folder
@@ -78,6 +78,13 @@ def collect_pieces(names: list[str]) -> list[Piece]:
     return sorted(filter(is_wanted, pieces))
 
 
+def describe_commit() -> str:
+    try:
+        return run(["git", "describe", "--always", "--dirty", "--exclude=*"]).strip()
+    except (CommandError, FileNotFoundError):
+        return "an unknown commit"  # A source archive has no history.
+
+
 def run_piece(piece: Piece) -> None:
     """Runs the whole file, because its tests may build on each other. An interrupted piece gets no result."""
     if piece.profile and (lab := LabRecord.load()) and lab.node_processes():
@@ -85,7 +92,7 @@ def run_piece(piece: Piece) -> None:
         return
     shutil.rmtree(piece.folder, ignore_errors=True)
     piece.folder.mkdir(parents=True)
-    commit = run(["git", "describe", "--always", "--dirty", "--exclude=*"]).strip()
+    commit = describe_commit()
     started = time.monotonic()
     say(f"{piece}: running, with its output in {piece.folder / 'log'}")
     with cleaned_up_folder(with_lab=bool(piece.profile)) as scratch:

@@ -1,11 +1,13 @@
-"""Helpers for tests that also run on macOS."""
+"""Helpers for tests that also run on macOS, or without Git."""
 
+import shutil
 import socket
 import sys
 
 import pytest
 
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="tests code that runs only on Linux")
+needs_git = pytest.mark.skipif(not shutil.which("git"), reason="Git is not installed")
 
 
 def closed_port() -> int:

@@ -3,17 +3,20 @@
 import subprocess
 from pathlib import Path
 
-ROOT = Path(__file__).parents[2]
+from tests.common.platforms import needs_git
+from tests.common.sources import ROOT, source_files
 
 
-def test_checkout_with_autocrlf_changes_no_file(tmp_path: Path) -> None:
-    def checkout(autocrlf: str) -> dict[Path, bytes]:
-        folder = tmp_path / autocrlf
-        command = ["git", "-c", f"core.autocrlf={autocrlf}", "checkout-index", "--all", f"--prefix={folder}/"]
-        subprocess.run(command, cwd=ROOT, check=True)
-        return {file.relative_to(folder): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
+@needs_git
+def test_git_checks_out_every_file_with_lf(tmp_path: Path) -> None:
+    """The attribute ``eol`` overrides ``core.autocrlf``. A source archive has no repository, so this creates one."""
+    subprocess.run(["git", "init", "--quiet", "--bare", tmp_path], check=True)
+    command = ["git", f"--git-dir={tmp_path}", f"--work-tree={ROOT}", "check-attr", "--stdin", "eol"]
+    names = [str(file.relative_to(ROOT)) for file in source_files("*")]
+    attributes = subprocess.check_output(command, input="\n".join(names), cwd=ROOT, text=True).splitlines()
+    assert len(attributes) == len(names)
+    assert not [line for line in attributes if not line.endswith(": eol: lf")]
 
-    windows = checkout("true")
-    linux = checkout("false")
-    assert b"\r" not in windows[Path("compose/redis.sh")]
-    assert not [name for name, content in linux.items() if windows[name] != content]
+
+def test_shell_scripts_have_no_carriage_returns() -> None:
+    assert not [script for script in source_files("*.sh") if b"\r" in script.read_bytes()]

@@ -9,7 +9,7 @@ from urllib.parse import unquote, urlsplit
 
 import pytest
 
-from tests.unit.test_layout import ROOT, tracked_files
+from tests.common.sources import ROOT, source_files
 
 DOCS = ROOT / "docs"
 CODE_BLOCK = re.compile(r"(?ms)^ *(`{3,})[^`\n]*\n.*?^ *\1$")
@@ -56,7 +56,7 @@ def broken_links(page: Path) -> dict[str, str]:
 def test_markdown_links_and_anchors_resolve() -> None:
     broken = [
         f"{page.relative_to(ROOT)}: {link}: {found}"
-        for page in tracked_files("*.md")
+        for page in source_files("*.md")
         for link, found in broken_links(page).items()
     ]
     assert not broken, "\n".join(broken)
@@ -66,7 +66,7 @@ def test_pages_referenced_in_source_exist() -> None:
     """A moved page is allowed, because changing a comment in a mounted script would restart its pods."""
     broken = [
         f"{file.relative_to(ROOT)}: {address}: {found}"
-        for file in tracked_files(":!tests/unit")
+        for file in source_files("*", "!tests/unit/**")
         for address in ADDRESS.findall(file.read_text(errors="replace"))
         if (found := problem(address, ROOT / "README.md")) not in ("", MOVED)
     ]
@@ -74,7 +74,7 @@ def test_pages_referenced_in_source_exist() -> None:
 
 
 def test_navigation_and_the_index_list_every_page() -> None:
-    pages = {page.relative_to(DOCS).as_posix() for page in tracked_files("docs/*.md") if not has_moved(page)} - {
+    pages = {page.relative_to(DOCS).as_posix() for page in source_files("docs/**/*.md") if not has_moved(page)} - {
         "README.md"
     }
     _home, *sections = tomllib.loads((ROOT / "zensical.toml").read_text())["project"]["nav"]

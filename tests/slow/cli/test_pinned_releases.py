@@ -67,6 +67,7 @@ def chosen_settings(stack: Stack, installed: dict[str, str]) -> dict[str, str]:
     return {key.removeprefix("eco2:"): value for key, value in plan.values.items()}
 
 
+@pytest.mark.older_release
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 def test_default_manifests_of_every_release_are_still_known(release: Release) -> None:
     declared = read_stack_file(release.root / "Pulumi.yaml")["config"]

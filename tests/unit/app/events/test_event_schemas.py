@@ -1,10 +1,11 @@
 """Tests event compatibility: a published event type never changes, and every consumer can read every version.
 
-To add a type, run ``python -m app.events schema TYPE > app/events/schemas/TYPE.json``.
+To add a type, run ``python -m app.events schema TYPE > app/events/schemas/TYPE.json``, and add the file's SHA-256
+to ``PUBLISHED``.
 """
 
+import hashlib
 import json
-import subprocess
 import uuid
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -20,6 +21,10 @@ from app.events import CONTENT_TYPE, FORMS, Event, Form, RewardGranted, ScanComp
 from app.events.__main__ import build_event_schema
 
 SCHEMAS = Path(events.__file__).parent / "schemas"
+PUBLISHED = {
+    "reward.granted.v1": "4e84f1d54835607d51d9e0b0f97f0b6c9ec522dd853e409996be1e46bf40dcb8",
+    "scan.completed.v1": "4f92840e5cce257d5822f17253c05660ebf40ffc7ae1f485578425761a7e0219",
+}
 NOW = datetime(2026, 1, 2, 3, 4, 5, 678901, tzinfo=UTC)
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 CAN = Classification(major_category="재활용폐기물", middle_category="금속류", minor_category="알루미늄캔")
@@ -38,10 +43,8 @@ def test_event_types_match_published_schemas(name: str) -> None:
 
 def test_no_published_schema_was_ever_changed() -> None:
     """Without this check, an event class and its schema file could change together unnoticed."""
-    for command in ("log --format=%h", "diff --stat HEAD"):
-        words = ["git", *command.split(), "--diff-filter=MD", "--", str(SCHEMAS)]
-        changed = subprocess.run(words, cwd=SCHEMAS, check=True, capture_output=True, text=True).stdout
-        assert not changed, "a published schema changed; add a new version instead"
+    checksums = {file.stem: hashlib.sha256(file.read_bytes()).hexdigest() for file in SCHEMAS.glob("*.json")}
+    assert checksums == PUBLISHED, "never change a published schema; add a new version, and its checksum to PUBLISHED"
 
 
 @pytest.mark.parametrize("event", [SCAN, GRANT], ids=lambda event: event.type)
