@@ -1,7 +1,8 @@
-"""The table of allowed connections, from which every NetworkPolicy is generated.
+"""The main table of allowed connections, from which the NetworkPolicies are generated.
 
 A connection that no row allows is denied at both the client (egress) and the server (ingress). The services'
-rows follow from their declarations in app/topology.py.
+rows follow from their declarations in app/topology.py. ``stack.declare_network`` adds the rows for alerting, and for
+the replicated PostgreSQL and its backups. See docs/reference/stack.md#allowed-connections.
 """
 
 from collections.abc import Callable, Iterable, Iterator
