@@ -198,7 +198,8 @@ def _encode_jpeg(picture: Image.Image) -> bytes:
 
 
 def _create_anonymous_file() -> BinaryIO:
-    if sys.platform == "linux":
+    # A Python that was built for an old glibc, such as conda's, lacks this function.
+    if sys.platform == "linux" and hasattr(os, "memfd_create"):
         return open(os.memfd_create("photo"), "w+b", buffering=0)
     return tempfile.TemporaryFile(buffering=0)
 
