@@ -43,6 +43,8 @@ SECRET = "1b47061264138c4ac30d75fd1eb44270"
 ENCRYPTED = ["eco2:modelApiKey", "eco2:alertWebhookUrl", "eco2:alertSlackUrl"]
 ENCRYPTED += ["eco2:backupAccessKeyId", "eco2:backupSecretAccessKey"]
 """The keys that the engine would report as set with --secret."""
+TEMPLATE_VERSION = 7
+"""The latest version of a launch template that has been updated a few times."""
 
 RECORDINGS = "ECO2_TEST_RECORDINGS"
 """The environment variable that names the folder in which the processes of one run share their recordings."""
@@ -166,12 +168,13 @@ class EchoMocks(Mocks):
 
 
 def _aws_outputs(args: MockResourceArgs) -> dict[str, Any]:
-    """Returns the outputs that AWS computes: the ARN, and the policies as JSON strings."""
+    """Returns the outputs that AWS computes: the ARN, a launch template's version, and policies as JSON strings."""
     policies = {key: args.inputs[key] for key in ("assumeRolePolicy", "policy") if key in args.inputs}
-    return {"arn": f"arn:{args.name}"} | {key: json.dumps(policy) for key, policy in policies.items()}
+    version = {"latestVersion": TEMPLATE_VERSION} if args.typ.endswith(":LaunchTemplate") else {}
+    return {"arn": f"arn:{args.name}", **version} | {key: json.dumps(policy) for key, policy in policies.items()}
 
 
-class _Monitor(MockMonitor):
+class RecordingMonitor(MockMonitor):
     def __init__(self, recording: Recording, mocks: Mocks) -> None:
         super().__init__(mocks)
         self.recording = recording
@@ -221,6 +224,7 @@ def record(
     config: Mapping[str, Any] | None = None,
     stack: str = "dev",
     mocks: type[EchoMocks] = EchoMocks,
+    create_monitor: Callable[[Recording, Mocks], RecordingMonitor] = RecordingMonitor,
 ) -> Recording:
     """Runs ``program`` on a new engine. Its exceptions are re-raised, including those from an ``apply``."""
     recording = Recording()
@@ -237,7 +241,7 @@ def record(
         # The failure is raised below. Without this handler, hundreds of waiting futures would each log it again.
         loop.set_exception_handler(lambda _loop, _context: None)
         asyncio.set_event_loop(loop)
-        monitor = _Monitor(recording, mocks())
+        monitor = create_monitor(recording, mocks())
         pulumi.runtime.set_mocks(monitor.mocks, project="eco2", stack=stack, preview=False, monitor=monitor)
         pulumi.runtime.set_all_config({key: _text(value) for key, value in (config or {}).items()}, ENCRYPTED)
         try:

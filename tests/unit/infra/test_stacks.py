@@ -3,7 +3,7 @@
 import pytest
 
 from infra.library.kubernetes.manifests import ManifestError
-from tests.unit.conftest import RecordedResource, Recording, run_stack
+from tests.unit.conftest import ROOT, RecordedResource, Recording, run_stack
 
 
 def is_budget(resource: RecordedResource) -> bool:
@@ -57,3 +57,9 @@ def test_empty_node_domain_disables_affinity(variant: Recording) -> None:
     assert not broker["tolerations"]
     assert not broker["affinity"]
     assert "affinity" not in variant.one("Deployment", "scan-api").spec["template"]["spec"]
+
+
+def test_every_output_is_documented(prod: Recording) -> None:
+    page = (ROOT / "docs" / "reference" / "stack.md").read_text()
+    assert not [name for name in prod.outputs if f"| `{name}` |" not in page]
+    assert prod.outputs["management_port_forward"] in page

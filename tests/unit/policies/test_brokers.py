@@ -9,6 +9,7 @@ from policies.rules.availability import HOSTNAME
 from policies.rules.brokers import REQUIRED
 from policies.rules.data import EBS
 from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource, messages
+from tests.unit.policies.test_user_resources import declared
 
 BROKER_SELECTOR = {"matchLabels": {"app.kubernetes.io/name": "broker"}}
 CLUSTER = kubernetes(
@@ -35,6 +36,7 @@ CLUSTER = kubernetes(
         },
     },
 )
+CONFIG = "spec.rabbitmq.additionalConfig"
 APART = f"spec.affinity.podAntiAffinity.{REQUIRED}"
 TERMS = f"spec.affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"
 
@@ -68,8 +70,10 @@ CASES = [
             (changed(CLUSTER, "spec.replicas", number),),
             f"spec.replicas is {number}",
         )
-        for number in (1, 2, 4)
+        for number in (1, 2, 4, "three")
     ),
+    Case("require-broker-majority", (CLUSTER,), (changed(CLUSTER, "spec.replicas", ...),), "spec.replicas is 1"),
+    Case("require-broker-majority", (changed(CLUSTER, "spec.replicas", 5),), (CLUSTER,), "5 or more", {"least": 5}),
     Case("spread-brokers", (CLUSTER, SINGLE), (changed(CLUSTER, APART, []),), APART),
     Case("spread-brokers", (CLUSTER,), (changed(CLUSTER, f"{APART}.0.topologyKey", "zone"),), APART),
     Case(
@@ -79,6 +83,15 @@ CASES = [
         APART,
     ),
     Case("require-data-nodes", (CLUSTER,), (changed(CLUSTER, "spec.tolerations", []),), "spec.tolerations is not set"),
+    Case(
+        "spread-brokers",
+        (kubernetes("RabbitmqCluster", "default", {}), changed(SINGLE, APART, [])),
+        (kubernetes("RabbitmqCluster", "pair", {"replicas": 2}),),
+        APART,
+    ),
+    Case("require-data-nodes", (CLUSTER,), (changed(CLUSTER, "spec.tolerations.0.value", "gpu"),), "spec.tolerations"),
+    # A node needs to match only one of the terms.
+    Case("require-data-nodes", (CLUSTER,), (changed(CLUSTER, TERMS, [*CLUSTER.get(TERMS), {}]),), "in every term"),
     Case("require-data-nodes", (CLUSTER,), (changed(CLUSTER, TERMS, []),), TERMS),
     Case(
         "require-broker-memory",
@@ -95,8 +108,33 @@ CASES = [
     Case(
         "require-broker-settings",
         (CLUSTER,),
-        (changed(CLUSTER, "spec.rabbitmq.additionalConfig", "cluster_partition_handling = ignore\n"),),
+        (changed(CLUSTER, CONFIG, "cluster_partition_handling = ignore\n"),),
         "cluster_partition_handling = ignore, wanted cluster_partition_handling = pause_minority",
+    ),
+    Case(
+        "require-broker-settings",
+        (changed(CLUSTER, CONFIG, f"# A comment\ncluster_name = a = b\n{CLUSTER.get(CONFIG)}"),),
+        (changed(CLUSTER, CONFIG, "cluster_partition_handling = pause_minority\n"),),
+        "without consumer_timeout",
+    ),
+    Case(
+        "require-broker-memory",
+        (declared("rabbitmq.com/v1beta1:RabbitmqCluster", spec={"resources": {"limits": {"memory": "2Gi"}}}),),
+        (changed(CLUSTER, "spec.resources.requests", ...),),
+        "spec.resources.requests.memory is not set",
+    ),
+    Case(
+        "require-broker-memory",
+        (changed(CLUSTER, "spec.resources.requests.memory", "1Gi"),),
+        (changed(CLUSTER, "spec.resources.limits", ...),),
+        "wanted a limit",
+        {"request_is_limit": False},
+    ),
+    Case(
+        "require-disruption-budgets",
+        (CLUSTER, budget()),
+        (CLUSTER, changed(budget(), "metadata.namespace", "other")),
+        "without a PodDisruptionBudget",
     ),
     Case("require-encrypted-volumes", (CLUSTER, ENCRYPTED), (CLUSTER,), "spec.persistence.storageClassName is gp3"),
     Case(

@@ -6,7 +6,7 @@ import pytest
 
 from policies.resources import Resource
 from policies.rules.clients import CONSUMES, LISTENS, PUBLISHES, SENDS
-from tests.unit.policies.conftest import Case, changed, kubernetes, messages
+from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource, messages
 from tests.unit.policies.test_queues import binding, exchange, queue
 
 QUEUE = queue("work")
@@ -92,8 +92,24 @@ CASES = [
         for pattern in (".*", "", "^.*$", "^(work|dlq.*)$", "work", "^", "^(work.+)$")
         if pattern
     ),
+    *(
+        Case("forbid-wildcard-permissions", (permission(**{right: ""}),), (permission(**{right: ".*"}),), right)
+        for right in ("configure", "write")
+    ),
+    Case(
+        "require-rights-for-work",
+        (worker({LISTENS: "events"}), permission(read="^events$")),
+        (worker({LISTENS: "events"}), permission(read="", write="^events$")),
+        "a right of worker to read events",
+    ),
+    Case(
+        "require-queues-of-consumers",
+        (*GOOD, changed(PERMISSION, "spec.vhost", "v")),
+        (*GOOD, changed(PERMISSION, "spec.vhost", "other")),
+        "work without a Queue",
+    ),
     Case("require-known-users", (user(), PERMISSION), (user(),), "worker without a Permission"),
-    Case("require-known-users", (user(), PERMISSION), (PERMISSION,), "spec.userReference.name is worker"),
+    Case("require-known-users", (user(), PERMISSION), (PERMISSION,), "is worker, wanted a User in the namespace scan"),
 ]
 
 
@@ -114,3 +130,20 @@ def test_service_may_have_a_user_of_another_name() -> None:
     assert messages(
         "require-rights-for-work", worker_with_login("other"), changed(others, "spec.permissions.read", "^$")
     )
+
+
+@pytest.mark.parametrize(
+    ("parents", "vhost", "passes"),
+    [
+        ("eco2:users:User$", "eco2", False),
+        ("eco2:celery:CeleryApp$eco2:users:User$", "shop", False),
+        ("eco2:users:User$", "shop", True),
+        ("eco2:rabbitmq:Vhost$eco2:users:User$", "eco2", True),
+        ("", "eco2", True),
+    ],
+)
+def test_only_eco2_and_celery_users_may_not_use_a_prefix(parents: str, vhost: str, passes: bool) -> None:
+    properties = {"spec": {"vhost": vhost, "permissions": {"read": "^work.*"}}}
+    urn = f"urn:pulumi:dev::eco2::{parents}{PERMISSION.type}::worker"
+    resource = make_resource(PERMISSION.type, "worker", properties, urn=urn)
+    assert (not messages("forbid-wildcard-permissions", resource)) == passes

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from policies.celery_apps import TASKS
 from policies.resources import UNKNOWN, Resource
 from policies.rules.queues import ARCHIVE, DEAD, DELAY, MILLISECONDS_A_DAY
 from tests.unit.policies.conftest import Case, changed, kubernetes, messages
@@ -58,6 +59,7 @@ ALTERNATE = policy("direct", "exchanges", alternate_exchange="unrouted")
 FANOUT = exchange("unrouted", "fanout")
 UNROUTED = (FANOUT, binding("unrouted", WORK), QUEUE)
 DEFINITION = "spec.definition"
+UNBOUNDED_DELAY = changed(DELAY_POLICY, f"{DEFINITION}.max-length-bytes", ...)
 
 
 def with_policy(path: str, value: Any) -> tuple[Resource, ...]:
@@ -90,6 +92,20 @@ CASES = [
         with_policy(f"{DEFINITION}.delivery-limit", -1),
         "delivery-limit is -1, wanted a limit",
     ),
+    Case("require-work-queue-limits", VALID_STACK, with_policy(f"{DEFINITION}.message-ttl", 0), "message-ttl is 0"),
+    Case(
+        "require-safe-dead-lettering",
+        (ARCHIVE_POLICY, changed(UNBOUNDED_DELAY, f"{DEFINITION}.max-length", 5)),
+        (UNBOUNDED_DELAY,),
+        "a length at which publishers are refused",
+    ),
+    Case(
+        "require-archives",
+        VALID_STACK,
+        (queue(ARCHIVED), changed(ARCHIVE_POLICY, f"{DEFINITION}.delivery-limit", 20)),
+        "delivery-limit is 20",
+    ),
+    Case("require-alternate-exchanges", (exchange("events", "topic"),), (exchange(TASKS, "topic"),), f"of {TASKS}"),
     Case("require-work-queue-limits", VALID_STACK, (QUEUE,), "spec.definition.message-ttl is not set"),
     Case(
         "require-dead-letter-queues",

@@ -1,12 +1,16 @@
 """Tests the resources that ``eventBus kafka`` adds, and that other stacks are unaffected."""
 
+from types import SimpleNamespace
+
+import pulumi
 import pytest
 
 from app import topology
 from app.settings import EventsWorkerSettings, OutboxSettings
 from infra.library.checks import SettingsError
+from infra.services.broker import after
 from tests.slow import variants
-from tests.unit.conftest import RecordedResource, Recording, run_stack
+from tests.unit.conftest import ROOT, RecordedResource, Recording, record, run_stack
 
 CONNECT_IMAGE = variants.KAFKA["kafkaConnectImage"]
 CLIENTS = ("kafka-connect", "outbox", "events-worker")
@@ -175,3 +179,19 @@ def test_debezium_has_a_password_of_its_own(own_kafka: Recording) -> None:
 def test_invalid_kafka_settings_are_rejected(given: dict[str, object], message: str) -> None:
     with pytest.raises(SettingsError, match=message):
         run_stack("dev", **{"eventBus": "kafka", **given})
+
+
+def test_documented_policy_for_a_consumer_selects_the_brokers_and_their_port(own_kafka: Recording) -> None:
+    code = (ROOT / "docs" / "reference" / "stack.md").read_text().partition("```python")[2].partition("```")[0]
+
+    def program() -> None:
+        network = SimpleNamespace(policies=pulumi.ComponentResource("test:network:Network", "network"))
+        exec(code, {"after": after, "network": network})
+
+    [policy] = record(program).of_kind("NetworkPolicy")
+    own = own_kafka.one("NetworkPolicy", "events-kafka", policy.metadata["namespace"])
+    assert policy.spec["podSelector"] == own.spec["podSelector"]
+    [rule] = policy.spec["ingress"]
+    assert [set(peer) for peer in rule["from"]] == [{"namespaceSelector", "podSelector"}]
+    [listener] = own_kafka.one("Kafka", "events").spec["kafka"]["listeners"]
+    assert rule["ports"] == [{"port": listener["port"]}]

@@ -39,13 +39,6 @@ def specs(stack: Recording, kind: str) -> dict:
     return {resource.spec["name"]: resource.spec for resource in stack.of_kind(kind)}
 
 
-@pytest.fixture
-def warnings(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    logged: list[str] = []
-    monkeypatch.setattr(pulumi.log, "warn", lambda message, *_: logged.append(message))
-    return logged
-
-
 def test_default_queue_is_a_quorum_queue_whose_limits_are_in_a_policy() -> None:
     stack = record(shop)
     queues = {name: (spec["type"], spec.get("arguments")) for name, spec in specs(stack, "Queue").items()}

@@ -4,7 +4,6 @@ import asyncio
 from dataclasses import replace
 from unittest.mock import AsyncMock
 
-import pulumi
 import pytest
 
 from infra import Binding, Cluster, Exchange, Queue, RabbitMQ
@@ -16,13 +15,6 @@ from tests.unit.conftest import record
 from tests.unit.infra.library.test_vhost import shop, specs
 
 MAILS = Queue(name="mails", defaults=False)
-
-
-@pytest.fixture
-def warnings(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    logged: list[str] = []
-    monkeypatch.setattr(pulumi.log, "warn", logged.append)
-    return logged
 
 
 def share_events(kind: str = "topic") -> None:

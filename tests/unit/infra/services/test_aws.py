@@ -5,7 +5,7 @@ import pytest
 from infra.config import settings
 from infra.library.checks import SettingsError
 from infra.services.aws.cloud import cloud
-from tests.unit.conftest import ROOT, STORES, RecordedResource, Recording, record, stack_config
+from tests.unit.conftest import ROOT, STORES, TEMPLATE_VERSION, RecordedResource, Recording, record, stack_config
 
 CLUSTER = "eco2-prod"
 SUBNETS = ["subnet-0000000a", "subnet-0000000b", "subnet-0000000c"]
@@ -69,6 +69,45 @@ def test_node_group_keeps_a_node_in_every_zone() -> None:
     assert sizes["minSize"] == 3, "a zone could be left without a node"
 
 
+def test_data_nodes_follow_the_settings() -> None:
+    stack = aws_only(
+        rabbitmqReplicas=5,
+        rabbitmqNodeDomain="brokers",
+        awsDataInstanceType="m7g.xlarge",
+        awsDataAmiType="AL2023_ARM_64_STANDARD",
+        awsDataDiskGib=77,
+    )
+    group = stack.one_of_aws("NodeGroup")
+    assert group.inputs["scalingConfig"] == {"minSize": 5, "desiredSize": 5, "maxSize": 5}
+    assert group.inputs["labels"]["domain"] == group.inputs["taints"][0]["value"] == "brokers"
+    assert group.inputs["amiType"] == "AL2023_ARM_64_STANDARD"
+    assert group.update_timeout == "130m"
+    assert template(stack).inputs["instanceType"] == "m7g.xlarge"
+    assert template(stack).inputs["blockDeviceMappings"][0]["ebs"]["volumeSize"] == 77
+
+
+def test_existing_broker_gets_no_data_nodes() -> None:
+    assert not aws_only(rabbitmqExisting="mq", rabbitmqExistingNamespace="mq").of_aws("NodeGroup")
+
+
+def test_everything_that_a_node_launches_is_tagged(prod: Recording) -> None:
+    tags = {item["resourceType"]: item["tags"]["part-of"] for item in template(prod).inputs["tagSpecifications"]}
+    assert tags == dict.fromkeys(("instance", "volume", "network-interface"), "eco2")
+
+
+def test_add_ons_are_installed_in_the_cluster_before_the_storage_class(prod: Recording) -> None:
+    needed = prod.dependencies_of(prod.one("StorageClass", "gp3"))
+    clusters = {item.inputs["addonName"]: item.inputs["clusterName"] for item in prod.of_aws("Addon") if item in needed}
+    assert clusters == {"aws-ebs-csi-driver": CLUSTER, "eks-pod-identity-agent": CLUSTER}
+
+
+def test_managed_policies_have_their_full_arns(prod: Recording) -> None:
+    assert {attachment.inputs["policyArn"] for attachment in prod.of_aws("RolePolicyAttachment")} >= {
+        "arn:aws:iam::aws:policy/AmazonEKSWorkerNodePolicy",
+        "arn:aws:iam::aws:policy/service-role/AmazonEBSCSIDriverPolicy",
+    }
+
+
 def test_data_nodes_are_reserved_for_brokers(prod: Recording) -> None:
     group = prod.one_of_aws("NodeGroup").inputs
     assert group["labels"] == {"domain": "data"}
@@ -81,16 +120,19 @@ def test_data_node_disk_is_encrypted(prod: Recording) -> None:
     (disk,) = template(prod).inputs["blockDeviceMappings"]
     assert disk["deviceName"] == "/dev/xvda", "the mapping does not apply to the root volume"
     assert (disk["ebs"]["encrypted"], disk["ebs"]["volumeType"]) == ("true", "gp3")
+    assert disk["ebs"]["deleteOnTermination"] == "true"
 
 
 def test_pods_cannot_reach_instance_metadata(prod: Recording) -> None:
     options = template(prod).inputs["metadataOptions"]
     assert (options["httpTokens"], options["httpPutResponseHopLimit"]) == ("required", 1)
+    assert options["httpEndpoint"] == "enabled", "the node needs its own credentials to join"
 
 
 def test_data_node_is_private_and_in_cluster_security_group(prod: Recording) -> None:
     (interface,) = template(prod).inputs["networkInterfaces"]
     assert interface["associatePublicIpAddress"] == "false"
+    assert (interface["deviceIndex"], interface["deleteOnTermination"]) == (0, "true")
     assert interface["securityGroups"] == [NODES_AND_PODS], "the node is not in the cluster's security group"
     assert "keyName" not in template(prod).inputs, "the nodes have an SSH key"
 
@@ -99,6 +141,8 @@ def test_node_group_uses_launch_template(prod: Recording) -> None:
     group = prod.one_of_aws("NodeGroup")
     launch_template = template(prod)
     assert group.inputs["launchTemplate"]["id"] == f"{launch_template.name}-id"
+    assert group.inputs["launchTemplate"]["version"] == str(TEMPLATE_VERSION), "changes would never reach the nodes"
+    assert launch_template.inputs["updateDefaultVersion"] is True
     assert "instanceTypes" not in group.inputs, "changing instanceTypes would replace the whole node group"
     assert launch_template.inputs["instanceType"] == "m7i.large"
 
@@ -107,6 +151,7 @@ def test_node_role_has_worker_ecr_and_cni_policies(prod: Recording) -> None:
     policies = {"AmazonEKSWorkerNodePolicy", "AmazonEC2ContainerRegistryPullOnly", "AmazonEKS_CNI_Policy"}
     assert attached_policies(prod, "data-node") == policies
     role = prod.one_of_aws("Role", "data-node")
+    assert prod.one_of_aws("NodeGroup").inputs["nodeRoleArn"] == f"arn:{role.name}"
     assert trust_statements(role) == [
         {"Effect": "Allow", "Principal": {"Service": "ec2.amazonaws.com"}, "Action": "sts:AssumeRole"}
     ]

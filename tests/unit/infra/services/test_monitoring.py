@@ -1,13 +1,29 @@
 """Tests that everything that exports metrics is scraped, and that Prometheus has no other access."""
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from infra.library.kubernetes._releases import Certificate, MetricsEndpoint
 from infra.library.monitoring.operator import DEFINITIONS
 from infra.library.monitoring.targets import TIMEOUT_SECONDS
-from tests.unit.conftest import Recording
+from infra.library.rabbitmq._operators import DEFAULT_RELEASES
+from infra.services.monitoring.targets import REDIS, Targets, TargetsArgs, targets
+from tests.unit.conftest import Recording, record
 from tests.unit.infra.services.test_pods import SERVICES
+
+UNNAMED_METRICS_PORTS = {"scan-api": 8000, "messaging-topology-operator": 8080, "prometheus-operator": 8080}
+"""Where the workloads without a port named `metrics` serve their metrics."""
+OPTIONAL_JOBS = {
+    "own_prometheus": {"prometheus", "prometheus-operator"},
+    "own_redis": {"redis"},
+    "own_postgres": {"postgres"},
+    "own_gateway": {"gateway"},
+    "own_operators": {"rabbitmq-cluster-operator", "messaging-topology-operator"},
+    "by_kafka": {"outbox", "events-worker"},
+    "builtin_model": {"builtin-model"},
+}
 
 
 def monitored(stack: Recording) -> set[str]:
@@ -55,8 +71,70 @@ def test_metrics_service_targets_pod_port(each_stack: Recording) -> None:
         )
         target = service.spec["ports"][0]["targetPort"]
         containers = workload.spec["template"]["spec"]["containers"]
-        ports = [port for container in containers for port in container.get("ports", [])]
-        assert target in {port["name"] for port in ports} or isinstance(target, int), f"{service.name}: no such port"
+        ports = {port["name"]: port["containerPort"] for container in containers for port in container.get("ports", [])}
+        served = ports.get("metrics") or UNNAMED_METRICS_PORTS[workload.metadata["name"]]
+        assert ports.get(target, target) == served, f"{service.name} does not lead to the metrics"
+
+
+def test_metrics_services_name_their_job_and_include_unready_pods(dev: Recording) -> None:
+    for job in monitored(dev) - {"rabbitmq"}:
+        service = dev.one("Service", f"{job}-metrics")
+        assert service.metadata["labels"][dev.one("ServiceMonitor", job).spec["jobLabel"]] == job
+        assert (service.spec["clusterIP"], service.spec["publishNotReadyAddresses"]) == ("None", True)
+
+
+def test_prometheus_scrapes_its_own_web_port(dev: Recording) -> None:
+    assert dev.one("Service", "prometheus-metrics").spec["ports"][0]["targetPort"] == "web"
+
+
+def test_broker_monitor_finds_the_service_of_the_operator(dev: Recording) -> None:
+    spec = dev.one("ServiceMonitor", "rabbitmq").spec
+    assert spec["namespaceSelector"] == {"matchNames": ["rabbitmq"]}
+    assert spec["selector"]["matchLabels"] == {"app.kubernetes.io/name": "eco2-rabbitmq", spec["jobLabel"]: "rabbitmq"}
+    assert [endpoint["port"] for endpoint in spec["endpoints"]] == ["prometheus", "prometheus"]
+
+
+def test_monitors_suit_an_existing_broker_and_prometheus() -> None:
+    args = TargetsArgs(rows=[REDIS], broker="mq", release="theirs", existing_namespace="brokers")
+    stack = record(lambda: Targets("targets", args))
+    assert stack.one("ServiceMonitor", "rabbitmq", "scan").spec["namespaceSelector"] == {"matchNames": ["brokers"]}
+    assert [monitor.metadata["labels"]["release"] for monitor in stack.of_kind("ServiceMonitor")] == ["theirs"] * 2
+
+
+@pytest.mark.parametrize("part", OPTIONAL_JOBS)
+def test_optional_part_is_scraped_only_if_the_stack_runs_it(part: str) -> None:
+    disabled = dict.fromkeys(OPTIONAL_JOBS, False)
+    always = targets(**disabled)
+    assert {target.name for target in targets(**disabled | {part: True}) if target not in always} == OPTIONAL_JOBS[part]
+
+
+@pytest.mark.parametrize(
+    ("certificate", "tls"),
+    [
+        (None, {"insecureSkipVerify": True}),
+        (
+            Certificate(secret="tls", hostname="operator.svc"),
+            {"ca": {"secret": {"name": "tls", "key": "ca.crt"}}, "serverName": "operator.svc"},
+        ),
+    ],
+)
+def test_secure_operator_is_scraped_with_a_token_for_metrics_only(certificate, tls) -> None:
+    metrics = MetricsEndpoint(port=8443, is_secure=True, certificate=certificate)
+    releases = replace(DEFAULT_RELEASES, topology=replace(DEFAULT_RELEASES.topology, metrics=metrics))
+    rows = [row for row in targets(**dict.fromkeys(OPTIONAL_JOBS, True), releases=releases) if row.port == 8443]
+    stack = record(lambda: Targets("targets", TargetsArgs(rows=rows, broker="mq")))
+    monitor = stack.one("ServiceMonitor", "messaging-topology-operator")
+    [endpoint] = monitor.spec["endpoints"]
+    assert (endpoint["scheme"], endpoint["tlsConfig"]) == ("https", tls)
+    [token] = stack.of_kind("Secret")
+    assert token.urn in monitor.depends_on
+    assert token.inputs["type"] == "kubernetes.io/service-account-token"
+    assert endpoint["authorization"]["credentials"] == {"name": token.metadata["name"], "key": "token"}
+    account = token.metadata["annotations"]["kubernetes.io/service-account.name"]
+    [binding] = stack.of_kind("ClusterRoleBinding")
+    assert binding.inputs["subjects"] == [{"kind": "ServiceAccount", "name": account, "namespace": "rabbitmq-system"}]
+    role = stack.one("ClusterRole", binding.inputs["roleRef"]["name"])
+    assert role.inputs["rules"] == [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]
 
 
 def test_per_queue_metrics_have_separate_endpoint(each_stack: Recording) -> None:
@@ -64,7 +142,9 @@ def test_per_queue_metrics_have_separate_endpoint(each_stack: Recording) -> None
     assert by_queue["params"]["family"] == ["queue_coarse_metrics", "queue_consumer_count"]
     assert by_queue["path"] == "/metrics/detailed"
     assert "path" not in aggregated
-    assert by_queue["relabelings"][0]["targetLabel"] == "job", "both endpoints would write the same `up` series"
+    assert by_queue["params"]["vhost"] == ["eco2"]
+    own_job = {"action": "replace", "targetLabel": "job", "replacement": "rabbitmq-queues"}
+    assert by_queue["relabelings"] == [own_job], "both endpoints would write the same `up` series"
 
 
 def test_scrape_timeout_is_below_interval(each_stack: Recording) -> None:

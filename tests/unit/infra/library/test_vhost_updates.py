@@ -1,0 +1,164 @@
+"""Tests that an update never deletes an exchange or a queue that a Vhost still uses."""
+
+from dataclasses import replace
+from functools import cache
+
+import pytest
+from pulumi_kubernetes.apiextensions import CustomResource
+
+from infra import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
+from infra.library.checks import SettingsError
+from infra.library.rabbitmq._identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker
+from tests.unit.conftest import Recording
+from tests.unit.infra.updates import Update, deploy, preview_change
+
+EVENTS = Exchange(name="events")
+EXISTING = replace(EVENTS, existing=True)
+JOBS = Queue(name="jobs", defaults=False)
+REFERENCE = {"rabbitmqClusterReference": {"name": "mq"}}
+
+
+def declare(name: str, *objects: Exchange | Queue, broker="mq", vhost="/", operator="1.16.0") -> None:
+    cluster = Cluster(operators=Operators(topology_version=operator))
+    Vhost(
+        name,
+        broker=RabbitMQ.existing(broker, namespace="mq", cluster=cluster),
+        vhost=vhost,
+        exchanges=[item for item in objects if isinstance(item, Exchange)],
+        queues=[item for item in objects if isinstance(item, Queue)],
+    )
+
+
+def declare_by_hand(kind="Exchange", name="events", **spec) -> None:
+    metadata = {"name": "own", "namespace": "mq"}
+    CustomResource("own", "rabbitmq.com/v1beta1", kind, metadata=metadata, spec={"name": name, **REFERENCE, **spec})
+
+
+@cache
+def deployed_shop() -> Recording:
+    return deploy(lambda: declare("shop", EVENTS, JOBS))
+
+
+def list_deleted(update: Update) -> set[str]:
+    return {resource.spec["name"] for resource in update.deleted}
+
+
+@pytest.mark.parametrize(
+    ("program", "deleted"),
+    [
+        pytest.param(lambda: declare("shop", EVENTS, JOBS), set(), id="unchanged"),
+        pytest.param(lambda: declare("shop", EVENTS), {"jobs"}, id="unused"),
+        pytest.param(lambda: declare("mail", EVENTS, JOBS), set(), id="moved"),
+        pytest.param(lambda: (declare("mail", EVENTS), declare("shop", EVENTS, JOBS)), set(), id="shared"),
+        pytest.param(lambda: declare("mail", EVENTS, JOBS, vhost="mail"), {"events", "jobs"}, id="other vhost"),
+        pytest.param(lambda: declare("mail", EVENTS, JOBS, broker="new"), {"events", "jobs"}, id="other broker"),
+    ],
+)
+def test_update_deletes_only_unused_objects(program, deleted, warnings) -> None:
+    update = Update(deployed_shop())
+    update.run(program)
+    assert (list_deleted(update), warnings) == (deleted, [])
+
+
+def test_new_broker_never_takes_the_name_of_a_deployed_object() -> None:
+    def list_names(stack: Recording) -> dict[str, str]:
+        return {item.spec["rabbitmqClusterReference"]["name"]: item.metadata["name"] for item in stack.of_kind("Queue")}
+
+    usual = list_names(deployed_shop())["mq"]
+    both = Update(deployed_shop()).run(lambda: (declare("new", JOBS, broker="new"), declare("shop", JOBS)))
+    assert list_names(both) == {"mq": usual, "new": f"{usual}.new"}
+    assert list_names(Update(both).run(lambda: declare("new", JOBS, broker="new"))) == {"new": f"{usual}.new"}
+
+
+@pytest.mark.parametrize("is_preview", [False, True])
+def test_marking_an_own_exchange_as_existing_is_refused(is_preview) -> None:
+    with pytest.raises(SettingsError, match=r"delete the exchange 'events' .* in use by the Vhost shop") as refusal:
+        Update(deployed_shop(), is_preview).run(lambda: declare("shop", EXISTING, JOBS))
+    [exchange] = deployed_shop().of_kind("Exchange")
+    assert f"pulumi state delete --force --target-dependents '{exchange.urn}'" in str(refusal.value)
+
+
+@pytest.mark.parametrize(("kind", "name"), [("Exchange", "events"), ("Queue", "jobs"), ("Vhost", "/")])
+def test_dropping_a_hand_written_resource_in_use_is_refused(kind, name) -> None:
+    with pytest.raises(SettingsError, match=f"would delete the {kind.lower()} '{name}'"):
+        Update(deploy(lambda: declare_by_hand(kind, name))).run(lambda: declare("shop", EXISTING, JOBS))
+
+
+@pytest.mark.parametrize(
+    ("options", "count"),
+    [
+        ({"exported": {"retainOnDelete": True}}, 0),
+        ({"exported": {"deletedWith": "another resource"}}, 1),
+        ({"exported": {"outputs": {"metadata": {"uid": "of another backend"}}}}, 1),
+        ({"exported": None}, 1),
+        ({"is_preview": True}, 1),
+    ],
+)
+def test_uncertain_deletion_only_warns(options, count, warnings) -> None:
+    Update(deployed_shop(), **options).run(lambda: declare("mail", EXISTING))
+    assert ["may delete the exchange 'events'" in warning for warning in warnings] == [True] * count
+
+
+def test_deletion_is_uncertain_without_checkpoints(monkeypatch, warnings) -> None:
+    monkeypatch.setenv("PULUMI_SKIP_CHECKPOINTS", "true")
+    Update(deploy(declare_by_hand)).run(lambda: declare("shop", EXISTING))
+    assert "may delete the exchange 'events'" in str(warnings)
+
+
+def test_hand_written_exchange_that_stays_gets_no_warning(warnings) -> None:
+    preview_change(declare_by_hand, lambda: (declare("shop", EXISTING), declare_by_hand()))
+    preview_change(lambda: declare_by_hand(deletionPolicy="retain"), lambda: declare("shop", EXISTING))
+    assert warnings == []
+
+
+def test_deleting_a_dead_letter_exchange_warns(warnings) -> None:
+    Update(deployed_shop()).run(lambda: declare("shop", replace(JOBS, policy={"dead-letter-exchange": "events"})))
+    assert "may delete the exchange 'events'" in str(warnings)
+
+
+@pytest.mark.parametrize("components", [("shop", "mail"), ("shop",)])
+def test_duplicate_resource_is_retained_and_then_dropped(components) -> None:
+    """Release 0.4.0 gave each component its own resource for a shared exchange."""
+    state = Recording(deployed_shop().by_urn | deploy(lambda: declare("mail", EVENTS)).by_urn)
+    for retained in ([False, True], [False]):
+        update = Update(state)
+        state = update.run(lambda: [declare(name, EVENTS) for name in components])
+        assert sorted(exchange.retained for exchange in state.of_kind("Exchange")) == retained
+        assert "events" not in list_deleted(update)
+
+
+def test_operator_upgrade_does_not_change_a_transient_queue() -> None:
+    queue = replace(JOBS, type="classic", durable=False)
+    stack = preview_change(lambda: declare("shop", queue), lambda: declare("shop", queue, operator="1.20.1"))
+    assert "durable" not in stack.of_kind("Queue")[0].spec
+
+
+def test_object_is_identified_by_its_broker_and_vhost() -> None:
+    spec = {"name": "jobs", "vhost": "shop", "rabbitmqClusterReference": {"name": "mq", "namespace": "brokers"}}
+    queue = {"kind": "Queue", "metadata": {"namespace": "apps"}, "spec": spec}
+    assert identify(queue) == Identity("brokers", "mq", "shop", "Queue", "jobs")
+    assert identify(queue | {"kind": "Vhost"}).vhost == "jobs"
+    assert identify(queue | {"spec": "[secret]"}) is None
+
+
+def test_binding_is_identified_by_all_of_its_fields() -> None:
+    binding = {"source": "a", "destination": "b", "destinationType": "queue", "routingKey": "c", "arguments": {"n": 1}}
+    name = name_on_broker("Binding", binding)
+    assert name not in {name_on_broker("Binding", binding | {key: "other"}) for key in binding}
+    assert name == name_on_broker("Binding", binding | {"arguments": {"n": 1.0}})
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "needed"),
+    [
+        ("Binding", {"source": "a", "destination": "b", "destinationType": "exchange"}, ["Exchange a", "Exchange b"]),
+        ("Binding", {"source": "a", "destination": "b", "destinationType": "queue"}, ["Exchange a"]),
+        ("Exchange", {"arguments": {"alternate-exchange": "a"}}, ["Exchange a"]),
+        ("Queue", {"arguments": {"x-dead-letter-exchange": "a", "x-dead-letter-routing-key": "b"}}, ["Exchange a"]),
+        ("Policy", {"definition": {"dead-letter-exchange": "", "dead-letter-routing-key": "b"}}, ["Queue b"]),
+    ],
+)
+def test_object_needs_its_vhost_and_its_routes(kind, spec, needed) -> None:
+    metadata = {"annotations": {EXISTING_EXCHANGES: "shared"}}
+    _itself, *others = list_needed({"kind": kind, "metadata": metadata, "spec": spec | REFERENCE})
+    assert {f"{other.kind} {other.name}" for other in others} == {"Vhost /", "Exchange shared", *needed}
