@@ -5,6 +5,7 @@ import signal
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from eco2._base.errors import CliError
@@ -61,7 +62,8 @@ class RunningProcess:
     def _spawn_process(self) -> None:
         append = os.O_WRONLY | os.O_CREAT | os.O_APPEND
         self.starts += 1
-        self.pid = os.posix_spawnp(
+        spawn = partial(
+            os.posix_spawnp,
             self.process.command[0],
             self.process.command,
             {**os.environ, **self.process.environment},
@@ -70,10 +72,14 @@ class RunningProcess:
                 (os.POSIX_SPAWN_OPEN, 1, str(self._log), append, 0o644),
                 (os.POSIX_SPAWN_DUP2, 1, 2),
             ],
-            setsid=True,
             setsigmask=(),
             setsigdef=(signal.SIGINT, signal.SIGTERM, signal.SIGCHLD),
         )
+        try:
+            self.pid = spawn(setsid=True)
+        except NotImplementedError:
+            # A Python that was built for an old glibc, such as conda's, can only start a new process group.
+            self.pid = spawn(setpgroup=0)
 
     def record_exit(self, status: int) -> ExitedError:
         """Record waitpid's exit ``status``, and return the error. ``start_if_ready`` restarts the program."""
