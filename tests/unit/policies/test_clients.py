@@ -147,3 +147,13 @@ def test_only_eco2_and_celery_users_may_not_use_a_prefix(parents: str, vhost: st
     urn = f"urn:pulumi:dev::eco2::{parents}{PERMISSION.type}::worker"
     resource = make_resource(PERMISSION.type, "worker", properties, urn=urn)
     assert (not messages("forbid-wildcard-permissions", resource)) == passes
+
+
+def test_binding_to_an_exchange_needs_no_queue_of_that_name() -> None:
+    onward = changed(binding("direct", "events"), "spec.destinationType", "exchange")
+    assert not messages("require-bound-queues", *GOOD, exchange("events"), onward)
+
+
+def test_invalid_pattern_grants_nothing_and_is_reported_at_its_permission() -> None:
+    [message] = messages("require-rights-for-work", worker({CONSUMES: "work"}), permission(read="^(work"))
+    assert "Permission scan/worker: spec.permissions.read is ^(work" in message

@@ -3,7 +3,7 @@
 import pytest
 
 from policies.resources import Resource
-from tests.unit.policies.conftest import Case, changed, kubernetes
+from tests.unit.policies.conftest import Case, changed, kubernetes, messages
 from tests.unit.policies.test_brokers import BROKER_SELECTOR, CLUSTER
 from tests.unit.policies.test_network import MONITOR, PROMETHEUS, SERVER, SERVER_POLICY, SERVICE
 
@@ -77,3 +77,8 @@ CASES = [
 @pytest.mark.parametrize("case", CASES, ids=str)
 def test_monitor_rules_block_only_violations(case: Case) -> None:
     case.check()
+
+
+def test_one_prometheus_with_access_is_enough() -> None:
+    other = changed(PROMETHEUS, "metadata.namespace", "other")
+    assert not messages(MEASURABLE, SERVER, SERVICE, MONITOR, SERVER_POLICY, PROMETHEUS, other)

@@ -5,9 +5,10 @@ from typing import Any
 import pytest
 
 from policies.celery_apps import TASKS
-from policies.resources import UNKNOWN, Resource
+from policies.resources import UNKNOWN, Resource, Stack
 from policies.rules.queues import ARCHIVE, DEAD, DELAY, MILLISECONDS_A_DAY
-from tests.unit.policies.conftest import Case, changed, kubernetes, messages
+from tests.unit.policies.conftest import Case, changed, kubernetes, messages, reports, rule
+from tests.unit.policies.topologies import plain, within
 
 WORK = "work"
 DEAD_WORK = f"{DEAD}work"
@@ -225,3 +226,40 @@ def test_unknown_dead_letter_route_passes() -> None:
     unknown = with_policy(f"{DEFINITION}.dead-letter-exchange", UNKNOWN)
     for name in ("require-dead-letter-queues", "require-work-queue-limits"):
         assert not messages(name, *unknown)
+
+
+@pytest.mark.parametrize(("broker", "count"), [({}, 0), ({"replicas": 1}, 0), ({"replicas": 3}, 1)])
+def test_classic_queue_gets_a_notice_only_if_it_could_be_replicated(broker: dict[str, int], count: int) -> None:
+    classic = plain("Queue", WORK, name=WORK, type="classic", durable=True)
+    found = reports(rule("require-quorum-queues"), Stack((plain("RabbitmqCluster", "mq", **broker), classic)), {})
+    assert [report.is_notice for report in found] == [True] * count
+
+
+@pytest.mark.parametrize(("parent", "is_notice"), [("eco2:rabbitmq:Vhost", True), ("shop:index:Orders", False)])
+def test_transient_queue_is_blocked_unless_a_vhost_asks_for_it(parent: str, is_notice: bool) -> None:
+    transient = within(parent, plain("Queue", WORK, name=WORK, type="classic", durable=False))
+    [report] = reports(rule("require-quorum-queues"), Stack((plain("RabbitmqCluster", "mq"), transient)), {})
+    assert report.is_notice == is_notice
+
+
+@pytest.mark.parametrize(
+    ("name", "resources"),
+    [
+        ("require-work-queue-limits", with_policy(f"{DEFINITION}.message-ttl", ...)),
+        ("require-archives", (queue(DEAD_WORK), policy(DEAD_WORK, **ARCHIVE_POLICY.get(DEFINITION)))),
+        ("require-alternate-exchanges", (EXCHANGE, ALTERNATE, queue(DEAD_WORK), binding("unrouted", DEAD_WORK))),
+    ],
+)
+def test_celery_app_needs_no_ttl_archive_or_detour(name: str, resources: tuple[Resource, ...]) -> None:
+    celery = (exchange(TASKS, "topic"), policy(TASKS, "exchanges", alternate_exchange="unrouted"))
+    assert messages(name, FANOUT, *resources)
+    assert not messages(name, FANOUT, *resources, *celery)
+
+
+def test_delay_queue_and_queue_without_ttl_have_valid_dead_letter_routes() -> None:
+    without_ttl = with_policy(f"{DEFINITION}.message-ttl", ...)
+    assert not messages("require-dead-letter-queues", queue(LATER), DELAY_POLICY, *without_ttl)
+
+
+def test_topic_binding_may_have_any_key() -> None:
+    assert not messages("require-own-routing-keys", exchange("events", "topic"), QUEUE, binding("events", WORK, "#"))

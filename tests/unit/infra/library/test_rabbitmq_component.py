@@ -69,6 +69,8 @@ def test_broker_needs_only_a_name() -> None:
     spec = stack.one("RabbitmqCluster", "mq", "mq").spec
     assert (spec["replicas"], spec["persistence"], spec["affinity"]) == (1, {"storage": "10Gi"}, {})
     assert spec["rabbitmq"]["additionalPlugins"] == ["rabbitmq_prometheus", "rabbitmq_management"]
+    assert "tls" not in spec
+    assert "service" not in spec["override"]
     assert not stack.of_kind("ServiceMonitor"), "a ServiceMonitor requires prometheus-operator"
 
 
@@ -208,7 +210,7 @@ def test_unpinned_operators_are_rejected() -> None:
         ({"name": "m" * 46}, "at most 45"),
         ({"namespace": "a.b"}, "namespace must be"),
         ({"replicas": 2}, "replicas must be odd (got 2)"),
-        ({"replicas": -1}, "replicas must be odd (got -1)"),
+        ({"replicas": -1}, "neither half has a majority. Use 1."),
         ({"delay_start_seconds": -1}, "delay_start_seconds must be 0 or more"),
         ({"resources": Resources(**SMALL | {"memory_request": "2Gi"})}, "resources.memory_request (2Gi) is above"),
         ({"resources": Resources(**SMALL | {"memory_limit": "6Gi"})}, "must be twice resources.memory_limit (6Gi)"),

@@ -7,10 +7,13 @@ import pulumi
 import pytest
 
 from infra import Cluster, RabbitMQ, Resources
+from infra.config.settings import load
 from infra.library.checks import SettingsError
 from infra.library.cluster import Images
 from infra.library.kubernetes.manifests import digest
+from infra.library.rabbitmq.cluster import amqp_port
 from infra.library.rabbitmq.trust import BrokerTrust, BrokerTrustArgs
+from infra.services.broker import declare_broker as declare_stack_broker
 from tests.certificates import Authority
 from tests.unit.conftest import CLUSTER_OPERATOR, PINNED, Recording, record, stack_config
 from tests.unit.infra.library.test_rabbitmq_component import allowed_ingress, app
@@ -114,6 +117,18 @@ def test_tls_closes_plain_amqp_but_keeps_plain_metrics(custom: Recording) -> Non
     assert "listeners.tcp = none" in spec["rabbitmq"]["additionalConfig"].splitlines()
     [port] = spec["override"]["service"]["spec"]["ports"]
     assert port == {"name": "prometheus", "protocol": "TCP", "port": 15692, "targetPort": 15692}
+
+
+def test_stack_with_tls_opens_the_tls_port(certificate: str) -> None:
+    config = stack_config("dev", rabbitmqTlsSecret="tls", rabbitmqTlsCa=certificate)
+
+    def program() -> None:
+        loaded = load()
+        pulumi.export("ports", [amqp_port(loaded.rabbitmq), declare_stack_broker(loaded).port])
+
+    stack = record(program, config | {"eco2:rabbitmqOperators": "existing"})
+    assert stack.outputs["ports"] == [5671, 5671]
+    assert not stack.of_kind("Deployment"), "the operators exist already"
 
 
 def test_readiness_probe_uses_the_open_amqp_port(custom: Recording, dev: Recording) -> None:

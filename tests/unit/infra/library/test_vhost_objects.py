@@ -102,3 +102,16 @@ def test_refusal_quotes_the_broker(message, has_command) -> None:
     )
     assert message in reason
     assert ("set_permissions -p 'a b'" in reason) == has_command
+
+
+@pytest.mark.parametrize(
+    ("uids", "providers", "are_same"), [("aa", {"x", "y"}, True), ("ab", {"x"}, False), ([None] * 2, {"x", "y"}, False)]
+)
+def test_objects_of_one_name_may_be_on_different_clusters(warnings, uids, providers, are_same) -> None:
+    events = Identity("mq", "mq", "shop", "Exchange", "events")
+    manifest = {"apiVersion": "rabbitmq.com/v1beta1", "kind": "Exchange"}
+    first, second = (DeployedObject("", events, manifest | {"metadata": {"name": "e", "uid": uid}}) for uid in uids)
+    state = DeployedTopology(providers=providers)
+    assert state.are_same_object(first, second) == are_same
+    assert not asyncio.run(state.is_on_cluster(first, None))
+    assert "the cluster is not known yet" in str(warnings)

@@ -99,10 +99,12 @@ def test_uncertain_deletion_only_warns(options, count, warnings) -> None:
     assert ["may delete the exchange 'events'" in warning for warning in warnings] == [True] * count
 
 
-def test_deletion_is_uncertain_without_checkpoints(monkeypatch, warnings) -> None:
+def test_without_checkpoints_only_the_deletion_of_a_vhosts_object_is_certain(monkeypatch, warnings) -> None:
     monkeypatch.setenv("PULUMI_SKIP_CHECKPOINTS", "true")
     Update(deploy(declare_by_hand)).run(lambda: declare("shop", EXISTING))
     assert "may delete the exchange 'events'" in str(warnings)
+    with pytest.raises(SettingsError, match="would delete"):
+        Update(deployed_shop()).run(lambda: declare("shop", EXISTING))
 
 
 def test_hand_written_exchange_that_stays_gets_no_warning(warnings) -> None:
@@ -117,7 +119,7 @@ def test_deleting_a_dead_letter_exchange_warns(warnings) -> None:
 
 
 @pytest.mark.parametrize("components", [("shop", "mail"), ("shop",)])
-def test_duplicate_resource_is_retained_and_then_dropped(components) -> None:
+def test_duplicate_resource_is_retained_and_then_dropped(components, warnings) -> None:
     """Release 0.4.0 gave each component its own resource for a shared exchange."""
     state = Recording(deployed_shop().by_urn | deploy(lambda: declare("mail", EVENTS)).by_urn)
     for retained in ([False, True], [False]):
@@ -125,6 +127,7 @@ def test_duplicate_resource_is_retained_and_then_dropped(components) -> None:
         state = update.run(lambda: [declare(name, EVENTS) for name in components])
         assert sorted(exchange.retained for exchange in state.of_kind("Exchange")) == retained
         assert "events" not in list_deleted(update)
+    assert warnings == []
 
 
 def test_operator_upgrade_does_not_change_a_transient_queue() -> None:
