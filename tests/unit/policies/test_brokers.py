@@ -10,6 +10,7 @@ from policies.rules.brokers import REQUIRED
 from policies.rules.data import EBS
 from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource, messages
 from tests.unit.policies.test_user_resources import declared
+from tests.unit.policies.topologies import plain
 
 BROKER_SELECTOR = {"matchLabels": {"app.kubernetes.io/name": "broker"}}
 CLUSTER = kubernetes(
@@ -171,3 +172,17 @@ def test_stack_without_domains_may_run_brokers_anywhere() -> None:
 
 def test_storage_class_can_be_trusted_as_encrypted() -> None:
     assert not messages("require-encrypted-volumes", CLUSTER, trusted=["gp3"])
+
+
+@pytest.mark.parametrize(
+    ("spec", "message"),
+    [
+        ({"vhost": "other"}, "its vhost is not declared"),
+        ({"rabbitmqClusterReference": {"name": "mq", "namespace": "other"}}, "differs from the name or the namespace"),
+        ({"permissions": {"read": "^(work"}}, "spec.permissions.read is not a regular expression"),
+    ],
+)
+def test_permission_that_the_operator_cannot_apply_is_reported(spec: dict[str, Any], message: str) -> None:
+    broker = (plain("RabbitmqCluster", "mq"), plain("Vhost", "shop", name="shop"))
+    [found] = messages("require-valid-topology", *broker, plain("Permission", "worker", **spec))
+    assert message in found

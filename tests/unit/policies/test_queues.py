@@ -263,3 +263,8 @@ def test_delay_queue_and_queue_without_ttl_have_valid_dead_letter_routes() -> No
 
 def test_topic_binding_may_have_any_key() -> None:
     assert not messages("require-own-routing-keys", exchange("events", "topic"), QUEUE, binding("events", WORK, "#"))
+
+
+def test_auto_deleted_queue_may_be_transient_outside_the_style() -> None:
+    temporary = plain("Queue", WORK, name=WORK, type="classic", durable=False, autoDelete=True)
+    assert not messages("require-quorum-queues", plain("RabbitmqCluster", "mq"), temporary)

@@ -131,6 +131,14 @@ def test_stack_with_tls_opens_the_tls_port(certificate: str) -> None:
     assert not stack.of_kind("Deployment"), "the operators exist already"
 
 
+def test_stack_with_an_existing_broker_only_admits_its_clients(certificate: str) -> None:
+    existing = {"rabbitmqExisting": "mq", "rabbitmqExistingNamespace": "infra", "rabbitmqExistingNetworkPolicies": True}
+    config = stack_config("dev", rabbitmqTlsCa=certificate, **existing)
+    stack = record(lambda: app("shop", declare_stack_broker(load())), config)
+    assert not stack.of_kind("RabbitmqCluster")
+    assert allowed_ingress(stack, "infra") == {("shop", 5671)}
+
+
 def test_readiness_probe_uses_the_open_amqp_port(custom: Recording, dev: Recording) -> None:
     probes = [get_pod_override(stack)["containers"][0]["readinessProbe"] for stack in (custom, dev)]
     assert [probe["tcpSocket"]["port"] for probe in probes] == ["amqps", "amqp"]

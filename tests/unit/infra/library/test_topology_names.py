@@ -130,7 +130,7 @@ def test_password_change_replaces_user_and_permission() -> None:
         assert len({resource.metadata["annotations"]["eco2.dev/credentials"] for resource in (before, after)}) == 2
 
 
-@pytest.mark.parametrize("name", ["Worker", "a_b", "a.", "", "u" * 237])
+@pytest.mark.parametrize("name", ["Worker", "a_b", "a.", "a-", "", "u" * 237])
 def test_invalid_user_name_is_rejected(name: str) -> None:
     with pytest.raises(SettingsError, match="needs a name that Kubernetes accepts"):
         user(name)

@@ -18,7 +18,7 @@ SIZE = 256 * 2**20
 QUEUES = [
     Queue(name="jobs", retry_after="2m", delivery_limit=0, policy={"max-length": 50, "queue-mode": "lazy"}),
     Queue(name="old", type="classic", arguments={"x-consumer-timeout": 3_600_000}),
-    Queue(name="log", type="stream", policy={"max-age": "7D"}),
+    Queue(name="log", type="stream", policy={"max-age": "7D", "max-length-bytes": SIZE}),
     Queue(name="last", policy={"overflow": "drop-head", "dead-letter-exchange": "", "dead-letter-routing-key": "raw"}),
     Queue(name="raw", defaults=False, bindings={"unrouted": []}),
 ]
@@ -71,7 +71,7 @@ def test_dead_letter_queue_keeps_messages_for_30_days_however_often_they_are_rea
 def test_policy_has_only_the_keys_that_its_queue_supports(stack: Recording) -> None:
     classic = {"max-length-bytes": SIZE, "overflow": "reject-publish", "dead-letter-exchange": "dlq.old"}
     assert get_limits(stack, "old") == classic
-    assert get_limits(stack, "log") == {"max-age": "7D"}
+    assert get_limits(stack, "log") == {"max-age": "7D", "max-length-bytes": SIZE}
     assert "queue-mode" not in get_limits(stack, "jobs")
     assert "dead-letter-strategy" not in get_limits(stack, "last")
 
@@ -85,8 +85,9 @@ def test_generated_exchanges_ignore_the_routing_key(stack: Recording) -> None:
     assert {specs(stack, "Exchange")[f"{prefix}.jobs"]["type"] for prefix in ("to", "retry", "dlq")} == {"fanout"}
 
 
-def test_queue_without_defaults_still_gets_its_retries_back() -> None:
-    expanded = expand_queues(Definitions(vhost="shop", queues=[Queue(name="a", defaults=False, retry_after="1s")]))
+@pytest.mark.parametrize("options", [{}, {"defaults": False, "retry_after": "1s"}])
+def test_queue_gets_an_exchange_for_its_replays_or_retries(options) -> None:
+    expanded = expand_queues(Definitions(vhost="shop", queues=[Queue(name="a", **options)]))
     assert Binding(exchange="to.a", queue="a") in expanded.bindings
 
 
