@@ -134,3 +134,16 @@ def test_password_change_replaces_user_and_permission() -> None:
 def test_invalid_user_name_is_rejected(name: str) -> None:
     with pytest.raises(SettingsError, match="needs a name that Kubernetes accepts"):
         user(name)
+
+
+@pytest.mark.parametrize("qualified_names", [True, False])
+def test_similar_bindings_get_separate_objects_that_wait_for_the_vhost(qualified_names: bool) -> None:
+    bindings = [
+        *(Binding(exchange="amq.topic", to_exchange=name) for name in ("amq.direct", "amq.fanout")),
+        *(Binding(exchange="amq.headers", queue="a", arguments={"size": size}) for size in (1, 2)),
+    ]
+    definitions = Definitions(vhost="shop", queues=[Queue(name="a")], bindings=bindings)
+    stack = record(lambda: topology(definitions, qualified_names=qualified_names))
+    assert len({binding.metadata["name"] for binding in stack.of_kind("Binding")}) == len(bindings)
+    [vhost] = stack.of_kind("Vhost")
+    assert all(vhost in stack.dependencies_of(binding) for binding in stack.of_kind("Binding"))
