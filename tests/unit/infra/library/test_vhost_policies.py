@@ -129,6 +129,14 @@ def test_vhost_monitor_scrapes_its_own_queues_once(stack: Recording) -> None:
     assert [name for name in specs(stack, "Queue") if not re.fullmatch(kept["regex"], name)] == ["raw"]
 
 
+def test_vhost_with_only_adopted_queues_is_not_monitored() -> None:
+    def program() -> None:
+        broker = RabbitMQ.existing("mq", namespace="mq", cluster=Cluster(prometheus_namespace="metrics"))
+        shop(Queue(name="raw", defaults=False), broker=broker, alert_backlog=0)
+
+    assert not record(program).of_kind("ServiceMonitor")
+
+
 def test_backlog_alert_uses_the_given_threshold(stack: Recording) -> None:
     assert "> 77" in str(stack.of_kind("PrometheusRule")[0].spec)
 
