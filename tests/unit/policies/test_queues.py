@@ -4,9 +4,11 @@ from typing import Any
 
 import pytest
 
-from policies.resources import UNKNOWN, Resource
+from policies.celery_apps import TASKS
+from policies.resources import UNKNOWN, Resource, Stack
 from policies.rules.queues import ARCHIVE, DEAD, DELAY, MILLISECONDS_A_DAY
-from tests.unit.policies.conftest import Case, changed, kubernetes, messages
+from tests.unit.policies.conftest import Case, changed, kubernetes, messages, reports, rule
+from tests.unit.policies.topologies import plain, within
 
 WORK = "work"
 DEAD_WORK = f"{DEAD}work"
@@ -58,6 +60,7 @@ ALTERNATE = policy("direct", "exchanges", alternate_exchange="unrouted")
 FANOUT = exchange("unrouted", "fanout")
 UNROUTED = (FANOUT, binding("unrouted", WORK), QUEUE)
 DEFINITION = "spec.definition"
+UNBOUNDED_DELAY = changed(DELAY_POLICY, f"{DEFINITION}.max-length-bytes", ...)
 
 
 def with_policy(path: str, value: Any) -> tuple[Resource, ...]:
@@ -90,6 +93,20 @@ CASES = [
         with_policy(f"{DEFINITION}.delivery-limit", -1),
         "delivery-limit is -1, wanted a limit",
     ),
+    Case("require-work-queue-limits", VALID_STACK, with_policy(f"{DEFINITION}.message-ttl", 0), "message-ttl is 0"),
+    Case(
+        "require-safe-dead-lettering",
+        (ARCHIVE_POLICY, changed(UNBOUNDED_DELAY, f"{DEFINITION}.max-length", 5)),
+        (UNBOUNDED_DELAY,),
+        "a length at which publishers are refused",
+    ),
+    Case(
+        "require-archives",
+        VALID_STACK,
+        (queue(ARCHIVED), changed(ARCHIVE_POLICY, f"{DEFINITION}.delivery-limit", 20)),
+        "delivery-limit is 20",
+    ),
+    Case("require-alternate-exchanges", (exchange("events", "topic"),), (exchange(TASKS, "topic"),), f"of {TASKS}"),
     Case("require-work-queue-limits", VALID_STACK, (QUEUE,), "spec.definition.message-ttl is not set"),
     Case(
         "require-dead-letter-queues",
@@ -209,3 +226,45 @@ def test_unknown_dead_letter_route_passes() -> None:
     unknown = with_policy(f"{DEFINITION}.dead-letter-exchange", UNKNOWN)
     for name in ("require-dead-letter-queues", "require-work-queue-limits"):
         assert not messages(name, *unknown)
+
+
+@pytest.mark.parametrize(("broker", "count"), [({}, 0), ({"replicas": 1}, 0), ({"replicas": 3}, 1)])
+def test_classic_queue_gets_a_notice_only_if_it_could_be_replicated(broker: dict[str, int], count: int) -> None:
+    classic = plain("Queue", WORK, name=WORK, type="classic", durable=True)
+    found = reports(rule("require-quorum-queues"), Stack((plain("RabbitmqCluster", "mq", **broker), classic)), {})
+    assert [report.is_notice for report in found] == [True] * count
+
+
+@pytest.mark.parametrize(("parent", "is_notice"), [("eco2:rabbitmq:Vhost", True), ("shop:index:Orders", False)])
+def test_transient_queue_is_blocked_unless_a_vhost_asks_for_it(parent: str, is_notice: bool) -> None:
+    transient = within(parent, plain("Queue", WORK, name=WORK, type="classic", durable=False))
+    [report] = reports(rule("require-quorum-queues"), Stack((plain("RabbitmqCluster", "mq"), transient)), {})
+    assert report.is_notice == is_notice
+
+
+@pytest.mark.parametrize(
+    ("name", "resources"),
+    [
+        ("require-work-queue-limits", with_policy(f"{DEFINITION}.message-ttl", ...)),
+        ("require-archives", (queue(DEAD_WORK), policy(DEAD_WORK, **ARCHIVE_POLICY.get(DEFINITION)))),
+        ("require-alternate-exchanges", (EXCHANGE, ALTERNATE, queue(DEAD_WORK), binding("unrouted", DEAD_WORK))),
+    ],
+)
+def test_celery_app_needs_no_ttl_archive_or_detour(name: str, resources: tuple[Resource, ...]) -> None:
+    celery = (exchange(TASKS, "topic"), policy(TASKS, "exchanges", alternate_exchange="unrouted"))
+    assert messages(name, FANOUT, *resources)
+    assert not messages(name, FANOUT, *resources, *celery)
+
+
+def test_delay_queue_and_queue_without_ttl_have_valid_dead_letter_routes() -> None:
+    without_ttl = with_policy(f"{DEFINITION}.message-ttl", ...)
+    assert not messages("require-dead-letter-queues", queue(LATER), DELAY_POLICY, *without_ttl)
+
+
+def test_topic_binding_may_have_any_key() -> None:
+    assert not messages("require-own-routing-keys", exchange("events", "topic"), QUEUE, binding("events", WORK, "#"))
+
+
+def test_auto_deleted_queue_may_be_transient_outside_the_style() -> None:
+    temporary = plain("Queue", WORK, name=WORK, type="classic", durable=False, autoDelete=True)
+    assert not messages("require-quorum-queues", plain("RabbitmqCluster", "mq"), temporary)
