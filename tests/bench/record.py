@@ -6,6 +6,7 @@ A figure is measured in rounds, and every contender runs once per round. The rep
 import json
 import os
 import platform
+import shutil
 import statistics
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
@@ -149,15 +150,19 @@ class Figure:
 
 def describe_environment() -> dict[str, Any]:
     """Describes the environment of the measurement."""
-    commit = _git("describe", "--always", "--abbrev=10").stdout.strip()
-    # Ignore docs/: writing the benchmark page does not change the code.
-    if _git("diff", "--quiet", "HEAD", "--", ".", ":(exclude)docs").returncode:
-        commit += "-dirty"
     return {
         "cores": os.cpu_count(),
-        "commit": commit,
+        "commit": _describe_commit(),
         "versions": {"python": platform.python_version(), **{name: version(name) for name in PACKAGES}},
     }
+
+
+def _describe_commit() -> str:
+    if not shutil.which("git") or not (commit := _git("describe", "--always", "--abbrev=10").stdout.strip()):
+        return "unknown"
+    # Ignore docs/: writing the benchmark page does not change the code.
+    is_dirty = _git("diff", "--quiet", "HEAD", "--", ".", ":(exclude)docs").returncode
+    return f"{commit}-dirty" if is_dirty else commit
 
 
 def _git(*words: str) -> subprocess.CompletedProcess[str]:

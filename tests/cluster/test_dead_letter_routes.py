@@ -15,7 +15,7 @@ from tests.common.clients import ModelControl, Scans
 
 pytestmark = pytest.mark.prod
 
-[POLICY] = (policy for policy in topology.POLICIES if policy.name == "retry.1s")
+[POLICY] = (policy for policy in topology.POLICIES if policy.name == topology.SCAN_LADDER[0].name)
 HEALING_SECONDS = 60
 
 PROVOKE_RACE = """

@@ -316,6 +316,13 @@ def test_wheel_contains_every_command_import(package: Package, python: Path) -> 
     assert not re.findall("cyclonedx|psycopg|pulumi-policy|redis", installed)
 
 
+def test_help_leads_to_the_installed_manual(package: Package) -> None:
+    manual = Path(package.run_shell("eco2 --help").stdout.splitlines()[-1].strip()).parent
+    assert manual.is_relative_to(package.environment.resolve())
+    for page in (ROOT / "CHANGELOG.md", *ROOT.glob("docs/**/*.md")):
+        assert (manual.parent / page.relative_to(ROOT)).read_bytes() == page.read_bytes()
+
+
 def test_dir_lists_the_components(package: Package, python: Path) -> None:
     names = package.run_shell(f"{python} -c 'import eco2; print(*dir(eco2))'").stdout.split()
     assert {"CeleryApp", "RabbitMQ", "cluster_from_config"} <= set(names)

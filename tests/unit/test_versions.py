@@ -14,6 +14,7 @@ from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_P
 from lab.builder.tools import required_version
 from lab.deploy.stack_file import _ALERTMANAGER_VERSION, _PLAIN_VALUES
 from tests.common.clients import ROOT
+from tests.common.releases import RELEASES
 
 CONFIG = yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]
 PLUGIN_RELEASES = {"v4.0.0-20260115033456-f47bc2d6f199": "4.25.0"}
@@ -117,6 +118,11 @@ def test_lab_declares_the_monitoring_versions_that_it_builds() -> None:
     major, minor, patch = _PLAIN_VALUES["prometheusVersion"].split(".")
     assert go_module_version("github.com/prometheus/prometheus") == f"0.{major}{minor:0>2}.{patch}"
     assert go_module_version("github.com/prometheus/alertmanager") == _ALERTMANAGER_VERSION
+
+
+def test_changelog_has_the_commit_of_every_release() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text()
+    assert not [release for release in RELEASES if f"`{release}`" not in changelog]
 
 
 def test_package_api_and_changelog_have_the_same_version() -> None:

@@ -7,6 +7,9 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._base.processes import run
 from eco2._cli.preview.commits import Commit
+from tests.common.platforms import needs_git
+
+pytestmark = needs_git
 
 
 @pytest.fixture

@@ -4,8 +4,10 @@ from pathlib import Path
 import pytest
 
 from eco2._cli.render.argocd import build_argocd_application
+from tests.common.platforms import needs_git
 
 
+@needs_git
 @pytest.mark.parametrize(
     ("origin", "expected"),
     [
