@@ -1,84 +1,30 @@
 """Decides what a photo shows, from a model's category, its name for the thing, and its situation tags.
 
-The model recognises the thing, but the catalogue knows better where it belongs.
+A name overrules the category only for a danger or a known mistake. It never moves a thing to a less safe bin. If a tag
+reports a danger, the new bin must be safer, or the named item must have that danger.
 """
 
-import tomllib
 from collections.abc import Iterable, Sequence
-from pathlib import Path
-from re import Pattern
 from typing import NamedTuple
 
-from pydantic import BaseModel, field_validator
-
-from app.rules import NO_WASTE_TAG, RECYCLABLE, RULE_NAMES
-from app.rules._search.compounds import BATTERIES, HAZARDOUS, MATERIALS, split_known
+from app.rules import NO_WASTE_TAG, UNSURE_TAG
+from app.rules._conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES
+from app.rules._search import extract_name
+from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHODS, HAZARDOUS, MATERIALS, split_known
+from app.rules._search.names import find_exact_matches
 from app.rules._search.phrases import Reading, read_name
 from app.rules._search.text import normalize_text, split_units
 from app.rules._search.vocabulary import VOCABULARY
-from app.rules.catalogue import ITEMS, RULES, Item, Language, Text
+from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Language, Text
 
-_APPLIANCES = "재활용폐기물_전기전자제품"
-_MATERIAL_RULES = frozenset(rule for rule in RULE_NAMES if rule.startswith(RECYCLABLE)) - {
-    BATTERIES,
-    _APPLIANCES,
-    "재활용폐기물_조명제품",
-}
-"""The rules that collect one clean material. conditions.toml calls them "materials"."""
+_CLEAR_PET = "재활용폐기물_무색페트병"
+_NOT_CLEAR_PET_TAGS = frozenset({"색깔_있음", "기름때_있음"})
+_DOUBT_TAGS = frozenset({UNSURE_TAG, "용도_불분명"})
+_BROKEN_LAMP_TAG = "조명_깨짐"
 
 _CHECK_DANGER = Text(
     "‘{}’일 수 있어요. 그렇다면 여기에 버리면 안 되니 먼저 확인해 주세요.",
     "It may be or contain {}, which must not go in this bin. Check that first.",
-)
-
-
-class _Exception(BaseModel, extra="forbid"):
-    """A reason why an item can belong under another rule than its own. Each field that is set must match."""
-
-    rule: str
-    """The rule that the model has chosen."""
-    instead_of: frozenset[str] = frozenset()
-    """The rules of the items to which it applies."""
-    tags: frozenset[str] = frozenset()
-    """The thing must have one of these tags."""
-    cases: frozenset[str] = frozenset()
-    """The item must have one of these cases, which say that it is also made of another material."""
-    names_material: bool = False
-    """Whether the name must state the rule's material, as in "plastic chair"."""
-    is_safe: bool = False
-    """Whether it also applies to dangerous items."""
-
-    @field_validator("instead_of")
-    @classmethod
-    def _expand_materials(cls, rules: frozenset[str]) -> frozenset[str]:
-        return rules - {"materials"} | _MATERIAL_RULES if "materials" in rules else rules
-
-    def applies_to(self, item: Item, tags: frozenset[str], name: str) -> bool:
-        stated = _list_rules_of_materials(name)
-        return (
-            (self.is_safe or not item.all_warnings)
-            and (not self.instead_of or item.rule in self.instead_of)
-            and (not self.tags or bool(self.tags & tags))
-            and (not self.cases or (bool(self.cases & set(item.all_cases)) and (not stated or self.rule in stated)))
-            and (not self.names_material or self.rule in stated)
-        )
-
-
-class _Insufficiency(BaseModel, extra="forbid"):
-    """What a thing with one of these tags needs before it can be recycled as a material."""
-
-    tags: frozenset[str]
-    text: Text
-
-
-class _Conditions(BaseModel, extra="forbid"):
-    words: dict[str, Pattern[str]]
-    exceptions: list[_Exception]
-    insufficiencies: list[_Insufficiency]
-
-
-CONDITIONS = _Conditions.model_validate(
-    tomllib.loads(Path(__file__).with_name("conditions.toml").read_text(encoding="utf-8"))
 )
 
 
@@ -88,52 +34,123 @@ class Identification(NamedTuple):
     dangers: tuple[Item, ...]
     """The other dangerous items that the thing may be or contain."""
     excluded: tuple[Item, ...]
-    """The dangers that must not be disposed of under the rule."""
+    """The items that the thing may be or contain, and that must not be disposed of under the rule."""
+    damaged: tuple[Item, ...]
+    """The dangers that result from damage. Their precautions apply under any rule."""
     tags: frozenset[str]
     """The model's tags, and those that the name implies."""
 
 
 def decide_rule(rule: str | None, name: str | None, tags: Sequence[str]) -> str | None:
-    """Returns the rule of the item that the name identifies, unless something explains the model's choice."""
+    """Returns the model's rule, or that of the named item if the name may overrule the model."""
     if NO_WASTE_TAG in tags and rule is None:
         return None
     name = name or ""
-    reading = read_name(name)
+    all_tags = _collect_tags(name, tags)
+    reading = _read_in_context(name, rule, all_tags)
     replacements = _find_replacements(name, tags)
     items = _list_candidates(reading, rule, replacements)
     rules = {item.rule for item in items}
     if len(rules) != 1 or rule in rules:
         return rule
     item = items[0]
-    # A rule lists the items that are often mistaken for its own, so an unknown modifier casts no doubt on these.
-    is_known_mistake = rule is not None and item.id in RULES[rule].not_these and not reading.is_generic
-    is_damaged = rule is not None and RULES[rule].default_method in replacements and item in replacements.values()
-    if not (reading.is_certain or is_known_mistake or is_damaged):
-        return rule
-    all_tags = _collect_tags(name, tags)
-    exceptions = (exception for exception in CONDITIONS.exceptions if exception.rule == rule)
-    return rule if any(exception.applies_to(item, all_tags, name) for exception in exceptions) else item.rule
+    if any(METHODS[method].rule == rule and damaged is item for method, damaged in replacements.items()):
+        # The rule itself refuses its items once they are broken.
+        return item.rule if _covers_reported_dangers(item, all_tags - {_BROKEN_LAMP_TAG}) else rule
+    is_danger = bool(item.all_warnings) or (item.rule in SPECIAL_RULES and rule not in SPECIAL_RULES)
+    has_reason = reading.is_certain and (is_danger or rule is None)
+    has_reason = has_reason or _is_known_mistake(item, rule, reading, name, all_tags)
+    return item.rule if has_reason and _is_safe_move(item, rule, all_tags) else rule
 
 
 def identify(rule: str | None, name: str | None, tags: Sequence[str]) -> Identification:
     """Returns what the thing is under a rule that has been decided."""
     name = name or ""
-    reading = read_name(name)
-    items = _list_candidates(reading, rule, _find_replacements(name, tags))
-    item = next((item for item in items if item.rule == rule), None)
-    suspects = (*(() if item else items), *reading.dangers)
-    dangers = tuple({other.id: other for other in suspects if other.all_warnings and other is not item}.values())
-    excluded = tuple(danger for danger in dangers if _is_excluded(danger, rule))
-    return Identification(item, dangers, excluded, _collect_tags(name, tags))
+    all_tags = _collect_tags(name, tags)
+    reading = _read_in_context(name, rule, all_tags)
+    replacements = _find_replacements(name, tags)
+    items = _list_candidates(reading, rule, replacements)
+    is_sure = reading.is_exact and not all_tags & _DOUBT_TAGS
+    item = next((item for item in items if item.rule == rule and (is_sure or not _adds_risky_steps(item))), None)
+    others = [] if item else items
+    suspects = {other.id: other for other in (*others, *reading.dangers) if other is not item}
+    dangers = tuple(other for other in suspects.values() if other.all_warnings)
+    mistakes = [other for other in others if rule in SPECIAL_RULES and other.id in RULES[rule].not_these]
+    excluded = tuple(other for other in dict.fromkeys((*dangers, *mistakes)) if _is_excluded(other, rule))
+    damaged = tuple(danger for danger in dangers if danger in replacements.values())
+    return Identification(item, dangers, excluded, damaged, all_tags)
 
 
 def list_insufficiencies(rule: str, name: str | None, tags: Sequence[str], language: Language) -> list[str]:
     """Returns what the name and the tags show to be unfinished, whether or not the model mentions it."""
     thing = identify(rule, name, tags)
     found = [_CHECK_DANGER.to(language).format(danger.name.to(language)) for danger in thing.excluded[:1]]
-    if rule in _MATERIAL_RULES:
-        found += [entry.text.to(language) for entry in CONDITIONS.insufficiencies if entry.tags & thing.tags]
-    return found
+    entries = (entry for entry in CONDITIONS.insufficiencies if rule in MATERIAL_RULES or rule in entry.also_under)
+    return found + [entry.text.to(language) for entry in entries if entry.tags & thing.tags]
+
+
+def list_reported_dangers(tags: frozenset[str]) -> list[str]:
+    """Returns the ids of the warnings that the tags trigger."""
+    return [warning.id for warning in WARNINGS.values() if not tags.isdisjoint(warning.tags)]
+
+
+def _is_known_mistake(item: Item, rule: str | None, reading: Reading, name: str, tags: frozenset[str]) -> bool:
+    """Returns whether the item is often put under the rule, and this thing is not a variant that belongs there."""
+    if rule is None or (item.rule == _CLEAR_PET and tags & _NOT_CLEAR_PET_TAGS):
+        return False
+    if CONDITIONS.variants.get(rule) in item.all_cases and _list_rules_of_materials(name) <= {rule}:
+        return False
+    if item.id in RULES[rule].not_these:
+        # The category supports the match, so an unknown modifier casts no doubt on it.
+        return not reading.is_generic
+    return reading.is_certain and item.rule in CONDITIONS.mistakes.get(rule, ())
+
+
+def _is_safe_move(item: Item, rule: str | None, tags: frozenset[str]) -> bool:
+    """Returns whether the item's bin is at least as safe for the thing as the rule's bin."""
+    if item.rule == HAZARDOUS:
+        return True
+    if rule not in SPECIAL_RULES:
+        return item.rule in SPECIAL_RULES or _covers_reported_dangers(item, tags)
+    is_less_safe = item.rule not in SPECIAL_RULES or (rule, item.rule) == (HAZARDOUS, APPLIANCES)
+    return not is_less_safe and _covers_reported_dangers(item, tags)
+
+
+def _covers_reported_dangers(item: Item, tags: frozenset[str]) -> bool:
+    """Returns whether the item's advice allows for every danger that the tags report."""
+    covered = {*item.all_warnings, "battery"} if item.rule in (BATTERIES, APPLIANCES) else set(item.all_warnings)
+    return covered.issuperset(list_reported_dangers(tags))
+
+
+def _adds_risky_steps(item: Item) -> bool:
+    """Returns whether the item has risky steps that an unknown thing of its rule would not get."""
+    return bool(METHODS[item.method].risky_steps) and item.method != RULES[item.rule].default_method
+
+
+def _read_in_context(name: str, rule: str | None, tags: frozenset[str]) -> Reading:
+    """Reads a name together with the category and the tags: a "razor" among the appliances is an electric one."""
+    reading = read_name(name)
+    for qualifier in CONDITIONS.qualifiers:
+        if rule != qualifier.rule and not tags & qualifier.tags:
+            continue
+        if any(item.rule == qualifier.rule for item in reading.items):
+            return reading
+        matches = (item for word in qualifier.words for item in find_exact_matches(f"{word} {extract_name(name)}"))
+        if reading.items and (item := next((item for item in matches if item.rule == qualifier.rule), None)):
+            return Reading((item,), is_certain=True, is_exact=True)
+    is_empty = "내용물_비움" in tags and "내용물_남음" not in tags and not list_reported_dangers(tags)
+    if is_empty and rule in MATERIAL_RULES:
+        return _remove_contents(reading, rule)
+    return reading
+
+
+def _remove_contents(reading: Reading, rule: str) -> Reading:
+    """Returns the reading of an empty container of the rule's material."""
+    emptied = CONDITIONS.emptied
+    containers = {item: ITEMS[other] for item, other in emptied.instead.items() if ITEMS[other].rule == rule}
+    items = tuple(containers.get(item.id, item) for item in reading.items if item.id not in emptied.harmless)
+    dangers = tuple(item for item in reading.dangers if item.id not in emptied.harmless)
+    return reading._replace(items=items, dangers=dangers)
 
 
 def _find_replacements(name: str, tags: Iterable[str]) -> dict[str, Item]:
@@ -171,6 +188,7 @@ def _list_rules_of_materials(name: str) -> set[str]:
     return {ITEMS[material.item].rule for material in stated}
 
 
-def _is_excluded(danger: Item, rule: str | None) -> bool:
-    """The steps for hazardous waste are safe for anything, and appliances are collected with their batteries."""
-    return rule not in (danger.rule, HAZARDOUS) and (danger.rule, rule) != (BATTERIES, _APPLIANCES)
+def _is_excluded(item: Item, rule: str | None) -> bool:
+    """Hazardous waste is safe for anything, and appliances are collected with their batteries and blades."""
+    is_part = rule == APPLIANCES and (item.rule == BATTERIES or item.method in BLADE_METHODS)
+    return rule not in (item.rule, HAZARDOUS) and not is_part

@@ -12,7 +12,8 @@ from functools import cache
 from pydantic import BaseModel, Field
 
 from app.rules import _search, rule_name
-from app.rules._identification import identify
+from app.rules._conditions import SPECIAL_RULES
+from app.rules._identification import Identification, identify, list_reported_dangers
 from app.rules.catalogue import (
     CASES,
     DEFAULT_LANGUAGE,
@@ -32,6 +33,10 @@ _LIKELY = 0.1
 
 _IF_IT_IS = Text("{}인 경우", "If it is {}")
 _OR = Text(" 또는 ", " or ")
+_LEAVE_INTACT = Text(
+    "모양 그대로 둡니다. 가스나 약품처럼 위험한 것이 들어 있으면 다음 단계 대신 주민센터에 문의합니다.",
+    "Leave it intact. If it holds anything dangerous, such as gas or a chemical, stop and ask your community center.",
+)
 _NOTICE = Text(
     "대한민국 기준의 안내이며 지역마다 다를 수 있습니다. 문장과 번역은 언어 모델이 작성했습니다.",
     "This advice is for South Korea, and districts differ. A language model wrote and translated it.",
@@ -165,18 +170,20 @@ def advice_for_scan(
     odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
     method = METHODS[item.method] if item else _find_likeliest_method(rule, odds)
     own_cases = item.all_cases if item else method.cases if method else ()
-    alternatives = [(danger, 1.0) for danger in thing.excluded] + ([] if item else odds)
+    alternatives = [(danger, 1.0) for danger in dict.fromkeys((*thing.excluded, *thing.damaged))]
+    alternatives += [] if item else odds
     cases = _list_alternative_cases(alternatives, method, language)
     cases += [ConditionalAdvice(when=CASES[id].when.to(language), then=CASES[id].then.to(language)) for id in own_cases]
     certain = [(candidate, 1.0) for candidate in (item, *thing.dangers) if candidate]
+    warnings = _select_warnings(method, certain + odds, thing.tags)
     return Advice(
         item=item.id if item else None,
         name=item.label(language) if item else None,
         rule=rule,
         category=RULES[rule].name.to(language) if rule else None,
-        disposal_steps=list_disposal_steps(method, language) if method else [],
+        disposal_steps=_list_safe_steps(method, thing, warnings, language) if method else [],
         cases=cases,
-        warnings=[WARNINGS[id].text.to(language) for id in _select_warnings(method, certain + odds, thing.tags)],
+        warnings=[WARNINGS[id].text.to(language) for id in warnings],
         notice=_NOTICE.to(language),
     )
 
@@ -204,6 +211,19 @@ def _describe_match(match: _search.Match, language: Language) -> ItemMatch:
     return ItemMatch(**summarize_item(item.id, language).model_dump(), exact=match.exact, warnings=warnings, case=case)
 
 
+def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[str], language: Language) -> list[str]:
+    """Returns the method's steps. If they do not allow for one of the warnings, a precaution replaces risky steps."""
+    steps = list_disposal_steps(method, language)
+    unexpected = set(warnings) - set(thing.item.all_warnings if thing.item else method.warnings)
+    if not unexpected:
+        return steps
+    safe = [step for position, step in enumerate(steps, 1) if position not in method.risky_steps]
+    # Even rinsing or an ordinary bin is unsafe if the name or a tag suggests dangerous contents.
+    is_reported = thing.dangers or list_reported_dangers(thing.tags)
+    needs_precaution = method.risky_steps or (is_reported and method.rule not in SPECIAL_RULES)
+    return [_LEAVE_INTACT.to(language), *safe] if needs_precaution and unexpected != {"sharp"} else safe
+
+
 def _find_likeliest_method(rule: str | None, odds: Sequence[tuple[Item, float]]) -> Method | None:
     if rule is None:
         return None
@@ -227,12 +247,11 @@ def _list_alternative_cases(
     ]
 
 
-def _select_warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: Iterable[str]) -> list[str]:
+def _select_warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: frozenset[str]) -> list[str]:
     """Returns the ids of the warnings that apply. Guesses with the same danger count together."""
     totals = _sum_by_key((warning, probability) for item, probability in odds for warning in item.all_warnings)
     likely = [warning for warning, total in totals.items() if total >= _LIKELY]
-    tagged = [warning.id for warning in WARNINGS.values() if set(warning.tags) & set(tags)]
-    return list(dict.fromkeys([*(method.warnings if method else ()), *likely, *tagged]))
+    return list(dict.fromkeys([*(method.warnings if method else ()), *likely, *list_reported_dangers(tags)]))
 
 
 def _sum_by_key(shares: Iterable[tuple[str, float]]) -> dict[str, float]:

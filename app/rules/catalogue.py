@@ -56,6 +56,8 @@ class Method(_Entry):
 
     rule: str
     prepare: tuple[Text, ...] = ()
+    risky_steps: tuple[int, ...] = ()
+    """The positions in ``prepare``, from 1, of the steps that could hurt if the thing is something else."""
     hand_in: tuple[Text, ...] = ()
     """The final steps, if they differ from the rule's."""
     cases: tuple[str, ...] = ()

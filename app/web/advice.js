@@ -19,10 +19,12 @@ let shown = null;
 /** Shows a scan's result or an item's advice. The results of earlier releases lack some of the fields. */
 export function showAdvice(advice) {
   shown = advice;
-  const { rule, cases = [], warnings = [], insufficiencies = [] } = advice;
+  const { rule, warnings = [], insufficiencies = [] } = advice;
+  // The answer and the cases of a question only repeat its choices.
+  const { answer = "", cases = [] } = isQuestion(advice) ? {} : advice;
   for (const id of FROM_SERVER) $(id).lang = advice.language;
   $("untranslated").hidden = advice.language === language;
-  $("answer-text").textContent = advice.answer ?? "";
+  $("answer-text").textContent = answer;
   $("advice-notice").textContent = advice.notice ?? "";
   fillSection("warnings", "warning-list", warnings);
   fillSection("how", "how-steps", advice.disposal_steps);
@@ -51,12 +53,18 @@ export async function translated(result) {
   return losesNothing ? { ...result, ...advice, guesses, answer: "", language: wanted } : { ...original, guesses };
 }
 
-function showCorrection({ rule, guesses = [], situation_tags: tags = [] }) {
-  const isQuestion = !rule && guesses.length > 0 && !tags.includes(NO_WASTE_TAG);
-  $("correction-title").textContent = isQuestion ? texts.result.maybe : texts.result.wrong;
-  $("correction").className = isQuestion ? "card" : "compact";
-  $("guesses").classList.toggle("items", isQuestion);
-  fillList("guesses", (isQuestion ? guesses : guesses.slice(0, ALTERNATIVES)).map(itemLink));
+/** Returns whether the model is unsure, and asks the user to choose among its guesses. */
+function isQuestion({ rule, guesses = [], situation_tags: tags = [] }) {
+  return !rule && guesses.length > 0 && !tags.includes(NO_WASTE_TAG);
+}
+
+function showCorrection(advice) {
+  const { guesses = [] } = advice;
+  const asks = isQuestion(advice);
+  $("correction-title").textContent = asks ? texts.result.maybe : texts.result.wrong;
+  $("correction").className = asks ? "card" : "compact";
+  $("guesses").classList.toggle("items", asks);
+  fillList("guesses", (asks ? guesses : guesses.slice(0, ALTERNATIVES)).map(itemLink));
   $("correct").href = addressOf({ search: "" });
 }
 

@@ -174,7 +174,7 @@ export const result = {
   unknownThing: "I am not sure what this is",
   noWaste: "No waste in this photo",
   seen: "This looks like",
-  chosen: "Your choice · only photos earn rewards",
+  chosen: "Your choice",
   wrong: "Is it something else?",
   maybe: "Which of these is it?",
   tag: (tag) => tags[tag] ?? tag,

@@ -178,7 +178,7 @@ export const result = {
   unknownThing: "무엇인지 잘 모르겠어요",
   noWaste: "버릴 물건이 보이지 않아요",
   seen: "이렇게 보여요",
-  chosen: "직접 고른 품목 · 보상은 사진으로만 받아요",
+  chosen: "직접 고른 품목",
   wrong: "다른 물건인가요?",
   maybe: "이 중 어느 것인가요?",
   tag: (tag) => tag.replaceAll("_", " "),

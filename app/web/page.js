@@ -56,6 +56,7 @@ function keep(photo) {
   chosen = photo;
   $("drop").hidden = Boolean(photo);
   $("preview").hidden = !photo;
+  $("start").classList.toggle("with-preview", Boolean(photo));
   $("submit").disabled = !photo;
 }
 

@@ -13,12 +13,13 @@ const UNSURE_TAG = "판단_어려움";
 export function clearScan(thumbnail) {
   clearEarlyAdvice();
   for (const id of ["recognised", "answer", "correction", "again", "reward-box"]) $(id).hidden = true;
-  for (const id of ["matched-case", "item-back"]) $(id).hidden = true;
+  for (const id of ["warnings", "matched-case", "item-back"]) $(id).hidden = true;
   for (const id of ["cancel", "waiting"]) $(id).hidden = false;
   $("scan-photo").hidden = !thumbnail;
   $("photo-missing").hidden = Boolean(thumbnail);
   if (thumbnail) $("scan-photo").src = thumbnail;
   $("scan").classList.toggle("without-photo", !thumbnail);
+  $("scan").classList.remove("named");
   $("scan").dataset.state = "running";
 }
 
@@ -53,6 +54,7 @@ function showHeading(eyebrow, thing, category, tags) {
   fillList("categories", category && category !== thing ? [capitalized(category)] : []);
   fillList("tags", tags.map(texts.result.tag));
   $("recognised").hidden = false;
+  $("scan").classList.add("named");
 }
 
 /** Shows the result of a completed scan. */

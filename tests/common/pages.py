@@ -10,6 +10,9 @@ from typing import Any
 
 from playwright.sync_api import Browser, BrowserContext, Error, Locator, Page, Request, Route, expect, sync_playwright
 
+from app.rules.advice import summarize_item
+from app.rules.catalogue import Language
+
 SUBMIT = re.compile("/classify/async$")
 STATUS = re.compile("/task/[^/]+/status$")
 EVENTS = re.compile("/task/[^/]+/events$")
@@ -189,3 +192,20 @@ class FailingRoute:
         else:
             headers = {"content-type": "application/problem+json", **self.headers}
             route.fulfill(status=self.status, headers=headers, body='{"title": "x", "detail": "An English sentence."}')
+
+
+def amend_status(page: ScanPage, part: str, **fields: object) -> None:
+    """Adds fields that the stand-in model does not report to a status' "result" or "partial_result"."""
+
+    def amended(route: Route) -> None:
+        status = route.fetch().json()
+        route.fulfill(json=status | {part: status[part] and status[part] | fields})
+
+    page.tab.route(EVENTS, lambda route: route.abort())
+    page.tab.route(STATUS, amended)
+
+
+def describe_guesses(language: Language, probabilities: dict[str, float]) -> list[dict[str, object]]:
+    return [
+        summarize_item(item, language).model_dump() | {"probability": value} for item, value in probabilities.items()
+    ]

@@ -6,13 +6,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Route, expect
+from playwright.sync_api import Browser, expect
 
-from app.rules.advice import advice_for_item, describe_rule, summarize_item
+from app.rules.advice import advice_for_item, describe_rule
 from app.rules.catalogue import RULES
 from tests.common.accessibility import assert_accessible
 from tests.common.clients import ModelControl, Scans
-from tests.common.pages import EVENTS, PHONE, STATUS, FailingRoute, ScanPage
+from tests.common.pages import PHONE, FailingRoute, ScanPage, amend_status, describe_guesses
 
 pytestmark = pytest.mark.long
 
@@ -26,17 +26,6 @@ def open_page(browser: Browser, scans: Scans, locale: str) -> Iterator[ScanPage]
         page = ScanPage(context.new_page(), str(scans.http.base_url).rstrip("/"))
         page.open()
         yield page
-
-
-def amend_result(page: ScanPage, **fields: object) -> None:
-    """Adds the fields that only the built-in model reports to the stand-in's result."""
-
-    def amended(route: Route) -> None:
-        status = route.fetch().json()
-        route.fulfill(json=status | {"result": status["result"] and status["result"] | fields})
-
-    page.tab.route(EVENTS, lambda route: route.abort())
-    page.tab.route(STATUS, amended)
 
 
 @pytest.mark.parametrize(("locale", "query"), [("ko-KR", "부탄가스"), ("en-US", "butane")])
@@ -80,19 +69,13 @@ def test_user_can_correct_wrong_answer(
         expect(page.find("#start-title")).to_be_focused()
 
 
-def guesses(language: str, probabilities: dict[str, float]) -> list[dict[str, object]]:
-    return [
-        summarize_item(item, language).model_dump() | {"probability": value} for item, value in probabilities.items()
-    ]
-
-
 @pytest.mark.parametrize("locale", ["ko-KR", "en-US"])
 def test_alternative_on_the_first_screen_corrects_the_scan(
     browser: Browser, scans: Scans, photo: Path, model: ModelControl, locale: str
 ) -> None:
     language = locale[:2]
     with open_page(browser, scans, locale) as page:
-        amend_result(page, guesses=guesses(language, {"food-can": 0.2, RIGHT_ITEM: 0.1}))
+        amend_status(page, "result", guesses=describe_guesses(language, {"food-can": 0.2, RIGHT_ITEM: 0.1}))
         page.ask(photo)
         expect(page.find("#guesses a")).to_have_count(2)
         expect(page.find("#correction")).to_be_in_viewport(ratio=1)
@@ -106,7 +89,7 @@ def test_alternative_on_the_first_screen_corrects_the_scan(
 
 
 def test_unsure_scan_asks_which_item_it_is(page: ScanPage, photo: Path, model: ModelControl) -> None:
-    amend_result(page, rule=None, guesses=guesses("ko", {"mug": 0.5, "paper-cup": 0.4}))
+    amend_status(page, "result", rule=None, guesses=describe_guesses("ko", {"mug": 0.5, "paper-cup": 0.4}))
     page.ask(photo)
     expect(page.find("#correction-title")).to_have_text("이 중 어느 것인가요?")
     expect(page.find("#guesses span").last).to_be_in_viewport()
@@ -151,7 +134,9 @@ def test_non_waste_and_unsure_results_have_different_headings(
     page: ScanPage, photo: Path, model: ModelControl, tag: str, heading: str
 ) -> None:
     unknown = {"major_category": "미분류", "middle_category": None, "minor_category": None}
-    amend_result(page, classification=unknown, situation_tags=[tag], rule=None, warnings=["가스가 샐 수 있어요."])
+    amend_status(
+        page, "result", classification=unknown, situation_tags=[tag], rule=None, warnings=["가스가 샐 수 있어요."]
+    )
     page.ask(photo)
     expect(page.find("#warning-list li")).to_be_visible()
     expect(page.find("#thing")).to_have_text(heading)

@@ -17,7 +17,9 @@ _LONGEST_NAME = 10
 _DANGEROUS_CONTENTS = frozenset({"gas", "chemical", "medicine", "needle", "mercury", "asbestos"})
 HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"
-_APPLIANCES_AND_FURNITURE = frozenset({"재활용폐기물_전기전자제품", "대형폐기물"})
+APPLIANCES = "재활용폐기물_전기전자제품"
+BLADE_METHODS = frozenset({"blade", "bladed-tool"})
+_APPLIANCES_AND_FURNITURE = frozenset({APPLIANCES, "대형폐기물"})
 _ANY_MATERIAL = _APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "공사장생활폐기물", "음식물류폐기물"}
 """The rules that apply to their items regardless of the material."""
 
@@ -101,6 +103,9 @@ def _takes_precedence(danger: Item, head: Item) -> bool:
     if head.rule == BATTERIES:
         # The word "battery" alone finds the least dangerous kind.
         return head.method == "dry-cell" and danger.rule == BATTERIES
+    if head.method in (*BLADE_METHODS, "lighter"):
+        # A tool is named after its use or its fuel, as in "paint knife". Only a needle or a battery outranks it.
+        return danger.method == "needle" or danger.rule == BATTERIES
     if head.rule == danger.rule:
         return not head.all_warnings
     return head.rule not in (*_APPLIANCES_AND_FURNITURE, HAZARDOUS)

@@ -39,6 +39,10 @@ class _Phrases(BaseModel, extra="forbid"):
     """Names of items that also fit things of other categories."""
     ambiguous: list[str]
     """Names of dangerous items that an unknown modifier or a container makes harmless, as in "rolling pin"."""
+    any_contents: list[str]
+    """Names of containers that an unknown modifier can fill with something worse, as in "chlorine gas"."""
+    families: dict[str, Pattern[str]]
+    """Maps a dangerous item to the forms of product names that suggest it. They do not see the container."""
     mentions: dict[str, Pattern[str]]
     """Maps a dangerous item to the words that suggest it anywhere in a name."""
 
@@ -52,6 +56,7 @@ def _key(text: str) -> str:
 
 _GENERIC = frozenset(map(_key, PHRASES.generic))
 _AMBIGUOUS = frozenset(map(_key, PHRASES.ambiguous))
+_ANY_CONTENTS = frozenset(map(_key, PHRASES.any_contents))
 _NAME_CHARACTERS = 60
 _SHORTEST_DISTINCT_NAME = 3
 """A Korean name with fewer syllables is often the end of an unrelated word."""
@@ -66,6 +71,8 @@ class Reading(NamedTuple):
     """Whether the name also fits things that are in no way like these items."""
     dangers: tuple[Item, ...] = ()
     """More dangerous items that the thing may be or contain."""
+    is_exact: bool = False
+    """Whether the name is precise enough for risky steps. "Wolf spray" is a spray, but of unknown contents."""
 
 
 @lru_cache(maxsize=1024)
@@ -84,8 +91,16 @@ def read_name(name: str) -> Reading:
         # The search drops the words for a condition, but some are part of a name: "broken crockery".
         others.append(_read_phrase(text))
     listed = [item for other in others for item in (*other.items, *other.dangers) if item.all_warnings]
-    mentioned = [] if reading.is_certain or PHRASES.accessories.search(text) else _find_mentions(text)
-    return reading._replace(dangers=(*reading.dangers, *listed, *mentioned))
+    reading = reading._replace(dangers=(*reading.dangers, *listed))
+    return reading if reading.is_certain or PHRASES.accessories.search(text) else _add_suggested_dangers(reading, name)
+
+
+def _add_suggested_dangers(reading: Reading, name: str) -> Reading:
+    """Adds the dangers that single words suggest. A family is the weakest hint, so any other danger replaces it."""
+    phrase = _search.extract_name(name)
+    dangers = (*reading.dangers, *_find_mentions(normalize_text(name)), *_find_mentions(phrase))
+    is_explained = dangers or any(item.all_warnings or item.rule == compounds.APPLIANCES for item in reading.items)
+    return reading._replace(dangers=dangers if is_explained else tuple(_find_families(phrase)))
 
 
 def _read_whole_name(text: str) -> Reading | None:
@@ -97,7 +112,7 @@ def _read_whole_name(text: str) -> Reading | None:
     items = {match.item.id: match.item for match in spelled}
     is_generic = _key(text) in _GENERIC
     is_certain = not is_generic and _key(text) not in _AMBIGUOUS
-    return Reading(tuple(items.values()), is_certain, is_generic)
+    return Reading(tuple(items.values()), is_certain, is_generic, is_exact=True)
 
 
 @lru_cache(maxsize=1024)
@@ -129,7 +144,7 @@ def _read_compound(text: str) -> Reading:
         return head
     inside = _read_phrase(contents)
     if dangers := tuple(filter(compounds.is_dangerous_content, inside.items)):
-        return Reading(dangers, inside.is_certain)
+        return Reading(dangers, inside.is_certain, is_exact=inside.is_exact)
     return head._replace(dangers=(*head.dangers, *filter(compounds.is_dangerous_content, inside.dangers)))
 
 
@@ -139,8 +154,9 @@ def _read_head(text: str) -> Reading:
     words = {split_units(word) for word in text.split()}
     start, items = compounds.find_head(units, words)
     if not items:
-        is_harmless = PHRASES.accessories.search(text) or PHRASES.imitations.search(text)
-        return Reading(dangers=() if is_harmless else _find_dangers_among_words(text))
+        if PHRASES.accessories.search(text) or PHRASES.imitations.search(text):
+            return Reading()
+        return Reading(dangers=_find_dangers_among_words(text) or _find_dangers_inside_words(units))
     modifiers, head = units[:start], units[start:]
     is_imitation = PHRASES.imitations.search(text) and not PHRASES.imitations.search("".join(head))
     if "".join(head) in _AMBIGUOUS or (is_imitation and items[0].rule != compounds.BATTERIES):
@@ -160,7 +176,11 @@ def _read_dangerous_head(text: str, head: Units, items: list[Item]) -> Reading:
     if named is None or not is_distinct:
         return Reading(dangers=tuple(item for item in items if item.all_warnings))
     best = compounds.guess_items_from_compound(text)[0]
-    return named if best in items or not best.all_warnings else Reading((best,), is_certain=True)
+    if best.all_warnings and best not in items:
+        return Reading((best,), is_certain=True)
+    contents = names.look_up_names(split_units(text)[: -len(head)])
+    has_known_contents = any(name.item.method == best.method for name in contents)
+    return named._replace(is_exact=has_known_contents or "".join(head) not in _ANY_CONTENTS)
 
 
 def _read_harmless_head(modifiers: Units, head: Units, words: set[Units]) -> Reading:
@@ -171,7 +191,8 @@ def _read_harmless_head(modifiers: Units, head: Units, words: set[Units]) -> Rea
     material = compounds.MATERIALS.get(modifiers)
     if named.is_generic and (material is None or ITEMS[material.item].rule != named.items[0].rule):
         return Reading()
-    return Reading(named.items, is_certain=material is not None)
+    is_exact = len(head) > 1 and "".join(head) not in _ANY_CONTENTS
+    return Reading(named.items, is_certain=material is not None, is_exact=is_exact)
 
 
 def _find_dangers_among_words(text: str) -> tuple[Item, ...]:
@@ -187,10 +208,25 @@ def _find_dangers_among_words(text: str) -> tuple[Item, ...]:
     return tuple(dangers)
 
 
+def _find_dangers_inside_words(units: Units) -> tuple[Item, ...]:
+    """Returns the dangerous contents in a Korean compound whose last part is unknown, as in 살충제원액."""
+    runs = (run for run in compounds.split_known(units, set()) if len(run) >= _SHORTEST_DISTINCT_NAME)
+    found = (name.item for run in runs if "".join(run) not in _AMBIGUOUS for name in names.look_up_names(run))
+    return tuple(filter(compounds.is_dangerous_content, found))
+
+
 def _find_mentions(text: str) -> list[Item]:
     text = _remove(PHRASES.lookalikes, text, "?")
     patterns = {**PHRASES.mentions, "pills": VOCABULARY.drugs}
     return [ITEMS[item] for item, pattern in patterns.items() if pattern.search(text)]
+
+
+def _find_families(name: str) -> list[Item]:
+    """Returns the dangers that the form of an unknown product's name suggests, such as the ending "-cide"."""
+    product = _remove(PHRASES.containers, _remove(PHRASES.ordinary, _remove(PHRASES.lookalikes, name, "?")))
+    if _read_whole_name(product) or PHRASES.imitations.search(name):
+        return []
+    return [ITEMS[item] for item, pattern in PHRASES.families.items() if pattern.search(product)]
 
 
 def _drop_ending(pattern: Pattern[str], text: str) -> str:

@@ -1,6 +1,7 @@
 """Tests the advice that a scan gives for what a language model reports. The expectations are model-labelled."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -9,11 +10,12 @@ from hypothesis import strategies as st
 
 from app import rules
 from app.character.rewards import RewardRequest
-from app.rules._identification import CONDITIONS, decide_rule, list_insufficiencies
+from app.rules._conditions import CONDITIONS
+from app.rules._identification import decide_rule, list_insufficiencies
 from app.rules._search.phrases import PHRASES, read_name
 from app.rules._search.vocabulary import VOCABULARY
-from app.rules.advice import advice_for_item, advice_for_scan
-from app.rules.catalogue import CASES, ITEMS, LANGUAGES, RULES, WARNINGS
+from app.rules.advice import Guess, advice_for_item, advice_for_scan
+from app.rules.catalogue import CASES, ITEMS, LANGUAGES, METHODS, RULES, WARNINGS
 from app.state.record import Step
 from app.steps._forms import DisposalAnswer, WasteClassification
 from app.steps.chain import classify_photo, look_up_rule, write_answer
@@ -77,7 +79,11 @@ def warning(name):
         ("페인트가 남은 통", "paint"),
         ("knife with plastic handle", "kitchen-knife"),
         ("파란색 칫솔", "toothbrush"),
-        ("음료캔", "drink-can"),
+        ("sharp knife", "kitchen-knife"),
+        ("paint knife", "kitchen-knife"),
+        ("gas lighter", "lighter"),
+        ("sharps", "syringe"),
+        ("electronic cigarette", "e-cigarette"),
         ("나무 도마", "cutting-board"),
     ],
 )
@@ -127,6 +133,9 @@ def test_every_alias_of_a_dangerous_item_is_warned_of():
         ("알레르기약", "medicine"),
         ("gear oil bottle", "chemical"),
         ("전구", "sharp"),
+        ("miticide bottle", "chemical"),
+        ("녹 제거제", "chemical"),
+        ("살충제원액", "chemical"),
     ],
 )
 def test_possible_danger_gets_its_warning_and_steps_but_no_reward(name, danger):
@@ -147,6 +156,8 @@ def test_possible_danger_gets_its_warning_and_steps_but_no_reward(name, danger):
             "배터리 커버|라이터 케이스|knife block|칼꽂이|장난감 주사기|toy phone|spray nozzle|lighter blue cup",
         ),
         (PAPER, "gas bill|노트북 박스|약 상자|약과 상자|oil painting book"),
+        (PAPER, "paper with coffee stain|bullet journal"),
+        (PLASTICS, "makeup remover bottle|구강 세정액 병|카메라삼각대부품"),
         (METAL, "무알코올 맥주캔|olive oil tin|energy drink can"),
         (FOOD, "생선가스|곤약|초콜릿 무스|메이플 시럽"),
         (APPLIANCES, "배터리 충전기|가스레인지 후드|전자 온도계|laptop adapter"),
@@ -169,6 +180,10 @@ def test_harmless_name_gets_no_warning_and_keeps_its_rule(rule, names):
         (PLASTICS, "숟가락", []),
         (PLASTICS, "컵", ["깨짐"]),
         (METAL, "양동이", []),
+        (PLASTICS, "맥주병", []),
+        (METAL, "mug", []),
+        (GENERAL, "신문지", []),
+        (BULKY, "거울", []),
         ("재활용폐기물_발포합성수지", "styrofoam cooler", []),
         (GENERAL, "장난감 냄비", []),
         (BULKY, "수납함", ["봉투보다_큼"]),
@@ -193,6 +208,95 @@ def test_condition_or_material_explains_the_models_category(rule, name, tags):
 )
 def test_condition_never_gives_a_dangerous_thing_unsafe_steps(rule, name, tag, item):
     assert Scan(rule, name, tag).result["disposal_steps"] == advice_for_item(item).disposal_steps
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "tags", "item"),
+    [
+        (APPLIANCES, "면도기", ["배터리_내장"], "electric-shaver"),
+        (APPLIANCES, "toothbrush", [], "electric-toothbrush"),
+        (GENERAL, "razor", ["배터리_내장"], "electric-shaver"),
+        (HAZARDOUS, "혈압계", ["수은_함유"], "mercury-blood-pressure-gauge"),
+        (APPLIANCES, "혈압계", ["수은_함유"], "mercury-blood-pressure-gauge"),
+        (APPLIANCES, "혈압계", [], "blood-pressure-monitor"),
+    ],
+)
+def test_category_or_tag_completes_a_short_name(rule, name, tags, item):
+    assert Scan(rule, name, *tags).result["item"] == item
+
+
+@pytest.mark.parametrize(("rule", "name"), [(PAPER, "영수증"), (CLOTHES, "쿠션"), (FOOD, "복숭아 씨")])
+def test_known_mistake_is_corrected(rule, name):
+    assert decide_rule(rule, name, []) == GENERAL
+
+
+def test_known_mistake_in_a_special_collection_becomes_a_case_without_reward():
+    scan = Scan(APPLIANCES, "전기장판", language="en")
+    assert (scan.result["rule"], scan.reward.may_earn) == (APPLIANCES, False)
+    assert scan.result["cases"][0]["when"] == "If it is an electric blanket"
+
+
+def test_broken_lamp_in_hazardous_waste_keeps_its_precautions():
+    result = Scan(HAZARDOUS, "깨진 형광등", language="en").result
+    assert result["rule"] == HAZARDOUS
+    assert "Do not use a vacuum cleaner" in result["cases"][0]["then"]
+
+
+RISKY_STEP = re.compile(r"Crush|cut it open|press the nozzle|hold the lever")
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "tags"),
+    [
+        (METAL, "헤어 무스 캔", []),
+        (METAL, "mystery can", []),
+        (METAL, "metal can", []),
+        (METAL, "wolf spray", []),
+        (METAL, "산소 가스통", []),
+        (METAL, "음료캔", ["가스_남음"]),
+        (METAL, "음료캔", ["날카로움"]),
+        (METAL, "음료캔", [rules.UNSURE_TAG]),
+        (METAL, "스프레이", ["약품_남음"]),
+        (PET, "락스가 든 페트병", []),
+        ("재활용폐기물_종이팩", None, ["약품_남음"]),
+    ],
+)
+def test_uncertain_match_gets_no_risky_step(rule, name, tags):
+    assert not RISKY_STEP.search(" ".join(Scan(rule, name, *tags, language="en").result["disposal_steps"]))
+
+
+@pytest.mark.parametrize(("probability", "is_crushed"), [(0.2, False), (0.02, True)])
+def test_can_that_may_be_an_aerosol_is_not_crushed(probability, is_crushed):
+    guesses = [Guess(item="aerosol-can", probability=probability)]
+    steps = advice_for_scan(METAL, "음료캔", guesses=guesses, language="en").disposal_steps
+    assert ("Crush it to save space." in steps) == is_crushed
+
+
+def test_risky_steps_are_marked():
+    for method in METHODS.values():
+        steps = dict(enumerate(method.prepare, 1))
+        risky = {position for position, step in steps.items() if RISKY_STEP.search(step.en)}
+        assert risky <= set(method.risky_steps) <= set(steps), method.id
+
+
+@pytest.mark.parametrize(
+    ("name", "tags", "rule"),
+    [
+        ("워셔액 용기", ["내용물_비움"], PLASTICS),
+        ("empty medicine bottle", [], PLASTICS),
+        ("워셔액 용기", [], HAZARDOUS),
+        ("빈 워셔액 용기", ["약품_남음"], HAZARDOUS),
+        ("half empty antifreeze jug", [], HAZARDOUS),
+        ("빈 농약병", [], HAZARDOUS),
+    ],
+)
+def test_empty_container_is_recycled_unless_its_residue_is_dangerous(name, tags, rule):
+    assert decide_rule(PLASTICS, name, tags) == rule
+
+
+@pytest.mark.parametrize("tag", [rules.NO_WASTE_TAG, "물건_안보임", "가스_남음", "약품_남음"])
+def test_tag_prevents_the_reward_in_every_category(tag):
+    assert [rule for rule in RULES if Scan(rule, None, tag).reward.may_earn] == []
 
 
 def test_steps_that_the_model_writes_are_ignored():
@@ -236,12 +340,14 @@ def test_answer_prompt_of_an_unknown_thing_fits_a_small_context(language):
 
 
 def test_tables_refer_to_existing_entries():
-    entries = (*CONDITIONS.exceptions, *CONDITIONS.insufficiencies, *VOCABULARY.conditions)
+    entries = (*CONDITIONS.qualifiers, *CONDITIONS.insufficiencies, *VOCABULARY.conditions)
     assert {*CONDITIONS.words, *(tag for entry in entries for tag in entry.tags)} <= set(rules.SITUATION_TAGS)
-    for exception in CONDITIONS.exceptions:
-        assert {exception.rule, *exception.instead_of} <= set(RULES)
-        assert exception.cases <= set(CASES)
-    assert all(ITEMS[item].all_warnings for item in PHRASES.mentions)
+    groups = [CONDITIONS.variants, CONDITIONS.mistakes, *CONDITIONS.mistakes.values()]
+    groups += [entry.also_under for entry in CONDITIONS.insufficiencies]
+    assert {entry.rule for entry in CONDITIONS.qualifiers}.union(*groups) <= set(RULES)
+    assert set(CONDITIONS.variants.values()) <= set(CASES)
+    emptied = (*CONDITIONS.emptied.harmless, *CONDITIONS.emptied.instead, *CONDITIONS.emptied.instead.values())
+    assert all(ITEMS[item].all_warnings for item in (*PHRASES.mentions, *PHRASES.families, *emptied))
     assert [name for name in PHRASES.generic if not read_name(name).is_generic] == []
 
 
