@@ -39,7 +39,11 @@ class Insufficiency(BaseModel, extra="forbid"):
     tags: frozenset[str]
     also_under: frozenset[str] = frozenset()
     """More rules to which it applies."""
+    under_every_rule: bool = False
     text: Text
+
+    def applies_under(self, rule: str) -> bool:
+        return self.under_every_rule or rule in MATERIAL_RULES or rule in self.also_under
 
 
 class Conditions(BaseModel, extra="forbid"):

@@ -85,7 +85,7 @@ def list_insufficiencies(rule: str, name: str | None, tags: Sequence[str], langu
     """Returns what the name and the tags show to be unfinished, whether or not the model mentions it."""
     thing = identify(rule, name, tags)
     found = [_CHECK_DANGER.to(language).format(danger.name.to(language)) for danger in thing.excluded[:1]]
-    entries = (entry for entry in CONDITIONS.insufficiencies if rule in MATERIAL_RULES or rule in entry.also_under)
+    entries = (entry for entry in CONDITIONS.insufficiencies if entry.applies_under(rule))
     return found + [entry.text.to(language) for entry in entries if entry.tags & thing.tags]
 
 

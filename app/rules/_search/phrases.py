@@ -57,6 +57,7 @@ def _key(text: str) -> str:
 _GENERIC = frozenset(map(_key, PHRASES.generic))
 _AMBIGUOUS = frozenset(map(_key, PHRASES.ambiguous))
 _ANY_CONTENTS = frozenset(map(_key, PHRASES.any_contents))
+_PAPER = "재활용폐기물_종이"
 _NAME_CHARACTERS = 60
 _SHORTEST_DISTINCT_NAME = 3
 """A Korean name with fewer syllables is often the end of an unrelated word."""
@@ -224,7 +225,10 @@ def _find_mentions(text: str) -> list[Item]:
 def _find_families(name: str) -> list[Item]:
     """Returns the dangers that the form of an unknown product's name suggests, such as the ending "-cide"."""
     product = _remove(PHRASES.containers, _remove(PHRASES.ordinary, _remove(PHRASES.lookalikes, name, "?")))
-    if _read_whole_name(product) or PHRASES.imitations.search(name):
+    _, heads = compounds.find_head(split_units(name), set())
+    # A box or a leaflet only bears the product's name.
+    is_paper = any(item.rule == _PAPER for item in heads)
+    if is_paper or _read_whole_name(product) or PHRASES.imitations.search(name):
         return []
     return [ITEMS[item] for item, pattern in PHRASES.families.items() if pattern.search(product)]
 

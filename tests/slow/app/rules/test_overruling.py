@@ -16,13 +16,16 @@ SPECIAL = {HAZARDOUS, BATTERIES, LAMPS, APPLIANCES}
 AS_SAFE = dict.fromkeys(SPECIAL, SPECIAL) | {HAZARDOUS: SPECIAL - {APPLIANCES}}
 BROKEN_LAMPS = {"broken-fluorescent-lamp", "broken-glass"}
 DANGERS = {tag: warning.id for warning in WARNINGS.values() for tag in warning.tags}
-NAMES = [name for item in ITEMS.values() for name in item.name]
+QUICK_TAGS = (None, "수은_함유")
 
 
-@pytest.mark.parametrize("tag", [None, *DANGERS], ids=lambda tag: DANGERS.get(tag, "no-tag"))
-def test_name_only_makes_the_advice_safer(tag):
+@pytest.mark.parametrize("language", ["ko", pytest.param("en", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "tag", [*QUICK_TAGS, *(pytest.param(tag, marks=pytest.mark.long) for tag in DANGERS if tag not in QUICK_TAGS)]
+)
+def test_name_only_makes_the_advice_safer(tag, language):
     tags = [tag] if tag else []
-    for name, rule in product(NAMES, RULES):
+    for name, rule in product((item.label(language) for item in ITEMS.values()), RULES):
         decided = decide_rule(rule, name, tags)
         if decided == rule:
             continue

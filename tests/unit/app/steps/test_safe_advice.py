@@ -156,7 +156,7 @@ def test_possible_danger_gets_its_warning_and_steps_but_no_reward(name, danger):
             "배터리 커버|라이터 케이스|knife block|칼꽂이|장난감 주사기|toy phone|spray nozzle|lighter blue cup",
         ),
         (PAPER, "gas bill|노트북 박스|약 상자|약과 상자|oil painting book"),
-        (PAPER, "paper with coffee stain|bullet journal"),
+        (PAPER, "paper with coffee stain|bullet journal|wireless mouse box|무선 노트"),
         (PLASTICS, "makeup remover bottle|구강 세정액 병|카메라삼각대부품"),
         (METAL, "무알코올 맥주캔|olive oil tin|energy drink can"),
         (FOOD, "생선가스|곤약|초콜릿 무스|메이플 시럽"),
@@ -294,9 +294,15 @@ def test_empty_container_is_recycled_unless_its_residue_is_dangerous(name, tags,
     assert decide_rule(PLASTICS, name, tags) == rule
 
 
-@pytest.mark.parametrize("tag", [rules.NO_WASTE_TAG, "물건_안보임", "가스_남음", "약품_남음"])
+@pytest.mark.parametrize("tag", [rules.NO_WASTE_TAG, "물건_안보임"])
 def test_tag_prevents_the_reward_in_every_category(tag):
     assert [rule for rule in RULES if Scan(rule, None, tag).reward.may_earn] == []
+
+
+@pytest.mark.parametrize("tag", ["가스_남음", "약품_남음", "수은_함유", "배터리_부풀음"])
+def test_appliance_with_a_danger_that_its_bin_refuses_earns_no_reward(tag):
+    assert Scan(APPLIANCES, None, "배터리_내장").reward.may_earn
+    assert not Scan(APPLIANCES, None, tag).reward.may_earn
 
 
 def test_steps_that_the_model_writes_are_ignored():
