@@ -219,9 +219,9 @@ def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[s
         return steps
     safe = [step for position, step in enumerate(steps, 1) if position not in method.risky_steps]
     # Even rinsing or an ordinary bin is unsafe if the name or a tag suggests dangerous contents.
-    is_reported = thing.dangers or list_reported_dangers(thing.tags)
-    needs_precaution = method.risky_steps or (is_reported and method.rule not in SPECIAL_RULES)
-    return [_LEAVE_INTACT.to(language), *safe] if needs_precaution and unexpected != {"sharp"} else safe
+    has_contents = unexpected != {"sharp"} and (thing.dangers or list_reported_dangers(thing.tags))
+    needs_precaution = method.risky_steps or (has_contents and method.rule not in SPECIAL_RULES)
+    return [_LEAVE_INTACT.to(language), *safe] if needs_precaution else safe
 
 
 def _find_likeliest_method(rule: str | None, odds: Sequence[tuple[Item, float]]) -> Method | None:

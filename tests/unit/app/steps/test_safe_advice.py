@@ -272,6 +272,11 @@ def test_can_that_may_be_an_aerosol_is_not_crushed(probability, is_crushed):
     assert ("Crush it to save space." in steps) == is_crushed
 
 
+@pytest.mark.parametrize(("rule", "name", "tag"), [(METAL, "부탄가스", "날카로움"), (PLASTICS, "샴푸통", "약품_남음")])
+def test_unexpected_danger_starts_the_steps_with_a_precaution(rule, name, tag):
+    assert Scan(rule, name, tag, language="en").result["disposal_steps"][0].startswith("Leave it intact.")
+
+
 def test_risky_steps_are_marked():
     for method in METHODS.values():
         steps = dict(enumerate(method.prepare, 1))
