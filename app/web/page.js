@@ -27,7 +27,7 @@ const SENDING = "#sending";
 const LONGEST_WAIT_MS = 30_000;
 
 /** The error codes after which resending the same photo cannot help. */
-const REJECTED = ["model_rejected", "workers_lost"];
+const REJECTED = ["model_rejected", "model_interrupted", "workers_lost"];
 
 /** The photo that was chosen: `{ blob, thumbnail }`. */
 let chosen = null;
@@ -56,6 +56,7 @@ function keep(photo) {
   chosen = photo;
   $("drop").hidden = Boolean(photo);
   $("preview").hidden = !photo;
+  $("start").classList.toggle("with-preview", Boolean(photo));
   $("submit").disabled = !photo;
 }
 
