@@ -86,7 +86,9 @@ class StepTask(BaseTask):
 
         Raises ``TemporaryFailure`` if the task should retry. If no retry is left, it fails the scan instead.
         """
-        step = ScanStep(name=STEP_OF_QUEUE[self.route.queue], work=work, needs_photo=self.needs_photo)
+        step = ScanStep(
+            name=STEP_OF_QUEUE[self.route.queue], work=work, needs_photo=self.needs_photo, max_retries=self.max_retries
+        )
         may_retry = self.max_retries is None or self.request.retries < self.max_retries
         try:
             stored = run_step(step, clients.step_store(), scan_id, may_retry=may_retry)

@@ -137,7 +137,7 @@ class RedisSettings(Environment):
     """The Sentinels' name for the primary and its replicas."""
 
     state_ttl_seconds: PositiveInt = 3600
-    """A scan's data expires this long after its last write. A photo expires this long after its upload."""
+    """This long after its last change, an unfinished scan fails and an ended one expires. No photo is kept longer."""
 
     @property
     def sentinel_addresses(self) -> list[tuple[str, int]]:

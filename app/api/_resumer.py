@@ -8,6 +8,9 @@ A message is also outside its queue while a worker holds it or while it waits fo
 seconds (app/worker/_absences.py). A scan is therefore resumed only if it is still missing its message, and has not
 moved, half a minute later. It then passes through the outbox and its whole chain again, in which finished steps are
 skipped.
+
+A scan fails if it loses its message too often, or if its status has not changed for as long as a scan is kept. Every
+scan therefore ends, even without a broker or workers.
 """
 
 import logging
@@ -20,10 +23,12 @@ from kombu import Connection
 from kombu.exceptions import OperationalError
 from redis import RedisError
 
-from app.api.metrics import RESUMED
+from app.api.metrics import ABANDONED, RESUMED
 from app.deadletters.broker import BrokerUnavailable, ConfirmingPublisher, NoSuchQueue, NotAllowed
 from app.messaging.broker import open_connection
-from app.state._resuming import QueuedScan, ResumingStore
+from app.state._ending import EndingStore
+from app.state._resuming import QueuedScan, ResumeResult, ResumingStore
+from app.state.record import Reason
 
 logger = logging.getLogger(__name__)
 
@@ -41,10 +46,11 @@ CountQueue = Callable[[str], tuple[int, int]]
 
 
 class Resumer:
-    """Searches for lost messages in its own thread."""
+    """Searches for overdue scans and lost messages in its own thread."""
 
-    def __init__(self, store: ResumingStore, connection: Connection) -> None:
+    def __init__(self, store: ResumingStore, endings: EndingStore, connection: Connection) -> None:
         self._store = store
+        self._endings = endings
         self._connection = connection
         self._stopping = threading.Event()
 
@@ -58,20 +64,39 @@ class Resumer:
         while not self._stopping.wait(_CLAIM_SECONDS):
             try:
                 if self._store.claim_search(_SEARCH_SECONDS):
-                    self._resume_lost_scans()
+                    self.search()
             except _UNAVAILABLE as error:
                 logger.warning("cannot tell whether scans have lost their message, will retry: %r", error)
             except Exception:
                 logger.exception("the search for lost messages failed and will be retried")
+
+    def search(self) -> None:
+        """Runs one search. Overdue scans come first, because failing them needs no broker."""
+        self._fail_overdue_scans()
+        self._resume_lost_scans()
+
+    def _fail_overdue_scans(self) -> None:
+        for scan in self._endings.list_unfinished():
+            if scan.is_overdue:
+                reason = Reason.MODEL_UNAVAILABLE if scan.waits_for_model else Reason.WAITED_TOO_LONG
+                self._abandon(scan.task_id, reason, "its status has not changed for too long")
 
     def _resume_lost_scans(self) -> None:
         suspects = self._find_missing()
         if not suspects or self._stopping.wait(_CONFIRM_SECONDS):
             return
         for scan in sorted(suspects & self._find_missing()):
-            if self._store.resume(scan):
+            result = self._store.resume(scan)
+            if result is ResumeResult.RESUMED:
                 RESUMED.labels(scan.queue).inc()
                 logger.warning("resumed scan %s, because its message in %s was lost", scan.task_id, scan.queue)
+            elif result is ResumeResult.EXHAUSTED:
+                self._abandon(scan.task_id, Reason.UNDELIVERABLE, "its message was lost too often")
+
+    def _abandon(self, task_id: str, reason: Reason, cause: str) -> None:
+        if self._endings.fail(task_id, reason):
+            ABANDONED.inc()
+            logger.error("scan %s has failed as %s: %s", task_id, reason, cause)
 
     def _find_missing(self) -> set[QueuedScan]:
         queued = self._store.list_queued()

@@ -27,6 +27,7 @@ from app.messaging.broker import broker_connection
 from app.messaging.publishing import Publisher
 from app.runtime.startup import freeze_gc
 from app.settings import ApiSettings
+from app.state._ending import EndingStore
 from app.state._resuming import ResumingStore
 from app.state.connection import connect_async, connect_redis
 from app.state.erasure import ErasureStore
@@ -99,7 +100,8 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             broker_connection(settings, heartbeat_seconds=HEARTBEAT_SECONDS, awaits_confirms=False),
             _threadsafe_fail_scan(scans),
         )
-        resumer = Resumer(ResumingStore(outbox), broker_connection(settings, heartbeat_seconds=0))
+        endings = EndingStore(outbox, ttl_seconds=settings.state_ttl_seconds)
+        resumer = Resumer(ResumingStore(outbox), endings, broker_connection(settings, heartbeat_seconds=0))
         runs = (services.hub.run, services.hub.send_keepalives, services.memory.run)
         loops = [asyncio.create_task(_run_forever(run)) for run in runs]
         for relay in relays:

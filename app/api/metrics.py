@@ -29,6 +29,7 @@ OUTBOX_ENTRIES = Gauge("scan_outbox_entries", "Accepted scans that are waiting f
 OUTBOX_OLDEST_SECONDS = Gauge("scan_outbox_oldest_seconds", "Age of the oldest scan in the outbox.")
 DEAD_LETTERS = Counter("scan_dead_letters_total", "Dead letters of scans, by the outcome for the scan.", ["scan"])
 RESUMED = Counter("scans_resumed_total", "Scans that were resumed, by the queue that lost their message.", ["queue"])
+ABANDONED = Counter("scans_abandoned_total", "Scans that the API failed, because they were overdue or lost too often.")
 STREAMS = Gauge("scan_event_streams", "Event streams that are open.")
 
 UNKNOWN_ROUTE = "other"

@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from http.client import HTTPException
-from typing import Annotated, Any, NamedTuple, TypeVar
+from typing import Annotated, Any, NamedTuple, TypeGuard, TypeVar
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
 from opentelemetry.trace import SpanKind
 from prometheus_client import Counter, Gauge
-from pydantic import BaseModel, Field, ValidationError
+from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from app.model_client.complaint import SentRequest, read_provider_error
 from app.model_client.content import find_json_objects, find_leading_object, get_content_text
@@ -27,7 +27,7 @@ from app.model_client.errors import (
     ModelUnreachable,
     read_error,
 )
-from app.model_client.transport import HttpTransport, encode_basic_auth
+from app.model_client.transport import ConnectionLost, HttpTransport, encode_basic_auth
 from app.tracing import names
 from app.tracing.spans import start_span
 
@@ -47,6 +47,11 @@ _WAITING_SECONDS = 300
 """A waiting scan retries within this time."""
 _RESTART_SECONDS = 120
 """A server that is unreachable for less than this is probably restarting, which is no reason for an alert."""
+
+_PROBING_SECONDS = 30
+"""After an interrupted call, all calls begin with a probe for this long, or until one succeeds. Behind a proxy, an
+outage would otherwise count as an interruption of every new scan."""
+_PROBE_MESSAGES = ({"role": "user", "content": 'Answer in JSON with {"ok": true}.'},)
 
 MISCONFIGURED = Gauge(
     "scan_model_misconfigured",
@@ -70,6 +75,12 @@ _Request = dict[str, Any]
 
 class _TokenLimitRefused(Exception):
     """The endpoint rejects a request that it has just accepted without a token limit."""
+
+
+class _Probe(BaseModel):
+    model_config = ConfigDict(json_schema_extra={"additionalProperties": False})
+
+    ok: bool
 
 
 class _Message(BaseModel):
@@ -144,19 +155,26 @@ class ModelClient:
         self._alarm = _MisconfigurationAlarm()
         self._refused_formats: dict[tuple[str, str], int] = {}
         """How many of the response formats to skip, by model and form."""
+        self._probing_until: dict[str, float] = {}
+        """The monotonic time until which all calls begin with a probe, by model."""
 
     def close(self) -> None:
         self._endpoint.close()
 
-    def complete(self, *, model: str, name: str, messages: Sequence[Message], answer: type[AnswerForm]) -> AnswerForm:
+    def complete(
+        self, *, model: str, name: str, messages: Sequence[Message], answer: type[AnswerForm], probe: bool = False
+    ) -> AnswerForm:
         """Asks for an answer of the given form; ``name`` names that form to the model.
 
+        With ``probe``, the messages are sent only if the server has just responded to a tiny request.
         Raises ``ModelUnavailable`` or ``ModelRejected``.
         """
         # No trace context is sent, because the endpoint may belong to a third party.
         with start_span("ask the model", SpanKind.CLIENT, {names.STEP: name}) as traced:
             try:
-                completion = self.request_completion(model=model, name=name, messages=messages, answer=answer)
+                completion = self.request_completion(
+                    model=model, name=name, messages=messages, answer=answer, probe=probe
+                )
             except ModelMisconfigured as failure:
                 self._alarm.trigger(model, failure)
                 raise
@@ -166,22 +184,55 @@ class ModelClient:
             return answered
 
     def request_completion(
-        self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel]
+        self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel], probe: bool = False
     ) -> Completion:
         """Like ``complete``, but returns the whole response, whose answer may be invalid."""
         deadline = time.monotonic() + self._timeout_seconds
-        request, completion = self._post_with_best_format(
-            {"model": model, "messages": list(messages)}, name, answer, deadline
-        )
+        if probe or time.monotonic() < self._probing_until.get(model, 0):
+            self._probe_server(model, deadline)
+        try:
+            request, completion = self._post_with_best_format(
+                {"model": model, "messages": list(messages)}, name, answer, deadline
+            )
+        except ModelUnavailable as failure:
+            if failure.is_interrupted:
+                self._probing_until[model] = time.monotonic() + _PROBING_SECONDS
+            raise
         may_say_more = self._fields.keys().isdisjoint(_TOKEN_LIMITS) and (
             completion.count_tokens("completion") < _LONG_ANSWER_TOKENS
         )
         if completion.is_truncated and may_say_more and completion.find_answer(answer) is None:
-            # Without a limit, some endpoints stop after a few hundred tokens.
+            return self._post_with_token_limit(request, name, deadline) or completion
+        return completion
+
+    def _probe_server(self, model: str, deadline: float) -> None:
+        """Raises ``ModelUnavailable`` if the server is down or busy. That is never an interruption.
+
+        Through a proxy, a server that was down looks the same as one that the request has crashed. The probe tells
+        them apart. It is a completion, because a gateway answers other routes itself.
+        """
+        try:
+            self._post_with_best_format({"model": model, "messages": _PROBE_MESSAGES}, "probe", _Probe, deadline)
+        except ModelTimedOut as failure:
+            raise ModelUnreachable(str(failure)) from failure
+        except (ModelUnavailable, ModelRejected) as failure:
+            if _is_down_or_busy(failure):
+                failure.is_interrupted = False
+                raise
+        self._probing_until.pop(model, None)
+        self._alarm.clear(model, has_fetched=False)
+
+    def _post_with_token_limit(self, request: _Request, name: str, deadline: float) -> Completion | None:
+        """Repeats a request, because without a limit, some endpoints stop after a few hundred tokens."""
+        try:
             for limit in _TOKEN_LIMITS:
                 with suppress(_TokenLimitRefused):
                     return self._post(request | {limit: _LONG_ANSWER_TOKENS}, name, deadline)
-        return completion
+        except ModelUnavailable as failure:
+            # Whatever the reason for the wait, the truncated answer is billed.
+            failure.is_interrupted = failure.retry_after_seconds > 0
+            raise
+        return None
 
     def _post_with_best_format(
         self, request: _Request, name: str, answer: type[BaseModel], deadline: float
@@ -217,6 +268,8 @@ class ModelClient:
             )
         except TimeoutError as error:
             raise ModelTimedOut(f"no answer within {self._timeout_seconds:g} s") from error
+        except ConnectionLost as error:
+            raise ModelUnreachable(f"the call failed: {error}", is_interrupted=True) from error
         except OSError as error:
             raise ModelUnreachable(f"the call failed: {error!r}") from error
         except (HTTPException, ValueError) as error:
@@ -283,6 +336,13 @@ class _MisconfigurationAlarm:
         present = {refusal.cause for refusal in self._refusals.values() if refusal.needs_alert}
         for cause in Cause:
             MISCONFIGURED.labels(cause).set(cause in present)
+
+
+def _is_down_or_busy(failure: Exception) -> TypeGuard[ModelUnavailable]:
+    """Any other error shows that the server is up. The built-in model, for example, refuses the probe's form."""
+    if isinstance(failure, ModelMisconfigured):
+        return failure.cause is Cause.UNREACHABLE
+    return isinstance(failure, ModelUnavailable) and failure.retry_after_seconds > 0
 
 
 def _build_completions_url(base_url: str) -> SplitResult:

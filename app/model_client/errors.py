@@ -22,8 +22,11 @@ _PHOTO_ERROR_STATUSES = frozenset({413, 415})
 _BAD_REQUEST = frozenset({400, 412, 422})
 _TRANSIENT = frozenset({408, 409, 425, 429})
 """Client errors that a retry may resolve."""
-_SERVER_DOWN = frozenset({502, 503})
-"""The statuses of a server that is still loading its model, and of a proxy in front of a stopped one."""
+_BUSY = frozenset({429, 529})
+_PROXY_CANNOT_CONNECT = frozenset({521, 522, 523, 525, 526, 530})
+"""Cloudflare's statuses for a request that has not reached the server."""
+_PROXY_GOT_NO_ANSWER = frozenset({502, 504, 520, 524})
+"""The server behind the proxy was either down already, or has failed during the call."""
 
 
 class Cause(StrEnum):
@@ -45,7 +48,7 @@ _REMEDIES = {
     Cause.ADDRESS: "the base URL or the model's name is wrong",
     Cause.REQUEST: "this model does not support pictures, structured output, or a field of the request",
     Cause.IMAGE_URL: "this model takes uploaded photos, but fetches no image_url",
-    Cause.UNREACHABLE: "the server cannot be reached",
+    Cause.UNREACHABLE: "the server is unavailable",
 }
 
 _CAUSE_OF_STATUS = {401: Cause.KEY, 402: Cause.QUOTA, 403: Cause.PERMISSION}
@@ -82,6 +85,9 @@ _NO_URL_SUPPORT_PHRASES = ("urls are not currently supported", "must be a base64
 _NO_VISION_PHRASES = ("image input is not supported", "this model is missing data required for image input")
 """llama.cpp and Ollama begin their 500 error like this for a model without vision."""
 
+_CRASH_PHRASES = ("reset before headers", "runner has unexpectedly stopped", "enginecore encountered an issue")
+"""Envoy (503), Ollama (500) and vLLM (500) report a dead model process with these words."""
+
 _PHOTO_CODES = ("invalid_image", "image_parse_error", "invalid_base64", "content_filter", "content_policy")
 _PHOTO_STEMS = ("image", "picture", "media type", "file uri", "filter", "safety", "moderation", "inappropriate")
 _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
@@ -90,12 +96,14 @@ _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
 class ModelUnavailable(Exception):
     """The call failed, timed out or returned an invalid answer. It may succeed later.
 
-    ``retry_after_seconds`` is positive if the endpoint should not be called for that long.
+    ``retry_after_seconds`` is positive if the endpoint should not be called for that long. ``is_interrupted`` then
+    says that the server may have started the call, so it may be billed, and may have caused the outage.
     """
 
-    def __init__(self, detail: str, retry_after_seconds: float = 0) -> None:
+    def __init__(self, detail: str, retry_after_seconds: float = 0, *, is_interrupted: bool = False) -> None:
         super().__init__(detail)
         self.retry_after_seconds = retry_after_seconds
+        self.is_interrupted = is_interrupted
 
 
 class ModelMisconfigured(ModelUnavailable):
@@ -116,9 +124,14 @@ class FormatRefused(ModelMisconfigured):
 class ModelUnreachable(ModelMisconfigured):
     """The server is stopped or restarting, or the base URL does not lead to it."""
 
-    def __init__(self, reason: str) -> None:
+    def __init__(self, reason: str, retry_after_seconds: float = 0, *, is_interrupted: bool = False) -> None:
         super().__init__(Cause.UNREACHABLE, reason)
-        self.retry_after_seconds = _BUSY_SECONDS
+        self.retry_after_seconds = retry_after_seconds or _BUSY_SECONDS
+        self.is_interrupted = is_interrupted
+
+
+class ModelNotReady(ModelUnreachable):
+    """The server responds, but is overloaded or still loading its model."""
 
 
 class ModelTimedOut(ModelUnavailable):
@@ -133,7 +146,7 @@ def read_error(complaint: ProviderError, retry_after: str | None) -> ModelUnavai
     """Returns the exception for an endpoint's error."""
     told_seconds = _retry_after_seconds(retry_after or "")
     if _is_transient(complaint, told_seconds):
-        return ModelUnavailable(complaint.reason, told_seconds)
+        return _build_retryable_error(complaint, told_seconds)
     if _is_photo_error(complaint):
         return ModelRejected(complaint.reason)
     if _is_format_error(complaint):
@@ -141,11 +154,29 @@ def read_error(complaint: ProviderError, retry_after: str | None) -> ModelUnavai
     cause = _detect_misconfiguration(complaint)
     if cause is not None:
         return ModelMisconfigured(cause, complaint.reason)
-    if complaint.status in _SERVER_DOWN and not told_seconds and not complaint.mentions(*_PHOTO_STEMS):
-        return ModelUnreachable(complaint.reason)
     if complaint.status in _BAD_REQUEST and complaint.mentions(*_PHOTO_STEMS):
         return ModelRejected(complaint.reason)
-    return ModelUnavailable(complaint.reason, told_seconds or (_BUSY_SECONDS if complaint.status == 429 else 0))
+    return _detect_outage(complaint, told_seconds) or _build_retryable_error(complaint, told_seconds)
+
+
+def _detect_outage(complaint: ProviderError, told_seconds: float) -> ModelUnreachable | None:
+    status = complaint.status
+    # A proxy's error page may mention images, but never means the photo.
+    is_html = complaint.message.lstrip().startswith("<")
+    if status < 500 or (complaint.mentions(*_PHOTO_STEMS) and not is_html):
+        return None
+    if status in _PROXY_GOT_NO_ANSWER or complaint.has_phrase(*_CRASH_PHRASES):
+        return ModelUnreachable(complaint.reason, told_seconds, is_interrupted=True)
+    if status in _PROXY_CANNOT_CONNECT:
+        return ModelUnreachable(complaint.reason, told_seconds)
+    return ModelNotReady(complaint.reason) if status == 503 and not told_seconds else None
+
+
+def _build_retryable_error(complaint: ProviderError, told_seconds: float) -> ModelUnavailable:
+    if complaint.status in _BUSY:
+        return ModelUnavailable(complaint.reason, told_seconds or _BUSY_SECONDS)
+    is_refused = complaint.status in (*_TRANSIENT, 402, 503)
+    return ModelUnavailable(complaint.reason, told_seconds, is_interrupted=told_seconds > 0 and not is_refused)
 
 
 def _is_transient(complaint: ProviderError, told_seconds: float) -> bool:

@@ -30,6 +30,10 @@ kernel of a server that is only slow to answer acknowledges the keepalive probes
 _PROBE_SECONDS = 5
 
 
+class ConnectionLost(ConnectionError):
+    """An open connection has failed, so the server may have received the request."""
+
+
 class HttpTransport:
     """Reuses connections between calls. ``url`` is absolute, and the proxy comes from the environment."""
 
@@ -55,7 +59,7 @@ class HttpTransport:
     def post(self, document: bytes, deadline: float, answer_bytes: int) -> tuple[HTTPResponse, bytes]:
         """Returns the response and up to ``answer_bytes`` of its body. ``deadline`` is a monotonic deadline.
 
-        Raises ``TimeoutError``, another ``OSError`` or ``http.client.HTTPException``.
+        Raises ``TimeoutError``, ``ConnectionLost``, another ``OSError`` or ``http.client.HTTPException``.
         """
         connection = self._find_reusable_connection() or self._open_connection(
             min(self._connect_seconds, _seconds_left(deadline))
@@ -68,7 +72,9 @@ class HttpTransport:
         except BaseException as error:
             connection.close()
             if isinstance(error, TimeoutError) and error.errno == errno.ETIMEDOUT:
-                raise ConnectionError(f"the server has acknowledged nothing for {_SILENCE_SECONDS} s") from error
+                raise ConnectionLost(f"the server has acknowledged nothing for {_SILENCE_SECONDS} s") from error
+            if isinstance(error, OSError) and not isinstance(error, TimeoutError):
+                raise ConnectionLost(repr(error)) from error
             raise
         if response.isclosed() and connection.sock is not None:
             self._idle.append((connection, time.monotonic()))

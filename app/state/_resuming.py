@@ -6,11 +6,12 @@ finds scans that an earlier release accepted.
 
 import json
 from collections.abc import Mapping
+from enum import StrEnum
 from typing import Any, NamedTuple
 
 from redis import Redis
 
-from app.state.connection import load_script
+from app.state.connection import load_script, search_all_keys
 from app.state.record import OUTBOX, OUTBOX_FIELD, WORKER_STEPS, task_key
 from app.topology import CHAIN
 
@@ -21,6 +22,16 @@ MAX_RESUMPTIONS = 3
 """The limit for one scan. It bounds the duplicates if a message only seems to be lost."""
 
 _STEPS = json.dumps(WORKER_STEPS)
+
+
+class ResumeResult(StrEnum):
+    """The result of resuming a scan. The script returns these values."""
+
+    RESUMED = "resumed"
+    MOVED = "moved"
+    """The scan's message has shown up since."""
+    EXHAUSTED = "exhausted"
+    """The scan was already resumed ``MAX_RESUMPTIONS`` times."""
 
 
 class QueuedScan(NamedTuple):
@@ -55,16 +66,13 @@ class ResumingStore:
 
     def list_queued(self) -> list[QueuedScan]:
         """Returns the scans whose message should be in a work queue, oldest first."""
-        found: dict[bytes, QueuedScan] = {}
-        cursor = None
-        while cursor != b"0":
-            cursor, batch = self._find_queued(args=[_STEPS, cursor or 0])
-            found |= {task_id: QueuedScan(since, position, task_id.decode()) for task_id, position, since in batch}
+        rows = search_all_keys(self._find_queued, _STEPS)
+        found = {task_id: QueuedScan(since, position, task_id.decode()) for task_id, position, since in rows}
         entries: Any = self._redis.xrange(OUTBOX)
         unpublished = {fields[OUTBOX_FIELD.encode()] for _, fields in entries}
         return sorted(scan for task_id, scan in found.items() if task_id not in unpublished)
 
-    def resume(self, scan: QueuedScan) -> bool:
-        """Adds the scan to the outbox again. Returns False if it has moved since, or has been resumed too often."""
+    def resume(self, scan: QueuedScan) -> ResumeResult:
+        """Adds the scan to the outbox again."""
         args: list[str | int] = [_STEPS, scan.task_id, scan.position, scan.since_ms, MAX_RESUMPTIONS]
-        return bool(self._resume(keys=[task_key(scan.task_id), OUTBOX], args=args))
+        return ResumeResult(self._resume(keys=[task_key(scan.task_id), OUTBOX], args=args).decode())

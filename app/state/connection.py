@@ -4,6 +4,7 @@ The pools block until a connection is free, whereas redis-py's default pool fail
 connections follow the primary (sentinels.py), and scripts wait for the replicas (replicas.py).
 """
 
+from collections.abc import Iterator
 from importlib.resources import files
 from queue import Empty
 from typing import Any
@@ -13,6 +14,7 @@ import redis
 import redis.asyncio
 from redis.asyncio.retry import Retry as AsyncRetry
 from redis.backoff import NoBackoff
+from redis.commands.core import Script
 from redis.exceptions import MasterDownError
 from redis.maint_notifications import MaintNotificationsConfig
 from redis.retry import Retry
@@ -43,6 +45,14 @@ def load_script(*names: str) -> str:
     """Returns a Lua script made of common.lua and the named files. Redis runs a script atomically."""
     folder = files("app.state") / "lua"
     return "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
+
+
+def search_all_keys(script: Script, *args: str) -> Iterator[Any]:
+    """Yields the findings of a script that takes a SCAN cursor as its last argument. A finding may repeat."""
+    cursor = None
+    while cursor != b"0":
+        cursor, batch = script(args=[*args, cursor or 0])
+        yield from batch
 
 
 class _Pool(redis.BlockingConnectionPool):

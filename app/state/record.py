@@ -37,6 +37,9 @@ LANGUAGE_FIELD = "language"
 QUARANTINE = "quarantine"
 """A short lock, taken by a step that may have crashed workers, so that only one such step starts at a time."""
 
+INTERRUPTED_STEPS = "interrupted-steps"
+"""The set of the keys of steps that are running again after an interruption. It may include steps that have stopped."""
+
 
 def task_key(task_id: str) -> str:
     return f"task:{task_id}"
@@ -51,7 +54,7 @@ def step_key(task_id: str, step: str) -> str:
 
 
 def erased_scan_key(task_id: str) -> str:
-    """Returns the key that marks an erased scan, whose messages may still be in flight."""
+    """Returns the key that marks an erased or cancelled scan, whose messages may still be in flight."""
     return f"erased:{task_id}"
 
 
@@ -115,6 +118,11 @@ if len(set(STAGES)) < len(STAGES):
     raise ValueError(f"Two stages of a scan have the same name: {', '.join(STAGES)}. Rename one in app/topology.py.")
 
 
+def list_later_stages(step: str) -> tuple[str, ...]:
+    # Of a newer release's step, we know only that it precedes the answer.
+    return STAGES[STAGES.index(step) + 1 :] if step in STAGES else (Step.ANSWER,)
+
+
 class FinishResult(StrEnum):
     """The result of storing a step's output or failure, or of handling a dead letter. The scripts return these."""
 
@@ -139,18 +147,25 @@ class Reason(StrEnum):
 
     MODEL_UNAVAILABLE = "model_unavailable"
     MODEL_REJECTED = "model_rejected"
+    MODEL_INTERRUPTED = "model_interrupted"
+    """The model's server was up, but failed during each call of this scan."""
     INPUT_EXPIRED = "input_expired"
     WAITED_TOO_LONG = "waited_too_long"
-    """No worker took the message within the queue's TTL."""
+    """No worker took the message within the queue's TTL, or the scan's own."""
     UNDELIVERABLE = "undeliverable"
-    """Its message could not be read, was delivered too often, or found no queue."""
+    """Its message could not be read, was delivered or lost too often, or found no queue."""
     WORKERS_LOST = "workers_lost"
     """Several workers died while running a step of this scan."""
     INTERNAL = "internal_error"
     ERASED = "erased"
     """The user was erased. Only event streams that are open at that time report this."""
+    CANCELLED = "cancelled"
+    """An operator has cancelled the scan."""
 
 
+_UNPROCESSABLE = Text(
+    "이 사진은 처리할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be processed. Try another photo."
+)
 _MESSAGES = {
     Reason.MODEL_UNAVAILABLE: Text(
         "지금은 답을 드릴 수 없어요. 잠시 뒤에 다시 시도해 주세요.",
@@ -168,9 +183,9 @@ _MESSAGES = {
     Reason.UNDELIVERABLE: Text(
         "요청을 전달하지 못했어요. 다시 시도해 주세요.", "The request could not be delivered. Try again."
     ),
-    Reason.WORKERS_LOST: Text(
-        "이 사진은 처리할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be processed. Try another photo."
-    ),
+    Reason.WORKERS_LOST: _UNPROCESSABLE,
+    Reason.MODEL_INTERRUPTED: _UNPROCESSABLE,
+    Reason.CANCELLED: Text("운영자가 이 분석을 취소했어요.", "The operator has cancelled this scan."),
     Reason.ERASED: Text("내 기록을 지워서 이 분석도 멈췄어요.", "This scan was stopped because you erased your data."),
     Reason.INTERNAL: Text(
         "처리하는 중에 문제가 생겼어요. 다시 시도해 주세요.",

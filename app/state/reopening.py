@@ -31,7 +31,7 @@ class ReopeningStore:
     def reopen(self, task_id: str) -> ReopenResult:
         """Atomically sets a failed scan to ``queued`` and adds it to the outbox.
 
-        This is the only way out of ``failed``. It increments the attempt and resets the count of lost workers.
+        This is the only way out of ``failed``. It increments the attempt and resets the counts of failures.
         """
         steps = [step_key(task_id, step) for step in WORKER_STEPS]
         answer = self._reopen(

@@ -16,7 +16,6 @@ from app.state.record import (
     CALLBACK_FIELD,
     LANGUAGE_FIELD,
     OUTBOX,
-    STAGES,
     TRACE_PARENT_FIELD,
     FinishResult,
     Reason,
@@ -25,6 +24,7 @@ from app.state.record import (
     Step,
     encode_error_field,
     idempotency_key,
+    list_later_stages,
     photo_key,
     read_record,
     step_key,
@@ -174,8 +174,7 @@ class ScanStore:
 
     async def fail_scan(self, task_id: str, step: str, reason: Reason) -> FinishResult:
         """Fails a scan whose message for ``step`` was dead-lettered, unless another message is advancing it."""
-        # Of a newer release's step, we know only that it precedes the answer.
-        later = STAGES[STAGES.index(step) + 1 :] if step in STAGES else (Step.ANSWER,)
+        later = list_later_stages(step)
         language = get_stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         answer = await self._fail_scan(
             keys=[task_key(task_id), step_key(task_id, step)],

@@ -16,6 +16,7 @@ from redis.commands.core import Script
 from app._languages import DEFAULT_LANGUAGE, Language, get_stored_language
 from app.state.connection import LOST, load_script
 from app.state.record import (
+    INTERRUPTED_STEPS,
     LANGUAGE_FIELD,
     QUARANTINE,
     WORKER_STEPS,
@@ -43,6 +44,10 @@ time, ``QUARANTINE_SECONDS`` apart, so that a crashing step rarely takes others 
 
 QUARANTINE_SECONDS = 0.5
 
+MAX_INTERRUPTIONS = 4
+"""A step fails when this many of its calls were interrupted. A photo that crashes the model's server also interrupts
+the calls of bystanders, so interrupted steps take turns (lua/turns.lua)."""
+
 _OUTPUT_PATIENCE_SECONDS = 15
 _PAUSE_SECONDS = 0.5
 """Storing an output is retried for this long and at this interval, because losing it would repeat a model call. Redis
@@ -61,6 +66,8 @@ class LeaseResult(StrEnum):
     """Another copy of the message is running the step."""
     SUSPECT = "suspect"
     """Workers died while running this step, and another suspect step has just started."""
+    NOT_ITS_TURN = "not its turn"
+    """The step was interrupted, and may not run beside the interrupted steps that are running."""
     DONE = "done"
     """The output is stored."""
     FAILED = "failed"
@@ -89,13 +96,16 @@ class Lease:
     """The right to run a step of a scan.
 
     ``fence`` increases with each lease, and the holder of an older one cannot fail the scan. ``losses`` counts the
-    workers that died or hung while running the step.
+    workers that died or hung while running the step. The other counts say how its earlier attempts have ended.
     """
 
     task_id: str
     step: str
     fence: int
     losses: int = 0
+    retries: int = 0
+    waits: int = 0
+    interruptions: int = 0
     given: StepInput
 
 
@@ -110,7 +120,7 @@ class StepStore:
         self._lock = threading.Lock()
         self._running: dict[tuple[str, str], float] = {}
         """When the lease expires, in monotonic seconds, for each scan and step that this process is running."""
-        self._begin = redis.register_script(load_script("begin"))
+        self._begin = redis.register_script(load_script("turns", "begin"))
         self._finish = redis.register_script(load_script("finish"))
         self._wait = redis.register_script(load_script("wait"))
         self._fail_scan = redis.register_script(load_script("fail_scan"))
@@ -148,6 +158,7 @@ class StepStore:
                 step_key(task_id, step),
                 QUARANTINE,
                 photo_key(task_id) if with_photo else "-",
+                INTERRUPTED_STEPS,
                 *(step_key(task_id, earlier_step) for earlier_step in before),
             ],
             args=[
@@ -158,12 +169,13 @@ class StepStore:
                 progress,
                 SUSPICIOUS_LOSSES,
                 int(QUARANTINE_SECONDS * 1000),
+                MAX_INTERRUPTIONS,
             ],
         )
         beginning = LeaseResult(answer[0].decode())
         if beginning is not LeaseResult.BEGUN:
             return beginning
-        _, fence, losses, texts, photo, *outputs = answer
+        _, fence, (losses, retries, waits, interruptions), texts, photo, *outputs = answer
         user, image_url, user_input, language = (text.decode() if text else None for text in texts)
         inputs = StepInput(
             user=user or "",
@@ -175,7 +187,16 @@ class StepStore:
                 earlier_step: json.loads(output) for earlier_step, output in zip(before, outputs, strict=True) if output
             },
         )
-        return Lease(task_id=task_id, step=step, fence=int(fence), losses=int(losses), given=inputs)
+        return Lease(
+            task_id=task_id,
+            step=step,
+            fence=fence,
+            losses=losses,
+            retries=retries,
+            waits=waits,
+            interruptions=interruptions,
+            given=inputs,
+        )
 
     def finish(
         self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_photo: bool = False
@@ -200,16 +221,21 @@ class StepStore:
                     raise
                 time.sleep(_PAUSE_SECONDS)
 
-    def release(self, lease: Lease) -> None:
+    def release(self, lease: Lease, *, uses_retry: bool = False) -> None:
         """Releases the lease without an output, so that a retry can start at once."""
-        self._run_final_script(self._wait, lease, "", self._ttl_seconds, 0)
+        self._run_final_script(self._wait, lease, "", self._ttl_seconds, 0, "retries", lease.retries + uses_retry)
 
-    def wait(self, lease: Lease, seconds: float, notice: Mapping[str, str]) -> FinishResult:
+    def wait(
+        self, lease: Lease, seconds: float, notice: Mapping[str, str], *, is_interrupted: bool = False
+    ) -> FinishResult:
         """Releases the lease for a retry after ``seconds``, and shows ``notice`` until then.
 
         Returns ``LATE`` if the scan's deadline comes first, which is ``ttl_seconds`` after it was accepted or reopened.
         """
-        return self._run_final_script(self._wait, lease, _to_json(notice), self._ttl_seconds, int(seconds * 1000))
+        counts = ("waits", lease.waits + 1, "interruptions", lease.interruptions + is_interrupted)
+        return self._run_final_script(
+            self._wait, lease, _to_json(notice), self._ttl_seconds, int(seconds * 1000), *counts
+        )
 
     def fail(self, lease: Lease, error: Mapping[str, str]) -> FinishResult:
         """Fails the scan, if the lease is still the caller's."""
@@ -230,7 +256,7 @@ class StepStore:
         return status is None or status.decode() in (Status.COMPLETED, Status.FAILED)
 
     def is_erased(self, task_id: str) -> bool:
-        """Whether the scan was erased with its user."""
+        """Whether the scan was erased with its user, or cancelled."""
         return bool(self._redis.exists(erased_scan_key(task_id)))
 
     def send_heartbeat(self) -> None:

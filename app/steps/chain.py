@@ -10,7 +10,7 @@ from typing import Any
 
 from app import clients
 from app.model_client.chat import AnswerForm, Message
-from app.model_client.errors import ModelMisconfigured, ModelRejected, ModelUnavailable, ModelUnreachable
+from app.model_client.errors import ModelMisconfigured, ModelNotReady, ModelRejected, ModelUnavailable, ModelUnreachable
 from app.rules.advice import Advice
 from app.state.record import Reason, Step, WaitCause
 from app.state.steps import StepInput
@@ -25,7 +25,7 @@ from app.steps._result import (
     other_guesses,
     rule_for_vision_output,
 )
-from app.steps.running import StepFailed, StepOutcome
+from app.steps.running import StepFailed, StepOutcome, was_interrupted
 
 CLASSIFICATION_FORM = "waste_classification"
 ANSWER_FORM = "disposal_answer"
@@ -37,18 +37,26 @@ _EARLY_ADVICE = {"name", "category", "disposal_steps", "warnings", "notice"}
 def ask_model(name: str, form: str, answer: type[AnswerForm], messages: Sequence[Message]) -> AnswerForm:
     """Asks the model ``name`` for an answer in the given form. Raises ``StepFailed``."""
     try:
-        return clients.models().client.complete(model=name, name=form, messages=messages, answer=answer)
+        return clients.models().client.complete(
+            model=name, name=form, messages=messages, answer=answer, probe=was_interrupted.get()
+        )
     except ModelUnavailable as error:
-        cause = WaitCause.MISCONFIGURED if isinstance(error, ModelMisconfigured) else WaitCause.BUSY
         raise StepFailed(
             Reason.MODEL_UNAVAILABLE,
             str(error),
             retryable=True,
             retry_after_seconds=error.retry_after_seconds,
-            wait_cause=WaitCause.UNREACHABLE if isinstance(error, ModelUnreachable) else cause,
+            wait_cause=_find_wait_cause(error),
+            is_interrupted=error.is_interrupted,
         ) from error
     except ModelRejected as error:
         raise StepFailed(Reason.MODEL_REJECTED, str(error), retryable=False) from error
+
+
+def _find_wait_cause(error: ModelUnavailable) -> WaitCause:
+    if isinstance(error, ModelNotReady) or not isinstance(error, ModelMisconfigured):
+        return WaitCause.BUSY
+    return WaitCause.UNREACHABLE if isinstance(error, ModelUnreachable) else WaitCause.MISCONFIGURED
 
 
 def serialize_prompt_data(document: Mapping[str, Any]) -> str:

@@ -4,6 +4,7 @@ import json
 import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, NamedTuple, NoReturn
 
@@ -22,7 +23,7 @@ from app.state.record import (
     encode_error_field,
     encode_waiting_notice,
 )
-from app.state.steps import Change, Lease, LeaseResult, StepInput, StepStore
+from app.state.steps import MAX_INTERRUPTIONS, Change, Lease, LeaseResult, StepInput, StepStore
 from app.topology import SCAN_LADDER, SCAN_WAITS, WORK_DELIVERY_LIMIT
 
 logger = logging.getLogger(__name__)
@@ -30,17 +31,23 @@ logger = logging.getLogger(__name__)
 _LONGEST_WAIT_SECONDS = SCAN_WAITS[-1].delay.total_seconds()
 """A step that is told to wait longer is retried after this time."""
 
+_BACKOFF_SECONDS = (1, 2, 4, 15, 15, 15, 15, 30, 30, 60)
+"""The least time for each successive wait of a step, whatever it was told. The last value repeats."""
+
 _OUTAGE_SECONDS = SCAN_LADDER[-1].delay.total_seconds()
 """The delay for a message that is blocked by an outage, and not just by another copy."""
 
 _PROGRESS_PER_STEP = 99 // len(WORKER_STEPS)
 
+was_interrupted: ContextVar[bool] = ContextVar("was_interrupted", default=False)
+"""Whether an earlier attempt of the running step was interrupted. This way, added steps need not pass it on."""
+
 
 class StepFailed(Exception):
     """A step failed. ``retryable`` says whether another attempt may help.
 
-    ``retry_after_seconds`` is positive if the step was told to wait. Such a wait does not count as an attempt, and
-    the user reads its ``wait_cause``.
+    ``retry_after_seconds`` is positive if the step has to wait. Such a wait uses up no retry, and the user reads its
+    ``wait_cause``. With ``is_interrupted``, it counts towards ``MAX_INTERRUPTIONS``.
     """
 
     def __init__(
@@ -51,12 +58,14 @@ class StepFailed(Exception):
         retryable: bool,
         retry_after_seconds: float = 0,
         wait_cause: WaitCause = WaitCause.BUSY,
+        is_interrupted: bool = False,
     ) -> None:
         super().__init__(f"{reason}: {detail}")
         self.reason = reason
         self.retryable = retryable
         self.retry_after_seconds = retry_after_seconds
         self.wait_cause = wait_cause
+        self.is_interrupted = is_interrupted
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,6 +90,8 @@ class ScanStep:
     """The step's name in the scan's status."""
     work: Work
     needs_photo: bool = False
+    max_retries: int | None = None
+    """The limit for all messages of a scan together. Celery's own count starts again when a scan is resumed."""
 
     @property
     def progress(self) -> int:
@@ -101,7 +112,7 @@ class StoredOutput(NamedTuple):
 def run_step(step: ScanStep, store: StepStore, scan_id: str, *, may_retry: bool) -> StoredOutput:
     """Runs the step if it is this message's turn.
 
-    Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if the scan was erased.
+    Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if the scan was erased or cancelled.
     """
     try:
         return _run_unless_erased(step, store, scan_id, may_retry)
@@ -117,7 +128,7 @@ def _run_unless_erased(step: ScanStep, store: StepStore, scan_id: str, may_retry
             return StoredOutput(_run_with_lease(lease, step, store, may_retry), is_new=True)
     except PermanentFailure as failure:
         if not isinstance(failure, ScanFailed) and store.is_erased(scan_id):
-            raise Ignore("the scan was erased") from None
+            raise Ignore("the scan was erased or cancelled") from None
         raise
 
 
@@ -130,18 +141,21 @@ def _read_output(refusal: LeaseResult, step: ScanStep, store: StepStore, scan_id
             raise Postponed("another copy of the message runs the step")
         case LeaseResult.SUSPECT:
             raise Postponed("this step is delayed because workers died while running it", _OUTAGE_SECONDS)
+        case LeaseResult.NOT_ITS_TURN:
+            raise Postponed("the step was interrupted, and waits for other interrupted steps", _OUTAGE_SECONDS)
         case LeaseResult.FAILED:
             raise PermanentFailure("the scan has failed")
     raise PermanentFailure("the scan's state has expired")
 
 
 def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: bool) -> dict[str, Any]:
+    may_retry = may_retry and (step.max_retries is None or lease.retries < step.max_retries)
     try:
         if lease.losses >= WORK_DELIVERY_LIMIT:
             # The broker's delivery count cannot detect this: it restarts whenever a message is deferred for a dead
             # worker's lease.
             raise StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it", retryable=False)
-        outcome = step.work(lease.task_id, lease.given)
+        outcome = _call_work(step, lease)
         if step.is_last and outcome.result is None:
             raise StepFailed(Reason.INTERNAL, "the last step must set the result of its outcome", retryable=False)
         changes = list_changes(step, outcome)
@@ -165,6 +179,14 @@ def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: b
     return outcome.output
 
 
+def _call_work(step: ScanStep, lease: Lease) -> StepOutcome:
+    token = was_interrupted.set(lease.interruptions > 0)
+    try:
+        return step.work(lease.task_id, lease.given)
+    finally:
+        was_interrupted.reset(token)
+
+
 def list_changes(step: ScanStep, outcome: StepOutcome) -> list[Change]:
     """Returns the changes to the scan's record that clients see after the step, in order."""
     advance: dict[str, str | int] = {"progress": step.progress + _PROGRESS_PER_STEP}
@@ -184,14 +206,19 @@ def list_changes(step: ScanStep, outcome: StepOutcome) -> list[Change]:
 
 def _record_failure(failure: StepFailed, lease: Lease, store: StepStore, may_retry: bool) -> NoReturn:
     """Ends the lease, and raises whether the step waits, is retried, or has failed its scan."""
-    if failure.retry_after_seconds > 0:
-        seconds = min(failure.retry_after_seconds, _LONGEST_WAIT_SECONDS)
-        ending = store.wait(lease, seconds, encode_waiting_notice(lease.given.language, failure.wait_cause))
+    if failure.is_interrupted and lease.interruptions + 1 >= MAX_INTERRUPTIONS:
+        detail = f"{MAX_INTERRUPTIONS} calls were interrupted, the last with {failure}"
+        failure = StepFailed(Reason.MODEL_INTERRUPTED, detail, retryable=False)
+    elif failure.retry_after_seconds > 0:
+        backoff = _BACKOFF_SECONDS[min(lease.waits, len(_BACKOFF_SECONDS) - 1)]
+        seconds = min(max(failure.retry_after_seconds, backoff), _LONGEST_WAIT_SECONDS)
+        notice = encode_waiting_notice(lease.given.language, failure.wait_cause)
+        ending = store.wait(lease, seconds, notice, is_interrupted=failure.is_interrupted)
         _postpone_if_lease_is_lost(ending)
         if ending is not FinishResult.LATE:
             raise RateLimited(str(failure), seconds)
     elif failure.retryable and may_retry:
-        store.release(lease)
+        store.release(lease, uses_retry=True)
         raise TemporaryFailure(str(failure))
     ending = store.fail(lease, encode_error_field(failure.reason, lease.given.language))
     _postpone_if_lease_is_lost(ending)

@@ -33,7 +33,7 @@ if redis.call('XLEN', outbox) >= bound then
 end
 local now = now_ms()
 redis.call('HSET', task, 'created_at', now, 'updated_at', now, unpack(ARGV, 8))
-redis.call('EXPIRE', task, ttl)
+redis.call('EXPIRE', task, ttl + GRACE_SECONDS)
 if bytes ~= '' then
   redis.call('SET', photo, bytes, 'EX', ttl)
 end

@@ -5,6 +5,13 @@ local CHANNEL = 'task-changes'
 -- Beyond this length the oldest waiting webhooks are dropped, so that they cannot use up the memory for scans.
 local WEBHOOKS_MAX = 10000
 
+-- An unfinished scan's record outlives its ttl by this time, in which the API fails the scan (app/api/_resumer.py).
+local GRACE_SECONDS = 600
+
+local function is_unfinished(status)
+  return status == 'queued' or status == 'processing'
+end
+
 local function now_ms()
   local time = redis.call('TIME')
   return time[1] * 1000 + math.floor(time[2] / 1000)
@@ -22,9 +29,9 @@ local function change(task, fields, ttl)
   end
   redis.call('HSET', task, unpack(written))
   redis.call('HINCRBY', task, 'version', 1)
-  redis.call('EXPIRE', task, ttl)
   local r = redis.call('HMGET', task, 'id', 'version', 'status', 'step', 'progress', 'partial_result', 'result', 'error',
     'reward', 'waiting', 'callback_url', 'user', 'attempt')
+  redis.call('EXPIRE', task, is_unfinished(r[3]) and ttl + GRACE_SECONDS or ttl)
   if r[10] and not fields.waiting then
     redis.call('HDEL', task, 'waiting')
     r[10] = false

@@ -5,8 +5,7 @@ local failure, ttl = ARGV[1], ARGV[2]
 
 -- Delete first: a full Redis refuses a script's writes only until one write has succeeded.
 redis.call('DEL', unpack(KEYS, 3))
-local status = redis.call('HGET', task, 'status')
-if status and status ~= 'completed' and status ~= 'failed' then
+if is_unfinished(redis.call('HGET', task, 'status')) then
   -- Its event streams end, and no webhook is sent.
   redis.call('HDEL', task, 'callback_url', 'partial_result')
   change(task, {status = 'failed', error = failure}, ttl)

@@ -1,5 +1,5 @@
--- Fails a running scan, either for the holder of a step's lease, or for a dead letter if no other message is advancing
--- the scan.
+-- Fails a running scan, either for the holder of a step's lease, or if no message is advancing the scan. With the step
+-- '-' and no later steps, it fails the scan in any case.
 --
 -- KEYS: record, step. ARGV: fencing number or '', error (JSON), ttl, then the names of the later steps.
 --

@@ -9,8 +9,7 @@ local open_max, day_max = tonumber(ARGV[1]), tonumber(ARGV[2])
 local function ended_scans()
   local ended = {}
   for _, id in ipairs(redis.call('SMEMBERS', open_scans)) do
-    local status = redis.call('HGET', 'task:' .. id, 'status')
-    if status ~= 'queued' and status ~= 'processing' then
+    if not is_unfinished(redis.call('HGET', 'task:' .. id, 'status')) then
       ended[#ended + 1] = id
     end
   end

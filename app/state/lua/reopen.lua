@@ -18,11 +18,11 @@ if not record[2] and redis.call('EXISTS', photo) == 0 then
 end
 for i = 4, #KEYS do
   -- The fencing number stays, so that a copy that is still running is not mistaken for a new one.
-  redis.call('HDEL', KEYS[i], 'owner', 'until', 'losses')
+  redis.call('HDEL', KEYS[i], 'owner', 'until', 'losses', 'retries', 'waits', 'interruptions')
   mark_to_pass(KEYS[i])
   redis.call('EXPIRE', KEYS[i], ttl)
 end
-redis.call('HDEL', task, 'error')
+redis.call('HDEL', task, 'error', 'resumptions')
 redis.call('HINCRBY', task, 'attempt', 1)
 -- Its deadline counts from this time.
 change(task, {status = 'queued', step = 'pending', progress = 0, created_at = now_ms()}, ttl)

@@ -2,16 +2,16 @@
 --
 -- KEYS: record, outbox. ARGV: the steps, id, position and time as find_queued has returned them, limit of resumptions.
 --
--- Returns 1, or 0 if the message has shown up since or the scan has reached the limit.
+-- Returns 'resumed', 'moved' (the message has shown up since) or 'exhausted' (the scan has reached the limit).
 local task, outbox = KEYS[1], KEYS[2]
 local id, limit = ARGV[2], tonumber(ARGV[5])
 
 local position, since = find_queued(id)
 if position ~= tonumber(ARGV[3]) or since ~= tonumber(ARGV[4]) then
-  return 0
+  return 'moved'
 end
 if tonumber(redis.call('HGET', task, 'resumptions') or 0) >= limit then
-  return 0
+  return 'exhausted'
 end
 redis.call('HINCRBY', task, 'resumptions', 1)
 redis.call('HSET', task, 'moved_at', now_ms())
@@ -19,4 +19,4 @@ for i = 1, #STEPS do
   mark_to_pass(step_key(id, i))
 end
 into_outbox(outbox, id, 'trace_link', redis.call('HGET', task, 'traceparent'))
-return 1
+return 'resumed'

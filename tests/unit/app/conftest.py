@@ -69,8 +69,10 @@ class FakeModel:
         self._answers = list(answers)
         self.calls: list[dict[str, Any]] = []
 
-    def complete(self, *, model: str, name: str, messages: Sequence[Message], answer: type[AnswerForm]) -> AnswerForm:
-        self.calls.append({"model": model, "name": name, "messages": messages})
+    def complete(
+        self, *, model: str, name: str, messages: Sequence[Message], answer: type[AnswerForm], probe: bool
+    ) -> AnswerForm:
+        self.calls.append({"model": model, "name": name, "messages": messages, "probe": probe})
         reply = self._answers.pop(0)
         if isinstance(reply, Exception):
             raise reply
@@ -99,6 +101,8 @@ class FakeSteps:
     beginning: LeaseResult = LeaseResult.BEGUN
     ending: FinishResult = FinishResult.STORED
     losses: int = 0
+    retries: int = 0
+    interruptions: int = 0
     fault: Exception | None = None
     """The error to raise when the outcome is stored."""
     outputs: dict[Step, dict[str, Any]] = field(default_factory=dict)
@@ -113,7 +117,16 @@ class FakeSteps:
     def lease(self, task_id: str, step: str, progress: int, *, with_photo: bool) -> Iterator[Lease | LeaseResult]:
         try:
             if self.beginning is LeaseResult.BEGUN:
-                yield Lease(task_id=task_id, step=step, fence=1, losses=self.losses, given=STEP_INPUT)
+                yield Lease(
+                    task_id=task_id,
+                    step=step,
+                    fence=1,
+                    losses=self.losses,
+                    retries=self.retries,
+                    waits=len(self.waits),
+                    interruptions=self.interruptions,
+                    given=STEP_INPUT,
+                )
             else:
                 yield self.beginning
         finally:
@@ -127,10 +140,12 @@ class FakeSteps:
         self.stored.append((dict(output), list(changes), drops_photo))
         return self.ending
 
-    def release(self, lease: Lease) -> None:
+    def release(self, lease: Lease, *, uses_retry: bool = False) -> None:
+        self.retries += uses_retry
         self.released += 1
 
-    def wait(self, lease: Lease, seconds: float, notice: Mapping[str, str]) -> FinishResult:
+    def wait(self, lease: Lease, seconds: float, notice: Mapping[str, str], *, is_interrupted: bool) -> FinishResult:
+        self.interruptions += is_interrupted
         self.waits.append(seconds)
         return self.ending
 

@@ -36,6 +36,16 @@ PIPELINE = Dashboard(
             {"scans": "max(scan_outbox_entries)", "seconds": "max(scan_outbox_oldest_seconds)"},
             "Accepted scans that are not yet published to RabbitMQ, and the age of the oldest.",
         ),
+        Panel(
+            "Resumed scans",
+            Unit.PER_SECOND,
+            {
+                "{{queue}}": "sum by (queue) (rate(scans_resumed_total[5m]))",
+                "abandoned": "sum(rate(scans_abandoned_total[5m]))",
+            },
+            "Scans that were sent again because a queue lost their message. Abandoned scans have failed, because they "
+            "were overdue or lost too often.",
+        ),
         by_queue("Messages in work queues", MESSAGES, WORK_QUEUES),
         Panel("Running tasks", Unit.COUNT, {"{{task}}": "sum by (task) (scan_tasks_in_flight)"}),
         Panel(

@@ -1,0 +1,17 @@
+-- Searches the next batch of keys for unfinished scans, and keeps their records from expiring before the next search.
+-- Earlier releases add no grace period, and a running step may outlast it.
+--
+-- ARGV: cursor.
+--
+-- Returns {next cursor, {{id, user, ms since its last change, 1 if it waits for the model}, ...}}.
+local cursor, keys = unpack(redis.call('SCAN', ARGV[1], 'MATCH', 'task:*', 'COUNT', 1000))
+local now, unfinished = now_ms(), {}
+for _, task in ipairs(keys) do
+  local status, id, user, updated_at, waiting =
+    unpack(redis.call('HMGET', task, 'status', 'id', 'user', 'updated_at', 'waiting'))
+  if is_unfinished(status) then
+    redis.call('EXPIRE', task, GRACE_SECONDS, 'GT')
+    unfinished[#unfinished + 1] = {id, user, now - updated_at, waiting and 1 or 0}
+  end
+end
+return {cursor, unfinished}
