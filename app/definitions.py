@@ -21,6 +21,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from app import topology
+from app._topology import model_timeout
 
 ADMINISTRATOR = "administrator"
 _SALT_BYTES = 4
@@ -30,7 +31,7 @@ Json = dict[str, Any]
 
 
 def build_broker_definitions(
-    passwords: Mapping[str, str], model_timeout_seconds: float = topology._MODEL_TIMEOUT_SECONDS
+    passwords: Mapping[str, str], model_timeout_seconds: float = model_timeout.DEFAULT_SECONDS
 ) -> Json:
     """Returns definitions in the format of ``rabbitmqctl export_definitions``. ``passwords`` is keyed by user name."""
     rights = {service.name: (service.configure, service.write, service.read) for service in topology.SERVICES}
@@ -64,7 +65,7 @@ def build_broker_definitions(
         "policies": [
             _add_vhost_field(name=policy.name, pattern=policy.pattern, definition=policy.definition, priority=0)
             | {"apply-to": str(policy.apply_to)}
-            for policy in topology._fit_to_model_timeout(model_timeout_seconds).policies
+            for policy in model_timeout.fit_queues(topology.ECO2, topology.SCAN_TASKS, model_timeout_seconds).policies
         ],
     }
 
@@ -102,7 +103,7 @@ def main() -> int:
     if locked := [service.name for service in topology.SERVICES if service.name not in passwords]:
         sys.stderr.write(f"no password is set for {', '.join(locked)}: they cannot log in yet, see --help\n")
     try:
-        model_timeout_seconds = float(os.environ.get("MODEL_TIMEOUT_SECONDS") or topology._MODEL_TIMEOUT_SECONDS)
+        model_timeout_seconds = float(os.environ.get("MODEL_TIMEOUT_SECONDS") or model_timeout.DEFAULT_SECONDS)
     except ValueError:
         sys.exit("error: MODEL_TIMEOUT_SECONDS must be a number of seconds, such as 600")
     json.dump(build_broker_definitions(passwords, model_timeout_seconds), sys.stdout, indent=1)

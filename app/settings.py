@@ -20,7 +20,8 @@ from pydantic import (
 )
 from pydantic_settings import BaseSettings, NoDecode, SettingsConfigDict
 
-from app.topology import _MODEL_TIMEOUT_SECONDS, VHOST
+from app._topology import model_timeout
+from app.topology import VHOST
 
 Port = Annotated[int, Field(ge=1, le=65535)]
 
@@ -178,7 +179,7 @@ class ApiSettings(Settings, WebhookSettings):
 
     model_kind: str = "external"
     """The value "builtin" tells clients that the workers' model cannot answer questions."""
-    model_timeout_seconds: ModelTimeout = _MODEL_TIMEOUT_SECONDS
+    model_timeout_seconds: ModelTimeout = model_timeout.DEFAULT_SECONDS
     """The workers' timeout of one model call. It tells clients how long a scan may take."""
 
     outbox_max_entries: PositiveInt = 5000
@@ -227,7 +228,7 @@ class ScanWorkerSettings(WorkerSettings, Settings):
     """Leave it empty if the model needs no key."""
     model_vision: ModelName
     model_answer: ModelName
-    model_timeout_seconds: ModelTimeout = _MODEL_TIMEOUT_SECONDS
+    model_timeout_seconds: ModelTimeout = model_timeout.DEFAULT_SECONDS
     """The total timeout of one model call, from connecting to the last byte."""
     model_request_fields: Annotated[
         dict[str, Any], NoDecode, BeforeValidator(_parse_request_fields), Field(default_factory=dict, repr=False)
@@ -242,7 +243,7 @@ class ScanWorkerSettings(WorkerSettings, Settings):
     @property
     def extra_model_seconds(self) -> int:
         """How much longer than by default a model call may take. Leases and the shutdown grow by this time."""
-        return math.ceil(max(self.model_timeout_seconds - _MODEL_TIMEOUT_SECONDS, 0))
+        return math.ceil(max(self.model_timeout_seconds - model_timeout.DEFAULT_SECONDS, 0))
 
     @model_validator(mode="after")
     def _extend_shutdown(self) -> Self:

@@ -199,24 +199,6 @@ BINDINGS = (
 ECO2 = Definitions(vhost=VHOST, exchanges=EXCHANGES, queues=QUEUES, bindings=BINDINGS)
 POLICIES = ECO2.policies
 
-_MODEL_TIMEOUT_SECONDS = 60
-"""The default timeout of one model call."""
-_BROKER_CONSUMER_TIMEOUT = timedelta(minutes=30)
-
-
-def _fit_to_model_timeout(seconds: float) -> Definitions:
-    """Returns ``ECO2``, with a longer consumer timeout for the steps' queues if the broker's own is too short.
-
-    A worker prefetches from each step's queue, so a message may wait for a task of every other step before its own.
-    """
-    needed = len(SCAN_TASKS) * (timedelta(seconds=seconds) + timedelta(minutes=1))
-    if needed <= _BROKER_CONSUMER_TIMEOUT:
-        return ECO2
-    steps = {task.queue for task in SCAN_TASKS}
-    queues = (replace(queue, consumer_timeout=needed) if queue.name in steps else queue for queue in QUEUES)
-    return replace(ECO2, queues=tuple(queues))
-
-
 # Kafka topics
 
 SCAN_COMPLETED = Topic(name="scan.completed")

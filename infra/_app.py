@@ -5,6 +5,7 @@ IN_CHECKOUT = __package__ == "infra"
 
 if not IN_CHECKOUT:
     from ..app import topology
+    from ..app._topology import model_timeout
     from ..app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
     from ..app.gateway.bootstrap import build_envoy_bootstrap
     from ..app.gateway.health import DRAIN_SECONDS, _max_drain_seconds
@@ -13,6 +14,7 @@ if not IN_CHECKOUT:
     from ..app.topology import ECO2, SERVICES, VHOST
 else:
     from app import topology
+    from app._topology import model_timeout
     from app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
     from app.gateway.bootstrap import build_envoy_bootstrap
     from app.gateway.health import DRAIN_SECONDS, _max_drain_seconds

@@ -7,8 +7,8 @@ import { Failure, pathOf, readFeatures, readStatus } from "/web/client.js";
  * that times out, and the pauses between them.
  */
 const WATCHED_TIMEOUTS = 5;
-/** The default model timeout. A shorter one does not shorten the watch, because a scan also waits in queues. */
-const MODEL_TIMEOUT_SECONDS = 60;
+/** The page watches at least this long, because a scan also waits in queues. */
+const MIN_WATCH_SECONDS = 300;
 
 const POLL_MS = 1_000;
 /**
@@ -65,10 +65,10 @@ export function watch(taskId, { onStatus, onConnection, onFailure }) {
   }
 
   async function isOverdue() {
-    const hasPassed = (seconds) => Date.now() - start >= WATCHED_TIMEOUTS * seconds * 1000;
-    if (!hasPassed(MODEL_TIMEOUT_SECONDS)) return false;
+    const seconds = (Date.now() - start) / 1000;
+    if (seconds < MIN_WATCH_SECONDS) return false;
     modelTimeout ??= (await readFeatures().catch(() => null))?.model_timeout_seconds;
-    return hasPassed(modelTimeout ?? MODEL_TIMEOUT_SECONDS);
+    return seconds >= WATCHED_TIMEOUTS * (modelTimeout ?? 0);
   }
 
   async function ask() {

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pulumi
 
-from .._app import SERVICES
+from .._app import SERVICES, model_timeout
 from .._app import topology as app_topology
 from ..config.settings import Settings
 from ..library.cluster import Cluster
@@ -95,7 +95,9 @@ def declare_messaging(config: Settings, broker: RabbitMQ, flows: Sequence[Flow],
         TopologyArgs(
             namespace=home,
             cluster=broker.reference,
-            definitions=app_topology._fit_to_model_timeout(config.model.timeout_seconds),
+            definitions=model_timeout.fit_queues(
+                app_topology.ECO2, app_topology.SCAN_TASKS, config.model.timeout_seconds
+            ),
             protect=config.storage.protect_data,
         ),
         after(broker, network),

@@ -6,7 +6,7 @@ from typing import cast
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Service
 
-from .._app import Address, topology
+from .._app import Address, model_timeout
 from ..config.gateway import Gateway as GatewaySettings
 from ..config.services import Api, Model, Webhooks, Worker
 from ..library.kubernetes.credentials import plain_env, secret_env
@@ -181,12 +181,12 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
         ],
         secrets=[args.platform.redis.password, *([] if args.model.is_builtin else [args.model.api_key])],
     )
-    extra_seconds = max(args.model.timeout_seconds - topology._MODEL_TIMEOUT_SECONDS, 0)
+    extra_seconds = max(args.model.timeout_seconds - model_timeout.DEFAULT_SECONDS, 0)
     return replace(service, grace_seconds=GRACE_SECONDS + extra_seconds)
 
 
 def _timeout_env(model: Model) -> list[EnvVarArgs]:
-    is_default = model.timeout_seconds == topology._MODEL_TIMEOUT_SECONDS
+    is_default = model.timeout_seconds == model_timeout.DEFAULT_SECONDS
     return plain_env({} if is_default else {"MODEL_TIMEOUT_SECONDS": str(model.timeout_seconds)})
 
 
