@@ -75,10 +75,8 @@ def _build_parser() -> argparse.ArgumentParser:
     filters = _Parser(add_help=False)
     filters.add_argument("--queue", metavar="NAME", help="only this work queue, dead-letter queue or archive")
     filters.add_argument("--task-id", metavar="ID", help="only messages of this scan")
-    filters.add_argument("--reason", choices=(*REASONS, "?"), help="only messages with this reason")
-    filters.add_argument(
-        "--error", metavar="CODE", choices=[code.value for code in Reason], help="only scans with this error.code"
-    )
+    filters.add_argument("--reason", help=f"only messages with this reason: {', '.join(REASONS)}")
+    filters.add_argument("--error", metavar="CODE", help="only scans with this error.code")
     filters.add_argument("--older-than", metavar="AGE", type=_parse_age, help="minimum age, such as 90s, 15m, 6h or 2d")
     filters.add_argument("--newer-than", metavar="AGE", type=_parse_age, help="maximum age")
     archived = _Parser(add_help=False)
@@ -124,6 +122,9 @@ def parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
         parser.error(str(error))
     if args.command in ACTIONS and not args.all and all(getattr(args, name) is None for name in _FILTERS):
         parser.error(f"{args.command} needs a filter or --all")
+    for option, value, known in (("--reason", args.reason, REASONS), ("--error", args.error, tuple(Reason))):
+        if value not in (None, "-", "?", *known):
+            sys.stderr.write(f"warning: unknown {option} {value!r}. Known values: {', '.join(known)}.\n")
     return args
 
 

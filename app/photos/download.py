@@ -42,7 +42,8 @@ async def download_public_url(url: str) -> bytes:
         ):
             return await _follow_redirects(session, url)
     except AddressRefused as error:
-        raise DownloadFailed(f"The picture's address {error}.") from error
+        # A public hostname can have a private address only in this network, as with a VPC endpoint for S3.
+        raise DownloadBlocked(f"The picture's address {error}.") from error
     except ClientSSLError as error:
         raise DownloadBlocked("The picture's server has no valid TLS certificate.") from error
     except ValueError as error:
@@ -55,18 +56,27 @@ async def download_public_url(url: str) -> bytes:
 
 async def _follow_redirects(session: ClientSession, url: str) -> bytes:
     for _ in range(_REDIRECTS + 1):
-        async with session.get(URL(str(check_url(url)), encoded=True), allow_redirects=False) as response:
+        async with session.get(_parse_public_url(url), allow_redirects=False) as response:
             if response.status // 100 != 3 or "Location" not in response.headers:
                 return await _read_body(response)
             # Some servers send unescaped spaces, and browsers accept them.
             url = urljoin(url, response.headers["Location"].replace(" ", "%20"))
-    raise DownloadFailed(f"The picture's address redirects more than {_REDIRECTS} times.")
+    raise DownloadBlocked(f"The picture's address redirects more than {_REDIRECTS} times.")
+
+
+def _parse_public_url(url: str) -> URL:
+    try:
+        return URL(str(check_url(url)), encoded=True)
+    except AddressRefused as error:
+        raise DownloadFailed(f"The picture's address {error}.") from error
 
 
 async def _read_body(response: ClientResponse) -> bytes:
     if response.status != HTTPStatus.OK:
         may_pass = response.status >= 500 or response.status == HTTPStatus.TOO_MANY_REQUESTS
-        raise DownloadFailed(f"The picture's server answered with status {response.status}.", may_pass=may_pass)
+        # Any other status may depend on the client's address or user agent.
+        failure = DownloadFailed if response.status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE) else DownloadBlocked
+        raise failure(f"The picture's server answered with status {response.status}.", may_pass=may_pass)
     content = bytearray()
     async for chunk in response.content.iter_any():
         content += chunk

@@ -19,7 +19,7 @@ from eco2._base.processes import command_succeeds, terminate_all
 from eco2._cli.containers.compose import Compose, DockerCompose
 from eco2._cli.containers.podman import ensure_podman
 from eco2._cli.containers.podman_compose import UserPodmanCompose, podman_compose_command
-from eco2._cli.containers.variables import NAME, get_enabled_profiles, get_selected_model
+from eco2._cli.containers.variables import NAME, get_enabled_profiles, get_selected_model, override_invalid_timeout
 from eco2._cli.images.engines import engine_name, find_engine_problem, is_docker_podman_alias
 from lab.builder.building import build_application
 from lab.preflight import parse_distribution_id
@@ -31,7 +31,8 @@ def find_engine(checkout: Checkout) -> Compose:
     wanted = get_enabled_profiles(file)
     chosen = get_selected_model(file)
     engine = _select_engine(checkout)
-    return replace(engine, profiles=wanted, environment={**engine.environment, "MODEL": chosen})
+    environment = {**engine.environment, "MODEL": chosen, **override_invalid_timeout(file)}
+    return replace(engine, profiles=wanted, environment=environment)
 
 
 class _Engine(Enum):

@@ -6,6 +6,7 @@ import secrets
 from collections.abc import Mapping
 from pathlib import Path
 
+from eco2._base.console import say_to_stderr
 from eco2._base.errors import CliError
 from eco2._cli.containers import env_file
 
@@ -78,6 +79,20 @@ def get_model_timeout(values: Mapping[str, str]) -> float:
     if value and not (re.fullmatch(r"[0-9]+(\.[0-9]+)?", value) and float(value)):
         raise CliError(f"MODEL_TIMEOUT_SECONDS must be a positive number of seconds, such as 600 (got {value!r})")
     return float(value or 0)
+
+
+def override_invalid_timeout(file: Path) -> dict[str, str]:
+    """Warns about an invalid MODEL_TIMEOUT_SECONDS, and returns the variables that replace it with the default.
+
+    Compose could not even stop the containers with it, because it is a part of scan-worker's grace period.
+    """
+    values = effective_variables(file)
+    try:
+        get_model_timeout(values)
+    except CliError as error:
+        say_to_stderr(f"warning: {error}. Using the default.")
+        return {"MODEL_TIMEOUT_SECONDS": ""}
+    return {}
 
 
 def get_selected_model(file: Path) -> str:

@@ -10,7 +10,13 @@ from argparse import Namespace
 from dataclasses import dataclass
 
 from eco2._base.errors import CliError
-from eco2._cli.dead_letters.options import CELERY_OPTIONS, ECO2_OPTIONS, format_option, select_options
+from eco2._cli.dead_letters.options import (
+    CELERY_OPTIONS,
+    ECO2_OPTIONS,
+    format_option,
+    select_options,
+    warn_about_unknown_reason,
+)
 from eco2._cli.workloads import CONSUMES
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from infra.library.celery._checks import LAUNCHER_FOLDER
@@ -21,6 +27,7 @@ _ECO2_ACTIONS = {"retry": "requeue", "discard": "purge"}
 _EARLIER_RELEASE = re.compile(
     "No such command '(letters|discard)'|(No such option|unrecognized arguments):? '?--selection"
 )
+_UNKNOWN_FILTER = re.compile(r"(?m)^warning: unknown --.*\n")
 _KUBECTL_EXIT = re.compile(r"(?m)^command terminated with exit code \d+\n")
 
 
@@ -53,10 +60,12 @@ def list_workers(deployments: list[Object]) -> list[WorkerDeployment]:
 def run_in_app(cluster: ClusterClient, candidates: list[WorkerDeployment], arguments: Namespace) -> int:
     """Returns the exit code. Raises ``CliError``."""
     workers = _choose_deployment(candidates, arguments.app)
+    if not workers.is_eco2:  # Eco²'s own command warns too.
+        warn_about_unknown_reason(arguments)
     done = _execute_in_pod(cluster, workers, _build_command(workers, arguments))
     errors, is_from_the_pod = _KUBECTL_EXIT.subn("", done.stderr)
     sys.stderr.write(errors)
-    if done.returncode == 1 and is_from_the_pod and not errors:
+    if done.returncode == 1 and is_from_the_pod and not _UNKNOWN_FILTER.sub("", errors):
         sys.stderr.write(f"The app {workers.app} has no dead letters that match.\n")
         return int(arguments.action != "list")
     if _EARLIER_RELEASE.search(errors):

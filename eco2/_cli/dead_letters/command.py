@@ -6,7 +6,7 @@ from argparse import Namespace
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, read_environment
 from eco2._cli.dead_letters.apps import list_workers, run_in_app
-from eco2._cli.dead_letters.options import check_options
+from eco2._cli.dead_letters.options import check_options, warn_about_unknown_reason
 from eco2._cli.dead_letters.vhost_actions import run_in_vhost
 from eco2._cli.dead_letters.vhosts import choose_vhost, list_vhosts
 from eco2._cli.stack import Stack
@@ -24,6 +24,7 @@ def run_action(checkout: Checkout, arguments: Namespace) -> int:
     if not wants_vhost and (workers := list_workers(_list_objects(cluster, stack, "Deployment", "deployments"))):
         return run_in_app(cluster, workers, arguments)
     if vhosts := list_vhosts(_list_bindings(cluster, stack)):
+        warn_about_unknown_reason(arguments)
         name = arguments.vhost if wants_vhost else arguments.app
         return run_in_vhost(cluster, choose_vhost(vhosts, name, arguments.broker), arguments)
     missing = "no Vhost" if wants_vhost else "neither Eco², a CeleryApp nor a Vhost"

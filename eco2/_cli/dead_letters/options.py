@@ -4,6 +4,7 @@ from argparse import Namespace
 from collections.abc import Collection
 from typing import Any
 
+from eco2._base.console import say_to_stderr
 from eco2._base.errors import CliError
 from eco2._cli.dead_letters.shared import selecting
 
@@ -19,14 +20,17 @@ _NO_REASON = ("-", "?")
 
 def check_options(arguments: Namespace) -> None:
     """Raises ``CliError`` for options that are wrong for every source."""
-    if arguments.reason not in (None, *selecting.REASONS, *_NO_REASON):
-        raise CliError(f"--reason must be one of {', '.join(selecting.REASONS)} (got {arguments.reason!r}).")
     if arguments.action in CHANGING_ACTIONS:
         if not arguments.all and not any(getattr(arguments, name) for name in FILTERS):
             raise CliError(
                 f"Choose the dead letters to {arguments.action} with a filter such as --queue, or with --all."
             )
         parse_selection(arguments)
+
+
+def warn_about_unknown_reason(arguments: Namespace) -> None:
+    if arguments.reason not in (None, *selecting.REASONS, *_NO_REASON):
+        say_to_stderr(f"warning: unknown --reason {arguments.reason!r}. Known values: {', '.join(selecting.REASONS)}.")
 
 
 def parse_selection(arguments: Namespace) -> selecting.Selection | None:

@@ -135,7 +135,6 @@ def test_local_lab_overrides_current_context(eco2) -> None:
         ("list --vhost a", [*vhost("a"), *vhost("a", "new")], "--vhost a --broker mq/mq, --vhost a --broker mq/new"),
         ("list --broker mq/new", [*vhost("a"), *vhost("a", "new")], "mq/new has no ready pod"),
         ("discard --yes", [SHOP], "to discard with a filter"),
-        ("list --reason rejectd", ECO2, "--reason must be one of rejected, expired"),
         ("discard --all --selection 3 --yes", vhost("a"), "the value that a dry run has printed"),
         ("list --limit 0", vhost("a"), "at least 1"),
         ("list --newer-than soon", vhost("a"), "must be an age"),

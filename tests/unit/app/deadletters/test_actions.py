@@ -234,6 +234,8 @@ def test_ctrl_c_stops_before_next_page(command: CommandLine, broker: FakeBroker)
         (f"--queue {DEAD_ANSWER}", 1),
         ("--reason rejected", 2),
         ("--reason expired", 0),
+        ("--reason rejectd", 0),
+        ("--error model_unavailble", 0),
         ("--error model_unavailable", 1),
         ("--newer-than 1s", 0),
         ("--older-than 90s", 2),
@@ -297,8 +299,6 @@ def test_older_than_parses_durations(text: str, age: int) -> None:
         ["list", "--queue", "nothing"],
         ["list", "--older-than", "soon"],
         ["list", "--limit", "0"],
-        ["list", "--reason", "rejectd"],
-        ["list", "--error", "model_unavailble"],
         ["purge", "--all", "--selection", "3"],
         ["archive", "--all", "--older-than", "²d"],
     ],
@@ -314,3 +314,12 @@ def test_help_shows_kubectl_command(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         parse_arguments(["--help"])
     assert "kubectl -n scan exec -it deploy/reward-worker -- python -m app.deadletters" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("option", "warns"),
+    [("--reason=rejectd", True), ("--error=timeout", True), ("--reason=-", False), ("--error=cancelled", False)],
+)
+def test_unknown_filter_value_only_warns(option: str, warns: bool, capsys: pytest.CaptureFixture[str]) -> None:
+    parse_arguments(["list", option])
+    assert capsys.readouterr().err.startswith("warning: unknown --") is warns

@@ -136,11 +136,22 @@ def test_worker_sends_the_model_a_small_jpeg(site, sent_to_model):
         assert (kind, photo.format, photo.size) == ("data:image/jpeg;base64", "JPEG", (1024, 512))
 
 
-@pytest.mark.parametrize("path", ["/to?https://inside.example/", "/to?https://127.0.0.2/", "/status?404", "/text"])
+@pytest.mark.parametrize("path", ["/to?https://127.0.0.2/", "/status?404", "/text"])
 def test_worker_passes_on_no_private_or_unusable_url(site, sent_to_model, path):
     with pytest.raises(StepFailed) as failure:
         sent_to_model(site + path)
     assert (failure.value.reason, failure.value.retryable) == (Reason.MODEL_REJECTED, False)
+
+
+@pytest.mark.parametrize(
+    "url", ["https://inside.example/", "{site}/to?https://inside.example/", "{site}/status?403", "{site}/to"]
+)
+def test_only_a_hosted_model_gets_a_url_that_is_closed_to_the_worker(site, sent_to_model, url):
+    url = url.format(site=site)
+    assert sent_to_model(url) == url
+    for deployment in ({"origin": "https://inside.example"}, {"downloader": ImageDownloader.WORKER}):
+        with pytest.raises(StepFailed, match="model_rejected"):
+            sent_to_model(url, **deployment)
 
 
 def test_hosted_model_gets_the_url_that_the_worker_cannot_download(site, sent_to_model, monkeypatch):
