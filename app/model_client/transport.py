@@ -15,7 +15,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Mapping
-from http.client import HTTPConnection, HTTPResponse, HTTPSConnection
+from http.client import HTTPConnection, HTTPResponse, HTTPSConnection, IncompleteRead
 from typing import Any, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
@@ -73,7 +73,7 @@ class HttpTransport:
             connection.close()
             if isinstance(error, TimeoutError) and error.errno == errno.ETIMEDOUT:
                 raise ConnectionLost(f"the server has acknowledged nothing for {_SILENCE_SECONDS} s") from error
-            if isinstance(error, OSError) and not isinstance(error, TimeoutError):
+            if isinstance(error, OSError | IncompleteRead) and not isinstance(error, TimeoutError):
                 raise ConnectionLost(repr(error)) from error
             raise
         if response.isclosed() and connection.sock is not None:

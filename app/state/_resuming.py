@@ -29,7 +29,7 @@ class ResumeResult(StrEnum):
 
     RESUMED = "resumed"
     MOVED = "moved"
-    """The scan's message has shown up since."""
+    """The scan's message has shown up since, or may be waiting for an earlier release's worker."""
     EXHAUSTED = "exhausted"
     """The scan was already resumed ``MAX_RESUMPTIONS`` times."""
 

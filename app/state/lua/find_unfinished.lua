@@ -11,7 +11,7 @@ for _, task in ipairs(keys) do
     unpack(redis.call('HMGET', task, 'status', 'id', 'user', 'updated_at', 'waiting'))
   if is_unfinished(status) then
     redis.call('EXPIRE', task, GRACE_SECONDS, 'GT')
-    unfinished[#unfinished + 1] = {id, user, now - (updated_at or now), waiting and 1 or 0}
+    unfinished[#unfinished + 1] = {id, user or '', now - (updated_at or now), waiting and 1 or 0}
   end
 end
 return {cursor, unfinished}

@@ -1,11 +1,13 @@
 from collections.abc import Mapping
 
 import pytest
+import yaml
 from pydantic import ValidationError
 from pydantic_settings import BaseSettings
 
 import app.settings
 from app.settings import ApiSettings, RewardWorkerSettings, ScanWorkerSettings
+from tests.common.clients import ROOT
 
 SECRETS = ("RABBITMQ_PASSWORD", "REDIS_PASSWORD")
 MODEL = {
@@ -93,3 +95,10 @@ def test_reward_worker_requires_character_but_not_model(
     monkeypatch.setenv("CHARACTER_HOST", "character")
     settings = RewardWorkerSettings()
     assert settings.character_timeout_seconds < settings.shutdown_seconds < 90
+
+
+def test_stacks_and_compose_have_the_default_model_timeout(environment: Mapping[str, str]) -> None:
+    seconds = ApiSettings().model_timeout_seconds
+    assert yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]["modelTimeoutSeconds"]["default"] == seconds
+    api = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["scan-api"]
+    assert api["environment"]["MODEL_TIMEOUT_SECONDS"] == f"${{MODEL_TIMEOUT_SECONDS:-{seconds:g}}}"

@@ -109,6 +109,12 @@ def test_celery_app_command_runs_in_running_worker(eco2) -> None:
     )
 
 
+@pytest.mark.parametrize(("app", "warning"), [(ECO2, "warning: unknown --reason 'rejectd'.\n"), ([SHOP], "")])
+def test_list_with_an_unknown_reason_warns_once_and_succeeds(eco2, capsys, app, warning) -> None:
+    assert eco2("list --reason rejectd", *app, errors=f"{warning}command terminated with exit code 1\n", code=1) == 0
+    assert capsys.readouterr().err.count("unknown --reason") == 1
+
+
 def test_local_lab_overrides_current_context(eco2) -> None:
     eco2.checkout.environment.parent.mkdir()
     eco2.checkout.environment.write_text("export KUBECONFIG=lab\n")

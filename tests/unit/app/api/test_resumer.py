@@ -1,10 +1,18 @@
-"""Tests which scans count as missing their message. The container tests cover the Redis scripts."""
+"""Tests which scans are resumed or failed. The container tests cover the Redis scripts."""
+
+from itertools import chain, repeat
+from unittest.mock import MagicMock, Mock, call, create_autospec
 
 import pytest
+from prometheus_client import REGISTRY
+from redis import RedisError
 
 from app import topology
-from app.api._resumer import select_missing
-from app.state._resuming import QueuedScan
+from app.api import _resumer
+from app.api._resumer import Resumer, select_missing
+from app.state._ending import EndingStore, UnfinishedScan
+from app.state._resuming import QueuedScan, ResumeResult, ResumingStore
+from tests.common.clients import wait_for
 
 VISION = [QueuedScan(since_ms=number, position=1, task_id=f"vision-{number}") for number in range(4)]
 REWARD = [QueuedScan(since_ms=2, position=len(topology.CHAIN), task_id="reward")]
@@ -28,3 +36,66 @@ def test_oldest_scans_beyond_the_queue_length_are_missing(ready, consumers, miss
 def test_backlog_in_one_queue_does_not_hide_a_loss_in_another():
     counts = {topology.VISION.queue: (100, 1), topology.REWARD_TASK.queue: (0, 1)}
     assert select_missing(sorted(VISION + REWARD), counts.__getitem__) == set(REWARD)
+
+
+@pytest.fixture
+def store():
+    return create_autospec(ResumingStore, instance=True)
+
+
+@pytest.fixture
+def endings():
+    return create_autospec(EndingStore, instance=True)
+
+
+@pytest.fixture
+def resumer(store, endings, monkeypatch):
+    """Provides a resumer that does not pause. All queues are empty, and have a consumer."""
+    for pause in ("_CLAIM_SECONDS", "_CONFIRM_SECONDS", "_PUBLISH_SECONDS"):
+        monkeypatch.setattr(_resumer, pause, 0.001)
+    monkeypatch.setattr(_resumer, "open_connection", MagicMock())
+    monkeypatch.setattr(_resumer, "ConfirmingPublisher", lambda _: Mock(count=lambda _: (0, 1)))
+    resumer = Resumer(store, endings, Mock())
+    yield resumer
+    resumer.stop()
+
+
+def test_scan_resumes_only_if_it_is_missing_twice_without_moving(resumer, store):
+    found, lost, moved, new = VISION
+    store.list_queued.side_effect = [[found, lost, moved], [lost, new, moved._replace(since_ms=9)]]
+    resumer.search()
+    store.resume.assert_called_once_with(lost)
+
+
+@pytest.mark.parametrize("result", ResumeResult)
+def test_lost_scan_is_counted_if_resumed_and_failed_if_exhausted(resumer, store, endings, result):
+    def count_resumed():
+        return REGISTRY.get_sample_value("scans_resumed_total", {"queue": VISION[0].queue})
+
+    before = count_resumed()
+    store.list_queued.return_value = VISION[:1]
+    store.resume.return_value = result
+    resumer.search()
+    assert count_resumed() - before == (result is ResumeResult.RESUMED)
+    assert endings.fail.call_args_list == [call("vision-0", "undeliverable")] * (result is ResumeResult.EXHAUSTED)
+
+
+def test_overdue_scans_fail_while_the_broker_is_unavailable(resumer, store, endings):
+    endings.list_unfinished.return_value = [
+        UnfinishedScan("recent", "u1", is_overdue=False, waits_for_model=True),
+        UnfinishedScan("queued", "u1", is_overdue=True, waits_for_model=False),
+        UnfinishedScan("waiting", "u1", is_overdue=True, waits_for_model=True),
+    ]
+    store.list_queued.return_value = VISION
+    _resumer.open_connection.side_effect = ConnectionRefusedError
+    with pytest.raises(ConnectionRefusedError):
+        resumer.search()
+    assert endings.fail.call_args_list == [call("queued", "waited_too_long"), call("waiting", "model_unavailable")]
+    store.resume.assert_not_called()
+
+
+def test_thread_survives_errors_and_searches_only_with_the_claim(resumer, store, endings):
+    store.claim_search.side_effect = chain([RedisError(), KeyError(), False, True], repeat(False))
+    resumer.start()
+    wait_for("five claims", lambda: store.claim_search.call_count >= 5, 20, every_seconds=0.01)
+    endings.list_unfinished.assert_called_once()

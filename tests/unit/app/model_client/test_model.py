@@ -530,3 +530,37 @@ def test_call_sends_credentials_and_user_agent(
     call_model(form.format(server.url.removeprefix("http://")), key=key)
     assert (server.headers.get("Authorization"), server.headers.get("api-key")) == (authorization, azures)
     assert server.headers["User-Agent"] == "Eco2-Scans"
+
+
+def drop_connection(request: BaseHTTPRequestHandler) -> None:
+    request.close_connection = True
+
+
+def drop_after_headers(request: BaseHTTPRequestHandler) -> None:
+    request.send_response(200)
+    request.send_header("Transfer-Encoding", "chunked")
+    request.end_headers()
+    drop_connection(request)
+
+
+@pytest.mark.parametrize(
+    ("behaviour", "is_interrupted"),
+    [
+        pytest.param(drop_connection, True, id="dropped"),
+        pytest.param(drop_after_headers, True, id="dropped after the headers"),
+        *(pytest.param(respond_with(status, b""), True, id=str(status)) for status in (502, 504, 520, 524)),
+        *(pytest.param(respond_with(status, b""), False, id=str(status)) for status in (401, 429, 503, 521, 529)),
+        pytest.param(respond_with(502, b'<link type="image/png">'), True, id="page with an image"),
+        pytest.param(respond_with(503, b"disconnect/reset before headers."), True, id="Envoy"),
+        pytest.param(respond_with(500, error(message="model runner has unexpectedly stopped")), True, id="Ollama"),
+        pytest.param(respond_with(500, b"", Retry_After="1"), True, id="500 with Retry-After"),
+        pytest.param(respond_with(503, b"", Retry_After="1"), False, id="503 with Retry-After"),
+    ],
+)
+def test_wait_is_free_only_if_the_call_never_started(
+    server: FakeModelServer, behaviour: Behaviour, is_interrupted: bool
+) -> None:
+    server.behaviour = behaviour
+    with pytest.raises(ModelUnavailable) as failed:
+        call_model(server.url)
+    assert (failed.value.retry_after_seconds > 0, failed.value.is_interrupted) == (True, is_interrupted)

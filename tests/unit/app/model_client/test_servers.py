@@ -13,7 +13,7 @@ from pydantic import BaseModel, ValidationError
 from app import clients
 from app.model_client import chat, transport
 from app.model_client.chat import ModelClient
-from app.model_client.errors import Cause, ModelMisconfigured, ModelUnavailable, ModelUnreachable
+from app.model_client.errors import Cause, ModelMisconfigured, ModelNotReady, ModelUnavailable, ModelUnreachable
 from app.model_client.trial import TrialFailed, try_models
 from app.settings import ScanWorkerSettings
 from app.state.record import encode_waiting_notice
@@ -192,6 +192,48 @@ def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
     assert (ask(client), read_alert()) == ("hello", 0)
 
 
+def list_forms(endpoint: Endpoint) -> list[str]:
+    return [request["response_format"]["json_schema"]["name"] for request in endpoint.requests]
+
+
+@pytest.mark.parametrize(
+    "outage", [refusal(502, ""), refusal(429, ""), transport.ConnectionLost(), ConnectionRefusedError(), TimeoutError()]
+)
+def test_failed_probe_holds_the_request_back_for_free(endpoint: Endpoint, outage: Response | Exception) -> None:
+    endpoint.always(outage)
+    with pytest.raises(ModelUnavailable) as failure:
+        connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True)
+    assert list_forms(endpoint) == ["probe"]
+    assert (failure.value.retry_after_seconds > 0, failure.value.is_interrupted) == (True, False)
+
+
+@pytest.mark.parametrize("response", [answer("OK"), refusal(400, "No image."), refusal(404, ""), refusal(500, "")])
+def test_any_other_response_to_a_probe_lets_the_request_through(endpoint: Endpoint, response: Response) -> None:
+    endpoint.respond = lambda request: response if request["messages"] else answer(HELLO)
+    assert connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True).text == "hello"
+
+
+def test_all_calls_probe_after_an_interruption_but_not_forever(
+    endpoint: Endpoint, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client = connect()
+    endpoint.always(refusal(502, ""))
+    for now in (0, 20, 40):
+        monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        with pytest.raises(ModelUnreachable):
+            ask(client)
+    endpoint.always(answer(HELLO))
+    assert [ask(client), ask(client)] == ["hello", "hello"]
+    assert list_forms(endpoint) == ["said", "probe", "said", "probe", "said", "said"]
+
+
+def test_rate_limit_after_a_truncated_answer_is_not_free(endpoint: Endpoint) -> None:
+    endpoint.respond = lambda request: refusal(429, "") if "max_tokens" in request else answer("{", "length")
+    with pytest.raises(ModelUnavailable) as failure:
+        ask(connect())
+    assert failure.value.is_interrupted
+
+
 def test_failed_download_of_the_builtin_model_is_no_outage(endpoint: Endpoint) -> None:
     endpoint.always(refusal(502, "The picture's server failed.", code="invalid_image_url"))
     with pytest.raises(ModelUnavailable) as failure:
@@ -212,6 +254,7 @@ def test_connection_timeout_is_an_outage(monkeypatch: pytest.MonkeyPatch) -> Non
     ("error", "words"),
     [
         (ModelUnavailable("429", 15), "is busy"),
+        (ModelNotReady("503"), "is busy"),
         (ModelUnreachable("refused"), "cannot be reached"),
         (ModelMisconfigured(Cause.ADDRESS, "404"), "not set up correctly"),
     ],

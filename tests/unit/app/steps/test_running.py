@@ -132,6 +132,15 @@ def test_retry_after_waits_regardless_of_retries_left(retry_after: float, waited
     assert (raised.value.seconds, store.waits, store.errors) == (waited, [waited], [])
 
 
+def test_repeated_waits_back_off_to_a_minute() -> None:
+    store = FakeSteps()
+    for _ in range(12):
+        with pytest.raises(RateLimited):
+            run_step(rate_limited_step(1), store, "id", may_retry=True)
+    assert store.waits == sorted(store.waits)
+    assert (store.waits[0], store.waits[-1], store.interruptions) == (1, 60, 0)
+
+
 def test_waiting_scan_fails_at_deadline() -> None:
     store = FakeSteps(ending=FinishResult.LATE)
     with pytest.raises(PermanentFailure):

@@ -16,13 +16,14 @@ from app._failures import Postponed, ReceiverBusy, TemporaryFailure
 from app.messaging.confirms import PublisherPool
 from app.messaging.publishing import WorkerPublisher
 from app.messaging.unsupported import Unsupported
+from app.model_client.errors import ModelUnreachable
 from app.runtime.logs import _NOISY_LOGGERS, configure_logging
 from app.settings import WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
 from app.steps.running import StepFailed, StepOutcome
 from tests.unit.app.brokers import FakeBroker, work
-from tests.unit.app.conftest import FakeSteps
+from tests.unit.app.conftest import FakeModel, FakeSteps
 
 TASK = topology.VISION
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
@@ -137,13 +138,67 @@ def test_wait_honours_delay_without_using_retry(celery, broker, vision, classify
 
 
 @pytest.mark.parametrize(
-    ("lease", "rung"), [(LeaseResult.BUSY, TASK.ladder[0]), (LeaseResult.SUSPECT, TASK.ladder[-1])]
+    ("lease", "rung"),
+    [
+        (LeaseResult.BUSY, TASK.ladder[0]),
+        (LeaseResult.SUSPECT, TASK.ladder[-1]),
+        (LeaseResult.NOT_ITS_TURN, TASK.ladder[-1]),
+    ],
 )
 def test_deferred_step_costs_no_retry(celery, broker, vision, store, lease, rung):
     store.beginning = lease
     assert work(celery, vision.delivered(retries=3)) == "acknowledged"
     [published] = broker.sent
     assert (published.place[0], published.headers["retries"]) == (rung.name, 3)
+
+
+def test_fourth_interruption_fails_the_scan_and_refusals_do_not_count(celery, broker, store, monkeypatch):
+    model = FakeModel(*[ModelUnreachable("refused"), ModelUnreachable("dropped", is_interrupted=True)] * 4)
+    monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth"))
+    tasks.vision_scan.delay(SCAN)
+    assert [work(celery, broker.sent.pop().delivered()) for _ in range(8)] == ["acknowledged"] * 7 + ["rejected"]
+    assert [call["probe"] for call in model.calls] == [False] * 2 + [True] * 6
+    assert [error["code"] for error in store.errors] == ["model_interrupted"]
+
+
+def test_resumed_scan_gets_no_new_retries(celery, broker, vision, classify):
+    classify.side_effect = MODEL_ERROR
+    assert [work(celery, vision.delivered()) for _ in range(4)] == ["acknowledged"] * 3 + ["rejected"]
+
+
+@pytest.mark.parametrize(
+    ("task", "function", "with_photo"),
+    [
+        ("vision_scan", "classify_photo", True),
+        ("rule_match", "look_up_rule", False),
+        ("answer_gen", "write_answer", False),
+    ],
+)
+def test_each_step_retries_its_own_work_and_only_the_first_loads_the_photo(
+    celery, broker, store, monkeypatch, task, function, with_photo
+):
+    monkeypatch.setattr(tasks, function, step := Mock(side_effect=MODEL_ERROR))
+    store.lease = Mock(wraps=store.lease)
+    getattr(tasks, task).delay(SCAN)
+    assert work(celery, broker.sent.pop().delivered(retries=1)) == "acknowledged"
+    assert (step.call_count, [sent.place[0] for sent in broker.sent]) == (1, [TASK.ladder[1].name])
+    assert store.lease.call_args.kwargs == {"with_photo": with_photo}
+
+
+@pytest.mark.parametrize(("has_changed", "end"), [(True, "succeeded"), (False, "repeated")])
+def test_reward_that_changes_nothing_counts_as_repeated(celery, broker, monkeypatch, has_changed, end):
+    monkeypatch.setattr(clients, "rewards", lambda: Mock(run=lambda _: has_changed))
+    labels = {"task": topology.REWARD_TASK.name, "end": end}
+    before = metric("scan_tasks_ended_total", **labels)
+    tasks.reward_grant.delay({})
+    work(celery, broker.sent.pop().delivered())
+    assert metric("scan_tasks_ended_total", **labels) == before + 1
+
+
+def test_replay_task_runs_the_replayer(monkeypatch):
+    monkeypatch.setattr(clients, "replayer", replayer := Mock())
+    assert tasks.dead_letter_replay.apply().successful()
+    replayer().run.assert_called_once_with()
 
 
 def test_last_failure_fails_scan_and_is_dead_lettered(celery, broker, vision, classify):

@@ -74,3 +74,15 @@ def test_user_podman_is_chosen_unless_docker_is_installed(
     else:
         with pytest.raises(CliError, match=outcome):
             engine.find_engine(Checkout(tmp_path))
+
+
+@pytest.mark.parametrize(("value", "passed"), [("600", "600"), ("60s", ""), ("0", ""), ("-1", "")])
+def test_invalid_model_timeout_warns_and_does_not_reach_compose(
+    value: str, passed: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "docker").write_text('#!/bin/sh\necho "$MODEL_TIMEOUT_SECONDS"\n')
+    (tmp_path / "docker").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("MODEL_TIMEOUT_SECONDS", value)
+    assert engine.find_engine(Checkout(tmp_path)).read("down").strip() == passed
+    assert ("must be a positive number" in capsys.readouterr().err) == (value != passed)
