@@ -1,5 +1,6 @@
-"""Tests how the stores read the pages of their search scripts. The container tests cover the scripts themselves."""
+"""Tests the stores that search for unfinished scans. The container tests cover their scripts."""
 
+import math
 from unittest.mock import Mock
 
 from app import topology
@@ -34,3 +35,24 @@ def test_unfinished_scan_is_overdue_after_the_ttl():
     redis = fake_redis([recent], [(b"overdue", b"u2", 60_000, 0), recent])
     listed = EndingStore(redis, ttl_seconds=60).list_unfinished()
     assert listed == [("recent", "u1", False, True), ("overdue", "u2", True, False)]
+
+
+def test_one_caller_claims_the_search_until_the_claim_expires(clock):
+    expiries = {}
+
+    def set_key(key, _, nx=False, ex=math.inf):
+        if nx and expiries.get(key, 0) > clock.now:
+            return None
+        expiries[key] = clock.now + ex
+        return True
+
+    store = ResumingStore(Mock(set=set_key))
+    for now, is_claimed in ((0, True), (59, False), (61, True)):
+        clock.now = now
+        assert store.claim_search(60) is is_claimed
+
+
+def test_absences_are_reported_in_milliseconds():
+    redis = Mock()
+    ResumingStore(redis).report_absences({"a": 1.5, "b": 60})
+    assert redis.register_script().call_args.kwargs["args"][1:] == ["a", 1500, "b", 60_000]

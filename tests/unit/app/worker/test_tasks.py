@@ -195,6 +195,15 @@ def test_reward_that_changes_nothing_counts_as_repeated(celery, broker, monkeypa
     assert metric("scan_tasks_ended_total", **labels) == before + 1
 
 
+def test_webhook_uses_all_retry_delays(celery, broker, monkeypatch):
+    monkeypatch.setattr(clients, "webhook_sender", lambda: Mock(run=Mock(side_effect=TemporaryFailure("500"))))
+    tasks.webhook_send.delay({})
+    for rung in topology.WEBHOOK_LADDER:
+        work(celery, broker.sent.pop().delivered())
+        assert [sent.place[0] for sent in broker.sent] == [rung.name]
+    assert work(celery, broker.sent.pop().delivered()) == "rejected"
+
+
 def test_replay_task_runs_the_replayer(monkeypatch):
     monkeypatch.setattr(clients, "replayer", replayer := Mock())
     assert tasks.dead_letter_replay.apply().successful()
