@@ -24,7 +24,6 @@ from kombu import Connection
 
 from app import topology
 from app.definitions import ADMINISTRATOR, password_variable
-from app.state._resuming import SEARCH_LOCK
 from eco2._base.paths import Checkout
 from eco2._base.processes import run
 from eco2._cli.containers import project, variables
@@ -152,8 +151,6 @@ class Application:
         """Starts the application with no data, even if an earlier instance with this name left some."""
         remove_containers(self._compose.with_profiles("second"), delete_data=True)
         launch_containers(self._compose)
-        if self._hooks:
-            self.suspend_search_for_lost_messages()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -507,11 +504,6 @@ class Application:
         services["gateway-2"]["volumes"] = [f"{self.second_gateway}:/gateway:ro,z"]
         self._override.write_text(json.dumps({"services": services | self._beside}, indent=1))
 
-    def suspend_search_for_lost_messages(self) -> None:
-        """Many tests purge queues, and their scans would otherwise resume during later tests."""
-        with self.redis() as store:
-            store.set(SEARCH_LOCK, 1)
-
     # Health.
 
     def is_ready(self, service: str) -> bool:
@@ -558,8 +550,6 @@ def default_environment(collector: str) -> dict[str, dict[str, str]]:
         WORKER: traces,
         REWARDS: traces,
         **{worker.name: traces for worker in ADDED_WORKERS},
-        # A replay would take dead letters from whichever test is running. Tests that need replays request them.
-        BEAT: {"DEADLETTER_REPLAY_SECONDS": "86400"},
         CHARACTER: traces | {"DRAIN_SECONDS": "0.1"},
         OWNERSHIPS: traces | soon,
         COPIES: traces | soon,

@@ -17,7 +17,7 @@ from lab.clients.rewards import RewardRows
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import Broker, ModelControl, Scans
 from tests.common.pages import PHONE, ScanPage, chromium
-from tests.containers.application import Application, instance_name
+from tests.containers.application import BEAT, Application, instance_name
 from tests.containers.leftovers import remove_leftovers
 from tests.containers.privileges import needs_root
 
@@ -114,6 +114,13 @@ def clean_queues(application: Application) -> Iterator[None]:
     """Removes a test's leftovers, so that they do not affect the other tests of its file."""
     yield
     remove_leftovers(application)
+
+
+@pytest.fixture(scope="module")
+def no_scheduled_replay(application: Application) -> Iterator[None]:
+    """For files that start replays themselves, or that inspect the dead letters which a replay would move."""
+    with application.env(BEAT, DEADLETTER_REPLAY_SECONDS="86400"):
+        yield
 
 
 @pytest.fixture

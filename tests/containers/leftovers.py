@@ -1,12 +1,16 @@
 """Keeps one test's unfinished work and dead letters away from the tests that use the application after it."""
 
+import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+from redis import Redis
 
 from app import topology
 from app.deadletters.broker import ConfirmingPublisher
 from app.deadletters.replay import LOCK
-from app.state.record import OUTBOX
+from app.state._ending import EndingStore
+from app.state.record import OUTBOX, REWARD_PENDING, task_key
 from tests.common.clients import wait_for
 from tests.containers.application import REWARDS, WEBHOOKS, WELL_SECONDS, WORKER, Application
 
@@ -22,7 +26,7 @@ def no_replay(application: Application) -> Iterator[None]:
 
 
 def remove_leftovers(application: Application) -> None:
-    """Waits until the workers are idle, and deletes all pending retries, dead letters and archived letters."""
+    """Waits until the workers are idle, cancels unfinished scans, and deletes retries, dead letters and archives."""
     started: float | None = None
 
     def of_workers(metric: str) -> float:
@@ -38,10 +42,28 @@ def remove_leftovers(application: Application) -> None:
         for queue in unwanted:
             application.broker.purge(queue)
         busy = store.xlen(OUTBOX) or filled(*topology.WORK_QUEUES) or of_workers("scan_tasks_in_flight")
+        busy = busy or _cancel_unfinished_scans(store)
         before = started
         started = None if busy else of_workers("scan_tasks_started_total")
         return not busy and not unwanted and started == before
 
-    application.suspend_search_for_lost_messages()  # The test may have emptied Redis.
-    with application.amqp() as connection, application.redis() as store:
+    with application.amqp() as connection, application.redis(binary=True) as store:
         wait_for("idle workers and empty queues", is_clean, WELL_SECONDS, every_seconds=0.1)
+        _delete_scans_with_pending_rewards(store)
+
+
+def _cancel_unfinished_scans(store: Redis) -> int:
+    """Returns their number. The API would otherwise resume them during a later test."""
+    endings = EndingStore(store, ttl_seconds=3600)
+    return sum(endings.cancel(scan.task_id) for scan in endings.list_unfinished())
+
+
+def _delete_scans_with_pending_rewards(store: Redis) -> None:
+    """These scans have completed, so they cannot be cancelled, but the API would resume them for their rewards."""
+    records = list(store.scan_iter(task_key("*"), count=1000))
+    pipeline = store.pipeline(transaction=False)
+    for record in records:
+        pipeline.hget(record, "reward")
+    for record, reward in zip(records, pipeline.execute(), strict=True):
+        if reward and json.loads(reward) == REWARD_PENDING:
+            store.delete(record)

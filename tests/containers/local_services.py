@@ -40,11 +40,12 @@ def run_locally(
     root: Path,
     module: str = WORKER_COMMAND,
     probe: str = "readyz",
+    port: int = 0,
     **variables: str,
 ) -> Iterator[LocalService]:
     """Runs ``python -m MODULE`` in ``root`` as the service's user. The block starts once ``probe`` passes."""
     ports = application.spare_ports
-    port = next(ports)
+    port = port or next(ports)
     listeners = {"PORT": str(port), "HEALTH_PORT": str(next(ports))} if service == API else {"METRICS_PORT": str(port)}
     environment = os.environ | application.local_variables(service) | listeners | variables
     with tempfile.NamedTemporaryFile() as log, httpx.Client() as http:

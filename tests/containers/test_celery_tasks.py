@@ -45,7 +45,9 @@ def link(task, **options):
 
 
 def ids_in(broker, queue):
-    return {message["properties"]["headers"]["id"] for message in broker.messages(queue)}
+    """Omits the replay of dead letters, which celery-beat may send at any time."""
+    found = (message["properties"]["headers"] for message in broker.messages(queue))
+    return {headers["id"] for headers in found if headers["task"] != topology.REPLAY_TASK.name}
 
 
 def test_every_kind_of_failure_is_dead_lettered_while_the_worker_continues(worker, broker):

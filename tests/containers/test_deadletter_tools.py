@@ -22,7 +22,7 @@ from tests.common.rewards import CAN
 from tests.containers.application import REWARDS, Application
 from tests.containers.leftovers import no_replay
 
-pytestmark = pytest.mark.usefixtures("clean_queues")
+pytestmark = pytest.mark.usefixtures("clean_queues", "no_scheduled_replay")
 
 VISION = topology.VISION.queue
 DEAD_VISION = topology.dead_letter_queue(VISION)

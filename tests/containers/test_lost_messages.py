@@ -19,20 +19,15 @@ from tests.containers.faults import Faults, fault_url
 
 
 @pytest.fixture
-def waiting(application: Application, model: ModelControl, rows: RewardRows) -> Iterator[WaitingScans]:
+def waiting(
+    application: Application, model: ModelControl, rows: RewardRows, clean_queues: None
+) -> Iterator[WaitingScans]:
     def count(queue: str) -> tuple[int, int]:
         with application.amqp() as connection:
             return ConfirmingPublisher(connection).count(queue)
 
-    with application.redis() as store:
-        # Earlier tests have abandoned scans on purpose.
-        for record in store.scan_iter(task_key("*")):
-            store.delete(record)
-    try:
+    with application.healthy_afterwards():
         yield WaitingScans(application.scans, application.broker, model, rows, count)
-    finally:
-        application.suspend_search_for_lost_messages()
-        application.wait_until_healthy()
 
 
 def empty_volume_of_broker(application: Application) -> None:
@@ -43,6 +38,7 @@ def empty_volume_of_broker(application: Application) -> None:
 
 
 def start_search(application: Application) -> None:
+    """Makes the next search due now, instead of within a minute."""
     with application.redis() as store:
         store.delete(SEARCH_LOCK)
 

@@ -15,7 +15,7 @@ from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.rewards import CELERY, EVENT, assert_all_granted_once, celery_headers, event, submit, task_body
 from tests.containers.application import COPIES, OWNERSHIPS, REWARDS, Application
 
-pytestmark = pytest.mark.usefixtures("clean_queues")
+pytestmark = pytest.mark.usefixtures("clean_queues", "no_scheduled_replay")
 
 CONSUMERS = (REWARDS, OWNERSHIPS, COPIES)
 MEGABYTE = "x" * 1024 * 1024

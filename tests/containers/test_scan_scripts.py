@@ -1,0 +1,240 @@
+"""Tests the Redis scripts that give interrupted steps their turns, and that resume, fail and cancel scans."""
+
+import asyncio
+import json
+import uuid
+
+import pytest
+import redis
+
+from app.api import _resumer
+from app.state._ending import EndingStore
+from app.state._resuming import ResumeResult, ResumingStore
+from app.state.record import (
+    OUTBOX,
+    WEBHOOKS,
+    WORKER_STEPS,
+    Reason,
+    photo_key,
+    read_record,
+    task_key,
+    worker_heartbeat_key,
+)
+from app.state.reopening import ReopeningStore, ReopenResult
+from app.state.scans import NewScan, ScanStore
+from app.state.steps import Lease, LeaseResult, StepStore
+
+TTL_SECONDS = 3600
+FIRST, SECOND, *_ = WORKER_STEPS
+NOTICE = {"code": "model_unavailable"}
+
+
+class Stores:
+    def __init__(self, address, broker):
+        self._broker = broker
+        self._address = address
+        self.redis = redis.Redis(**address)
+        self.steps = StepStore(self.redis, owner="worker", ttl_seconds=TTL_SECONDS)
+        self.resuming = ResumingStore(self.redis)
+        self.endings = EndingStore(self.redis, ttl_seconds=TTL_SECONDS)
+        self.reopening = ReopeningStore(self.redis, ttl_seconds=TTL_SECONDS)
+
+    def accept(self, *, interruptions=0, **picture):
+        """Returns a new scan that has left the outbox."""
+        scan = NewScan(user="u1", digest="d", callback_url="https://example.com", **(picture or {"photo": b"jpeg"}))
+        task_id = asyncio.run(self._accept(scan))
+        self.redis.delete(OUTBOX)
+        for _ in range(interruptions):
+            self.steps.wait(self.begin(task_id), 1, NOTICE, is_interrupted=True)
+        return task_id
+
+    async def _accept(self, scan):
+        async with redis.asyncio.Redis(**self._address) as client:
+            store = ScanStore(client, ttl_seconds=TTL_SECONDS, outbox_max_entries=9, waits_for_disk=False)
+            return await store.accept(str(uuid.uuid4()), scan)
+
+    def begin(self, task_id, step=FIRST):
+        with self.steps.lease(task_id, step, 0) as lease:
+            return lease
+
+    def age(self, task_id, seconds):
+        """Changes the record as if this much time had passed."""
+        key = task_key(task_id)
+        self.redis.hincrby(key, "updated_at", -seconds * 1000)
+        self.redis.expire(key, self.redis.ttl(key) - seconds)
+
+    def search(self):
+        self.redis.delete(OUTBOX)
+        _resumer.Resumer(self.resuming, self.endings, self._broker).search()
+
+    def read(self, task_id):
+        return read_record(self.redis.hgetall(task_key(task_id)))
+
+    def list_webhook_codes(self):
+        return [json.loads(fields[b"document"])["error"]["code"] for _, fields in self.redis.xrange(WEBHOOKS)]
+
+
+@pytest.fixture
+def stores(application, monkeypatch):
+    """Uses a database that the application does not. Its scans have no messages in the application's idle queues."""
+    monkeypatch.setattr(_resumer, "_CONFIRM_SECONDS", 0)
+    monkeypatch.setattr(_resumer, "_PUBLISH_SECONDS", 0)
+    options = application.redis().connection_pool.connection_kwargs
+    stores = Stores({name: options[name] for name in ("host", "port", "password")} | {"db": 1}, application.amqp())
+    with stores.redis:
+        stores.redis.set(worker_heartbeat_key("worker"), 1)
+        yield stores
+        stores.redis.flushdb()
+
+
+@pytest.mark.parametrize(
+    ("running", "starting", "may_start"),
+    [(1, 1, True), (1, 2, True), (2, 2, False), (1, 3, False), (3, 1, False), (3, 0, True), (0, 3, True)],
+)
+def test_interrupted_steps_take_turns(stores, running, starting, may_start):
+    first, second = stores.accept(interruptions=running), stores.accept(interruptions=starting)
+    lease = stores.begin(first)
+    assert isinstance(stores.begin(second), Lease) is may_start
+    stores.steps.finish(lease, {}, [])
+    assert stores.begin(second).interruptions == starting
+
+
+def test_second_attempts_run_in_limited_numbers(stores):
+    interrupted = [stores.accept(interruptions=1) for _ in range(34)]
+    assert [stores.begin(task_id) for task_id in interrupted].count(LeaseResult.NOT_ITS_TURN) == 2
+
+
+def test_turn_ends_with_its_worker(stores):
+    first, second = stores.accept(interruptions=3), stores.accept(interruptions=3)
+    stores.begin(first)
+    stores.redis.delete(worker_heartbeat_key("worker"))
+    assert isinstance(stores.begin(second), Lease)
+
+
+def test_counts_survive_a_resumption_but_not_a_reopening(stores):
+    task_id = stores.accept(interruptions=2)
+    stores.steps.wait(stores.begin(task_id), 1, NOTICE)
+    lease = stores.begin(task_id)
+    for _ in range(2):  # The client repeats a call whose response was lost.
+        stores.steps.release(lease, uses_retry=True)
+    stores.search()
+    lease = stores.begin(task_id)
+    assert (lease.retries, lease.interruptions, lease.waits) == (1, 2, 3)
+    stores.steps.fail(lease, {})
+    stores.reopening.reopen(task_id)
+    lease = stores.begin(task_id)
+    assert (lease.retries, lease.interruptions, lease.waits) == (0, 0, 0)
+
+
+def test_searches_read_all_pages_of_keys(stores):
+    stores.redis.mset({f"other:{number}": 1 for number in range(5000)})
+    accepted = {stores.accept() for _ in range(20)}
+    assert {scan.task_id for scan in stores.resuming.list_queued()} == accepted
+    assert {scan.task_id for scan in stores.endings.list_unfinished()} == accepted
+
+
+def test_running_delayed_and_failed_scans_are_in_no_queue(stores):
+    running, delayed, failed, advanced = (stores.accept() for _ in range(4))
+    stores.begin(running)
+    for seconds in (600, 0):
+        stores.resuming.report_absences({delayed: seconds})
+    stores.endings.fail(failed, Reason.INTERNAL)
+    stores.steps.finish(stores.begin(advanced), {}, [])
+    assert [(scan.task_id, scan.position) for scan in stores.resuming.list_queued()] == [(advanced, 2)]
+
+
+def test_scan_that_has_moved_is_not_resumed(stores):
+    task_id = stores.accept()
+    stores.age(task_id, 1)
+    [seen] = stores.resuming.list_queued()
+    stores.steps.release(stores.begin(task_id))
+    assert stores.resuming.resume(seen) is ResumeResult.MOVED
+
+
+def test_resumed_scan_is_expected_in_each_queue_again(stores):
+    task_id = stores.accept()
+    stores.steps.finish(stores.begin(task_id), {}, [])
+    stores.search()
+    assert stores.resuming.list_queued() == [], "the scan is still in the outbox"
+    stores.redis.delete(OUTBOX)
+    assert stores.resuming.list_queued()[0].position == 1
+    assert stores.begin(task_id) is LeaseResult.DONE
+    assert stores.resuming.list_queued()[0].position == 2
+
+
+def test_scan_fails_when_its_fourth_message_is_lost(stores):
+    task_id = stores.accept()
+    stores.steps.finish(stores.begin(task_id), {}, [])
+    stores.steps.release(stores.begin(task_id, SECOND))
+    for _ in range(3):
+        stores.search()
+        assert (stores.read(task_id).status, stores.redis.xlen(OUTBOX)) == ("processing", 1)
+    stores.search()
+    assert (stores.read(task_id).status, stores.list_webhook_codes()) == ("failed", ["undeliverable"])
+
+
+@pytest.mark.parametrize(("is_reported", "status"), [(True, "failed"), (False, "processing")])
+def test_waiting_scan_is_given_up_only_if_its_worker_reports_waits(stores, is_reported, status):
+    task_id = stores.accept(interruptions=1)
+    if is_reported:
+        stores.resuming.report_absences({task_id: 0})
+    for _ in range(4):
+        stores.search()
+    assert (stores.read(task_id).status, stores.redis.xlen(OUTBOX)) == (status, 0)
+
+
+@pytest.mark.parametrize(("interruptions", "code"), [(0, "waited_too_long"), (1, "model_unavailable")])
+def test_overdue_scan_fails_before_its_record_expires(stores, interruptions, code):
+    task_id = stores.accept(interruptions=interruptions)
+    stores.age(task_id, TTL_SECONDS + 120)
+    stores.search()
+    assert (stores.read(task_id).status, stores.list_webhook_codes()) == ("failed", [code])
+    assert 0 < stores.redis.ttl(photo_key(task_id)) <= stores.redis.ttl(task_key(task_id)) <= TTL_SECONDS
+
+
+def test_overdue_scan_does_not_fail_while_its_step_runs(stores):
+    task_id = stores.accept()
+    stores.begin(task_id)
+    stores.age(task_id, TTL_SECONDS)
+    stores.search()
+    assert stores.read(task_id).status == "processing"
+
+
+def test_record_of_an_earlier_release_is_kept_until_it_is_overdue(stores):
+    task_id = stores.accept()
+    stores.redis.expire(task_key(task_id), TTL_SECONDS)
+    for seconds, status in ((TTL_SECONDS - 60, "queued"), (120, "failed")):
+        stores.age(task_id, seconds)
+        stores.search()
+        assert stores.read(task_id).status == status
+
+
+@pytest.mark.parametrize("picture", [{"photo": b"jpeg"}, {"image_url": "https://example.com/can.jpg"}])
+def test_cancellation_is_final_even_for_a_running_step(stores, picture):
+    task_id = stores.accept(**picture)
+    lease = stores.begin(task_id)
+    assert stores.endings.cancel(task_id)
+    cancelled = stores.read(task_id)
+    stores.steps.wait(lease, 1, NOTICE)
+    stores.steps.finish(lease, {}, [{"status": "completed"}])
+    assert not stores.endings.cancel(task_id)
+    assert stores.reopening.reopen(task_id) is ReopenResult.EXPIRED
+    assert stores.begin(task_id) is LeaseResult.FAILED
+    assert (stores.read(task_id), stores.list_webhook_codes()) == (cancelled, ["cancelled"])
+
+
+def test_cancellation_leaves_a_failed_scan_ready_for_a_retry(stores):
+    task_id = stores.accept()
+    stores.endings.fail(task_id, Reason.INTERNAL)
+    assert not stores.endings.cancel(task_id)
+    assert stores.reopening.reopen(task_id) is ReopenResult.REOPENED
+
+
+def test_cancellation_works_when_redis_is_full(stores):
+    stores.accept()
+    limit = stores.redis.config_get("maxmemory")["maxmemory"]
+    stores.redis.config_set("maxmemory", 1)
+    try:
+        assert [stores.endings.cancel(scan.task_id) for scan in stores.endings.list_unfinished()] == [True]
+    finally:
+        stores.redis.config_set("maxmemory", limit)
