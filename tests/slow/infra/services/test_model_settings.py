@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from app import topology
+from app._topology import model_timeout
 from app.definitions import build_broker_definitions
 from infra.config import settings
 from infra.library.checks import SettingsError
@@ -49,7 +50,7 @@ def test_long_timeout_extends_all_that_depends_on_it() -> None:
 
 def test_default_timeout_changes_no_policy_or_grace_period(dev: Recording) -> None:
     assert (consumer_timeouts(dev), pod(dev, "scan-worker")["terminationGracePeriodSeconds"]) == ({}, 90)
-    assert topology._BROKER_CONSUMER_TIMEOUT.total_seconds() * 1000 == CONSUMER_TIMEOUT_MS
+    assert model_timeout._BROKER_CONSUMER_TIMEOUT.total_seconds() * 1000 == CONSUMER_TIMEOUT_MS
 
 
 @pytest.mark.parametrize(
