@@ -8,7 +8,7 @@ from .definitions import Definitions
 from .tasks import Task
 
 DEFAULT_SECONDS = 60
-"""Pulumi.yaml and compose.yaml cannot import this value, so a test compares their defaults with it."""
+"""Pulumi.yaml, compose.yaml and infra/config cannot import this value, so a test compares their defaults with it."""
 
 _BROKER_CONSUMER_TIMEOUT = timedelta(minutes=30)
 

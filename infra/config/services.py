@@ -9,7 +9,6 @@ from urllib.parse import urlsplit
 import pulumi
 from pulumi.runtime.config import is_config_secret
 
-from .._app import model_timeout
 from ..library.checks import SettingsError, at_least, one_of
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.resources import quantity
@@ -246,7 +245,7 @@ class Model(Replicated):
     api_key: Annotated[pulumi.Output[str], Key("modelApiKey", check_api_key)]
     vision: Annotated[str, Key("modelVision")]
     answer: Annotated[str, Key("modelAnswer")]
-    timeout_seconds: Annotated[int, Key("modelTimeoutSeconds", at_least(1))] = model_timeout.DEFAULT_SECONDS
+    timeout_seconds: Annotated[int, Key("modelTimeoutSeconds", at_least(1))] = 60
     request_fields: Annotated[str, Key("modelRequestFields", _check_request_fields)] = ""
     downloader: Annotated[str, Key("imageUrlDownloader", one_of("auto", "worker", "model"))] = "auto"
     replicas: Annotated[int, Key("modelReplicas", at_least(1))] = 1
