@@ -15,7 +15,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Mapping
-from http.client import HTTPConnection, HTTPResponse, HTTPSConnection
+from http.client import HTTPConnection, HTTPResponse, HTTPSConnection, IncompleteRead
 from typing import Any, cast
 from urllib.parse import SplitResult, unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
@@ -28,6 +28,10 @@ _SILENCE_SECONDS = 15
 """A connection fails when the server's kernel has acknowledged nothing for this long, as after its node's death. The
 kernel of a server that is only slow to answer acknowledges the keepalive probes."""
 _PROBE_SECONDS = 5
+
+
+class ConnectionLost(ConnectionError):
+    """An open connection has failed, so the server may have received the request."""
 
 
 class HttpTransport:
@@ -55,7 +59,7 @@ class HttpTransport:
     def post(self, document: bytes, deadline: float, answer_bytes: int) -> tuple[HTTPResponse, bytes]:
         """Returns the response and up to ``answer_bytes`` of its body. ``deadline`` is a monotonic deadline.
 
-        Raises ``TimeoutError``, another ``OSError`` or ``http.client.HTTPException``.
+        Raises ``TimeoutError``, ``ConnectionLost``, another ``OSError`` or ``http.client.HTTPException``.
         """
         connection = self._find_reusable_connection() or self._open_connection(
             min(self._connect_seconds, _seconds_left(deadline))
@@ -68,7 +72,9 @@ class HttpTransport:
         except BaseException as error:
             connection.close()
             if isinstance(error, TimeoutError) and error.errno == errno.ETIMEDOUT:
-                raise ConnectionError(f"the server has acknowledged nothing for {_SILENCE_SECONDS} s") from error
+                raise ConnectionLost(f"the server has acknowledged nothing for {_SILENCE_SECONDS} s") from error
+            if isinstance(error, OSError | IncompleteRead) and not isinstance(error, TimeoutError):
+                raise ConnectionLost(repr(error)) from error
             raise
         if response.isclosed() and connection.sock is not None:
             self._idle.append((connection, time.monotonic()))

@@ -109,6 +109,12 @@ def test_celery_app_command_runs_in_running_worker(eco2) -> None:
     )
 
 
+@pytest.mark.parametrize(("app", "warning"), [(ECO2, "warning: unknown --reason 'rejectd'.\n"), ([SHOP], "")])
+def test_list_with_an_unknown_reason_warns_once_and_succeeds(eco2, capsys, app, warning) -> None:
+    assert eco2("list --reason rejectd", *app, errors=f"{warning}command terminated with exit code 1\n", code=1) == 0
+    assert capsys.readouterr().err.count("unknown --reason") == 1
+
+
 def test_local_lab_overrides_current_context(eco2) -> None:
     eco2.checkout.environment.parent.mkdir()
     eco2.checkout.environment.write_text("export KUBECONFIG=lab\n")
@@ -135,7 +141,6 @@ def test_local_lab_overrides_current_context(eco2) -> None:
         ("list --vhost a", [*vhost("a"), *vhost("a", "new")], "--vhost a --broker mq/mq, --vhost a --broker mq/new"),
         ("list --broker mq/new", [*vhost("a"), *vhost("a", "new")], "mq/new has no ready pod"),
         ("discard --yes", [SHOP], "to discard with a filter"),
-        ("list --reason rejectd", ECO2, "--reason must be one of rejected, expired"),
         ("discard --all --selection 3 --yes", vhost("a"), "the value that a dry run has printed"),
         ("list --limit 0", vhost("a"), "at least 1"),
         ("list --newer-than soon", vhost("a"), "must be an age"),
