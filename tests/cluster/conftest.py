@@ -63,6 +63,7 @@ LAST = (
     "test_own_cluster.py",
     "test_private_prod.py",
     "test_new_operators.py",
+    "test_gitops.py",
     "test_operator_upgrade.py",
     "test_upgrade.py",
 )

@@ -146,7 +146,7 @@ def create_new_user(base_dir: Path, releases: ManifestServer) -> NewUser:
     profile.write_text(
         "\n".join([run_lab("env"), *exports, f"source {base_dir / 'environment' / 'bin' / 'activate'}\n"])
     )
-    values = build_lab_settings(_push_image, lambda operator: Checkout.locate_current().manifests / f"{operator}.yml")
+    values = build_lab_settings(push_image, lambda operator: Checkout.locate_current().manifests / f"{operator}.yml")
     images = {key: value for key, value in values.items() if key.endswith("Image")}
     manifests = {key: f"{releases.url}/{Path(file).name}" for key, file in values.items() if key.endswith("Manifest")}
     return NewUser(package, profile, images, manifests)
@@ -159,7 +159,7 @@ def find_lab_image(name: str) -> str:
     return next((found for found in references if found.startswith(prefix)), "")
 
 
-def _push_image(name: str) -> str:
+def push_image(name: str) -> str:
     """Copies an image from a node to the registry. Returns its name there, or "" if the nodes do not have it."""
     if not (image := find_lab_image(name)):
         return ""

@@ -2,7 +2,7 @@
 
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -55,7 +55,7 @@ class Project:
         settings = _SETTINGS | {key: find_lab_image(name) for key, name in images.items()}
         config = {f"eco2:{key}": value for key, value in settings.items()}
         (self.folder / "Pulumi.dev.yaml").write_text(yaml.safe_dump({"config": config}))
-        self._publish_manifests()
+        publish_manifests(self.base, _PUBLISHED)
         self.run("pulumi stack init dev")
 
     def run(self, command: str, release: Path = ROOT) -> str:
@@ -80,13 +80,15 @@ class Project:
         del project["config"]["image"]
         file.write_text(yaml.safe_dump(project))
 
-    def _publish_manifests(self) -> None:
-        for name, key in _PUBLISHED.items():
-            source = Substitutes(Checkout(ROOT)).build_manifest(name)
-            version = read_manifest_version(Manifest(key, str(source), digest(source.read_bytes())))
-            file = self.base / DEFAULT_MANIFESTS[key].url_of(version).removeprefix("https://")
-            file.parent.mkdir(parents=True)
-            shutil.copyfile(source, file)
+
+def publish_manifests(base: Path, keys: Mapping[str, str]) -> None:
+    """Writes the manifests to their released paths below ``base``. ``keys`` has each one's setting, by its name."""
+    for name, key in keys.items():
+        source = Substitutes(Checkout(ROOT)).build_manifest(name)
+        version = read_manifest_version(Manifest(key, str(source), digest(source.read_bytes())))
+        file = base / DEFAULT_MANIFESTS[key].url_of(version).removeprefix("https://")
+        file.parent.mkdir(parents=True)
+        shutil.copyfile(source, file)
 
 
 @contextmanager

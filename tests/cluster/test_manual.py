@@ -186,7 +186,6 @@ def test_stack_recovers_after_documented_restarts_and_rollback(
     """A queue and its binding are deleted on the brokers. Restarting the operator restores both."""
     broker.http.delete(f"/api/queues/{topology.VHOST}/{ARCHIVE}").raise_for_status()
     docs_reader("kubectl -n rabbitmq-system rollout restart deploy/messaging-topology-operator")
-    docs_reader("kubectl -n NAMESPACE rollout restart deploy", NAMESPACE="auth")
     with lab.healthy_afterwards():
         lab.shell.kubectl("rollout", "restart", "deployment/scan-api", "--namespace=scan")
         docs_reader("kubectl -n scan rollout undo deploy/scan-api")

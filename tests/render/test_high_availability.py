@@ -9,6 +9,7 @@ import yaml
 
 from eco2._project.stack_file import read_stack_file
 from tests.render.checkers import ROOT, checkov, files, kube_score, kubeconform, objects
+from tests.render.conftest import newest_versions
 from tests.render.schemas import LOCATION, write_schemas
 from tests.render.test_checks import CHECKOV_SKIPS, KUBE_SCORE_SKIPS
 
@@ -37,6 +38,7 @@ def ha_tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
     out = folder / "prod"
     file.write_text(yaml.safe_dump({"config": read_stack_file(ROOT / file.name)["config"] | SETTINGS}))
     command = [sys.executable, "-m", "eco2", "render", "--stack=prod", f"--stack-file={file}", f"--out={out}"]
+    command += [f"--set={setting}" for setting in newest_versions()]
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
     return out

@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
+from infra.library.rabbitmq._versions import NEWEST_IMAGE
 from tests.render.checkers import files, objects
 from tests.render.conftest import render
 
@@ -61,8 +63,29 @@ def test_dependencies_are_in_earlier_waves(tree: Path) -> None:
     assert waves == sorted(set(waves)), dict(zip(order, waves, strict=True))
 
 
+def test_only_prod_has_the_versions_that_setup_chooses(tree: Path) -> None:
+    [broker] = tree.rglob("rabbitmqcluster.*")
+    [operator] = tree.rglob("deployment.*.messaging-topology-operator.yaml")
+    assert (NEWEST_IMAGE in broker.read_text()) == (tree.name == "prod")
+    assert (NEWEST_TOPOLOGY_OPERATOR in operator.read_text()) == (tree.name == "prod")
+
+
+def test_token_is_requested_after_its_service_account(trees: dict[str, Path]) -> None:
+    [token] = trees["prod"].rglob("secret.*")
+    [account] = trees["prod"].rglob(token.name.replace("secret.", "serviceaccount."))
+    assert account.parent < token.parent
+
+
+def test_user_secrets_have_the_label_that_the_operator_selects(tree: Path) -> None:
+    commands = re.findall(r"(?m)^create \S+ \S+-user .*", (tree / "create-secrets.sh").read_text())
+    assert len(commands) == len(list(tree.rglob("user.*"))) > 0
+    assert all('"rabbitmq.com/topology-operator": "true"' in command for command in commands)
+
+
 def test_render_omits_secrets_and_pulumi_metadata(tree: Path) -> None:
-    assert not [obj["metadata"]["name"] for obj in objects(tree) if obj["kind"] == "Secret"]
+    for secret in (obj for obj in objects(tree) if obj["kind"] == "Secret"):
+        assert secret["type"] == "kubernetes.io/service-account-token"
+        assert secret.keys() == {"apiVersion", "kind", "metadata", "type"}
     for file in files(tree):
         assert not re.search(r"pulumi\.com/|from-secrets-env", file.read_text()), file
     assert "REDIS_PASSWORD=\n" in (tree / "secrets.env.example").read_text()

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from eco2._base.processes import CommandError, run
+from eco2._cli.render.objects import COMPARE_OPTIONS
 
 APPLICATION = "argocd-application.yaml.example"
 """With this suffix, neither Argo CD nor `kubectl apply --recursive` takes the file for one of the stack's objects."""
@@ -16,15 +17,24 @@ def build_argocd_application(name: str, out: Path) -> dict[str, Any]:
     return {
         "apiVersion": "argoproj.io/v1alpha1",
         "kind": "Application",
-        "metadata": {"name": re.sub(r"[^a-z0-9]+", "-", name.lower()).strip("-"), "namespace": "argocd"},
+        "metadata": {
+            "name": re.sub(r"[^a-z0-9]+", "-", name.lower()).strip("-"),
+            "namespace": "argocd",
+            # Argo CD's own comparison takes the defaults in a StatefulSet's claim templates for changes.
+            "annotations": {COMPARE_OPTIONS: "ServerSideDiff=true"},
+        },
         "spec": {
             "project": "default",
             "source": {"repoURL": url, "path": path, "targetRevision": "HEAD", "directory": {"recurse": True}},
             "destination": {"server": "https://kubernetes.default.svc"},
             "syncPolicy": {
                 "automated": {"prune": False},
-                # The CRDs are too large for client-side apply.
-                "syncOptions": ["ServerSideApply=true"],
+                "syncOptions": [
+                    # The CRDs are too large for client-side apply.
+                    "ServerSideApply=true",
+                    # The old pods need their users and queues until the new pods run.
+                    "PruneLast=true",
+                ],
                 # A starting Prometheus counts as Degraded, which fails the sync.
                 "retry": {"limit": 20, "backoff": {"duration": "10s", "factor": 2, "maxDuration": "1m"}},
             },

@@ -62,6 +62,7 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
         argocd.build_argocd_application(f"{project}-{options.stack}", options.out)
     )
     directory.sync_directory(options.out, {**files, GUIDE: render_readme(options.stack, unset)})
+    secrets.ignore_env_file(options.out)
     say(f"{sum(name.endswith('.yaml') for name in files)} objects in {options.out}, see its {GUIDE}")
     for key in unset:
         say(f"placeholder: {key} is {left_open[key]!r}; set the real value with --set {key}=…")
@@ -97,12 +98,11 @@ def build_output_files(resources: Sequence[PlannedResource], descriptions: Mappi
         if resource.kind == "Namespace":
             namespaces[resource.name] = name
     descriptions = secrets.required_secrets(hidden, descriptions)
-    keys = list(descriptions)
-    needed = sorted(namespaces[name] for name in {resource.namespace for resource in hidden})
+    needed = sorted(namespaces[name] for name in namespaces.keys() & {resource.namespace for resource in hidden})
     return {
         **files,
-        secrets.EXAMPLE: secrets.example_env_file(keys, descriptions),
-        secrets.SCRIPT: secrets.build_secrets_script(hidden, keys, needed),
+        secrets.EXAMPLE: secrets.example_env_file(hidden, descriptions),
+        secrets.SCRIPT: secrets.build_secrets_script(hidden, list(descriptions), needed),
         applying.SCRIPT: applying.apply_script(planned_inputs),
     }
 
@@ -133,6 +133,6 @@ $ sh {script} secrets.env                             # creates the Secrets, whi
 $ sh {apply}                            # applies the objects, wave by wave
 ```
 
-For Argo CD, push this folder and check `repoURL` and `path` in `{application}`.
+For Argo CD 3.1 or later, push this folder and check `repoURL` and `path` in `{application}`.
 Apply that file with kubectl instead of running `{apply}`.
 """

@@ -66,8 +66,10 @@ done <"$work"/lines
 rm "$work"/*
 cd "$(dirname "$0")"
 
+# The arguments are the namespace, the name, and JSON with the other fields, such as labels.
 create() {
   kubectl create secret generic "$2" --namespace="$1" --from-file="$work" --dry-run=client --output=yaml |
+    kubectl patch --local --type=merge --patch="$3" --output=yaml --filename=- |
     kubectl apply --server-side --force-conflicts --filename=-
   rm -f "$work"/*
 }

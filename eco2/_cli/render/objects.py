@@ -14,6 +14,7 @@ WAVE = "argocd.argoproj.io/sync-wave"
 OPTIONS = "argocd.argoproj.io/sync-options"
 PROTECTED_SYNC_OPTIONS = "Prune=false,Delete=false"
 """The sync options for resources that Pulumi protects or never deletes."""
+COMPARE_OPTIONS = "argocd.argoproj.io/compare-options"
 SHARED = "eco2.dev/shared"
 """Annotation of operators and CRDs, which other stacks may use."""
 
@@ -28,7 +29,11 @@ def render_object(resource: PlannedResource, wave: int) -> dict[str, Any]:
     annotations |= {WAVE: str(wave)} | (
         {OPTIONS: PROTECTED_SYNC_OPTIONS} if resource.protected or SHARED in annotations else {}
     )
-    name = f"{resource.name}-{_job_spec_hash(resource.inputs['spec'])}" if resource.kind == "Job" else resource.name
+    name = resource.name
+    if resource.kind == "Job":
+        name += f"-{_job_spec_hash(resource.inputs['spec'])}"
+        # A replaced Job stays until a sync prunes it, and must not keep the Application OutOfSync until then.
+        annotations.setdefault(COMPARE_OPTIONS, "IgnoreExtraneous")
     return {**resource.inputs, "metadata": {**metadata, "name": name, "annotations": annotations}}
 
 

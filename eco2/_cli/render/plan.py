@@ -32,11 +32,18 @@ class PlannedResource:
 
     @property
     def is_secret(self) -> bool:
-        return self.is_object and self.kind == "Secret"
+        """Whether it is a Secret that must stay out of the files.
+
+        A request for a ServiceAccount's token has no content. It needs a wave, because Kubernetes deletes it unless the
+        account exists.
+        """
+        has_content = self.inputs.get("data") or self.inputs.get("stringData")
+        is_token_request = self.inputs.get("type") == "kubernetes.io/service-account-token" and not has_content
+        return self.is_object and self.kind == "Secret" and not is_token_request
 
     @property
     def is_rendered(self) -> bool:
-        """Whether it is written to a file. Secrets are not."""
+        """Whether it is written to a file."""
         return self.is_object and not self.is_secret
 
     @property

@@ -1,3 +1,5 @@
+import json
+import re
 import subprocess
 from base64 import b64encode
 from pathlib import Path
@@ -6,6 +8,8 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._cli.render import secrets
+from eco2._cli.render.command import build_output_files
+from eco2._engine.markers import UNKNOWN
 from eco2._engine.settings import SECRETS
 from tests.unit.cli.render.conftest import Make
 
@@ -34,9 +38,46 @@ def test_secret_value_outside_secret_is_rejected(make_resource: Make) -> None:
     )
 
 
-def test_example_variables_are_documented_and_empty() -> None:
-    text = secrets.example_env_file(["redisPassword"], {"redisPassword": "Password of Redis"})
-    assert "# Password of Redis (redisPassword)\nREDIS_PASSWORD=\n" in text
+def test_example_variables_are_documented_and_empty(make_resource: Make) -> None:
+    resources = [
+        make_resource("Secret", "s", namespace=namespace, stringData={"a": secrets.make_secret_marker(key)})
+        for namespace, key in {"scan": "redisPassword", "redis": "redisPassword", "db": "postgresPassword"}.items()
+    ]
+    text = secrets.example_env_file(resources, {"redisPassword": "Password of Redis"})
+    assert "# Password of Redis (redisPassword)\n# Namespaces: redis, scan\nREDIS_PASSWORD=\n" in text
+
+
+def test_secret_value_in_secret_metadata_is_rejected(make_resource: Make) -> None:
+    metadata = {"annotations": {"a": secrets.make_secret_marker("redisPassword")}}
+    with pytest.raises(CliError, match="Secret s"):
+        secrets.check_no_secret_leaks([make_resource("Secret", "s", metadata=metadata)])
+
+
+@pytest.mark.parametrize("field", ["data", "stringData"])
+def test_token_secret_is_rendered_only_without_content(make_resource: Make, field: str) -> None:
+    token = "kubernetes.io/service-account-token"
+    assert make_resource("Secret", "s", type=token).is_rendered
+    assert not make_resource("Secret", "s", type=token, **{field: {"a": "YQ=="}}).is_rendered
+
+
+@pytest.mark.parametrize("field", ["data", "stringData"])
+def test_unknown_secret_content_is_rejected(make_resource: Make, field: str) -> None:
+    with pytest.raises(CliError, match="Secret s has a value that is known only after"):
+        build_output_files([make_resource("Secret", "s", **{field: {"a": UNKNOWN}})], {})
+
+
+def test_secret_may_be_in_a_namespace_that_the_stack_does_not_create(make_resource: Make) -> None:
+    files = build_output_files([make_resource("Secret", "s", namespace="existing")], {})
+    assert "\ncreate existing s " in files[secrets.SCRIPT]
+
+
+def test_env_file_is_ignored_unless_the_user_has_own_rules(tmp_path: Path) -> None:
+    file = tmp_path / ".gitignore"
+    secrets.ignore_env_file(tmp_path)
+    assert file.read_text() == "secrets.env\n"
+    file.write_text("*.env\n")
+    secrets.ignore_env_file(tmp_path)
+    assert file.read_text() == "*.env\n"
 
 
 def run(
@@ -169,6 +210,22 @@ def test_script_requires_generated_passwords_but_not_unused_settings(make_resour
     result = run(tmp_path, secrets.build_secrets_script([secret], keys, []), values)
 
     assert result.stdout == "[a]one\n[b]two\n[url]amqp://b:two@mq\n", result.stderr
+
+
+def test_script_keeps_labels_and_annotations(make_resource: Make, tmp_path: Path) -> None:
+    metadata = {"labels": {"cnpg.io/reload": "true"}, "annotations": {"note": SHELL_METACHARACTERS}}
+    secret = make_resource("Secret", "s", namespace="n", metadata=metadata, stringData={"a": "b"})
+    result = run(tmp_path, secrets.build_secrets_script([secret], [], []), "")
+    [patch] = re.findall(r"--patch=(.*) --output", result.stderr)
+    assert json.loads(patch) == {"apiVersion": "v1", "kind": "Secret", "metadata": secret.inputs["metadata"]}
+
+
+def test_names_with_dots_and_hyphens_get_variables(make_resource: Make, tmp_path: Path) -> None:
+    [mark] = secrets.PASSWORD_MARKER_ENV.values()
+    values = {"a": f"{mark}shop-mail.eu-password", "b": secrets.make_secret_marker("shop:api-key")}
+    files = build_output_files([make_resource("Secret", "s", stringData=values)], {"shop:api-key": "A key"})
+    result = run(tmp_path, files[secrets.SCRIPT], "GENERATED_SHOP_MAIL_EU_PASSWORD=one\nAPI_KEY=two\n")
+    assert result.stdout == "[a]one\n[b]two\n", result.stderr
 
 
 def test_script_of_a_stack_without_secrets_runs(tmp_path: Path) -> None:
