@@ -104,11 +104,12 @@ def set_up_stack(reader: Reader) -> None:
     """Lets setup choose the operators' releases. The images are the lab's builds, because no public one is in reach."""
     names = IMAGE_KEYS | {"rabbitmqImage": NEXT_BROKER}
     images = [f"--image={key}={find_lab_image(name)}" for key, name in names.items() if key != "topologyOperatorImage"]
-    flags = shlex.join([*images, "--set=imagePullPolicy=Never", "--set=protectData=true"])
+    flags = shlex.join([*images, "--set=imagePullPolicy=Never"])
     output = reader.run(f"echo model-key | .venv/bin/python -m eco2 setup --stack dev --yes {LAB_FLAGS} {flags}")
     assert f"/v{NEWEST_TOPOLOGY_OPERATOR}/" in output
     reader.run(f"pulumi config set eco2:topologyOperatorImage {find_lab_image(TOPOLOGY_OPERATOR_NEXT)}")
     reader.run("pulumi config set eco2:imagePullPolicy IfNotPresent")
+    reader.run("pulumi config set eco2:protectData true")
 
 
 def create_secrets(reader: Reader) -> None:
