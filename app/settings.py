@@ -263,8 +263,11 @@ class RewardSettings(RedisSettings):
 
     character_host: str
     character_port: Port = 50051
-    character_timeout_seconds: PositiveFloat = 2
-    """The timeout of one reward decision, which normally takes about 10 ms."""
+    character_timeout_seconds: PositiveFloat = 10
+    """The timeout of one reward decision, which normally takes about 10 ms.
+
+    It covers the wait for a slow database, which would otherwise spend all its time on abandoned calls.
+    """
 
     worker_concurrency: PositiveInt = 16
     """The number of concurrent rewards per process. One takes about 20 ms, so the default easily handles 40 scans/s."""

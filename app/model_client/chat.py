@@ -6,7 +6,6 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import cache
 from http.client import HTTPException
 from typing import Annotated, Any, NamedTuple, TypeGuard, TypeVar
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
@@ -28,6 +27,7 @@ from app.model_client.errors import (
     read_error,
 )
 from app.model_client.transport import ConnectionLost, HttpTransport, encode_basic_auth
+from app.runtime._caching import cache
 from app.tracing import names
 from app.tracing.spans import start_span
 

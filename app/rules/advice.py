@@ -7,7 +7,6 @@ languages.
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import date
-from functools import cache
 
 from pydantic import BaseModel, Field
 
@@ -27,6 +26,7 @@ from app.rules.catalogue import (
     Method,
     Text,
 )
+from app.runtime._caching import cache
 
 _LIKELY = 0.1
 """The probability from which a guess adds its warnings and its steps as a case."""

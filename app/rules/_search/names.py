@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import Iterable
 from difflib import get_close_matches
-from functools import cache
 from typing import NamedTuple, TypeVar
 
 from app.rules._search.text import Units, extract_initial_consonants, normalize_text, split_units, text_to_keystrokes
 from app.rules.catalogue import ITEMS, Item
+from app.runtime._caching import cache
 
 _T = TypeVar("_T")
 
