@@ -77,8 +77,10 @@ def install_celery(series: str, folder: Path) -> Path:
 
 def install_locked(name: str, folder: Path) -> Path:
     """Installs one of the shop's lock files below ``folder``, and returns the entry for PYTHONPATH."""
-    lock = Shop.FOLDER / f"{name}.lock"
-    target = folder / name
+    return install_lock_file(Shop.FOLDER / f"{name}.lock", folder / name)
+
+
+def install_lock_file(lock: Path, target: Path) -> Path:
     options = ("--quiet", "--require-hashes", "--no-deps", f"--python={sys.executable}", f"--target={target}")
     subprocess.run([UV, "--system-certs", "pip", "install", *options, "--requirement", lock], check=True)
     return target

@@ -1,5 +1,6 @@
 """Workers of the last release that bypassed Celery's tracer share the queues with current workers."""
 
+import re
 import uuid
 
 import pytest
@@ -11,6 +12,7 @@ from tests.common.load import Load
 from tests.common.releases import RELEASES
 from tests.common.rewards import CAN
 from tests.containers.application import API, REWARDS, WORKER
+from tests.containers.celery_shop import install_lock_file
 from tests.containers.local_services import run_locally
 
 pytestmark = [
@@ -21,9 +23,18 @@ pytestmark = [
 [RELEASE] = (release for release in RELEASES if str(release) == "fe6e5cd")
 
 
-def test_old_and_new_services_share_a_load(application, scans, model):
+@pytest.fixture
+def old_decoder(tmp_path) -> str:
+    """Installs the release's HEIC decoder, which the current version has replaced. Returns its folder."""
+    [entry] = re.findall(r"(?m)^pi-heif==.*\n(?: .*\n)+", (RELEASE.root / "app" / "requirements.lock").read_text())
+    lock = tmp_path / "decoder.lock"
+    lock.write_text(entry)
+    return str(install_lock_file(lock, tmp_path / "decoder"))
+
+
+def test_old_and_new_services_share_a_load(application, scans, model, old_decoder):
     with (
-        run_locally(application, API, RELEASE.root, "app.api"),
+        run_locally(application, API, RELEASE.root, "app.api", PYTHONPATH=old_decoder),
         run_locally(application, WORKER, RELEASE.root) as steps,
         run_locally(application, REWARDS, RELEASE.root) as rewards,
     ):
