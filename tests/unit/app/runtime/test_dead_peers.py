@@ -109,5 +109,5 @@ def call_of_a_dying_model():
 
 
 def test_model_call_fails_fast_on_dead_server_but_not_slow_one(tmp_path, pytestconfig):
-    error = "ConnectionError('the server has acknowledged nothing for 1 s')"
+    error = "ConnectionLost('the server has acknowledged nothing for 1 s')"
     assert run_isolated(call_of_a_dying_model, tmp_path, pytestconfig) == [True, error]
