@@ -48,6 +48,7 @@ class Pod:
     name: str
     address: str
     pid: int
+    image: str
 
     def reaches(self, targets: Iterable[tuple[str, int]]) -> list[bool]:
         """Reports for each address and TCP port whether this pod can connect to it."""
@@ -102,6 +103,7 @@ def running_pods(items: Iterable[Json]) -> list[Pod]:
             name=item["metadata"]["name"],
             address=item["status"]["podIP"],
             pid=find_cgroup_processes(item["metadata"]["uid"])[0],
+            image=item["spec"]["containers"][0]["image"],
         )
         for item in items
         if item["status"]["phase"] == "Running" and "deletionTimestamp" not in item["metadata"]

@@ -14,6 +14,7 @@ from contextlib import contextmanager
 import pytest
 
 from app import topology
+from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
 from infra.services import namespaces
 from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
@@ -52,7 +53,6 @@ CLIENTS_OF = {
         )
     },
     ("rabbitmq-system/rabbitmq-cluster-operator", 9782): "monitoring/prometheus",
-    ("rabbitmq-system/messaging-topology-operator", 8080): "monitoring/prometheus",
     ("monitoring/prometheus-operator", 8080): "monitoring/prometheus",
     ("character/character", 50051): "scan/scan-api scan/reward-worker",
     ("scan/gateway", 8080): "model/model kube-system/kube-dns local-path-storage/local-path-provisioner",
@@ -116,6 +116,9 @@ def pods(shell: Shell) -> list[Pod]:
 
 def allowed_flows(pods: list[Pod]) -> set[Row]:
     rows = {(client, server, port) for (server, port), clients in CLIENTS_OF.items() for client in clients.split()}
+    # The newer topology operator serves its metrics over HTTPS.
+    metrics_port = 8443 if any(TOPOLOGY_OPERATOR_NEXT in pod.image for pod in pods) else 8080
+    rows.add(("monitoring/prometheus", "rabbitmq-system/messaging-topology-operator", metrics_port))
     rows |= {(pod.kind, *DNS_ROW) for pod in pods}
     return rows | {
         (client.kind, server.kind, port)
