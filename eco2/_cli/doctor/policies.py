@@ -52,8 +52,8 @@ def _lacks_policy(model: VhostModel, queue: Queue, listed: Object) -> bool:
 
 
 def _is_in_effect(policy: Policy, queue: Object) -> bool:
-    # An operator policy changes the effective definition.
-    has_definition = queue["operator_policy"] or queue["effective_policy_definition"] == policy.definition
+    # An operator policy changes the effective definition. RabbitMQ 4.2 prints it as a list of pairs.
+    has_definition = queue["operator_policy"] or dict(queue["effective_policy_definition"]) == policy.definition
     return bool(queue["policy"] == policy.name and has_definition)
 
 

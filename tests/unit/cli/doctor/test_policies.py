@@ -40,7 +40,12 @@ def test_missed_policy_fails_with_the_fix(cluster: DeployedCluster, listed) -> N
 
 @pytest.mark.parametrize(
     "listed",
-    [{}, {"policy": "tied"}, {"operator_policy": "cap", "effective_policy_definition": ROUTE | {"max-length": 9}}],
+    [
+        {},
+        {"policy": "tied"},
+        {"effective_policy_definition": list(ROUTE.items())},
+        {"operator_policy": "cap", "effective_policy_definition": ROUTE | {"max-length": 9}},
+    ],
 )
 def test_applied_policy_passes(cluster: DeployedCluster, listed) -> None:
     cluster.queues[VISION] |= APPLIED | listed
