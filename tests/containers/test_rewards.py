@@ -83,7 +83,8 @@ def wait_for_replays(application: Application) -> None:
         return application.metric(REWARDS, metric, f'queue="{topology.REWARD_TASK.queue}"')
 
     before = held_back()
-    wait_for("replays that are held back", lambda: held_back() > before + MAX_REPLAYS)
+    # A reward must first use up its retries, each of which may last until the Character call's timeout.
+    wait_for("replays that are held back", lambda: held_back() > before + MAX_REPLAYS, 180)
 
 
 def test_rewards_are_granted_once_after_character_outage(
