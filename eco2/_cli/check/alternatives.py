@@ -1,7 +1,7 @@
 """Separates the files that describe alternatives, such as dev and prod, from those that complete each other.
 
-Only its contents make a file or folder an alternative to its sibling. The words in which their names differ are their
-labels, which assign the files in other folders to the same environments.
+A file or folder is an alternative to its sibling only if they share an object. The words in which their names differ
+are their labels, which assign the files in other folders to the same environments.
 """
 
 import re
@@ -17,6 +17,10 @@ from eco2._cli.check.results import TooMuchInput
 _MOST_COPIES = 1500
 _MOST_WORDS = 12
 _SEPARATOR = re.compile(r"[\W_]")
+_ENVIRONMENTS = {
+    *("local", "sandbox", "demo", "dev", "develop", "development", "test", "qa", "uat", "acceptance"),
+    *("stg", "stage", "staging", "preprod", "prd", "prod", "production"),
+}
 Keys = set[tuple[Hashable, ...]]
 _Comparison = Callable[[Keys, Keys, bool], bool]
 """Tells from their objects whether two sides are alternatives. The last argument says whether one is a folder."""
@@ -63,7 +67,7 @@ class _Tree:
                     self.rivals[first[pattern]] |= {second[pattern]} - {first[pattern]}
 
     def _find_alternatives(self, keys: dict[Path, Keys], are_alternatives: _Comparison) -> Iterator[tuple[Path, Path]]:
-        """Siblings with few common objects also count, if other such siblings differ in the same words."""
+        """Siblings with few common objects also count, if their names or other such siblings support it."""
         differences: Counter[frozenset[str]] = Counter()
         for folder in sorted(self._children, key=lambda folder: folder.parts, reverse=True):
             children = {path: keys[path] for path in self._children[folder]}
@@ -71,7 +75,8 @@ class _Tree:
                 words = frozenset(_SEPARATOR.split(first.name)) ^ frozenset(_SEPARATOR.split(second.name))
                 differences[words] += 1
                 has_folder = first in self._children or second in self._children
-                if differences[words] > 1 or are_alternatives(keys[first], keys[second], has_folder):
+                is_supported = differences[words] > 1 or _name_different_environments(first, second)
+                if is_supported or are_alternatives(keys[first], keys[second], has_folder):
                     yield first, second
                     # What only some of its environments declare says nothing about the whole folder.
                     children[first] = children[first] & keys[second]
@@ -89,6 +94,12 @@ class _Tree:
                 if counts and rivals.isdisjoint(labels):
                     labels.add(label)
         return labels
+
+
+def _name_different_environments(*paths: Path) -> bool:
+    """Only names can tell two environments of a single object from a conflict, and 0.6.0 accepts such files."""
+    first, second = (_ENVIRONMENTS.intersection(re.findall("[a-z]+", path.name.lower())) for path in paths)
+    return bool(first - second and second - first)
 
 
 @cache

@@ -125,6 +125,42 @@ def test_single_queue_in_two_folders_is_a_conflict_only_in_named_files(check) ->
     assert "2 separate environments, which include a/queue.yaml, b/queue.yaml" in check(None, ".").out
 
 
+@pytest.mark.parametrize(
+    "names",
+    [
+        ("orders.dev.yaml", "orders.prod.yaml"),
+        ("staging-orders.yaml", "orders_PROD.yaml"),
+        ("qa1.yaml", "production.yaml"),
+        ("dev/orders.yaml", "prod/orders.yaml"),
+    ],
+    ids=" ".join,
+)
+@pytest.mark.parametrize(
+    "second",
+    [
+        queue("orders", type="stream"),
+        manifest("Queue", "orders", name="orders-live", durable=True),
+        join(queue("orders", type="stream"), queue("audit")),
+    ],
+    ids=["other type", "other name in RabbitMQ", "second queue"],
+)
+def test_environments_may_share_a_single_object(check, names: tuple[str, str], second: str) -> None:
+    for paths in (write_files(dict(zip(names, (queue("orders"), second), strict=True))), ["."]):
+        result = check(None, *paths, "--strict")
+        assert (result.code, result.findings) == (0, [])
+        assert "2 separate environments" in result.out
+
+
+@pytest.mark.parametrize(
+    "names",
+    [("shop.yaml", "mail.yaml"), ("shop.yaml", "shop.prod.yaml"), ("shop.prod.yaml", "mail.prod.yaml")],
+    ids=" ".join,
+)
+def test_single_object_in_one_environment_is_a_conflict(check, names: tuple[str, str]) -> None:
+    write_files(dict(zip(names, (queue("orders"), queue("orders", type="stream")), strict=True)))
+    assert check(None, ".").findings == ["mistake duplicate:orders"]
+
+
 def test_many_services_are_checked_once_for_each_environment(check) -> None:
     write_files({f"app{n}/{name}/mq.yaml": queue(f"q{n}") for n in range(20) for name in ("prod-eu", "prod-us")})
     assert "40 queues, 0 bindings and 0 policies in 2 vhosts" in check(None, ".").out
