@@ -13,8 +13,6 @@ from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES, find_u
 _IMAGE = "RABBITMQ_IMAGE"
 _CHOSEN_IMAGE = "ECO2_CHOSEN_RABBITMQ_IMAGE"
 """A copy of the value that this module wrote. Any other value of ``RABBITMQ_IMAGE`` is the user's."""
-_REGISTRY = "docker.io"
-"""Unlike Docker, Podman has no default registry."""
 
 _INSPECT_SCRIPT = 'echo "version=$RABBITMQ_VERSION"; cat /var/lib/rabbitmq/mnesia/*-feature_flags 2>/dev/null || true'
 """Prints the image's version and the feature flags enabled in the data. Each series has a flag named after it."""
@@ -39,13 +37,13 @@ def choose_official_image(compose: Compose) -> None:
 
 def _find_image_for_volume(compose: Compose, current: str) -> str:
     """An empty string stands for the default of compose.yaml."""
-    newest = f"{_REGISTRY}/{NEWEST_IMAGE}"
+    newest = variables.add_registry(NEWEST_IMAGE)
     volume = f"{compose.compose_variables[project.NAME]}_rabbitmq"
     if volume not in compose.run_engine("volume", "ls", "--quiet").split():
         return newest
-    [default] = re.findall(rf"\{{{_IMAGE}:-(.+)\}}", (compose.checkout.root / "compose.yaml").read_text())
+    default = variables.read_default_images(compose.checkout.root / "compose.yaml")[_IMAGE]
     options = ("--rm", "--network=none", f"--volume={volume}:/var/lib/rabbitmq:ro", "--entrypoint=sh")
-    seen = compose.run_engine("run", *options, current or f"{_REGISTRY}/{default}", "-c", _INSPECT_SCRIPT)
+    seen = compose.run_engine("run", *options, current or default, "-c", _INSPECT_SCRIPT)
     series = _parse_data_series(seen)
     if series == NEWEST_SERIES:
         return newest

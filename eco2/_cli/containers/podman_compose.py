@@ -14,12 +14,11 @@ from eco2._base.paths import get_cache_root
 from eco2._base.processes import command_succeeds, run_in_terminal
 from eco2._cli.containers import project
 from eco2._cli.containers.compose import Compose
+from eco2._cli.containers.variables import read_default_images
 from lab.builder.python_environments import ensure_environment
 
 _REQUIREMENTS = Path(__file__).with_name("requirements.lock")
-_OFFICIAL_IMAGE = re.compile(r"\$\{(\w+_IMAGE):-([\w./-]+:[\w.-]+)\}")
 _DOCKER_HOST_NAME = re.compile(r"(?<=[/@])host\.docker\.internal(?![\w.-])")
-_REGISTRY = re.compile(r"[^/]*[.:][^/]*/")
 
 
 def podman_compose_command(*files: Path) -> tuple[str, ...]:
@@ -56,10 +55,8 @@ class UserPodmanCompose(BasePodmanCompose):
     @contextmanager
     def prepare_images(self) -> Iterator[None]:
         self._check_network()
-        for variable, image in _OFFICIAL_IMAGE.findall((self.checkout.root / "compose.yaml").read_text()):
+        for variable, default in read_default_images(self.checkout.root / "compose.yaml").items():
             if self.has_kafka or not variable.startswith("KAFKA_"):
-                # Unlike Docker, Podman has no default registry.
-                default = image if _REGISTRY.match(image) else f"docker.io/{image}"
                 self.environment[variable] = self._pull_image(self.compose_variables.get(variable) or default)
         self._pull_or_build("APP_IMAGE", "app")
         if self.has_builtin_model:

@@ -19,6 +19,8 @@ PROFILES = (AUTHZ, KAFKA)
 """All profiles in compose.yaml. Each has a service of the same name."""
 _PASSWORD = re.compile(r"\$\{(\w*PASSWORD\w*)")
 _PORT = re.compile(r"\$\{(\w+_PORT):-(\d+)\}")
+_IMAGE = re.compile(r"\$\{(\w+_IMAGE):-([\w./-]+:[\w.-]+)\}")
+_REGISTRY = re.compile(r"[^/]*[.:][^/]*/")
 
 
 def read_variables(file: Path) -> dict[str, str]:
@@ -60,6 +62,16 @@ def get_published_ports(values: Mapping[str, str], compose_file: Path) -> dict[s
             raise CliError(f"{name} must be a port number from 1 to 65535 (got {value!r})")
         found[name] = int(value)
     return found
+
+
+def read_default_images(compose_file: Path) -> dict[str, str]:
+    """Returns the official images that ``compose_file`` uses by default, by variable name."""
+    return {name: add_registry(image) for name, image in _IMAGE.findall(compose_file.read_text())}
+
+
+def add_registry(image: str) -> str:
+    """Returns the image's full name. Unlike Docker, Podman has no default registry."""
+    return image if _REGISTRY.match(image) else f"docker.io/{image}"
 
 
 def get_enabled_profiles(file: Path) -> tuple[str, ...]:
