@@ -67,6 +67,41 @@ def test_scan_resumes_only_if_it_is_missing_twice_without_moving(resumer, store)
     store.resume.assert_called_once_with(lost)
 
 
+def test_workers_get_time_to_publish_and_to_report_before_a_scan_resumes(resumer, store, monkeypatch):
+    steps = []
+    monkeypatch.setattr(_resumer, "_PUBLISH_SECONDS", "publish")
+    monkeypatch.setattr(_resumer, "_CONFIRM_SECONDS", "report")
+    monkeypatch.setattr(resumer._stopping, "wait", steps.append)
+    store.list_queued.side_effect = lambda: steps.append("list") or VISION[:1]
+    store.resume.side_effect = lambda _: steps.append("resume")
+    resumer.search()
+    assert steps == ["list", "publish", "report", "list", "publish", "resume"]
+
+
+def test_stopped_resumer_resumes_nothing(resumer, store):
+    store.list_queued.return_value = VISION
+    resumer.stop()
+    resumer.search()
+    store.resume.assert_not_called()
+
+
+def test_idle_search_does_not_connect_to_the_broker(resumer, store):
+    store.list_queued.return_value = []
+    resumer.search()
+    store.list_queued.assert_called_once()
+    _resumer.open_connection.assert_not_called()
+
+
+@pytest.mark.parametrize("has_failed", [True, False])
+def test_scan_counts_as_abandoned_only_if_it_has_not_ended_meanwhile(resumer, store, endings, has_failed):
+    before = REGISTRY.get_sample_value("scans_abandoned_total")
+    store.list_queued.return_value = []
+    endings.list_unfinished.return_value = [UnfinishedScan("old", "u1", is_overdue=True, waits_for_model=False)]
+    endings.fail.return_value = has_failed
+    resumer.search()
+    assert REGISTRY.get_sample_value("scans_abandoned_total") - before == has_failed
+
+
 @pytest.mark.parametrize("result", ResumeResult)
 def test_lost_scan_is_counted_if_resumed_and_failed_if_exhausted(resumer, store, endings, result):
     def count_resumed():

@@ -1,4 +1,4 @@
-"""Tests which reward a scan earns. tests/containers/test_decisions.py tests how decisions are stored."""
+"""Tests which reward a scan earns. test_decision_flow.py tests how decisions are stored."""
 
 import pytest
 

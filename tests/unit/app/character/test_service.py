@@ -336,6 +336,26 @@ def test_old_failing_connection_is_replaced(monkeypatch: pytest.MonkeyPatch) -> 
     client.close()
 
 
+def test_channel_is_closed_only_after_its_calls_have_timed_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    channels: list[Mock] = []
+    connect = grpc.insecure_channel
+    now = [1000.0]
+
+    def open_channel(target: str, **_: object) -> Mock:
+        channels.append(Mock(wraps=connect(target)))
+        return channels[-1]
+
+    monkeypatch.setattr(grpc, "insecure_channel", open_channel)
+    monkeypatch.setattr(time, "monotonic", lambda: now[0])
+    client = CharacterClient("127.0.0.1", 1, timeout_seconds=10)
+    for seconds, closed in ((9, [False]), (2, [False, False]), (11, [True, False, False])):
+        now[0] += seconds
+        assert not client.is_serving()
+        assert [channel.close.called for channel in channels] == closed
+    client.close()
+    assert all(channel.close.called for channel in channels)
+
+
 def test_rejected_request_keeps_connection(service: Service, monkeypatch: pytest.MonkeyPatch) -> None:
     service.ask()
     monkeypatch.setattr(grpc, "insecure_channel", None)

@@ -103,6 +103,18 @@ def test_last_step_without_a_result_fails_its_scan() -> None:
         run_step(fake_step(name=Step.ANSWER), FakeSteps(), "id", may_retry=True)
 
 
+def test_permanent_failure_of_the_work_fails_its_scan_at_once() -> None:
+    store = FakeSteps()
+    with pytest.raises(ScanFailed):
+        run_step(fake_step(PermanentFailure("no such item")), store, "id", may_retry=True)
+    assert store.errors == [encode_error_field(Reason.INTERNAL)]
+
+
+def test_lost_lease_postpones_a_wait() -> None:
+    with pytest.raises(Postponed, match="another copy has the step"):
+        run_step(rate_limited_step(60), FakeSteps(ending=FinishResult.LOST), "id", may_retry=True)
+
+
 def test_outcome_for_failed_scan_is_rejected() -> None:
     with pytest.raises(PermanentFailure):
         run_step(fake_step(), FakeSteps(ending=FinishResult.FAILED), "id", may_retry=True)

@@ -9,8 +9,10 @@ from redis import RedisError
 
 from app import clients, tasks, topology
 from app._failures import PermanentFailure, TemporaryFailure
+from app.steps.running import StepOutcome
 from app.worker._absences import AbsenceReporter
 from tests.unit.app.brokers import FakeBroker, work
+from tests.unit.app.conftest import FakeSteps
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
 DAY_SECONDS = 86400
@@ -81,4 +83,33 @@ def test_report_is_repeated_after_a_redis_outage(reporter, store, run_reward):
     run_reward(None)
     store.report_absences.side_effect = [RedisError(), None]
     assert report(reporter, store).keys() == report(reporter, store).keys() == {SCAN}
+    assert report(reporter, store) == {}
+
+
+def test_stopping_worker_sends_its_last_report(store, run_reward):
+    reporter = AbsenceReporter(store, list)
+    with reporter:
+        run_reward(None)
+    signals.task_postrun.disconnect(reporter.record_attempt)
+    assert store.report_absences.call_args.args[0].keys() == {SCAN}
+
+
+def test_held_message_does_not_shorten_a_longer_absence(reporter, store, held, run_reward):
+    held.append({"task": topology.REWARD_TASK.name, "args": [{"task_id": SCAN}]})
+    report(reporter, store)
+    run_reward(None)
+    assert report(reporter, store)[SCAN] > DAY_SECONDS
+
+
+def test_only_tasks_of_the_chain_are_reported(reporter, store, held):
+    held.append({"task": "scan.webhook", "args": [{"task_id": SCAN}]})
+    assert report(reporter, store) == report(reporter, store) == {}
+
+
+def test_finished_step_leaves_its_successor_due(celery, reporter, store, monkeypatch):
+    broker = FakeBroker().serve(monkeypatch)
+    monkeypatch.setattr(clients, "step_store", FakeSteps)
+    monkeypatch.setattr(tasks, "classify_photo", lambda *_: StepOutcome(output={}))
+    tasks.scan_chain(SCAN).delay()
+    assert work(celery, broker.sent.pop().delivered()) == "acknowledged"
     assert report(reporter, store) == {}

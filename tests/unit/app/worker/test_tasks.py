@@ -244,6 +244,13 @@ def test_deferral_inside_the_lease_is_published_once(celery, broker, vision, cla
     assert ([sent.headers["retries"] for sent in broker.sent], store.released) == ([0], 1)
 
 
+def test_step_outside_a_worker_is_not_deferred(celery, broker, classify, store):
+    store.beginning = LeaseResult.BUSY
+    with pytest.raises(Postponed):
+        tasks.vision_scan(SCAN)
+    assert (tasks.vision_scan.apply([SCAN]).state, broker.sent) == ("IGNORED", [])
+
+
 @pytest.mark.parametrize("failure", [None, MODEL_ERROR])
 def test_ack_follows_work_and_next_publish(celery, vision, classify, monkeypatch, failure):
     classify.side_effect = failure
