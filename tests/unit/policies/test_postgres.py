@@ -17,6 +17,15 @@ CASES = [
     Case("require-synchronous-standby", (database(1), database(3, 1)), (database(3),), "a failover loses commits"),
     Case("require-synchronous-standby", (database(4, 2),), (database(3, 2),), "spec.instances is 3, wanted 4"),
     Case(
+        "spread-replicas",
+        (database(1), database(3, affinity={"podAntiAffinityType": "required"})),
+        (database(3, affinity={"podAntiAffinityType": "preferred"}),),
+        "podAntiAffinityType",
+    ),
+    Case(
+        "require-disruption-budgets", (database(3),), (database(3, enablePDB=False),), "without a PodDisruptionBudget"
+    ),
+    Case(
         "forbid-latest-images",
         (database(1, imageName="postgres:17"),),
         (database(1, imageName="postgres"),),

@@ -133,6 +133,7 @@ UNDECIDED = {
     "beyond the delivery-limit of 20 in orders goes to parked and back": shop(WAIT),
     "publishers use only keys that do match": shop(TOPIC, binding("dead", "parked", "order.paid")),
     "another stack or a client declares it": shop(without=["shop", "events"]),
+    "so removing one of them deletes it": shop(changed(exchange("copy", "fanout"), "spec.name", "dead")),
     "its headers or a plugin decide": shop(exchange("dead", "headers"), binding("dead", "parked", kind="order")),
     "the broker has that plugin": shop(exchange("events", "x-delayed-message", x_delayed_type="topic")),
     "no consumer rejects messages there": shop(orders(pattern=".*")),
@@ -184,6 +185,29 @@ def test_doubt_is_one_advisory(says: str) -> None:
 )
 def test_retry_design_gets_only_advisories(edits: tuple[Resource, ...]) -> None:
     assert {line.split()[0] for line in analyze(shop(*edits))} == {"advisory"}
+
+
+@pytest.mark.parametrize(
+    ("config", "level"),
+    [
+        ("", "blocked"),
+        ("load_definitions = /etc/definitions.json", "advisory"),
+        ("management.load_definitions = /etc/definitions.json", "advisory"),
+        ("definitions.local.path = /etc/definitions", "advisory"),
+    ],
+)
+def test_missing_exchange_may_come_from_the_brokers_definitions(config: str, level: str) -> None:
+    [line] = analyze(
+        shop(changed(BROKER, "spec.rabbitmq.additionalConfig", config), without=["events"]), file="routing"
+    )
+    assert line.startswith(f"{level} {INVALID}")
+
+
+@pytest.mark.parametrize(("name", "level"), [("clicks-0", "advisory"), ("views-0", "blocked")])
+def test_missing_queue_may_belong_to_a_super_stream(name: str, level: str) -> None:
+    resources = shop(plain("SuperStream", "clicks", name="clicks"), binding("events", name, "click.*"))
+    [line] = analyze(resources, file="routing")
+    assert line.startswith(f"{level} {INVALID}")
 
 
 def test_style_applies_to_celery_apps_and_listed_vhosts() -> None:

@@ -4,11 +4,14 @@ import asyncio
 from dataclasses import replace
 from unittest.mock import AsyncMock
 
+import grpc
 import pytest
 
 from infra import Binding, Cluster, Exchange, Queue, RabbitMQ
 from infra.library.checks import SettingsError
+from infra.library.kubernetes._api import ClusterReadError
 from infra.library.kubernetes._broker_refusals import explain_refusal
+from infra.library.rabbitmq import _deployed
 from infra.library.rabbitmq._deployed import DeployedObject, DeployedTopology
 from infra.library.rabbitmq._identity import Identity
 from tests.unit.conftest import record
@@ -33,7 +36,10 @@ def test_shared_exchange_has_one_resource_that_all_clients_wait_for(warnings, ki
 
 
 def test_unreadable_state_stops_only_a_program_that_shares_objects(monkeypatch, warnings) -> None:
-    monkeypatch.setattr(DeployedTopology, "read", AsyncMock(return_value=DeployedTopology(error="timeout")))
+    error = grpc.RpcError()
+    error.details = lambda: "timeout"
+    monkeypatch.setattr(_deployed, "has_engine", lambda: True)
+    monkeypatch.setattr(_deployed, "read_state", AsyncMock(side_effect=error))
     record(shop)
     assert "Cannot read the stack's state" in str(warnings)
     with pytest.raises(SettingsError, match="timeout"):
@@ -55,6 +61,14 @@ def test_object_with_an_unknown_uid_gets_a_warning(warnings, live, is_found, war
     cluster = AsyncMock(**{"get.return_value": live and {"metadata": {"uid": live}}})
     assert asyncio.run(state.is_on_cluster(state.by_identity[events][0], cluster)) == is_found
     assert ("has another UID" in str(warnings)) == warns
+
+
+def test_unreadable_cluster_gets_a_warning_with_its_cause(warnings) -> None:
+    events = Identity("mq", "mq", "shop", "Exchange", "events")
+    manifest = {"apiVersion": "rabbitmq.com/v1beta1", "kind": "Exchange", "metadata": {"name": "events", "uid": "own"}}
+    cluster = AsyncMock(**{"get.side_effect": ClusterReadError("403 Forbidden")})
+    assert not asyncio.run(DeployedTopology().is_on_cluster(DeployedObject("", events, manifest), cluster))
+    assert "403 Forbidden" in str(warnings)
 
 
 def test_two_brokers_in_one_namespace_get_separate_objects() -> None:

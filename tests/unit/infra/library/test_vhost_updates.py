@@ -2,12 +2,14 @@
 
 from dataclasses import replace
 from functools import cache
+from unittest.mock import AsyncMock
 
 import pytest
 from pulumi_kubernetes.apiextensions import CustomResource
 
 from infra import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
 from infra.library.checks import SettingsError
+from infra.library.rabbitmq._deployed import DeployedTopology
 from infra.library.rabbitmq._identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker
 from tests.unit.conftest import Recording
 from tests.unit.infra.updates import Update, deploy, preview_change
@@ -97,6 +99,13 @@ def test_dropping_a_hand_written_resource_in_use_is_refused(kind, name) -> None:
 def test_uncertain_deletion_only_warns(options, count, warnings) -> None:
     Update(deployed_shop(), **options).run(lambda: declare("mail", EXISTING))
     assert ["may delete the exchange 'events'" in warning for warning in warnings] == [True] * count
+
+
+def test_exchange_on_another_cluster_may_be_deleted(monkeypatch, warnings) -> None:
+    monkeypatch.setattr(DeployedTopology, "is_on_cluster", AsyncMock(return_value=False))
+    update = Update(deploy(declare_by_hand))
+    update.run(lambda: declare("shop", EXISTING))
+    assert (list_deleted(update), warnings) == ({"events"}, [])
 
 
 def test_without_checkpoints_only_the_deletion_of_a_vhosts_object_is_certain(monkeypatch, warnings) -> None:
