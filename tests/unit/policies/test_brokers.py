@@ -170,6 +170,15 @@ def test_stack_without_domains_may_run_brokers_anywhere() -> None:
     assert not messages("require-data-nodes", changed(CLUSTER, "spec.tolerations", []), domain="")
 
 
+def test_storage_class_of_another_provisioner_is_not_known_to_encrypt() -> None:
+    [message] = messages("require-encrypted-volumes", CLUSTER, changed(ENCRYPTED, "provisioner", "nfs.csi.k8s.io"))
+    assert "storageClassName is gp3" in message
+
+
+def test_invalid_number_of_brokers_is_left_to_the_majority_rule() -> None:
+    assert not messages("spread-brokers", kubernetes("RabbitmqCluster", "mq", {"replicas": "three"}))
+
+
 def test_storage_class_can_be_trusted_as_encrypted() -> None:
     assert not messages("require-encrypted-volumes", CLUSTER, trusted=["gp3"])
 

@@ -39,6 +39,7 @@ PERMISSION = permission(read="^(work)$", write="^(direct)$")
 CASES = [
     Case("require-consumers", GOOD, (QUEUE,), "work without a consumer"),
     Case("require-consumers", GOOD, (QUEUE, worker({CONSUMES: "work"}, replicas=0)), "work without a consumer"),
+    Case("require-consumers", (QUEUE,), (queue("mail"),), "mail without a consumer", {"unattended": ["wor*"]}),
     Case("require-queues-of-consumers", GOOD, (WORKER,), "work without a Queue"),
     Case("require-routes-of-publishers", GOOD, (EXCHANGE, WORKER), "direct without a binding"),
     Case("require-routes-of-publishers", GOOD, (BINDING, WORKER), "direct without an Exchange"),

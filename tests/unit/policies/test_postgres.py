@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from policies.resources import Resource
+from policies.rules.data import FORM
 from tests.unit.policies.conftest import Case, kubernetes, make_resource, messages
 
 
@@ -43,3 +44,9 @@ def test_other_cluster_kinds_are_not_treated_as_postgres() -> None:
     other = make_resource("kubernetes:cluster.x-k8s.io/v1beta1:Cluster", "edge", {"spec": {"instances": 3}})
     assert not messages("require-synchronous-standby", other)
     assert not messages("protect-data", other)
+
+
+@pytest.mark.parametrize(("form", "needs_protection"), [("forward", False), ("back", True)])
+def test_single_postgres_may_be_unprotected_only_while_its_data_move(form: str, needs_protection: bool) -> None:
+    namespace = kubernetes("Namespace", "scan", {}, annotations={FORM: form}, protected=True)
+    assert bool(messages("protect-data", namespace, kubernetes("StatefulSet", "postgres", {}))) == needs_protection

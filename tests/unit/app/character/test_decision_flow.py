@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 from unittest.mock import MagicMock, create_autospec
 
 import pytest
-from sqlalchemy.exc import InternalError
+from sqlalchemy.exc import InternalError, ProgrammingError
 
 from app.character import decisions as module
 from app.character.decisions import AnotherUsersTask, Decision, Decisions
@@ -135,3 +135,9 @@ def test_connection_to_a_standby_is_discarded(database, decisions, read_only, ca
     database.connection.exec_driver_sql().scalar.return_value = read_only
     assert decisions.can_write() is can_write
     assert database.connection.invalidate.called is not can_write
+
+
+def test_database_without_the_tables_is_not_writable(database, decisions):
+    database.connection.execute.side_effect = ProgrammingError("SELECT", None, Exception("no such table"))
+    with pytest.raises(ProgrammingError):
+        decisions.can_write()

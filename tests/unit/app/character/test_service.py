@@ -318,6 +318,16 @@ def test_timeout_keeps_working_connection(service: Service, monkeypatch: pytest.
     assert service.client._connection is connection
 
 
+def test_timeout_replaces_a_connection_that_has_never_worked(service: Service, monkeypatch: pytest.MonkeyPatch) -> None:
+    connection = service.client._connection
+    connection.begun -= 3600
+    monkeypatch.setattr(service.client, "_timeout_seconds", 0.05)
+    monkeypatch.setattr(service.decisions, "decide", lambda *_: time.sleep(0.5))
+    with pytest.raises(CharacterUnavailable, match="DEADLINE_EXCEEDED"):
+        service.ask()
+    assert service.client._connection is not connection
+
+
 def test_old_failing_connection_is_replaced(monkeypatch: pytest.MonkeyPatch) -> None:
     """gRPC re-resolves addresses less and less often. After a long outage, it would keep calling deleted pods."""
     begun: list[str] = []

@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 from celery import signals
+from celery.app.task import Context
 from celery.exceptions import Ignore, Retry
 from prometheus_client import REGISTRY
 from redis import RedisError
@@ -121,6 +122,12 @@ def test_retry_drops_broker_headers_and_keeps_others(celery, broker, vision, cla
     kept = {"eco2-replays": 1, "x-tenant": "a"} | of_sentry
     work(celery, vision.delivered(**kept, **{"x-death": [], "x-delivery-count": 2}))
     assert {name: value for name, value in broker.sent[0].headers.items() if name not in vision.headers} == kept
+
+
+def test_repeated_call_keeps_only_the_route_that_the_task_chooses(celery):
+    request = Context(args=[SCAN], delivery_info={"exchange": "dlx", "routing_key": "dead", "priority": 3})
+    options = tasks.vision_scan.signature_from_request(request, priority=7).options
+    assert (options["priority"], options.keys() & {"exchange", "routing_key"}) == (7, set())
 
 
 def test_retry_inside_the_lease_is_published_once(celery, broker, vision, classify, store):
