@@ -194,6 +194,21 @@ def test_clients_of_an_existing_broker_wait_for_its_dependencies() -> None:
     assert stack.one("RabbitmqCluster", "mq") in stack.dependencies_of(stack.of_kind("Vhost")[0])
 
 
+def test_clients_of_an_existing_broker_wait_for_the_dependencies_of_its_parent() -> None:
+    def program() -> None:
+        after_broker = pulumi.ResourceOptions(depends_on=[declare_broker()])
+        parent = pulumi.ComponentResource("my:own:Platform", "platform", None, after_broker)
+        app("shop", RabbitMQ.existing("mq", namespace="mq", opts=pulumi.ResourceOptions(parent=parent)))
+
+    stack = record(program)
+    assert stack.one("RabbitmqCluster", "mq") in stack.dependencies_of(stack.of_kind("Vhost")[0])
+
+
+def test_protect_option_covers_the_brokers_without_protect_data() -> None:
+    stack = record(lambda: declare_broker(opts=pulumi.ResourceOptions(protect=True)))
+    assert stack.one("RabbitmqCluster", "mq").protected
+
+
 def test_existing_broker_needs_a_valid_ca() -> None:
     with pytest.raises(SettingsError, match="tls_ca is not a PEM certificate"):
         record(lambda: RabbitMQ.existing("mq", namespace="mq", tls_ca="ca.crt"))
