@@ -71,6 +71,13 @@ def test_unreadable_cluster_gets_a_warning_with_its_cause(warnings) -> None:
     assert "403 Forbidden" in str(warnings)
 
 
+@pytest.mark.parametrize(("namespace", "is_monitored"), [("metrics", True), ("", False)])
+def test_queues_are_monitored_only_with_a_prometheus(namespace, is_monitored) -> None:
+    cluster = Cluster(prometheus_namespace=namespace)
+    stack = record(lambda: shop(broker=RabbitMQ.existing("mq", namespace="mq", cluster=cluster)))
+    assert bool(stack.of_kind("ServiceMonitor")) == bool(stack.of_kind("PrometheusRule")) == is_monitored
+
+
 def test_two_brokers_in_one_namespace_get_separate_objects() -> None:
     def program() -> None:
         for name in ("old", "new"):

@@ -101,6 +101,15 @@ def test_uncertain_deletion_only_warns(options, count, warnings) -> None:
     assert ["may delete the exchange 'events'" in warning for warning in warnings] == [True] * count
 
 
+def test_resource_that_an_alias_has_renamed_is_not_taken_for_deleted(monkeypatch, warnings) -> None:
+    """During an update, the engine removes the former URN from the state."""
+    deployed = deploy(declare_by_hand)
+    states = iter([DeployedTopology.read, AsyncMock(return_value=DeployedTopology())])
+    monkeypatch.setattr(DeployedTopology, "read", lambda: next(states)())
+    Update(deployed).run(lambda: declare("shop", EXISTING))
+    assert (next(states, None), warnings) == (None, [])
+
+
 def test_exchange_on_another_cluster_may_be_deleted(monkeypatch, warnings) -> None:
     monkeypatch.setattr(DeployedTopology, "is_on_cluster", AsyncMock(return_value=False))
     update = Update(deploy(declare_by_hand))

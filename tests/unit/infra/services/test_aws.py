@@ -1,5 +1,7 @@
 """Tests the AWS resources: there are none without a cluster name, and none of them is open to outsiders."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from infra.config import settings
@@ -227,6 +229,14 @@ def test_existing_ebs_driver_is_not_reinstalled() -> None:
     stack = aws_only(awsEbsCsi=False)
     assert not stack.of_aws("Addon")
     assert not stack.of_kind("StorageClass")
+
+
+@pytest.mark.parametrize(("versions", "shown"), [([], "none"), (["6.0.0"], "6.0.0")])
+def test_missing_or_old_aws_sdk_is_refused(versions: list[str], shown: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    installed = [SimpleNamespace(version=version) for version in versions]
+    monkeypatch.setattr("infra.services.aws.cloud.metadata", SimpleNamespace(distributions=lambda **_: installed))
+    with pytest.raises(SettingsError, match=f"needs pulumi-aws .*installed: {shown}"):
+        aws_only()
 
 
 def test_existing_identity_agent_is_not_reinstalled() -> None:
