@@ -18,9 +18,12 @@ _MOST_COPIES = 1500
 _MOST_WORDS = 12
 _SEPARATOR = re.compile(r"[\W_]")
 _ENVIRONMENTS = {
-    *("local", "sandbox", "demo", "dev", "develop", "development", "test", "qa", "uat", "acceptance"),
-    *("stg", "stage", "staging", "preprod", "prd", "prod", "production"),
+    **{name: name for name in ("local", "test", "qa", "uat", "sandbox", "demo", "preprod", "acceptance")},
+    **dict.fromkeys(("dev", "develop", "development"), "dev"),
+    **dict.fromkeys(("stg", "stage", "staging"), "staging"),
+    **dict.fromkeys(("prd", "prod", "production"), "prod"),
 }
+"""The environment that each word in a file's or folder's name stands for."""
 Keys = set[tuple[Hashable, ...]]
 _Comparison = Callable[[Keys, Keys, bool], bool]
 """Tells from their objects whether two sides are alternatives. The last argument says whether one is a folder."""
@@ -67,7 +70,7 @@ class _Tree:
                     self.rivals[first[pattern]] |= {second[pattern]} - {first[pattern]}
 
     def _find_alternatives(self, keys: dict[Path, Keys], are_alternatives: _Comparison) -> Iterator[tuple[Path, Path]]:
-        """Siblings with few common objects also count, if their names or other such siblings support it."""
+        """One shared object is enough if the names are environments, or if another pair differs in the same words."""
         differences: Counter[frozenset[str]] = Counter()
         for folder in sorted(self._children, key=lambda folder: folder.parts, reverse=True):
             children = {path: keys[path] for path in self._children[folder]}
@@ -96,10 +99,15 @@ class _Tree:
         return labels
 
 
-def _name_different_environments(*paths: Path) -> bool:
-    """Only names can tell two environments of a single object from a conflict, and 0.6.0 accepts such files."""
-    first, second = (_ENVIRONMENTS.intersection(re.findall("[a-z]+", path.name.lower())) for path in paths)
-    return bool(first - second and second - first)
+def _name_different_environments(first: Path, second: Path) -> bool:
+    """Two environments that share a single object have the same contents as a conflict, so their names must decide."""
+    in_first = _find_environments(first)
+    in_second = _find_environments(second)
+    return bool(in_first - in_second and in_second - in_first)
+
+
+def _find_environments(path: Path) -> set[str]:
+    return {_ENVIRONMENTS[word] for word in re.findall("[a-z]+", path.name.lower()) if word in _ENVIRONMENTS}
 
 
 @cache

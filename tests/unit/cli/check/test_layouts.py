@@ -153,7 +153,14 @@ def test_environments_may_share_a_single_object(check, names: tuple[str, str], s
 
 @pytest.mark.parametrize(
     "names",
-    [("shop.yaml", "mail.yaml"), ("shop.yaml", "shop.prod.yaml"), ("shop.prod.yaml", "mail.prod.yaml")],
+    [
+        ("shop.yaml", "mail.yaml"),
+        ("shop.yaml", "shop.prod.yaml"),
+        ("shop.prod.yaml", "mail.prod.yaml"),
+        ("shop.prod.yaml", "mail.production.yaml"),
+        ("shop-dev.yaml", "mail-development.yaml"),
+        ("stg-shop.yaml", "staging-mail.yaml"),
+    ],
     ids=" ".join,
 )
 def test_single_object_in_one_environment_is_a_conflict(check, names: tuple[str, str]) -> None:
