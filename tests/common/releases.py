@@ -49,6 +49,7 @@ RELEASES = (
     Release("76f7cb078d656d900ad108e1f44c41cd32f385ae"),
     Release("c132873b18558dae43d18df26f87c6bc60a13aca"),
     Release("330062b964ed55da7a90968dc3b7bba5cbc74cba"),
+    Release("d12de3e0d95734bc880809fc47511a82b3b7b262"),
 )
 POSTGRES_FORMATS = {
     1: RELEASES[0],
