@@ -31,6 +31,10 @@ EXEMPT = (
         ("*",),
         "The cluster operator decides which volumes a broker has, and RabbitMQ writes to other places as well.",
     ),
+    *(
+        Exempt("require-read-only-root", kind, ("*",), "Strimzi decides which folders its containers write to.")
+        for kind in ("Kafka", "KafkaNodePool")
+    ),
 )
 
 

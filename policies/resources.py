@@ -119,16 +119,17 @@ class Violation:
         return max(self.edition, self.resource.first_edition)
 
     def since_edition(self, edition: int) -> "Violation":
-        return replace(self, edition=edition)
+        return replace(self, edition=max(edition, self.edition))
 
 
 class Part:
-    """A part of a resource's properties, with its path."""
+    """A part of a resource's properties, with its path, and the first edition of the pack that reads it."""
 
-    def __init__(self, resource: "Resource", path: str, value: Any) -> None:
+    def __init__(self, resource: "Resource", path: str, value: Any, edition: int = 1) -> None:
         self.resource = resource
         self.path = path
         self.value = value
+        self.edition = edition
 
     def get(self, path: str, default: Any = None) -> Any:
         """Returns the property at a path such as ``spec.template.spec``, or ``default``. "" selects the whole part."""
@@ -139,20 +140,21 @@ class Part:
         return ".".join(filter(None, (self.path, path)))
 
     def get_part(self, path: str) -> "Part":
-        return Part(self.resource, self.property_path(path), self.get(path))
+        return Part(self.resource, self.property_path(path), self.get(path), self.edition)
 
     def list_items(self, path: str) -> list["Part"]:
         """Returns the items of a list. A path such as ``containers[].env`` flattens nested lists."""
         first, _, rest = path.partition("[].")
         found = [
-            Part(self.resource, f"{self.property_path(first)}[{index}]", item)
+            Part(self.resource, f"{self.property_path(first)}[{index}]", item, self.edition)
             for index, item in enumerate(as_sequence(self.get(first)))
         ]
         return [inner for item in found for inner in item.list_items(rest)] if rest else found
 
     def make_violation(self, path: str, wanted: str, found: Any = ...) -> Violation:
         """Returns a violation at ``path``. ``found`` defaults to the property's value."""
-        return Violation(self.resource, self.property_path(path), self.get(path) if found is ... else found, wanted)
+        value = self.get(path) if found is ... else found
+        return Violation(self.resource, self.property_path(path), value, wanted, self.edition)
 
     def must_be(self, path: str, *allowed: Any, wanted: str = "") -> Iterator[Violation]:
         """Requires one of these values. A path such as ``disks[].encrypted`` checks each item of a non-empty list."""

@@ -2,8 +2,10 @@
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import wraps
+from itertools import starmap
 from typing import Any
 
+from ._operators import BROKER_POD, POD_SPECS, STRIMZI_TEMPLATES, list_pod_templates
 from .resources import UNKNOWN, Part, Resource, Stack, as_mapping, as_sequence, get_value_at_path, has_unknown
 from .rule import Rule, Violations, rule
 
@@ -24,12 +26,14 @@ PODS = {
     ),
     "CronJob": ("spec.jobTemplate.spec.template.spec", "spec.jobTemplate.spec.template.metadata.labels"),
     "Pod": ("spec", "metadata.labels"),
-    CLUSTER: ("spec.override.statefulSet.spec.template.spec", ""),
+    CLUSTER: (BROKER_POD, ""),
     POSTGRES: ("spec", ""),
     **dict.fromkeys(MONITORING, ("spec", "spec.podMetadata.labels")),
 }
 """Where a resource holds the ``spec`` of its pods, and their labels."""
 WORKLOADS = tuple(PODS)
+WITH_PODS = tuple({**PODS, **POD_SPECS, **STRIMZI_TEMPLATES})
+"""The workloads, and the custom resources of which the rules see only a pod template."""
 
 BROKER_METRICS = {"name": "prometheus", "containerPort": 15692}
 """The brokers' metrics port, as the cluster operator names it. https://www.rabbitmq.com/docs/networking#ports"""
@@ -135,15 +139,39 @@ class Pods(Part):
                         yield kind, item.get_part(f"{reference}.{name}"), item.get_part(reference)
 
 
+class PodTemplate(Pods):
+    """The fields that a custom resource sets for the pods of its operator."""
+
+    def __init__(self, pod: Part, containers: list[Part]) -> None:
+        Part.__init__(self, pod.resource, pod.path, pod.value, pod.edition)
+        self.labels = {}
+        self.init_containers = []
+        # The fields of the pod also apply to the operator's own container.
+        self.running = containers or [pod.get_part("containers[0]")]
+
+    @property
+    def is_operated(self) -> bool:
+        """KEDA runs a ScaledJob's template as it is."""
+        return self.resource.kind != "ScaledJob"
+
+
 def pod_rule(*, remedy: str, **options: Any) -> Callable[[Callable[..., Violations]], Rule]:
-    """Declares a rule that checks the pods of each workload. It takes the options of ``rule``."""
+    """Declares a rule that checks the pods of each workload and custom resource. It takes the options of ``rule``."""
 
     def make_rule(check: Callable[..., Violations]) -> Rule:
         @wraps(check)
         def check_workload(workload: Resource, **chosen: Any) -> Violations:
-            return check(Pods(workload), **chosen)
+            found = list(check(Pods(workload), **chosen)) if workload.kind in PODS else []
+            yield from found
+            reported = {violation.property for violation in found}
+            for template in starmap(PodTemplate, list_pod_templates(workload)):
+                for violation in check(template, **chosen):
+                    # The operator fills in what the template omits.
+                    is_decided = workload.has_value(violation.property) or not template.is_operated
+                    if is_decided and violation.property not in reported:
+                        yield violation
 
-        return rule(*WORKLOADS, remedy=remedy, **options)(check_workload)
+        return rule(*WITH_PODS, remedy=remedy, **options)(check_workload)
 
     return make_rule
 

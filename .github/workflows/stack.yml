@@ -37,6 +37,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # In a pull request, HEAD is a merge commit whose first parent is the target branch.
+          fetch-depth: 2
       - uses: ./.github/actions/setup
         id: setup
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
@@ -58,6 +60,8 @@ jobs:
       - id: preview
         env:
           DRIFT: ${{ inputs.drift }}
+          # The event log shows no changed settings, policies or workflows.
+          BASE: ${{ github.event_name == 'pull_request' && 'HEAD^' || '' }}
           # Pulumi offers --event-log only with its debug commands.
           PULUMI_DEBUG_COMMANDS: "true"
           # A loss of data is acknowledged on the pull request, before the merge.
@@ -69,7 +73,8 @@ jobs:
             --policy-pack policies --policy-pack-config "policies/$STACK.json" \
             --diff --event-log "$RUNNER_TEMP/events.json" 2>&1 | tee "$RUNNER_TEMP/preview.txt" || code=$?
           if [ -s "$RUNNER_TEMP/events.json" ]; then
-            .venv/bin/python -m eco2 preview --event-log "$RUNNER_TEMP/events.json" $OPTIONS 2>&1 | tee "$RUNNER_TEMP/preview.txt"
+            .venv/bin/python -m eco2 preview --stack "$STACK" --event-log "$RUNNER_TEMP/events.json" \
+              ${BASE:+--base "$BASE"} $OPTIONS 2>&1 | tee "$RUNNER_TEMP/preview.txt"
           fi
           exit "${code:-0}"
       - name: Report the preview

@@ -7,13 +7,14 @@ import html
 import itertools
 import json
 import os
+import re
 import urllib.request
 from pathlib import Path
 from typing import Any
 
 from eco2._base.errors import CliError
 
-VERDICTS = {
+OUTCOMES = {
     "success": "passed",
     "failure": "failed",
     "cancelled": "was cancelled",
@@ -25,6 +26,7 @@ OUTPUT_CHARACTERS = 60_000
 """A comment can have 65,536 characters."""
 AUTHOR = "github-actions[bot]"
 PAGE_SIZE = 100
+_REPORT_VERDICT = re.compile(r"^(No changes|OK|Review carefully|Blocked): ", re.MULTILINE)
 
 
 def publish_report(title: str, outcome: str, output: Path | None) -> None:
@@ -33,8 +35,9 @@ def publish_report(title: str, outcome: str, output: Path | None) -> None:
     if missing := [name for name in needed if not os.environ.get(name)]:
         raise CliError(f"{missing[0]} is not set. Run this command in GitHub Actions: see docs/how-to/ci-and-gitops.md")
     marker = f"<!-- {html.escape(title)} -->"
-    heading = f"<h3>{html.escape(title)} {VERDICTS[outcome]}</h3>"
-    report = f"{marker}\n{heading}\n\n{run_links()}\n\n{format_output_tail(output)}\n"
+    text = "" if output is None else output.read_text(encoding="utf-8", errors="replace")
+    heading = f"<h3>{html.escape(format_heading(title, outcome, text))}</h3>"
+    report = f"{marker}\n{heading}\n\n{run_links()}\n\n{format_output_tail(text)}\n"
     with Path(os.environ["GITHUB_STEP_SUMMARY"]).open("a", encoding="utf-8") as summary:
         summary.write(report)
     if number := os.environ.get("PULL_REQUEST"):
@@ -46,16 +49,23 @@ def publish_report(title: str, outcome: str, output: Path | None) -> None:
             ) from None
 
 
+def format_heading(title: str, outcome: str, output: str) -> str:
+    """Names a change report's verdict, unless the step has failed for a reason that the verdict does not give."""
+    match = _REPORT_VERDICT.search(output)
+    if match and (outcome == "success" or (outcome, match[1]) == ("failure", "Blocked")):
+        return f"{title}: {match[1]}"
+    return f"{title} {OUTCOMES[outcome]}"
+
+
 def run_links() -> str:
     run = "{GITHUB_SERVER_URL}/{GITHUB_REPOSITORY}/actions/runs/{GITHUB_RUN_ID}".format_map(os.environ)
     return f"Commit {os.environ.get('COMMIT') or os.environ['GITHUB_SHA']}, [full log]({run})"
 
 
-def format_output_tail(file: Path | None) -> str:
+def format_output_tail(text: str) -> str:
     """Returns the output as HTML that shows it literally. A report's risks come first, and Pulumi's errors last."""
-    if file is None:
+    if not text:
         return ""
-    text = file.read_text(encoding="utf-8", errors="replace")
     for secret in filter(None, map(os.environ.get, CREDENTIALS)):
         text = text.replace(secret, "***")
     text = html.escape(text, quote=False)

@@ -61,6 +61,10 @@ class Step:
         return self.urn.split("::")[2].split("$")[:-1]
 
     @property
+    def is_from_library(self) -> bool:
+        return any(parent.startswith("eco2:") for parent in self.parent_types)
+
+    @property
     def metadata(self) -> Json:
         found = (self.old or self.new).get("metadata")
         return found if self.is_kubernetes and isinstance(found, Mapping) else {}

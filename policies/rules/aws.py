@@ -16,6 +16,7 @@ REPOSITORY = "aws:ecr:Repository"
 PUBLIC_REPOSITORY = "aws:ecrpublic:Repository"
 CACHE = "aws:elasticache:ReplicationGroup"
 DATABASE = "aws:rds:Instance"
+_AURORA_INSTANCE = "aws:rds:ClusterInstance"
 DATABASE_PARAMETERS = "aws:rds:ParameterGroup"
 BUCKET = "aws:s3:Bucket"
 BUCKET_POLICY = "aws:s3:BucketPolicy"
@@ -42,6 +43,8 @@ PRIVATE: Fields = {
     DATABASE: {"publiclyAccessible": (False,)},
 }
 
+_PUBLIC_ACLS = ("public-read", "public-read-write", "authenticated-read")
+"""The last one admits every AWS account."""
 FORCE_TLS = "rds.force_ssl"
 TAGGED_BY_TEMPLATE = {"instance", "volume"}
 """The resources that a launch template creates. They do not inherit the template's own tags."""
@@ -175,10 +178,12 @@ def require_tags(resource: Resource, tags: dict[str, str], untaggable: list[str]
 @rule(
     *PRIVATE,
     PUBLIC_REPOSITORY,
-    remedy="Set associate_public_ip_address or publicly_accessible to False, or use a private repository",
+    _AURORA_INSTANCE,
+    "aws:s3:*",
+    remedy="Set associate_public_ip_address or publicly_accessible to False, or use a private repository or ACL",
 )
 def forbid_public_access(resource: Resource) -> Violations:
-    """No node, database or registry can be reached from the internet."""
+    """No node, database, bucket or registry can be reached from the internet."""
     for violation in resource.must_have(PRIVATE.get(resource.kind, {})):
         # Only Eco²'s own resources must be explicit about it.
         if resource.is_eco2 or violation.found:
@@ -186,6 +191,18 @@ def forbid_public_access(resource: Resource) -> Violations:
     if resource.kind == PUBLIC_REPOSITORY:
         # Everybody may pull from such a repository, whatever its policy says.
         yield resource.make_violation("repositoryName", f"a repository of {REPOSITORY}", "open to everybody")
+    yield from (violation.since_edition(6) for violation in _find_public_data(resource))
+
+
+def _find_public_data(resource: Resource) -> Violations:
+    if resource.kind == _AURORA_INSTANCE:
+        yield from resource.must_be("publiclyAccessible", False, None)
+    if resource.get("acl") in _PUBLIC_ACLS:
+        yield resource.make_violation("acl", "private")
+    grantees = [grant.get_part("grantee") for grant in resource.list_items("accessControlPolicy.grants")]
+    for grantee in (*grantees, *resource.list_items("grants")):
+        if str(grantee.get("uri")).endswith(("/AllUsers", "/AuthenticatedUsers")):
+            yield grantee.make_violation("uri", "a specific account")
 
 
 @rule(remedy="Declare a BucketPublicAccessBlock and a BucketPolicy with its Pulumi name", is_convention=True)

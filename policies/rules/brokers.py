@@ -1,11 +1,18 @@
 """Rules for the RabbitmqCluster: the number of brokers, their placement and their resources."""
 
-from ..resources import Resource, as_mapping, as_sequence
+from .._operators import BROKER_POD, BROKER_SET, select_parts
+from ..resources import Part, Resource, as_mapping, as_sequence, has_unknown
 from ..rule import Setting, Violations, rule
 from ..workloads import CLUSTER, Pods
 from .availability import HOSTNAME, spreads_across_nodes
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_DEFAULT_MEMORY = "2Gi"
+
+
+def _with_override(cluster: Resource, path: str, override: str = BROKER_POD) -> list[Part]:
+    """Returns a field of the ``spec``, and the field of the StatefulSet that overrides it, if that is set."""
+    return [cluster.get_part(f"spec.{path}"), *select_parts(cluster, [f"{override}.{path}"])]
 
 
 @rule(
@@ -15,19 +22,23 @@ REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 )
 def require_broker_majority(cluster: Resource, least: int) -> Violations:
     """The number of brokers is odd, because an even cluster can split into halves without a majority."""
-    replicas = cluster.get("spec.replicas", 1)
-    if not isinstance(replicas, int) or replicas % 2 == 0 or replicas < least:
-        yield cluster.make_violation("spec.replicas", f"an odd number, {least} or more", replicas)
+    for field in _with_override(cluster, "replicas", BROKER_SET):
+        replicas = 1 if field.value is None else field.value
+        if not isinstance(replicas, int) or replicas % 2 == 0 or replicas < least:
+            yield field.make_violation("", f"an odd number, {least} or more", replicas)
 
 
 @rule(CLUSTER, remedy="Add a required pod anti-affinity, or use the RabbitMQ component")
 def spread_brokers(cluster: Resource) -> Violations:
     """Each broker runs on its own node, so that a node failure takes only one replica of each queue."""
-    replicas = cluster.get("spec.replicas", 1)
-    terms = f"spec.affinity.podAntiAffinity.{REQUIRED}"
-    is_spread = any(spreads_across_nodes(term, Pods(cluster)) for term in cluster.list_items(terms))
-    if isinstance(replicas, int) and replicas > 1 and not is_spread:
-        yield cluster.make_violation(terms, f"a term that spreads the brokers by {HOSTNAME}")
+    counts = _with_override(cluster, "replicas", BROKER_SET)
+    replicas = next((count for count in counts if isinstance(count.value, int) and count.value > 1), None)
+    if replicas is None:
+        return
+    for terms in _with_override(cluster, f"affinity.podAntiAffinity.{REQUIRED}"):
+        if not any(spreads_across_nodes(term, Pods(cluster)) for term in terms.list_items("")):
+            violation = terms.make_violation("", f"a term that spreads the brokers by {HOSTNAME}")
+            yield violation.since_edition(replicas.edition)
 
 
 @rule(
@@ -41,13 +52,14 @@ def require_data_nodes(cluster: Resource, domain: str) -> Violations:
     if not domain:
         return
     tolerated = {"key": "domain", "operator": "Equal", "value": domain, "effect": "NoSchedule"}
-    if tolerated not in as_sequence(cluster.get("spec.tolerations")):
-        yield cluster.make_violation("spec.tolerations", f"one of domain={domain}:NoSchedule")
-    path = f"spec.affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"
-    terms = as_sequence(cluster.get(path))
+    for tolerations in _with_override(cluster, "tolerations"):
+        if tolerated not in as_sequence(tolerations.value):
+            yield tolerations.make_violation("", f"one of domain={domain}:NoSchedule")
     label = {"key": "domain", "operator": "In", "values": [domain]}
-    if not terms or not all(label in as_sequence(as_mapping(term).get("matchExpressions")) for term in terms):
-        yield cluster.make_violation(path, f"domain In {domain} in every term")
+    for field in _with_override(cluster, f"affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"):
+        terms = as_sequence(field.value)
+        if not terms or not all(label in as_sequence(as_mapping(term).get("matchExpressions")) for term in terms):
+            yield field.make_violation("", f"domain In {domain} in every term")
 
 
 @rule(
@@ -57,9 +69,12 @@ def require_data_nodes(cluster: Resource, domain: str) -> Violations:
 )
 def require_broker_memory(cluster: Resource, request_is_limit: bool) -> Violations:
     """A broker has a memory limit and requests as much, so that the kernel kills other processes first."""
+    limit = cluster.get("spec.resources.limits.memory")
+    for container in select_parts(cluster, [f"{BROKER_POD}.containers[]"]):
+        if request_is_limit and container.get("name") == "rabbitmq":
+            yield from _check_memory_override(container.get_part("resources"), limit or _DEFAULT_MEMORY)
     if Pods(cluster).has_default_resources:
         return
-    limit = cluster.get("spec.resources.limits.memory")
     if not limit:
         yield cluster.make_violation("spec.resources.limits.memory", "a limit")
     elif request_is_limit:
@@ -70,6 +85,13 @@ def require_broker_memory(cluster: Resource, request_is_limit: bool) -> Violatio
             *(() if cluster.is_eco2 else (None,)),
             wanted=f"{limit}, as the limit",
         )
+
+
+def _check_memory_override(resources: Part, inherited: object) -> Violations:
+    """The operator merges the override into the cluster's own resources."""
+    request, limit = (resources.get(f"{field}.memory", inherited) for field in ("requests", "limits"))
+    if request != limit and not has_unknown(limit):
+        yield resources.make_violation("requests.memory", f"{limit}, as the limit", request)
 
 
 @rule(

@@ -1,5 +1,6 @@
 """Rules for stored data: volumes are encrypted, and no update deletes them."""
 
+from .._operators import VOLUMES, list_parts
 from ..resources import UNKNOWN, Resource, Stack, as_mapping, known_or_none
 from ..rule import Setting, Violations, rule
 from ..workloads import MONITORING, POSTGRES
@@ -53,11 +54,15 @@ def require_encrypted_volumes(stack: Stack, trusted: list[str], trust_default: b
             yield from storage_class.must_be("parameters.type", "gp3")
     classes = sorted({storage_class.object_name for storage_class in declared} | set(trusted))
     wanted = f"an encrypted class: {', '.join(classes) or 'none is declared'}"
+    allowed = [*classes, *([None] if trust_default else [])]
     for kind, path in STORAGE_CLASSES.items():
         for claimant in stack.resources_of_kind(kind):
             # A StatefulSet may do without volumes.
             if kind != "StatefulSet" or claimant.get("spec.volumeClaimTemplates"):
-                yield from claimant.must_be(path, *classes, *([None] if trust_default else []), wanted=wanted)
+                yield from claimant.must_be(path, *allowed, wanted=wanted)
+    for claimant in stack.resources_of_kind(*VOLUMES):
+        for volume in list_parts(claimant, VOLUMES):
+            yield from volume.must_be("", *allowed, wanted=wanted)
 
 
 @rule(

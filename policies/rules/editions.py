@@ -3,7 +3,7 @@
 from ..resources import Stack
 from ..rule import Setting, Violations, rule
 
-CURRENT_EDITION = 5
+CURRENT_EDITION = 6
 
 
 @rule(

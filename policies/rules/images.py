@@ -3,22 +3,30 @@
 import re
 from fnmatch import fnmatchcase
 
+from .._operators import IMAGES, list_parts, list_pod_templates
 from ..resources import UNKNOWN, Part, Resource, Stack
 from ..rule import EnforcementLevel, Setting, Violations, is_named, rule
-from ..workloads import CLUSTER, POSTGRES, WORKLOADS, Pods
+from ..workloads import CLUSTER, POSTGRES, WITH_PODS, WORKLOADS, Pods
 from .aws import REPOSITORY
 
 DIGEST = "Look up its digest (docker buildx imagetools inspect IMAGE) and set it in the stack's file"
 WANTED = "a digest, @sha256:…"
 CATALOGS = ("ImageCatalog", "ClusterImageCatalog")
 ECR = re.compile(r"\d{12}\.dkr\.ecr\.[a-z0-9-]+\.amazonaws\.com/(?P<name>.+)")
-WITH_IMAGES = (*WORKLOADS, *CATALOGS)
+WITH_IMAGES = (*WITH_PODS, *CATALOGS)
 OPERATOR_DEFAULT = "rabbitmq:<the operator's default>"
 """The cluster operator's default image, which has a version as its tag."""
 ANY_ECR_APP = "*.dkr.ecr.*.amazonaws.com/eco2-app"
 
 
 def list_images(resource: Resource) -> list[Part]:
+    containers = (container for _, containers in list_pod_templates(resource) for container in containers)
+    overrides = [container.get_part("image") for container in containers if container.get("image") is not None]
+    main = _list_main_images(resource) if resource.kind in (*WORKLOADS, *CATALOGS) else []
+    return [*main, *overrides, *list_parts(resource, IMAGES)]
+
+
+def _list_main_images(resource: Resource) -> list[Part]:
     """Brokers share one image with their init containers, and PostgreSQL takes its own from a catalog if it has one."""
     if resource.kind in CATALOGS:
         return [entry.get_part("image") for entry in resource.list_items("spec.images")]

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .._operators import LISTENERS, SERVICES, list_parts
 from ..addresses import PRIVATE, covers_internet, parse_networks
 from ..celery_apps import ACME_SOLVER, celery_process
 from ..envoy import listener_requires_tokens
@@ -179,17 +180,23 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
 
 @rule(
     "Service",
+    *SERVICES,
+    *LISTENERS,
     remedy="Make it a ClusterIP, or add it to the setting services in policies/<stack>.json",
-    services=Setting([], "Services that may be a LoadBalancer or NodePort, as namespace/name"),
+    services=Setting([], "Services and custom resources that may have a LoadBalancer or NodePort, as namespace/name"),
 )
 def forbid_public_services(service: Resource, services: list[str]) -> Violations:
-    """Only listed Services are exposed outside the cluster."""
+    """Only listed Services are exposed outside the cluster, including those that an operator creates."""
     if not service.is_property_known("metadata.namespace"):
         services = [pattern.rpartition("/")[2] for pattern in services]
-    if not is_named(service.full_name, services):
-        yield from service.must_be("spec.type", "ClusterIP", "ExternalName", None)
-    if service.get("spec.externalIPs"):
-        yield service.make_violation("spec.externalIPs", "none")
+    is_listed = is_named(service.full_name, services)
+    for spec in [service.get_part("spec")] if service.kind == "Service" else list_parts(service, SERVICES):
+        if not is_listed:
+            yield from spec.must_be("type", "ClusterIP", "ExternalName", None)
+        if spec.get("externalIPs"):
+            yield spec.make_violation("externalIPs", "none")
+    for listener in [] if is_listed else list_parts(service, LISTENERS):
+        yield from listener.must_be("type", "internal", "cluster-ip")
 
 
 def port_numbers(pods: Pods, port: Any) -> list[int]:

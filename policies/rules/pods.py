@@ -6,7 +6,7 @@ https://kubernetes.io/docs/concepts/security/pod-security-standards/
 from ..quantities import parse_quantity
 from ..resources import Part, as_mapping, as_sequence
 from ..rule import Violations
-from ..workloads import ALERTMANAGER, CLUSTER, MONITORING, POSTGRES, Pods, pod_rule
+from ..workloads import ALERTMANAGER, CLUSTER, MONITORING, POSTGRES, Pods, PodTemplate, pod_rule
 
 VOLUMES = (
     "configMap",
@@ -49,7 +49,7 @@ SECURITY = "Set this field in the securityContext of the pod or container"
 
 def containers_to_check(pods: Pods) -> list[Part]:
     """The containers that the resource itself describes. The operator hardens those of Prometheus and Alertmanager."""
-    return [] if pods.resource.kind in MONITORING else pods.containers
+    return [] if pods.resource.kind in MONITORING and not isinstance(pods, PodTemplate) else pods.containers
 
 
 def security_setting_source(pods: Pods, container: Part, path: str) -> Part:

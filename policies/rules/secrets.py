@@ -1,8 +1,10 @@
-"""Rules that forbid plain-text secrets in environment variables, ConfigMaps and the stack's state."""
+"""Rules that forbid plain-text secrets in environment variables, ConfigMaps, custom resources and the state."""
 
 import re
+from collections.abc import Iterator
 from typing import Any
 
+from .._operators import CONFIGURATION, EDITION, list_parts
 from ..resources import Resource, as_mapping, is_within_path
 from ..rule import Setting, Violations, rule
 from ..workloads import Pods, pod_rule
@@ -35,6 +37,13 @@ MEASURED = re.compile(
 )
 ADDRESS = re.compile(r"(?i)(https?://[\w.:-]+)?(/([a-z._-]{0,30}\d{0,2}(\.\d)?|[0-9a-f]{8}-[0-9a-f-]{27}(?=/)))*")
 """Matches a URL or a path without a login, a query or a random part. A tenant's UUID may be inside its path."""
+
+_SECRET_SETTING = re.compile(
+    r"""(?i)(?<![\w.-])([\w.-]*(?:[._]pass|password|passphrase|secret|secret_key|token|erlang_cookie))"""
+    r"""\s*[=,]\s*(?:<<)?["']?([^\s"'<>{}$][^\s"'>}]*)"""
+)
+"""Matches a secret's name and literal value in rabbitmq.conf, a shell variable or an Erlang term."""
+_BROKER_PASSWORD = re.compile(r"(?m)^\s*[\w.]+_pass\s*=\s*(?!encrypted:)[^\s$<{(]")
 
 TO_SECRET = "Move the value to a Secret, for example with CeleryApp's secret_env"
 
@@ -89,6 +98,25 @@ def forbid_secrets_in_config_maps(config_map: Resource) -> Violations:
     for key, text in as_mapping(config_map.get("data")).items():
         if looks_secret(text) or config_map.is_secret(f"data.{key}"):
             yield config_map.make_violation(f"data.{key}", "a Secret", "a secret in plain text")
+        elif isinstance(text, str) and _BROKER_PASSWORD.search(text):
+            yield config_map.make_violation(f"data.{key}", "a Secret", "a password in plain text").since_edition(6)
+
+
+@rule(*CONFIGURATION, remedy="Remove the value, and let the operator read it from a Secret", first_edition=EDITION)
+def forbid_secrets_in_configuration(resource: Resource) -> Violations:
+    """The configuration in a custom resource holds no secret, because the cluster stores it in plain text."""
+    for settings in list_parts(resource, CONFIGURATION):
+        for key, value in as_mapping(settings.value).items():
+            if isinstance(value, str) and (names := sorted(set(_find_secret_settings(key, value)))):
+                yield settings.make_violation(key, "a reference to a Secret", f"{', '.join(names)} in plain text")
+
+
+def _find_secret_settings(key: str, value: str) -> Iterator[str]:
+    """The value is that of one setting, or the text of a whole file."""
+    for line in (value if key.endswith("Config") else f"{key} = {value}").splitlines():
+        if not line.lstrip().startswith(("#", "%")) and "encrypted:" not in line:
+            names = [name for name, literal in _SECRET_SETTING.findall(line) if not SWITCH.fullmatch(literal)]
+            yield from names or (["a secret"] if looks_secret(line) else [])
 
 
 @rule("Secret", remedy="Wrap the value in pulumi.Output.secret, and put it in data")

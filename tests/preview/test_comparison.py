@@ -44,14 +44,18 @@ def shop(tmp_path: Path) -> Repository:
     return repository
 
 
-@pytest.fixture(scope="module")
-def clone(tmp_path_factory: pytest.TempPathFactory) -> Repository:
-    repository = Repository(tmp_path_factory.mktemp("checkout"))
+def create_checkout(folder: Path) -> Repository:
+    repository = Repository(folder)
     unused = shutil.ignore_patterns(".*", "__pycache__", "tests", "docs")
     shutil.copytree(ROOT, repository.folder, ignore=unused, dirs_exist_ok=True)
     repository.write(".gitignore", ".lab\n.venv\n__pycache__\n")
     repository.shell(f"git init --quiet --initial-branch=main && {COMMIT} && ln -s {sys.prefix} .venv")
     return repository
+
+
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory: pytest.TempPathFactory) -> Repository:
+    return create_checkout(tmp_path_factory.mktemp("checkout"))
 
 
 @pytest.fixture
@@ -223,7 +227,9 @@ class TestProject:
         )
         for step in workflow["jobs"]["preview"]["steps"]:
             package.run_shell(f"set -eo pipefail; export {runner}; {step.get('run', '')}")
-        assert re.search(r"(?s)<pre>\nOK: .*spec.replicas: 2 -&gt; 3", (package.folder / "summary").read_text())
+        assert re.search(
+            r"(?s): OK</h3>.*<pre>\nOK: .*spec.replicas: 2 -&gt; 3", (package.folder / "summary").read_text()
+        )
 
 
 class TestProd:
@@ -284,7 +290,7 @@ class TestProd:
         checkout.edit(PROD, "postgresMemoryLimit: 1Gi", "postgresMemoryLimit: 2Gi")
         checkout.edit(PROD, "redisStorage: 20Gi", "redisStorage: 30Gi")
         report = preview_prod(checkout)
-        assert 'limits.memory: "1Gi" -> "2Gi"' in section(report, Section.RESTARTS)
+        assert 'limits.memory: "1Gi" -> "2Gi"' in section(report, Section.NOT_ROUTINE)
         assert "from 20Gi to 30Gi" in section(report, Section.IRREVERSIBLE)
 
     @pytest.mark.long

@@ -82,7 +82,7 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Repository:
 
 @pytest.mark.long
 def test_routine_change_is_ok_and_names_the_unknown_values(cloud: Repository) -> None:
-    report = preview_edit(cloud, "db.t4g.small", "db.t4g.large")
+    report = preview_edit(cloud, 'bucket="uploads"', 'bucket="uploads", tags={"team": "shop"}')
     assert report.startswith("OK")
     assert re.search(r"not compared: aws.getAvailabilityZones at \S+:7; .*subnets of the stack acme", report)
 
@@ -104,7 +104,7 @@ def test_deleted_aurora_cluster_blocks(cloud: Repository) -> None:
         ("50 if", "5 if", Section.NOT_COMPARED, "whose conditions may depend on tier of the stack"),
         ("else zones[0]", "else zones[0] if zones else ''", Section.NOT_COMPARED, "may depend on unknown values"),
         ("period=14", "period=1", Section.SAFEGUARDS, "backupRetentionPeriod: 14 -> 1"),
-        ("/public", "/private", Section.OTHER, '"<arn of Bucket uploads>/private"'),
+        ("/public", "/private", Section.NOT_ROUTINE, '"<arn of Bucket uploads>/private"'),
     ],
 )
 def test_change_beside_unknown_values_is_reported(

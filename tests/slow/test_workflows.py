@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import threading
@@ -18,6 +19,7 @@ import pytest
 import yaml
 
 from lab.wheels import NEWEST_PYTHON
+from tests.preview.repository import COMMIT, Repository
 
 ROOT = Path(__file__).parents[2]
 WORKFLOWS = [*sorted((ROOT / ".github" / "workflows").glob("*.yml")), ROOT / "eco2/_project/eco2-preview.yml"]
@@ -275,6 +277,8 @@ def run_job(github, tmp_path_factory):
         token=TOKEN,
         events=(),
         options="",
+        base="",
+        repository=ROOT,
     ):
         folder = tmp_path_factory.mktemp("runner")
         (folder / "pulumi").write_text(PULUMI)
@@ -286,6 +290,7 @@ def run_job(github, tmp_path_factory):
         context = {
             "true": "true",
             job["steps"][first]["env"]["OPTIONS"].strip("${} "): options,
+            job["steps"][first]["env"]["BASE"].strip("${} "): base,
             "inputs.stack": stack,
             "inputs.drift": json.dumps(drift),
             "vars.PULUMI_BACKEND_URL": "s3://state",
@@ -319,7 +324,7 @@ def run_job(github, tmp_path_factory):
                     name: context[value.strip("${} ")] for name, value in (job["env"] | step.get("env", {})).items()
                 }
                 words = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", step["run"]]
-                result = subprocess.run(words, cwd=ROOT, env=runner | variables, capture_output=True, check=False)
+                result = subprocess.run(words, cwd=repository, env=runner | variables, capture_output=True, check=False)
                 outcome = "failure" if result.returncode else "success"
                 passed = passed and not result.returncode
                 log = log + result.stderr.decode()
@@ -419,3 +424,35 @@ def test_account_preview_posts_the_report_and_blocks_unacknowledged_data_loss(ru
     events = [{"resourcePreEvent": {"metadata": step}}, {"summaryEvent": {}}]
     assert run_job(pull_request="7", events=events, options=options).passed == bool(options)
     assert "Data that would be lost:\n  delete Queue &lt;b&gt;mail" in github.comments[0]["body"]
+    assert f"<h3>Preview of dev: {'Review carefully' if options else 'Blocked'}</h3>" in github.comments[0]["body"]
+
+
+def test_failed_preview_is_not_headed_by_a_harmless_verdict(run_job):
+    run = run_job(drift=True, failing="preview", events=[{"summaryEvent": {}}])
+    assert re.search(r"(?s)<h3>Preview of dev failed</h3>.*No changes: ", run.summary)
+
+
+def test_account_preview_shows_changed_policies_settings_and_workflows(run_job, github, tmp_path):
+    repository = Repository(tmp_path)
+    for name in ("eco2", "policies", ".github"):
+        shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
+    for name in ("app", "infra", "lab"):
+        (tmp_path / name).symlink_to(ROOT / name)
+    for name in ("Pulumi.yaml", "Pulumi.prod.yaml"):
+        shutil.copy(ROOT / name, tmp_path)
+    repository.shell(f"git init --quiet && {COMMIT}")
+    repository.edit("policies/prod.json", "{", '{"all": "disabled",')
+    repository.edit("Pulumi.prod.yaml", "protectData: true", "protectData: false")
+    repository.edit(".github/workflows/stack.yml", "- id: preview", "- id: preview\n        continue-on-error: true")
+    repository.append("eco2/_cli/preview/routine.py", "EDITED = True")
+    repository.shell(f"{COMMIT} && ln -s {sys.prefix} .venv")
+    run = run_job(stack="prod", pull_request="7", events=[{"summaryEvent": {}}], base="HEAD^", repository=tmp_path)
+    assert run.passed, run.summary
+    for text in (
+        "<h3>Preview of prod: Review carefully</h3>",
+        "update the policy all",
+        "eco2:protectData: true -&gt; false",
+        "continue-on-error: added",
+        "change the code of this report\n    eco2/_cli/preview/routine.py",
+    ):
+        assert text in github.comments[0]["body"]

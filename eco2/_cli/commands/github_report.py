@@ -1,21 +1,21 @@
 """Publish a step's output in GitHub Actions.
 
 It writes the job's summary. If the variable PULL_REQUEST has a number, it also adds or updates a comment, using the
-token in GH_TOKEN.
+token in GH_TOKEN. If the output is a change report, its verdict is the heading.
 """
 
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
 from eco2._base.paths import Checkout
-from eco2._cli.github import VERDICTS, publish_report
+from eco2._cli.github import OUTCOMES, publish_report
 
 EXAMPLE = "Preview success report.txt"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("title", help="a new report replaces the comment that has the same title")
-    parser.add_argument("outcome", choices=VERDICTS, help="the step's outcome")
+    parser.add_argument("outcome", choices=OUTCOMES, help="the step's outcome")
     parser.add_argument("output", type=Path, nargs="+", help="files with its output; the first non-empty one is shown")
 
 

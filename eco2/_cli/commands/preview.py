@@ -17,14 +17,17 @@ EXAMPLE = "--stack prod --base main"
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_stack_options(parser)
-    source = parser.add_mutually_exclusive_group()
-    source.add_argument(
+    parser.add_argument(
         "--base",
         metavar="REF",
         help="report the changes since the merge base with this commit; --set applies only to the working tree",
     )
-    source.add_argument(
-        "--event-log", type=Path, metavar="FILE", help="report the changes in the event log of your own Pulumi preview"
+    parser.add_argument(
+        "--event-log",
+        type=Path,
+        metavar="FILE",
+        help="report the changes in the event log of your own Pulumi preview; with --base, also report the settings, "
+        "policies and workflows that differ from that commit",
     )
     parser.add_argument("--allow-data-loss", action="store_true", help="accept the loss of data that the report lists")
 
@@ -36,10 +39,12 @@ def run(checkout: Checkout, arguments: Namespace) -> int:
     if arguments.base is None and arguments.event_log is None:
         return preview_stack(checkout, arguments.stack, overrides)
 
-    from eco2._cli.preview.comparison import compare_with_commit, summarize_preview
+    from eco2._cli.preview.comparison import add_file_changes, compare_with_commit, summarize_preview
 
     if arguments.event_log:
         report = summarize_preview(arguments.event_log)
+        if arguments.base:
+            add_file_changes(report, checkout, arguments.stack, arguments.base)
     else:
         report = compare_with_commit(checkout, arguments.stack, arguments.base, overrides)
     report.allows_data_loss = arguments.allow_data_loss

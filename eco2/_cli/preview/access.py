@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from eco2._cli.preview import grants
-from eco2._cli.preview.differences import Difference, diff_values, get_value_at_path
+from eco2._cli.preview.differences import Difference, get_value_at_path, list_added_values, list_leaves
 from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Step
@@ -27,9 +27,13 @@ _CLOUD_FIELDS = Names(
 _PUBLIC_VALUES = Names(acls="public-*", members="*allUsers*", networks="*0.0.0.0/0*")
 _POD_FIELDS = Names(
     identity="serviceAccount serviceAccountName automountServiceAccountToken",
-    node="hostNetwork hostPID hostIPC hostPort hostPath",
     privileges="securityContext",
 )
+_PRIVILEGES = Names(
+    node="*.hostNetwork *.hostPID *.hostIPC *.hostPort *.hostPath.*",
+    kernel="*.privileged *.allowPrivilegeEscalation *.capabilities.add*",
+)
+"""The paths of the values that also need a review in a new pod or container."""
 _GRANT_PATHS = ("spec.ingress", "spec.egress", "spec.permissions", "rules", "subjects")
 _OWN_ANNOTATIONS = ("eco2.dev/", "pulumi.com/", "prometheus.io/", "kubernetes.io/description")
 
@@ -68,12 +72,16 @@ def changes_access(step: Step, change: Difference) -> bool:
         # Controllers read these annotations, and each cloud has its own.
         is_annotation = change.path.startswith("metadata.annotations") and not _is_own_annotation(change)
         return is_annotation or change.path.startswith(("spec.loadBalancerClass", "spec.selector"))
-    return step.kind.startswith(("apps/", "batch/")) and _changes_pod_privileges(change)
+    is_identity = "annotations.iam." in change.path or any(part in _POD_FIELDS for part in change.parts)
+    return (_has_pods(step) and is_identity) or any(_is_privilege(step, leaf) for leaf in list_leaves(change))
 
 
-def _changes_pod_privileges(change: Difference) -> bool:
-    uses_node = isinstance(change.new, dict) and bool(change.new.keys() & {"hostPath", "hostPort"})
-    return uses_node or "annotations.iam." in change.path or any(part in _POD_FIELDS for part in change.parts)
+def _has_pods(step: Step) -> bool:
+    return step.kind.startswith(("apps/", "batch/")) or step.kind == "core/Pod"
+
+
+def _is_privilege(step: Step, value: Difference) -> bool:
+    return _has_pods(step) and bool(value.new) and value.path in _PRIVILEGES
 
 
 def _is_granting_kind(step: Step) -> bool:
@@ -83,13 +91,12 @@ def _is_granting_kind(step: Step) -> bool:
 
 def _list_granting_values(step: Step) -> list[Difference]:
     """Returns the values of a new resource that can grant access."""
-    values = {key: value for key, value in step.new.items() if key not in ("apiVersion", "kind", "metadata")}
-    values["metadata"] = {"annotations": get_value_at_path(step.new, "metadata.annotations") or {}}
-    empty: dict[str, object] = {"metadata": {"annotations": {}}, **({"spec": {}} if "spec" in values else {})}
-    changes = list(diff_values(empty, values))
+    changes = list_added_values(step)
     if _is_granting_kind(step) or step.kind == "core/ServiceAccount":
         return [change for change in changes if changes_access(step, change)]
-    return [change for change in changes if not step.is_kubernetes and _is_public(change.field, change.new)]
+    if step.is_kubernetes:
+        return [leaf for change in changes for leaf in list_leaves(change) if _is_privilege(step, leaf)]
+    return [change for change in changes if _is_public(change.field, change.new)]
 
 
 def _is_public(name: str, value: object) -> bool:

@@ -18,6 +18,7 @@ from eco2._cli.preview import (
     risks,
     routing,
     unknowns,
+    workflows,
 )
 from eco2._cli.preview.base_state import restore_state
 from eco2._cli.preview.commits import Commit
@@ -33,16 +34,13 @@ _LIMITS = "This check does not see drift, the contents of images, or what the cl
 
 def compare_with_commit(checkout: Checkout, stack: str, ref: str, overrides: Mapping[str, str]) -> Report:
     """Returns the changes since ``ref``. ``overrides`` apply only to the working tree. Raises ``CliError``."""
-    if checkout.project != checkout.folder:
-        raise CliError(f"--base needs a project, but {checkout.folder} has no Pulumi.yaml. Run it in the project")
-    planning.read_stack_settings(checkout, stack)
-    commit = Commit.resolve_ref(checkout.project, ref)
-    head = Side(commit.repository.resolve(), checkout.project.resolve())
+    commit, head = _resolve_sides(checkout, stack, ref)
     report = Report(f"stack {stack} against {commit}", caveats=[commit.note] if commit.note else [])
     with redirect_stdout(sys.stderr), planning.scratch_checkout(checkout) as scratch, TemporaryDirectory() as temporary:
         root = Path(temporary).resolve() / "base"
         for submodule in commit.export_files(root):
             report.add(Section.NOT_COMPARED, f"the submodule {submodule} lacks the base's commit. Fetch it")
+        workflows.add_changes(report, root, head.root)
         try:
             if base := find_base(root, head, stack):
                 _compare_sides(report, scratch, stack, commit, Environments(head, base), overrides)
@@ -69,6 +67,49 @@ def summarize_preview(event_log: Path) -> Report:
     return report
 
 
+def add_file_changes(report: Report, checkout: Checkout, stack: str, ref: str) -> None:
+    """Adds what no event log shows: the settings, policies and workflows that differ from ``ref``.
+
+    Raises ``CliError``.
+    """
+    commit, head = _resolve_sides(checkout, stack, ref)
+    report.subject += f", and the settings and policies of {stack} against {commit}"
+    with TemporaryDirectory() as temporary:
+        root = Path(temporary).resolve() / "base"
+        commit.export_files(root)
+        workflows.add_changes(report, root, head.root)
+        try:
+            if not (base := find_base(root, head, stack)):
+                raise BrokenBase(f"The base has no stack {stack} of the project {head.name}.")
+            _compare_files(report, stack, base, head, {})
+        except BrokenBase as error:
+            reason = str(error).replace(f"{root}/", "")
+            report.hide_secrets(reason)
+            report.add(Section.NOT_COMPARED, "the settings and policies", reason.splitlines())
+
+
+def _resolve_sides(checkout: Checkout, stack: str, ref: str) -> tuple[Commit, Side]:
+    if checkout.project != checkout.folder:
+        raise CliError(f"--base needs a project, but {checkout.folder} has no Pulumi.yaml. Run it in the project")
+    planning.read_stack_settings(checkout, stack)
+    commit = Commit.resolve_ref(checkout.project, ref)
+    return commit, Side(commit.repository.resolve(), checkout.project.resolve())
+
+
+def _compare_files(
+    report: Report, stack: str, base: Side, head: Side, overrides: Mapping[str, str]
+) -> tuple[Settings, Settings]:
+    """Adds the changed settings and policies, and returns the old and the new settings. Raises ``BrokenBase``."""
+    new = Settings.read(head.project, stack, overrides)
+    try:
+        old = Settings.read(base.project, stack, {})
+    except CliError as error:
+        raise BrokenBase(str(error)) from None
+    add_setting_changes(report, old, new)
+    policy_changes.add_changes(report, base.project, head.project, stack)
+    return old, new
+
+
 def _compare_sides(
     report: Report,
     scratch: Checkout,
@@ -79,13 +120,7 @@ def _compare_sides(
 ) -> None:
     base = environments.base
     head = environments.head
-    new = Settings.read(head.project, stack, overrides)
-    try:
-        old = Settings.read(base.project, stack, {})
-    except CliError as error:
-        raise BrokenBase(str(error)) from None
-    add_setting_changes(report, old, new)
-    policy_changes.add_changes(report, base.project, head.project, stack)
+    old, new = _compare_files(report, stack, base, head, overrides)
     for doubt in environments.list_doubts():
         report.add(Section.NOT_COMPARED, doubt)
     manifests = planning.ensure_manifests(scratch, planning.read_stack_settings(scratch, stack), overrides)
@@ -124,7 +159,7 @@ def _check_alone(
 
 def _describe_new_stack(report: Report, events: Events, stack: str, base_root: Path, head: Side) -> None:
     count = sum(not step.is_component for step in events.steps.values())
-    report.add(Section.OTHER, f"create a new stack with {count} resources. To list them, omit --base")
+    report.add(Section.NOT_ROUTINE, f"create a new stack with {count} resources. To list them, omit --base")
     report.notes.append(f"The base has no stack {stack} of the project {head.name}.")
     for name in list_vanished_stacks(base_root, head):
         reason = "If the new stack replaces it, its data stays behind. Use `pulumi stack rename` to keep it."

@@ -108,7 +108,6 @@ _IDENTITY = Names(
     queues_and_topics="spec.name spec.topicName spec.type spec.vhost spec.rabbitmqClusterReference*",
 )
 """The paths that tell a controller which data an object stands for."""
-_STORAGE = Names(paths="*persist* *storage* *volume*")
 _SIZES = ("allocatedStorage", "size")
 _GENERATORS = ("random:", "tls:")
 """Any change makes these providers generate a new value."""
@@ -139,8 +138,7 @@ def replaces(step: Step, change: Difference) -> bool:
 
 def may_move_data(step: Step, change: Difference) -> bool:
     """Returns whether an object's controller may drop data, although the object itself is only updated."""
-    is_familiar = holds_data(step.type, step.old) or step.type.endswith(":CustomResourceDefinition")
-    return change.path in _IDENTITY or (not is_familiar and change.path in _STORAGE)
+    return step.is_kubernetes and may_hold_data(step) and change.path in _IDENTITY
 
 
 def is_in_place(change: Difference) -> bool:

@@ -99,20 +99,33 @@ def diff_step(step: Step) -> list[Difference]:
 
 
 def list_added_values(step: Step) -> list[Difference]:
-    """Returns the inputs of a new resource, with one difference for each plain value or list item."""
+    """Returns the inputs of a new resource, with one difference for each field of its ``spec`` and each annotation."""
     inputs = _hide_secret_data(step, step.new)
-    names = (name for name in inputs if name not in ("apiVersion", "kind", "metadata") and not name.startswith("__"))
-    return [added for name in names for added in _split_value(inputs[name], name)]
+    values = {key: value for key, value in inputs.items() if key not in ("apiVersion", "kind", "metadata")}
+    values["metadata"] = {"annotations": get_value_at_path(inputs, "metadata.annotations") or {}}
+    empty: dict[str, object] = {"metadata": {"annotations": {}}, **({"spec": {}} if "spec" in values else {})}
+    return list(diff_values(empty, values))
 
 
-def _split_value(value: Any, path: str) -> Iterator[Difference]:
-    if _is_object(value):
+def list_leaves(change: Difference) -> Iterator[Difference]:
+    """Splits an added or removed object or list into its plain values."""
+    if change.old is None:
+        yield from (Difference(path, None, value) for path, value in _split_value(change.new, change.path))
+    elif change.new is None:
+        yield from (Difference(path, value, None) for path, value in _split_value(change.old, change.path))
+    else:
+        yield change
+
+
+def _split_value(value: Any, path: str) -> Iterator[tuple[str, Any]]:
+    if value and _is_object(value):
         for key, item in value.items():
             yield from _split_value(item, f"{path}.{key}")
-    elif isinstance(value, list):
-        yield from (Difference(path, None, item) for item in value)
-    elif value is not None:
-        yield Difference(path, None, value)
+    elif value and isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _split_value(item, f"{path}[{index}]")
+    else:
+        yield path, value
 
 
 def diff_values(old: Any, new: Any, path: str = "") -> Iterator[Difference]:

@@ -5,20 +5,11 @@ from collections.abc import Iterator
 
 from eco2._cli.preview import mounts, pods
 from eco2._cli.preview.differences import get_value_at_path
-from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Json, Step
 from eco2._engine.markers import SECRET, UNKNOWN
 
 _REPLICA_PATHS = ("spec.replicas", "spec.instances", "spec.maxReplicaCount")
-_STORE_IMAGES = Names(
-    postgresql="postgres postgresql postgis pgvector timescaledb",
-    databases="mysql mariadb mongo mongodb cassandra clickhouse-server etcd",
-    caches="redis valkey",
-    brokers="rabbitmq kafka cp-kafka nats",
-    search="elasticsearch opensearch",
-)
-"""The last part of the names of images whose major version can change the format of stored data."""
 _STORE_VERSIONS = {
     "rabbitmq.com/RabbitmqCluster": ("spec.image",),
     "postgresql.cnpg.io/Cluster": ("spec.imageName", "spec.imageCatalogRef.major"),
@@ -55,9 +46,8 @@ def _find_major_versions(step: Step) -> Iterator[str]:
 def _read_major_versions(kind: str, inputs: Json) -> dict[str, str]:
     """Returns the versions by their path, or by their container's name."""
     values = {path: get_value_at_path(inputs, path) for path in _STORE_VERSIONS.get(kind, _CLOUD_VERSIONS)}
-    for container in pods.list_objects(pods.get_template(kind, inputs), "spec.containers"):
-        if pods.get_name_and_tag(container.get("image")).partition(":")[0] in _STORE_IMAGES:
-            values[str(container.get("name"))] = container["image"]
+    for container in pods.list_store_containers(kind, inputs):
+        values[str(container.get("name"))] = container["image"]
     known = {name: value for name, value in values.items() if isinstance(value, str | int | float) and value != UNKNOWN}
     return {name: _parse_major_version(value) for name, value in known.items()}
 
@@ -74,11 +64,6 @@ def _loses_pods(service: Step, stack: list[Step]) -> bool:
     if not (old and service.new) or any(marker in str(new) for marker in (SECRET, UNKNOWN)):
         return False
     neighbours = [step for step in stack if step.metadata.get("namespace") == service.metadata.get("namespace")]
-    if new and any(_selects(new, step.kind, step.new) for step in neighbours):
+    if new and any(pods.has_labels(step.kind, step.new, new) for step in neighbours):
         return False
-    return old != new or any(_selects(old, step.kind, step.old) for step in neighbours)
-
-
-def _selects(selector: Json, kind: str, inputs: Json) -> bool:
-    labels = pods.get_object(pods.get_template(kind, inputs), "metadata.labels")
-    return selector.items() <= labels.items()
+    return old != new or any(pods.has_labels(step.kind, step.old, old) for step in neighbours)

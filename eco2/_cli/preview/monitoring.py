@@ -1,6 +1,7 @@
 """Names changed alerts, recording rules and dashboards, because their PromQL is too long to print."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
@@ -34,6 +35,12 @@ def format_rule_changes(report: Report, step: Step, changes: list[Difference]) -
             others.append(replace(change, path=_RULE_FIELD.sub(r"\g<rule>.\g<path>", change.path)))
     lines = [f"{edit}{'s' * (len(found) > 1)} {', '.join(sorted(found))}" for edit, found in sorted(names.items())]
     return lines + report.format_changes(others)
+
+
+def removes_rule(step: Step, change: Difference) -> bool:
+    """A rule that only moves to another place is not removed. One that becomes unknown may be."""
+    old, new = (Counter(map(get_item_name, _list_rules(inputs))) for inputs in (step.old, step.new))
+    return any(get_item_name(rule) in old - new for rule in _list_rules(change.old))
 
 
 def _list_edits(change: Difference) -> Iterator[tuple[str, str]]:

@@ -9,7 +9,8 @@ from eco2._cli.preview.differences import Difference
 from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
 from eco2._cli.preview.redaction import find_secrets, redact
 
-_DETAIL_LINES = 10
+_ROUTINE_LINES = 10
+_REVIEWED_LINES = 40
 _DISTINCT_EDIT = re.compile(r': ("[^"]{8,}" -> "[^"]{8,}")$')
 """Matches an edit whose values identify it, wherever it occurs."""
 
@@ -28,6 +29,7 @@ class Section(Enum):
     SAFEGUARDS = "Changed safeguards", "changing safeguards"
     ACCESS = "New network paths and permissions", "changing access"
     REMOVED = "Replacements and deletions", "replaced or deleted"
+    NOT_ROUTINE = "Changes that are not routine", "not routine"
     RESTARTS = "Pods that restart", "restarting"
     OTHER = "Other changes", "other"
     ADVISORIES = "New policy advisories", "advisory"
@@ -91,8 +93,9 @@ class Report:
             entries = dict(sorted(self.entries[section].items()))
             if section in (Section.RESTARTS, Section.OTHER):
                 entries = _omit_shown_edits(entries, shown_edits)
+            limit = _ROUTINE_LINES if section in _ROUTINE else _REVIEWED_LINES
             for title, details in entries.items() if section in _UNGROUPED else _group_entries(entries):
-                shown = details if section in _UNABRIDGED else details[:_DETAIL_LINES]
+                shown = details if section in _UNABRIDGED else details[:limit]
                 shown_edits.update(match[1] for line in (title, *shown) if (match := _DISTINCT_EDIT.search(line)))
                 yield f"  {title}"
                 yield from (f"    {line}" for line in shown if line)

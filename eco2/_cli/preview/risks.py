@@ -1,4 +1,7 @@
-"""Sorts the engine's steps into the sections of a report. Each changed value goes into the riskiest one that fits."""
+"""Sorts the engine's steps into the sections of a report.
+
+A changed value goes into the riskiest section that names a reason. Without one, it needs a review unless it is routine.
+"""
 
 import re
 from dataclasses import replace
@@ -6,17 +9,20 @@ from dataclasses import replace
 from eco2._cli.preview import (
     access,
     advisories,
+    applications,
     data,
     differences,
     disruptions,
     irreversible,
     monitoring,
     restarts,
+    routine,
     safeguards,
     workers,
 )
 from eco2._cli.preview.broker_objects import find_needed_removals
-from eco2._cli.preview.differences import Difference, get_value_at_path
+from eco2._cli.preview.differences import Difference, get_value_at_path, list_added_values
+from eco2._cli.preview.grants import NETWORK_POLICY
 from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOLDER
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events, Step, is_default_provider
@@ -76,33 +82,52 @@ def _add_options(report: Report, step: Step) -> None:
 def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: bool) -> None:
     title = f"{'rerun' if (step.kind, step.operation) == (_JOB, 'replace') else step.operation} {step.title}"
     if step.operation == "delete" and step.old_options.get("retainOnDelete"):
-        report.add(Section.OTHER, f"stop managing {step.title}, which is retained")
+        report.add(Section.NOT_ROUTINE, f"stop managing {step.title}, which is retained")
         return
     changes = differences.diff_step(step) if step.old and step.new else []
     grants = access.find_added_access(report, step, stack)
     if unusual := workers.omit_usual_access(report, step, stack, grants):
         report.add(Section.ACCESS, title, unusual)
-    elif grants and step.operation != "replace":
-        report.add(Section.OTHER, title)
     if step.operation in ("delete", "replace") and step.kind != _JOB:
         _add_removal(report, step, title, _format_changes(report, step, changes))
     elif changes:
-        by_entry: dict[tuple[Section, str], list[Difference]] = {}
-        for change in changes:
-            section, remark = _classify(step, change, is_stand_in=is_stand_in)
-            if section is not Section.OTHER or not grants or not access.is_listed_as_grant(change):
-                by_entry.setdefault((section, title + remark), []).append(change)
-        for entry, found in by_entry.items():
-            report.add(*entry, _format_changes(report, step, found))
-    elif values := safeguards.list_new_values(step, stack):
-        if lines := [line for line in report.format_changes(values) if line not in grants]:
-            report.add(Section.SAFEGUARDS, title, lines)
-    elif not grants:
+        if grants and not workers.removes_access(report, step, stack):
+            changes = [change for change in changes if not access.is_listed_as_grant(change)]
+        if not (changes or unusual):
+            report.add(Section.OTHER, title)
+        _add_updated_values(report, step, title, changes, stack, is_stand_in=is_stand_in)
+    elif not unusual:
+        _add_whole_resource(report, step, title, stack, has_usual_access=bool(grants))
+
+
+def _add_updated_values(
+    report: Report, step: Step, title: str, changes: list[Difference], stack: list[Step], *, is_stand_in: bool
+) -> None:
+    by_entry: dict[tuple[Section, str], list[Difference]] = {}
+    for change in changes:
+        risk = _find_risk(step, change, is_stand_in=is_stand_in)
+        section, remark = risk or (_find_default_section(step, change, stack), "")
+        by_entry.setdefault((section, title + remark), []).append(change)
+    for (section, full_title), found in by_entry.items():
+        report.add(section, full_title, _format_changes(report, step, found))
+        if section is Section.NOT_ROUTINE and any(restarts.restarts_pods(step, change) for change in found):
+            report.add(section, full_title, ["restarts its pods"])
+
+
+def _add_whole_resource(report: Report, step: Step, title: str, stack: list[Step], *, has_usual_access: bool) -> None:
+    """Adds a new or imported resource, a Job that reruns or ends, or an update whose differences are hidden."""
+    if step.kind == _JOB and step.operation != "create":
+        is_routine = applications.is_application(step, stack)
+    else:
+        is_routine = has_usual_access or routine.is_routine_creation(step, stack)
+    if is_routine and not (step.kind == NETWORK_POLICY and workers.removes_access(report, step, stack)):
         report.add(Section.OTHER, title)
+    else:
+        report.add(Section.NOT_ROUTINE, title, [] if step.old else report.format_changes(list_added_values(step)))
 
 
-def _classify(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Section, str]:
-    """Returns the section of an updated value, and a remark for its title."""
+def _find_risk(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Section, str] | None:
+    """Returns the section that gives the reason to review an updated value, and a remark for its title."""
     if is_stand_in and data.replaces(step, change):
         return Section.DATA_LOSS if data.loses_data(step) else Section.REMOVED, ", which probably replaces it"
     if step.type.startswith(MANIFESTS):
@@ -115,9 +140,15 @@ def _classify(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Sec
         return Section.NOT_COMPARED, ""
     if is_stand_in and data.loses_data(step) and not data.is_in_place(change):
         return Section.NOT_COMPARED, ", which may replace it"
-    if step.is_kubernetes and data.may_hold_data(step) and data.may_move_data(step, change):
+    if data.may_move_data(step, change):
         return Section.NOT_COMPARED, ", which may affect its data"
-    return Section.RESTARTS if step.kind == _JOB or restarts.restarts_pods(step, change) else Section.OTHER, ""
+    return None
+
+
+def _find_default_section(step: Step, change: Difference, stack: list[Step]) -> Section:
+    if not routine.is_routine_update(step, change, stack):
+        return Section.NOT_ROUTINE
+    return Section.RESTARTS if step.kind == _JOB or restarts.restarts_pods(step, change) else Section.OTHER
 
 
 def _add_removal(report: Report, step: Step, title: str, details: list[str]) -> None:

@@ -2,10 +2,10 @@
 
 import re
 
-from eco2._cli.preview.differences import Difference, get_value_at_path, list_added_values
+from eco2._cli.preview import monitoring
+from eco2._cli.preview.differences import Difference
 from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
-from eco2._routing.patterns import search
 
 _WORDS = Names(
     backups="backup backups snapshot snapshots recovery versioning synchronous",
@@ -29,7 +29,6 @@ _ORDINARY = Names(
 """A service with a name such as "auth" also has ordinary settings."""
 _MESSAGE_LIMITS = ("ttl", "expires", "max-length", "overflow", "dead-letter", "delivery-limit")
 """The parts of RabbitMQ's policy keys and queue arguments that decide when a message is dropped."""
-_BROKER_POLICIES = ("rabbitmq.com/Policy", "rabbitmq.com/OperatorPolicy")
 _WORD = re.compile(r"[A-Z]?[a-z]+\d*|[A-Z]+(?![a-z])")
 """Matches a word in camelCase, snake_case or UPPER_CASE."""
 _DURATION = re.compile(r"(\d+)(?:\.0)?([a-z]?)")
@@ -51,48 +50,19 @@ def is_safeguard_kind(step: Step) -> bool:
 def changes_setting(change: Difference) -> bool:
     # A removed object is a safeguard if its name or one of its fields is.
     old = change.old if isinstance(change.old, dict) else {}
-    removed = [old.get("name", ""), old.get("alert", ""), *old]
+    removed = [old.get("name", ""), *old]
     is_named = any(is_safeguard(f"{change.path}.{name}") for name in removed)
     return (is_named or _removes_safeguard_line(change)) and not _lengthens_retention(change)
 
 
 def changes_resource(step: Step, change: Difference) -> bool:
+    if step.kind == monitoring.RULES_KIND:
+        return monitoring.removes_rule(step, change)
     if step.kind.startswith(_DESCRIPTIONS) or _lengthens_retention(change):
         return False
     if _changes_message_limit(step, change):
         return True
     return "pod-security" in change.path or changes_setting(change) or (is_safeguard_kind(step) and not change.is_label)
-
-
-def list_new_values(step: Step, stack: list[Step]) -> list[Difference]:
-    """Returns the safeguards that a new resource sets. It can affect existing data, as a lifecycle rule does."""
-    if step.operation != "create":
-        return []
-    values = list_added_values(step)
-    safeguards = [value for value in values if changes_resource(step, value)]
-    if step.kind in _BROKER_POLICIES:
-        if not safeguards or _matches_only_new_queues(step, stack):
-            return []
-        return [*(value for value in values if value.path == "spec.pattern"), *safeguards]
-    # The components' other objects set safeguards only for themselves.
-    is_from_library = any(parent.startswith("eco2:") for parent in step.parent_types)
-    return safeguards if is_safeguard_kind(step) or not is_from_library else []
-
-
-def _matches_only_new_queues(policy: Step, stack: list[Step]) -> bool:
-    vhost = get_value_at_path(policy.new, "spec.vhost")
-    try:
-        pattern = re.compile(str(get_value_at_path(policy.new, "spec.pattern")))
-    except re.error:
-        return False
-    operations = {
-        step.operation
-        for step in stack
-        if step.kind == "rabbitmq.com/Queue"
-        and get_value_at_path(step.new, "spec.vhost") == vhost
-        and search(pattern, str(get_value_at_path(step.new, "spec.name"))) is not False
-    }
-    return operations == {"create"}
 
 
 def _changes_message_limit(step: Step, change: Difference) -> bool:

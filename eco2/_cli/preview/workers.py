@@ -1,48 +1,80 @@
-"""Recognises the access that ``CeleryApp`` gives to every worker, so that another worker or queue needs no review.
+"""Recognises the access that Eco²'s components give to every worker, so that a new worker or queue needs no review.
 
-Access is usual if the app already had it, apart from the names of its workers and queues.
+Access is usual if it is to a new queue or exchange, or if a new workload gets what another in its namespace has.
+The workers of a ``CeleryApp`` may also take over each other's queues.
 """
 
 import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from eco2._cli.preview import access, pods
+from eco2._cli.preview import access, applications
 from eco2._cli.preview.differences import get_value_at_path
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Step
 
-_APP = "eco2:celery:CeleryApp"
+CELERY_APP = "eco2:celery:CeleryApp"
+_DESTINATIONS = ("rabbitmq.com/Queue", "rabbitmq.com/Exchange")
+_REVERSED = {"create": "delete", "delete": "create"}
 
 
 def omit_usual_access(report: Report, step: Step, stack: list[Step], lines: list[str]) -> list[str]:
     """Returns those lines of ``find_added_access`` that need a review."""
-    if not lines or _APP not in step.parent_types:
+    if not lines or not step.is_from_library:
         return lines
-    children = [other for other in stack if _APP in other.parent_types]
-    roles = dict(_list_roles(children))
-    existing = set()
-    for other in children:
-        if other.old and _generalize(other.title, roles) == _generalize(step.title, roles):
-            creation = replace(other, operation="create", old={}, new=other.old)
-            existing |= {_generalize(line, roles) for line in access.find_added_access(report, creation, [])}
-    return [line for line in lines if _generalize(line, roles) not in existing]
+    vhost = get_value_at_path(step.new, "spec.vhost")
+    destinations = [
+        other for other in stack if other.kind in _DESTINATIONS and get_value_at_path(other.new, "spec.vhost") == vhost
+    ]
+    added = tuple(_format_destination(other) for other in destinations if other.operation == "create")
+    shared = [_format_destination(other) for other in destinations if _is_queue_of_app(other)]
+    existing = {_generalize(line, shared) for line in _list_existing_access(report, step, stack)}
+    peers = list(_pair_new_workloads(stack))
+    return [
+        line
+        for line in lines
+        if not line.endswith(added) and existing.isdisjoint(_list_equivalents(_generalize(line, shared), peers))
+    ]
 
 
-def _list_roles(children: list[Step]) -> Iterator[tuple[str, str]]:
-    """Yields each worker and queue as a line of access names it, with a text that is the same for all of the app's."""
-    for step in children:
-        inputs = step.new or step.old
-        if step.kind == "rabbitmq.com/Queue":
-            yield f"({re.escape(str(get_value_at_path(inputs, 'spec.name')))})", "(a queue)"
-        elif step.kind == "apps/Deployment":
-            prefix = f"{pods.get_object(inputs, 'metadata.labels').get('app.kubernetes.io/name')}-worker-"
-            if (name := str(step.metadata.get("name"))).startswith(prefix):
-                yield name, f"{prefix}*"
+def removes_access(report: Report, step: Step, stack: list[Step]) -> bool:
+    """Returns whether undoing the step would add access that needs a review."""
+    undone = _reverse(step)
+    undone_stack = list(map(_reverse, stack))
+    return bool(omit_usual_access(report, undone, undone_stack, access.find_added_access(report, undone, undone_stack)))
 
 
-def _generalize(text: str, roles: dict[str, str]) -> str:
-    # One name can be the start of another.
-    for name in sorted(roles, key=len, reverse=True):
-        text = text.replace(name, roles[name])
-    return text
+def _reverse(step: Step) -> Step:
+    return replace(step, operation=_REVERSED.get(step.operation, step.operation), old=step.new, new=step.old)
+
+
+def _list_existing_access(report: Report, step: Step, stack: list[Step]) -> Iterator[str]:
+    for other in stack:
+        if other.old and (other.kind, other.metadata.get("namespace")) == (step.kind, step.metadata.get("namespace")):
+            yield from access.find_added_access(report, replace(other, operation="create", old={}, new=other.old), [])
+
+
+def _pair_new_workloads(stack: list[Step]) -> Iterator[tuple[str, str]]:
+    """Yields the name of each new application's Deployment with that of each existing one in its namespace."""
+    workloads = [step for step in stack if step.kind == "apps/Deployment" and applications.is_application(step, stack)]
+    for new in (step for step in workloads if step.operation == "create"):
+        for old in workloads:
+            if old.old and old.metadata.get("namespace") == new.metadata.get("namespace"):
+                yield str(new.metadata.get("name")), str(old.metadata.get("name"))
+
+
+def _list_equivalents(line: str, peers: list[tuple[str, str]]) -> list[str]:
+    return [line, *(line.replace(new, old) for new, old in peers)]
+
+
+def _is_queue_of_app(step: Step) -> bool:
+    return step.kind == "rabbitmq.com/Queue" and CELERY_APP in step.parent_types
+
+
+def _format_destination(step: Step) -> str:
+    """Returns a queue or exchange as a line of access names it."""
+    return f"({re.escape(str(get_value_at_path(step.new, 'spec.name')))})"
+
+
+def _generalize(line: str, queues: list[str]) -> str:
+    return next((f"{line.removesuffix(queue)}(a queue)" for queue in queues if line.endswith(queue)), line)

@@ -77,7 +77,7 @@ def _build_report(stack: Stack, events: Events) -> Report:
         risks.add_changes(report, events)
         routing.add_changes(report, events)
     else:
-        report.add(Section.OTHER, f"create a new stack with {len(events.writes)} resources")
+        report.add(Section.NOT_ROUTINE, f"create a new stack with {len(events.writes)} resources")
     diagnostics.add_uncompared_warnings(report, diagnostics.list_warnings(events))
     return report
 

@@ -8,7 +8,7 @@ from tests.unit.policies.conftest import rule as named
 
 
 def test_every_exemption_is_needed() -> None:
-    resources = recorded_stack("prod", **variants.HIGH_AVAILABILITY_WITH_EXTRAS).resources
+    resources = recorded_stack("prod", **variants.KAFKA_AND_BACKUP_ROLE).resources
     unlike = [
         exemption
         for exemption in EXEMPT

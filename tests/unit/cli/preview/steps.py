@@ -25,3 +25,9 @@ def report_of(*steps: Step, has_stand_ins: bool = True) -> Report:
 
 def pod(name: str = "main", **container: Any) -> dict[str, Any]:
     return {"spec": {"template": {"spec": {"containers": [{"name": name, **container}]}}}}
+
+
+def nest(path: str, value: Any) -> Any:
+    for key in reversed(path.split(".")):
+        value = {key: value}
+    return value

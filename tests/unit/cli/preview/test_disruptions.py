@@ -71,8 +71,8 @@ def test_hidden_files_need_a_review(old: Any, new: Any) -> None:
         ({"spec": {SPECIAL: SECRET}}, {"spec": UNKNOWN}),
     ],
 )
-def test_files_that_stay_visible_are_ok(old: Any, new: Any) -> None:
-    assert report_of(step("update", STATEFUL_SET, old, new)).text().startswith("OK")
+def test_files_that_stay_visible_are_no_disruption(old: Any, new: Any) -> None:
+    assert not is_disruptive(step("update", STATEFUL_SET, old, new))
 
 
 def test_mounts_of_one_volume_are_matched_by_their_path() -> None:

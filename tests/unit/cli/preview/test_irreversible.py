@@ -7,17 +7,11 @@ import pytest
 
 from eco2._cli.preview.report import Section
 from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
-from tests.unit.cli.preview.steps import pod, report_of, step
+from tests.unit.cli.preview.steps import nest, pod, report_of, step
 
 BROKER = "rabbitmq.com/v1beta1:RabbitmqCluster"
 POSTGRES = "postgresql.cnpg.io/v1:Cluster"
 STATEFUL_SET = "apps/v1:StatefulSet"
-
-
-def nest(path: str, value: Any) -> Any:
-    for key in reversed(path.split(".")):
-        value = {key: value}
-    return value
 
 
 def describe(kind: str, old: Any, new: Any) -> str:
@@ -58,8 +52,8 @@ def test_only_a_rise_is_irreversible(kind: str, path: str, low: Any, high: Any) 
         (STATEFUL_SET, "spec.replicas", 3, 5),
     ],
 )
-def test_reversible_update_is_ok(kind: str, path: str, old: Any, new: Any) -> None:
-    assert report_of(step("update", kind, nest(path, old), nest(path, new))).text().startswith("OK")
+def test_reversible_update_is_not_listed(kind: str, path: str, old: Any, new: Any) -> None:
+    assert not describe(kind, nest(path, old), nest(path, new))
 
 
 @pytest.mark.parametrize("image", [None, UNKNOWN, {SPECIAL: SECRET}, "rabbitmq:4-management", "rabbitmq@sha256:1"])

@@ -1,7 +1,6 @@
 """Tests the section into which each kind of change goes."""
 
 import json
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -9,9 +8,8 @@ import pytest
 from eco2._cli.preview import risks
 from eco2._cli.preview.report import Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
-from eco2._engine.events import Events, Message, Step
+from eco2._engine.events import Events, Message
 from eco2._engine.markers import SECRET, SPECIAL
-from infra.library.rabbitmq.definitions import any_of
 from tests.unit.cli.preview.steps import pod, report_of, step
 
 DATABASE = "aws:rds/instance:Instance"
@@ -98,11 +96,11 @@ def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
         (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 10}, Section.NOT_COMPARED),
         (DATABASE, {"allocatedStorage": 20}, {"allocatedStorage": 30}, Section.IRREVERSIBLE),
         (DATABASE, {"tags": {"name": "a"}}, {"tags": {"name": "b", "backup": "c"}}, Section.OTHER),
-        (DATABASE, {"parameterGroupName": "a"}, {"parameterGroupName": "b"}, Section.OTHER),
+        (DATABASE, {"parameterGroupName": "a"}, {"parameterGroupName": "b"}, Section.NOT_ROUTINE),
         (DATABASE, {"deletionProtection": True}, {"deletionProtection": False}, Section.SAFEGUARDS),
         (DATABASE, {"publiclyAccessible": False}, {"publiclyAccessible": True}, Section.ACCESS),
         ("rabbitmq.com/v1beta1:Queue", {"spec": {"name": "a"}}, {"spec": {"name": "b"}}, Section.NOT_COMPARED),
-        ("helm.sh/v3:Release", {"values": {"persistence": True}}, {"values": {}}, Section.NOT_COMPARED),
+        ("helm.sh/v3:Release", {"values": {"persistence": True}}, {"values": {}}, Section.NOT_ROUTINE),
         ("aws:s3/bucket:Bucket", {"acl": "private"}, {"acl": "private", "lifecycleRules": [{}]}, Section.SAFEGUARDS),
         (POSTGRES, backups(30), backups(1), Section.SAFEGUARDS),
         (POSTGRES, backups(30), {"spec": {}}, Section.SAFEGUARDS),
@@ -125,12 +123,13 @@ def test_deletion_of_a_stateless_kind_needs_only_a_review(kind: str) -> None:
             Section.ACCESS,
         ),
         ("core/v1:ServiceAccount", {}, annotated("eks.amazonaws.com/role-arn", "admin"), Section.ACCESS),
-        ("core/v1:ServiceAccount", annotated("eco2.dev/a", "1"), annotated("eco2.dev/a", "2"), Section.OTHER),
+        ("core/v1:ServiceAccount", annotated("eco2.dev/a", "1"), annotated("eco2.dev/a", "2"), Section.NOT_ROUTINE),
     ],
 )
 def test_update_goes_into_its_section(kind: str, old: Any, new: Any, expected: Section) -> None:
     assert expected in (sections := report_of(step("update", kind, old, new)).entries.keys())
-    assert sections <= {expected, Section.OTHER}
+    assert sections <= {expected, Section.OTHER, Section.NOT_ROUTINE}
+    assert expected is not Section.OTHER or sections == {expected}
 
 
 @pytest.mark.parametrize(
@@ -146,7 +145,7 @@ def test_update_goes_into_its_section(kind: str, old: Any, new: Any, expected: S
     ],
 )
 def test_only_a_wider_permission_is_new(kind: str, wide: Any, narrow: Any) -> None:
-    assert report_of(step("update", kind, wide, narrow)).entries.keys() == {Section.OTHER}
+    assert report_of(step("update", kind, wide, narrow)).entries.keys() == {Section.NOT_ROUTINE}
     assert report_of(step("update", kind, narrow, wide)).entries.keys() == {Section.ACCESS}
 
 
@@ -161,7 +160,7 @@ def test_removed_deny_statement_is_new_access() -> None:
 
 def test_real_provider_decides_about_replacements() -> None:
     rename = step("update", DATABASE, {"identifier": "a"}, {"identifier": "b"})
-    assert report_of(rename, has_stand_ins=False).entries.keys() == {Section.OTHER}
+    assert report_of(rename, has_stand_ins=False).entries.keys() == {Section.NOT_ROUTINE}
 
 
 def test_update_without_a_difference_is_no_change_unless_it_may_be_secret() -> None:
@@ -211,8 +210,8 @@ def test_removed_setting_is_listed_first(key: str, is_safeguard: bool) -> None:
         (DATABASE, {"storageEncrypted": False}, "storageEncrypted: added false"),
     ],
 )
-def test_new_resource_shows_its_safeguards(kind: str, inputs: Any, text: str) -> None:
-    assert text in str(report_of(step("create", kind, new=inputs)).entries[Section.SAFEGUARDS])
+def test_new_cloud_resource_shows_its_fields(kind: str, inputs: Any, text: str) -> None:
+    assert text in str(report_of(step("create", kind, new=inputs)).entries[Section.NOT_ROUTINE])
 
 
 @pytest.mark.parametrize(("pattern", "verdict"), [("^new$", "OK"), (".*", "Review"), ("(", "Review")])
@@ -251,31 +250,6 @@ def test_only_new_advisories_are_listed(kind: str, old: Any, new: Any, path: str
     report = report_of()
     risks.add_changes(report, Events({update.urn: update}, advisories=[advisory]))
     assert (Section.ADVISORIES in report.entries) == is_new
-
-
-def worker(name: str, old: str, new: str, parent: str) -> list[Step]:
-    """Returns a worker with its queue, and with a Permission that has these patterns."""
-    labels = {"metadata": {"labels": {"app.kubernetes.io/name": "shop"}}}
-    queue = {"spec": {"name": name}}
-    steps = [
-        step("same", DEPLOYMENT, labels, labels, f"shop-worker-{name}"),
-        step("same", "rabbitmq.com/v1beta1:Queue", queue, queue, name),
-        step("update" if old else "create", PERMISSION, reads(old) if old else None, reads(new), f"shop-worker-{name}"),
-    ]
-    return [replace(child, urn=child.urn.replace("::shop::", f"::shop::{parent}$")) for child in steps]
-
-
-@pytest.mark.parametrize(
-    ("parent", "pattern", "verdict"),
-    [
-        ("eco2:celery:CeleryApp", any_of(["mail-v2.eu"]), "OK"),
-        ("eco2:celery:CeleryApp", ".*", "Review"),
-        ("acme:index:App", any_of(["mail-v2.eu"]), "Review"),
-    ],
-)
-def test_only_the_usual_permissions_of_a_new_worker_are_ok(parent: str, pattern: str, verdict: str) -> None:
-    steps = [*worker("mail", "^(mail)$", "^(mail)$", parent), *worker("mail-v2.eu", "", pattern, parent)]
-    assert report_of(*steps).text().startswith(verdict)
 
 
 @pytest.mark.parametrize(

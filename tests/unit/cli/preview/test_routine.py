@@ -1,0 +1,208 @@
+"""Tests which changes get the verdict OK. tests/preview/test_verdicts.py gets the steps from the real engine."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from eco2._cli.preview.report import Section
+from eco2._engine.events import Step
+from eco2._engine.markers import SECRET, SPECIAL
+from infra.library.rabbitmq.definitions import any_of
+from tests.unit.cli.preview.steps import nest, report_of, step
+
+DEPLOYMENT = "apps/v1:Deployment"
+STATEFUL_SET = "apps/v1:StatefulSet"
+CRON_JOB = "batch/v1:CronJob"
+BROKER = "rabbitmq.com/v1beta1:RabbitmqCluster"
+QUEUE = "rabbitmq.com/v1beta1:Queue"
+PERMISSION = "rabbitmq.com/v1beta1:Permission"
+BUDGET = "policy/v1:PodDisruptionBudget"
+SERVICE = "core/v1:Service"
+NETWORK = "networking.k8s.io/v1:NetworkPolicy"
+POD = "spec.template.spec"
+CELERY_APP = "eco2:celery:CeleryApp"
+
+
+def is_ok(*steps: Step) -> bool:
+    return report_of(*steps).text().startswith("OK")
+
+
+def workload(app: str = "web", image: str = "shop:1", **pod: Any) -> dict[str, Any]:
+    spec = {"containers": [{"name": "main", "image": image}], **pod}
+    return {"spec": {"template": {"metadata": {"labels": {"app": app}}, "spec": spec}}}
+
+
+def same(kind: str, inputs: dict[str, Any], name: str) -> Step:
+    return step("same", kind, inputs, inputs, name)
+
+
+def below(parent: str, *steps: Step) -> list[Step]:
+    return [replace(child, urn=child.urn.replace("::shop::", f"::shop::{parent}$")) for child in steps]
+
+
+WEB = same(DEPLOYMENT, workload(volumes=[{"configMap": {"name": "web"}}]), "web")
+CACHE = same(STATEFUL_SET, workload("cache", volumes=[{"configMap": {"name": "cache"}}]), "cache")
+NAMESPACE = same("core/v1:Namespace", {}, "shop")
+
+
+@pytest.mark.parametrize(
+    ("kind", "path", "old", "new", "expected"),
+    [
+        (DEPLOYMENT, "spec.replicas", 2, 3, True),
+        (DEPLOYMENT, "spec.strategy", None, {"rollingUpdate": {"maxSurge": 1}}, True),
+        (DEPLOYMENT, f"{POD}.nodeSelector", None, {"arch": "arm64"}, True),
+        (DEPLOYMENT, f"{POD}.containers", [], [{"name": "sidecar", "image": "proxy:1"}], True),
+        (DEPLOYMENT, "spec.template.metadata.annotations", None, {"prometheus.io/port": "80"}, True),
+        (CRON_JOB, "spec.schedule", "0 1 * * *", "0 2 * * *", True),
+        (
+            CRON_JOB,
+            f"spec.jobTemplate.{POD}.containers",
+            [{"image": "postgres:17.1"}],
+            [{"image": "postgres:17.2"}],
+            True,
+        ),
+        (QUEUE, "metadata.labels", None, {"team": "shop", "app.kubernetes.io/version": "2"}, True),
+        ("monitoring.coreos.com/v1:Prometheus", "spec.retention", "15d", "30d", True),
+        ("docker-build:index:Image", "contextHash", "a", "b", True),
+        (DEPLOYMENT, "spec.paused", None, True, False),
+        (DEPLOYMENT, "spec.strategy", None, {"type": "Recreate"}, False),
+        (DEPLOYMENT, f"{POD}.tolerations", None, [{"operator": "Exists"}], False),
+        (DEPLOYMENT, f"{POD}.containers", [], [{"name": "debug", "securityContext": {"privileged": True}}], False),
+        (DEPLOYMENT, f"{POD}.containers", [{"image": "redis:8.2.1"}], [{"image": "redis:8.2.2"}], False),
+        (DEPLOYMENT, "spec.template.metadata.annotations", None, {"sidecar.istio.io/inject": "false"}, False),
+        ("apps/v1:DeploymentPatch", "spec.replicas", 2, 3, False),
+        (CRON_JOB, "spec.suspend", None, True, False),
+        (STATEFUL_SET, "spec.replicas", 3, 2, False),
+        (STATEFUL_SET, "spec.template.metadata.labels", None, {"team": "shop"}, False),
+        (BROKER, "metadata.labels", None, {"rabbitmq.com/pauseReconciliation": "true"}, False),
+        (BROKER, "spec.image", "rabbitmq:4.2.8", "rabbitmq:4.2.9", False),
+        ("monitoring.coreos.com/v1:Prometheus", "spec.retention", "15d", "1h", False),
+        ("monitoring.coreos.com/v1:PrometheusRule", "metadata.labels.release", "a", "b", False),
+        ("monitoring.coreos.com/v1:PrometheusRule", "spec.groups", [{"name": "a"}], [{"name": "a", "limit": 1}], False),
+        ("monitoring.coreos.com/v1:ServiceMonitor", "spec.selector.matchLabels.app", "a", "b", False),
+        (SERVICE, "spec.type", "LoadBalancer", "ClusterIP", False),
+        ("acme.example/v1:Widget", "spec.replicas", 2, 3, False),
+        ("aws:eks/nodeGroup:NodeGroup", "labels.domain", "data", "other", False),
+    ],
+)
+def test_update_is_ok_only_if_listed(kind: str, path: str, old: Any, new: Any, expected: bool) -> None:
+    assert is_ok(step("update", kind, nest(path, old), nest(path, new))) == expected
+
+
+def test_unlisted_change_prints_its_fields_and_the_restart() -> None:
+    old, new = (nest("spec.rabbitmq.additionalConfig", f"a = 1\ndisk_free_limit = {size}\n") for size in ("1GB", "9GB"))
+    assert report_of(step("update", BROKER, old, new)).entries[Section.NOT_ROUTINE] == {
+        "update RabbitmqCluster shop/x": [
+            "spec.rabbitmq.additionalConfig:",
+            "  - disk_free_limit = 1GB",
+            "  + disk_free_limit = 9GB",
+            "restarts its pods",
+        ]
+    }
+
+
+def test_hidden_difference_and_abandoned_resource_are_not_ok() -> None:
+    hidden = {"spec": {SPECIAL: SECRET}}
+    assert not is_ok(step("update", BROKER, hidden, hidden))
+    assert not is_ok(step("delete", QUEUE, {}, old_options={"retainOnDelete": True}))
+
+
+def test_operator_is_no_application() -> None:
+    release = step("update", DEPLOYMENT, workload(), workload(image="shop:2"))
+    assert is_ok(release)
+    assert not is_ok(*below("eco2:operators:Operator", release))
+
+
+@pytest.mark.parametrize(
+    ("kind", "inputs", "expected"),
+    [
+        (DEPLOYMENT, workload(securityContext={"runAsNonRoot": True}), True),
+        (SERVICE, {"spec": {"ports": [{"port": 80}]}}, True),
+        ("core/v1:ConfigMap", {"data": {"AUTH_URL": "https://login.example"}}, True),
+        (QUEUE, {"spec": {"name": "mail"}}, True),
+        (DEPLOYMENT, workload(hostNetwork=True), False),
+        (DEPLOYMENT, workload(volumes=[{"hostPath": {"path": "/"}}]), False),
+        (DEPLOYMENT, workload(image="postgres:17"), False),
+        (BROKER, {"spec": {"replicas": 3}}, False),
+        ("rabbitmq.com/v1beta1:Shovel", {"spec": {"srcQueue": "orders"}}, False),
+        ("admissionregistration.k8s.io/v1:MutatingWebhookConfiguration", {"webhooks": []}, False),
+    ],
+)
+def test_creation_is_ok_only_if_listed(kind: str, inputs: Any, expected: bool) -> None:
+    assert is_ok(step("create", kind, new=inputs)) == expected
+
+
+@pytest.mark.parametrize(("owner", "expected"), [("web", True), ("cache", False)])
+def test_configuration_is_routine_unless_a_store_reads_it(owner: str, expected: bool) -> None:
+    edit = step("update", "core/v1:ConfigMap", {"data": {"a": "1"}}, {"data": {"a": "2"}}, owner)
+    assert is_ok(WEB, CACHE, edit) == expected
+
+
+@pytest.mark.parametrize(("owner", "expected"), [("web", True), ("cache", False), ("broker", False)])
+def test_budget_and_autoscaler_are_routine_only_for_applications(owner: str, expected: bool) -> None:
+    old, new = ({"spec": {"selector": {"matchLabels": {"app": owner}}, "maxUnavailable": count}} for count in (1, 2))
+    assert is_ok(WEB, CACHE, step("update", BUDGET, old, new)) == expected
+    target = {"kind": "Deployment" if expected else "StatefulSet", "name": owner}
+    scaler = step("create", "autoscaling/v2:HorizontalPodAutoscaler", new=nest("spec.scaleTargetRef", target))
+    assert is_ok(WEB, CACHE, scaler) == expected
+
+
+@pytest.mark.parametrize(("label", "expected"), [("team", True), ("database-client", False)])
+def test_pod_label_is_routine_unless_a_selector_reads_it(label: str, expected: bool) -> None:
+    peers = [{"from": [{"podSelector": {"matchLabels": {"database-client": "yes"}}}]}]
+    edit = step("update", DEPLOYMENT, {"spec": {}}, nest("spec.template.metadata.labels", {label: "yes"}))
+    assert is_ok(same(NETWORK, nest("spec.ingress", peers), "database"), edit) == expected
+
+
+@pytest.mark.parametrize(
+    ("destination", "key", "expected"), [("new", "#", True), ("old", "new", True), ("old", "#", False)]
+)
+def test_binding_is_routine_only_with_a_new_queue(destination: str, key: str, expected: bool) -> None:
+    spec = {"source": "events", "destination": destination, "routingKey": key}
+    queues = same(QUEUE, nest("spec.name", "old"), "old"), step("create", QUEUE, new=nest("spec.name", "new"))
+    assert is_ok(*queues, step("create", "rabbitmq.com/v1beta1:Binding", new={"spec": spec})) == expected
+
+
+def test_default_deny_is_routine_only_in_a_new_namespace() -> None:
+    deny = step("create", NETWORK, new={"spec": {"podSelector": {}, "policyTypes": ["Ingress"]}})
+    assert is_ok(step("create", "core/v1:Namespace", new={}, name="shop"), deny)
+    assert not is_ok(NAMESPACE, WEB, deny)
+    assert not is_ok(deny)
+
+
+def reading(user: str, old: list[str] | None, new: list[str] | str) -> Step:
+    old_inputs, new_inputs = (
+        {"spec": {"user": user, "permissions": {"read": names if isinstance(names, str) else any_of(names or [])}}}
+        for names in (old, new)
+    )
+    return step("update" if old else "create", PERMISSION, old and old_inputs, new_inputs, user)
+
+
+@pytest.mark.parametrize(
+    ("parent", "permission", "expected"),
+    [
+        ("eco2:users:User", reading("mailer", None, ["mail-v2.eu", "orders"]), True),
+        ("eco2:users:User", reading("mailer", None, ["payments"]), False),
+        ("eco2:users:User", reading("mailer", None, ".*"), False),
+        ("eco2:users:User", reading("stranger", None, ["orders"]), False),
+        ("eco2:users:User", reading("api", ["payments"], ["payments", "mail-v2.eu"]), True),
+        ("eco2:users:User", reading("api", ["payments"], ["payments", "orders"]), False),
+        ("eco2:users:User", reading("api", ["payments"], ["mail-v2.eu"]), False),
+        (CELERY_APP, reading("api", ["payments"], ["orders"]), True),
+        ("acme:index:App", reading("mailer", None, ["mail-v2.eu"]), False),
+    ],
+)
+def test_only_the_usual_permissions_of_a_new_queue_or_worker_are_ok(
+    parent: str, permission: Step, expected: bool
+) -> None:
+    steps = below(
+        parent,
+        *(same(QUEUE, nest("spec.name", name), name) for name in ("orders", "payments")),
+        step("create", QUEUE, new=nest("spec.name", "mail-v2.eu")),
+        same(DEPLOYMENT, workload(), "worker"),
+        step("create", DEPLOYMENT, new=workload(), name="mailer"),
+        replace(reading("worker", ["orders"], ["orders"]), operation="same"),
+        permission,
+    )
+    assert is_ok(*steps) == expected
