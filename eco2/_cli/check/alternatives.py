@@ -1,6 +1,6 @@
 """Separates the files that describe alternatives, such as dev and prod, from those that complete each other.
 
-A file or folder is an alternative to its sibling only if they share an object. The words in which their names differ
+Their names may say so, or their contents. If siblings declare the same objects, the words in which their names differ
 are their labels, which assign the files in other folders to the same environments.
 """
 
@@ -12,18 +12,12 @@ from itertools import accumulate, combinations, dropwhile, permutations
 from pathlib import Path
 from typing import TypeVar
 
+from eco2._cli.check.environments import assign_environments, name_different_environments
 from eco2._cli.check.results import TooMuchInput
 
 _MOST_COPIES = 1500
 _MOST_WORDS = 12
 _SEPARATOR = re.compile(r"[\W_]")
-_ENVIRONMENTS = {
-    **{name: name for name in ("local", "test", "qa", "uat", "sandbox", "demo", "preprod", "acceptance")},
-    **dict.fromkeys(("dev", "develop", "development"), "dev"),
-    **dict.fromkeys(("stg", "stage", "staging"), "staging"),
-    **dict.fromkeys(("prd", "prod", "production"), "prod"),
-}
-"""The environment that each word in a file's or folder's name stands for."""
 Keys = set[tuple[Hashable, ...]]
 _Comparison = Callable[[Keys, Keys, bool], bool]
 """Tells from their objects whether two sides are alternatives. The last argument says whether one is a folder."""
@@ -34,19 +28,26 @@ def combine(files: Mapping[Path, Keys], are_alternatives: _Comparison) -> Iterat
     """Yields groups without alternatives, until each file is in one. A file that all share is in every group."""
     tree = _Tree(files, are_alternatives)
     labels = {file: tree.list_labels(file) for file in files}
+    environments = dict(zip(files, assign_environments(map(tree.list_steps, files)), strict=True))
     # Where labels leave a choice, similar ones go together: one team's prod is another team's production.
     prefixes = {file: {prefix for label in labels[file] for prefix in accumulate(label)} for file in files}
-    remaining = sorted(files, key=lambda file: -len(labels[file]))
+    remaining = sorted(files, key=lambda file: -len(labels[file]) - len(environments[file]))
     while remaining:
         seed = remaining[0]
         group: set[Path] = set()
         excluded: set[str] = set()
+        chosen: dict[Hashable, object] = {}
         owners: dict[Hashable, Path] = {}
         for file in sorted(files, key=lambda file: (file is not seed, -len(prefixes[file] & prefixes[seed]))):
             others = {owners[key] for key in files[file] if key in owners}
-            conflicts = (are_alternatives(files[file], files[other], False) for other in others)
-            if excluded.isdisjoint(labels[file]) and not any(conflicts):
+            fits = all(chosen.get(key, value) == value for key, value in environments[file].items())
+            conflicts = (
+                name_different_environments(file, other) or are_alternatives(files[file], files[other], False)
+                for other in others
+            )
+            if fits and excluded.isdisjoint(labels[file]) and not any(conflicts):
                 group.add(file)
+                chosen |= environments[file]
                 excluded.update(*(tree.rivals[label] for label in labels[file]))
                 owners.update(dict.fromkeys(files[file], file))
         remaining = [file for file in remaining if file not in group]
@@ -78,7 +79,7 @@ class _Tree:
                 words = frozenset(_SEPARATOR.split(first.name)) ^ frozenset(_SEPARATOR.split(second.name))
                 differences[words] += 1
                 has_folder = first in self._children or second in self._children
-                is_supported = differences[words] > 1 or _name_different_environments(first, second)
+                is_supported = differences[words] > 1 or name_different_environments(first, second)
                 if is_supported or are_alternatives(keys[first], keys[second], has_folder):
                     yield first, second
                     # What only some of its environments declare says nothing about the whole folder.
@@ -86,28 +87,20 @@ class _Tree:
                     children[second] = children[second] & keys[first]
             keys[folder] = set().union(*children.values())
 
+    def list_steps(self, file: Path) -> Iterator[Path]:
+        """Yields the folders that lead to a file, and the file. Omits the folders that all files are in."""
+        return dropwhile(lambda step: len(self._children[step.parent]) == 1, reversed((file, *file.parents[:-1])))
+
     def list_labels(self, file: Path) -> set[str]:
         """A label counts as the whole name of a folder, or if a sibling has a rival label in its place."""
         labels: set[str] = set()
-        steps = reversed((file, *file.parents[:-1]))
-        for path in dropwhile(lambda step: len(self._children[step.parent]) == 1, steps):
+        for path in self.list_steps(file):
             for pattern, label in _split(path.name).items():
                 rivals = self.rivals[label]
                 counts = rivals if pattern == "*" and path != file else rivals & self._variants[path.parent / pattern]
                 if counts and rivals.isdisjoint(labels):
                     labels.add(label)
         return labels
-
-
-def _name_different_environments(first: Path, second: Path) -> bool:
-    """Two environments that share a single object have the same contents as a conflict, so their names must decide."""
-    in_first = _find_environments(first)
-    in_second = _find_environments(second)
-    return bool(in_first - in_second and in_second - in_first)
-
-
-def _find_environments(path: Path) -> set[str]:
-    return {_ENVIRONMENTS[word] for word in re.findall("[a-z]+", path.name.lower()) if word in _ENVIRONMENTS}
 
 
 @cache

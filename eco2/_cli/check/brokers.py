@@ -3,10 +3,15 @@
 import os
 import re
 from collections import defaultdict
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from eco2._cli.check.folders import read_sample
+from eco2._cli.check.parsers import load_yaml
+from eco2._cli.check.signs import list_mappings
 from eco2._routing.series import NEWEST, Series
+from policies.resources import as_mapping, as_sequence
 
 _VERSION = r"""["']?(\d{1,2})(?:\.(\d{1,2}))?\b"""
 _IMAGE = re.compile(rf"""(?m)^[ -]*+image: ["']?(?:[\w.:/-]{{1,200}}/)?rabbitmq:{_VERSION}""")
@@ -15,7 +20,7 @@ _REPOSITORY_AND_TAG = re.compile(
 )
 _LAST_SERIES = {3: (3, 13), NEWEST.series[0]: NEWEST.series}
 """What a tag without a minor version stands for."""
-_MOUNT = re.compile(r"""(?:[\s"'\[](?=\.\.?/)|PWD\}?/)([\w./-]{0,500}\w)""")
+_MOUNT = re.compile(r"(?:(?=\.\.?/)|\$\{?PWD\}?/)([\w./-]{0,500}\w)")
 _LOADS_AT_BOOT = re.compile(r"(?m)^[ \t]*+(?:load_definitions|definitions\.local\.path) *=")
 
 
@@ -31,8 +36,12 @@ class Brokers:
         folder = os.path.dirname(path)
         if series := _find_image_series(text):
             self._beside[folder] |= series
-            for mount in (path, *_MOUNT.findall(text)):
-                self._mounted[os.path.normpath(os.path.join(folder, mount))] |= series
+            self._mounted[path] |= series
+            for document in load_yaml(text, path).entries:
+                for image, mount in _list_mounts(document.fields):
+                    self._mounted[os.path.normpath(os.path.join(folder, mount))] |= _find_image_series(
+                        f"image: {image}"
+                    )
         if _LOADS_AT_BOOT.search(text):
             self._boot_folders.add(folder)
 
@@ -46,6 +55,17 @@ class Brokers:
         settings = Path(path).parent.glob("*.conf") if os.path.isfile(path) else ()
         texts = (read_sample(str(file)) or "" for file in settings if file.is_file())
         return os.path.dirname(path) in self._boot_folders or any(map(_LOADS_AT_BOOT.search, texts))
+
+
+def _list_mounts(compose: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yields the image of each service with each relative path that it mounts, also as a config or a secret."""
+    for service in list_mappings([*as_mapping(compose.get("services", compose)).values()]):
+        for section in ("volumes", "configs", "secrets"):
+            for entry in as_sequence(service.get(section)):
+                source = entry.get("source") if isinstance(entry, dict) else entry
+                file = as_mapping(as_mapping(compose.get(section)).get(str(source))).get("file", source)
+                if match := _MOUNT.match(str(file)):
+                    yield str(service.get("image")), match[1]
 
 
 def _find_image_series(text: str) -> set[Series]:

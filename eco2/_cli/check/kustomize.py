@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase
 from functools import cache
 from typing import Any
 
-from eco2._cli.check.manifests import BROKER, Manifest
+from eco2._cli.check.manifests import BROKER, OWNERS, Manifest
 from eco2._cli.check.parsers import load_yaml
 from eco2._cli.check.patches import PatchError, apply_operations, merge
 from eco2._cli.check.reader import Reader
@@ -86,20 +86,27 @@ class Build:
         """The absolute paths of its resources, patches and other kustomizations."""
         self.gaps: list[Problem] = []
         self._loader = loader
-        self._incomplete: set[Kustomization] = set()
+        self._unread: list[Kustomization] = []
+        """The kustomization of each resource or generator that was not read."""
         items = self._run(source, [], ())
         has_unread = bool(self.files & loader.reader.failed)
         self.items = [replace(item, source=source.name, is_beside_unread=has_unread) for item in items]
 
     def _skip(self, source: Kustomization, title: str, reason: str) -> None:
         self.gaps.append(report_unread(source.entry.position, title, reason))
-        self._incomplete.add(source)
+        self._unread.append(source)
 
     def _run(self, source: Kustomization, items: list[Manifest], parents: tuple[str, ...]) -> list[Manifest]:
         """Follows kustomize's order of steps. A component starts with the items of its parent."""
         parents = (*parents, os.path.abspath(source.name))
+        start = len(self._unread)
         for path in source.list_values("resources", "bases"):
             items += self._include(source, path, [], parents)
+        if unread := [os.path.relpath(other.name, source.locate("")) for other in self._unread[start:]]:
+            # A subfolder may be an unrelated app. Objects without a former version come from the source's own files.
+            has_base = any(path.startswith(os.pardir) for path in unread)
+            own = {item for item in items if not item.former and (has_base or item.fields.get("kind") in OWNERS)}
+            items = [replace(item, may_have_more=True) if item in own else item for item in items]
         self._read_generators(source)
         for path in source.list_values("components"):
             items = self._include(source, path, items, parents)
@@ -109,9 +116,9 @@ class Build:
         for patch in source.list_values("patchesJson6902"):
             items = self._patch(source, patch, items)
         if items and (step := _find_other_transformation(source)):
-            self._skip(source, step, "only kustomize applies this step")
+            self.gaps.append(report_unread(source.entry.position, step, "only kustomize applies this step"))
             items = [replace(item, doubt=_NOT_APPLIED) for item in items]
-        return [replace(item, may_have_more=True) for item in items] if source in self._incomplete else items
+        return [replace(item, may_have_more=True) for item in items] if source in self._unread else items
 
     def _include(
         self, source: Kustomization, path: object, items: list[Manifest], parents: tuple[str, ...]
@@ -152,7 +159,7 @@ class Build:
         target = _get_mapping(patch, "target")
         self._loader.count(len(items))
         try:
-            if (target or self._incomplete) and not any(_is_target(item, target) for item in items):
+            if (target or self.gaps) and not any(_is_target(item, target) for item in items):
                 return items
             if name and not os.path.isfile(name):
                 raise PatchError("its file is missing")

@@ -14,6 +14,7 @@ from eco2._cli.check.results import Results, Scope
 from eco2._routing.files import Position
 from eco2._routing.json_file import Entry, check_values, convert_numbers
 from eco2._routing.objects import Problems, format_names
+from eco2._routing.refusals import DECLARED_ELSEWHERE
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
@@ -26,6 +27,7 @@ from policies.resources import Properties, Resource, Stack, get_value_at_path
 _GROUP = "rabbitmq.com"
 _ROUTING_KINDS = ("Exchange", "Queue", "Binding", "Policy", "OperatorPolicy")
 BROKER = "RabbitmqCluster"
+OWNERS = (BROKER, "Vhost")
 _NAMES = ("spec.name", "spec.source", "spec.destination")
 _ROUTES = ("spec.arguments.x-dead-letter-exchange", "spec.definition.dead-letter-exchange")
 _REFUSALS = ("invalid-", "duplicate", "deprecated-feature", "queue-mirroring")
@@ -48,7 +50,7 @@ class Manifest:
     doubt: str = ""
     """The condition under which its problems, and those of the objects that use it, are no mistakes."""
     may_have_more: bool = False
-    """Whether its own kustomization has a chart or a resource that was not read."""
+    """Whether its own kustomization, or a base of it, has a chart or a resource that was not read."""
     is_beside_unread: bool = False
     """Whether its folder or build has an unreadable file with signs of a topology, which any object may need."""
 
@@ -109,9 +111,12 @@ def check_manifests(results: Results, manifests: Sequence[Manifest], series: Ser
         location: _FileTopology(location, found.resources, found.broker, may_have_more=may_have_more, series=series)
         for location, found in read_topologies(stack).items()
     }
+    # A chart that is deployed with the broker or a vhost may declare names for all apps.
+    is_open = any(item.may_have_more for item in manifests if item.fields.get("kind") in OWNERS)
     found = defaultdict(list)
     for problem in (*repeated, *find_invalid_names(resources), *find_problems(stack, list(topologies.values()))):
-        found[problem.scope].append(problem)
+        may_exist = is_open and not problem.doubt and problem.cause.id in ("missing-exchange", "missing-queue")
+        found[problem.scope].append(replace(problem, doubt=DECLARED_ELSEWHERE) if may_exist else problem)
     problems = [replace(problem, scope=stack) for problem in found[None]]
     for location, topology in topologies.items():
         scope = Scope(topology, str(location.vhost))

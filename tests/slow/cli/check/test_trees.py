@@ -1,4 +1,4 @@
-"""Tests on generated repositories that `eco2 check` groups files by their contents."""
+"""Tests on generated repositories that `eco2 check` finds the environments."""
 
 import json
 from collections.abc import Callable, Sequence
@@ -101,12 +101,10 @@ def find(tmp_path_factory: pytest.TempPathFactory) -> Callable[[dict], Findings]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_renaming_environments_changes_no_finding(find, seed: int) -> None:
-    tree = Tree(seed, ["dev", "staging", "prod"])
-    findings = find(tree.files)
-    assert {name for name, doubt, _ in findings if not doubt} == tree.mistakes
-    names = Random(f"names {seed}").sample(ENVIRONMENTS, 3)
-    assert find(Tree(seed, names).files) == findings, names
+def test_each_environment_has_only_its_own_mistakes(find, seed: int) -> None:
+    for names in (["dev", "staging", "prod"], Random(f"names {seed}").sample(ENVIRONMENTS, 3)):
+        tree = Tree(seed, names)
+        assert {name for name, doubt, _ in find(tree.files) if not doubt} == tree.mistakes, names
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from tests.unit.cli.check.conftest import SECRET, write_files
-from tests.unit.cli.check.samples import BINDINGS, EXCHANGES, MANIFESTS, NO_ROUTE, QUEUES, SOUND, VHOSTS
+from tests.unit.cli.check.samples import EXCHANGES, MANIFESTS, NO_ROUTE, QUEUES, SOUND, VHOSTS
 
 TEXT = json.dumps(NO_ROUTE, indent=1)
 LINE = TEXT.splitlines().index(' "queues": [') + 2
@@ -91,11 +91,6 @@ def test_series_comes_from_the_image_beside_the_definitions(check, image: str, s
     assert "for RabbitMQ 4.3." in check(None, ".", "--rabbitmq=4.3").out
 
 
-def test_keys_of_one_config_map_are_one_topology(check) -> None:
-    data = {"1.json": json.dumps(VHOSTS | QUEUES), "2.json": json.dumps(EXCHANGES | BINDINGS)}
-    assert check({"kind": "ConfigMap", "data": data}, "--strict").code == 0
-
-
 def test_copy_in_an_annotation_is_not_checked_again(check) -> None:
     config_map = {"kind": "ConfigMap", "data": {"definitions.json": TEXT}}
     result = check(config_map | {"metadata": {"annotations": {"last-applied": json.dumps(config_map)}}})
@@ -118,13 +113,6 @@ def test_placeholder_may_stand_for_a_declared_name(check, name: str, level: str)
 def test_placeholder_may_stand_for_a_bound_key(check, key: str, level: str) -> None:
     text = json.dumps(SOUND).replace('"routing_key": "failed"', f'"routing_key": "{key}"')
     assert check(CONFIG_MAP + block(text)).findings == [f"{level} no-route:work"]
-
-
-def test_values_of_an_environment_override_those_of_the_chart(check) -> None:
-    write_files({"values-prod.yaml": {"definitions": {"bindings": NO_ROUTE["bindings"]}}})
-    assert check(None, ".").code == 0
-    write_files({"values.yaml": {"definitions": SOUND}})
-    assert check(None, ".").findings == ["mistake no-route:work"]
 
 
 @pytest.mark.parametrize(

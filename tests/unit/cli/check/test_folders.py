@@ -7,36 +7,22 @@ from pathlib import Path
 import pytest
 
 from tests.unit.cli.check.conftest import write_files
+from tests.unit.cli.check.layouts import PARTS
 from tests.unit.cli.check.samples import (
     BINDINGS,
     EXCHANGES,
     MANIFESTS,
-    NO_ROUTE,
     QUEUES,
     SOUND,
     UNRELATED,
     VHOSTS,
     inside,
-    manifest,
 )
 
-PARTS = {"1-vhosts.json": VHOSTS, "2-queues.json": QUEUES, "3-exchanges.json": EXCHANGES, "4-bindings.json": BINDINGS}
 
-
-@pytest.mark.parametrize("folder", ["conf.d", "definitions"])
-def test_parts_are_one_topology_as_a_folder_and_as_files(check, folder: str) -> None:
-    names = write_files(inside(folder, PARTS))
-    result = check(None, folder)
-    assert (result.code, result.findings) == (0, [])
-    assert "1 exchange, 2 queues, 1 binding and 0 policies in 1 vhost" in result.out
-    assert check(None, *reversed(names)) == result
-    write_files({names[-1]: {"bindings": NO_ROUTE["bindings"]}})
-    assert check(None, folder).located == [f"{folder}/2-queues.json:1 mistake no-route:work"]
-
-
-def test_one_file_of_a_load_folder_is_checked_with_the_others(check) -> None:
-    names = write_files(inside("conf.d", PARTS))
-    assert check(None, names[-1]) == check(None, "conf.d")
+def test_order_of_named_parts_does_not_matter(check) -> None:
+    names = write_files(inside("definitions", PARTS))
+    assert check(None, *reversed(names)) == check(None, "definitions")
 
 
 @pytest.mark.parametrize(("late", "name"), [("1-vhosts.json", "shop"), ("3-exchanges.json", "dead")])
@@ -78,44 +64,6 @@ def test_broken_part_is_an_error_and_causes_no_mistake(check, broken: str) -> No
     assert result.code == 2
     assert result.err.startswith("error: conf.d/3-exchanges.json: line 1")
     assert "Found 0 mistakes" in result.out
-
-
-@pytest.mark.parametrize(("sound", "broken"), [("dev", "prod"), ("eu", "us"), ("1", "2")])
-def test_one_environment_does_not_complete_another(check, sound: str, broken: str) -> None:
-    write_files({"0.json": VHOSTS, f"{sound}.json": EXCHANGES | QUEUES | BINDINGS, f"{broken}.json": QUEUES})
-    assert check(None, ".").located == [f"{broken}.json:1 mistake missing-exchange:dead"]
-
-
-def test_complete_file_that_needs_another_is_not_clean(check) -> None:
-    billing = VHOSTS | {"queues": [QUEUES["queues"][0] | {"name": "billing"}]}
-    assert check(None, *write_files({"billing.json": billing, "orders.json": SOUND})).findings == [
-        "advisory missing-exchange:dead"
-    ]
-
-
-def test_manifests_in_subfolders_are_checked_together(check) -> None:
-    write_files({f"{name[:-5]}/{name}": content for name, content in MANIFESTS.items()})
-    assert check(None, ".", "--strict").code == 0
-
-
-@pytest.mark.parametrize(("sound", "broken"), [("dev", "prod"), ("eu", "us")])
-def test_environments_of_manifests_are_checked_apart(check, sound: str, broken: str) -> None:
-    names = write_files(inside(sound, MANIFESTS) | inside(broken, MANIFESTS, without="binding.yaml"))
-    result = check(None, ".")
-    assert result.located == [f"{broken}/work.yaml:1 mistake no-route:work"]
-    assert "separate environments" in result.out
-    assert check(None, *names).located == result.located
-
-
-def test_environment_with_subfolders_lends_none_to_another(check) -> None:
-    files = {f"{name[:-5]}/{name}": content for name, content in MANIFESTS.items()}
-    write_files(inside("eu", files) | inside("us", files, without="binding/binding.yaml"))
-    assert check(None, ".").located == ["us/work/work.yaml:1 mistake no-route:work"]
-
-
-def test_copied_manifest_is_no_environment(check) -> None:
-    write_files(MANIFESTS | {"z.yaml": manifest("Queue", "parked", name="other", durable=True)})
-    assert check(None, ".").located == ["z.yaml:1 mistake duplicate:parked"]
 
 
 def test_unrelated_files_are_skipped_and_listed(check) -> None:

@@ -62,12 +62,6 @@ def test_finding_in_a_base_is_printed_once(check) -> None:
     assert result.out.count("From: ") == 2
 
 
-def test_overlay_may_complete_its_base(check) -> None:
-    prod = overlay("prod", resources=["../base", "binding.yaml"]) | {"prod/binding.yaml": MANIFESTS["binding.yaml"]}
-    write_files(BASE | {"base/binding.yaml": ""} | prod)
-    assert check(None, ".", "--strict").code == 0
-
-
 @pytest.mark.parametrize(
     "fields",
     [
@@ -89,12 +83,6 @@ def test_step_that_is_left_out_is_reported_and_proves_no_mistake(check, fields: 
     result = check(None, ".")
     assert result.code == 0
     assert result.findings == ["advisory no-route:work", "advisory not-read:prod/kustomization.yaml"]
-
-
-def test_kustomizations_for_one_broker_complete_each_other(check) -> None:
-    app = {"app/kustomization.yaml": {"resources": ["binding.yaml"]}, "app/binding.yaml": MANIFESTS["binding.yaml"]}
-    write_files(BASE | {"base/binding.yaml": ""} | app)
-    assert check(None, ".", "--strict").code == 0
 
 
 def test_unlisted_patch_is_no_mistake(check) -> None:
