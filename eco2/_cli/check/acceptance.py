@@ -19,17 +19,14 @@ def identify(problem: Problem) -> str:
 
 
 class Acceptances:
-    def __init__(self, texts: Iterable[str]) -> None:
-        self._patterns = {text: _to_pattern(text) for text in texts}
-
-    @classmethod
-    def read(cls, options: Sequence[str], file: Path | None) -> "Acceptances":
+    def __init__(self, options: Sequence[str] = (), file: Path | None = None) -> None:
         """Skips the file's empty lines, and those that start with ``#``."""
         try:
             lines = map(str.strip, read_file(file).splitlines() if file else ())
         except InputError as error:
             raise InputError(f"{file}: {error}") from None
-        return cls([*options, *(line for line in lines if line and not line.startswith("#"))])
+        texts = [*options, *(line for line in lines if line and not line.startswith("#"))]
+        self._patterns = {text: _to_pattern(text) for text in texts}
 
     def covers(self, problem: Problem) -> bool:
         return any(fnmatchcase(identify(problem), pattern) for pattern in self._patterns.values())

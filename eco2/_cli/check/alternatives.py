@@ -41,11 +41,9 @@ def combine(files: Mapping[Path, Keys], are_alternatives: _Comparison) -> Iterat
         for file in sorted(files, key=lambda file: (file is not seed, -len(prefixes[file] & prefixes[seed]))):
             others = {owners[key] for key in files[file] if key in owners}
             fits = all(chosen.get(key, value) == value for key, value in environments[file].items())
-            conflicts = (
-                name_different_environments(file, other) or are_alternatives(files[file], files[other], False)
-                for other in others
-            )
-            if fits and excluded.isdisjoint(labels[file]) and not any(conflicts):
+            by_name = (name_different_environments(file, other) for other in others)
+            by_contents = (are_alternatives(files[file], files[other], False) for other in others)
+            if fits and excluded.isdisjoint(labels[file]) and not any(by_name) and not any(by_contents):
                 group.add(file)
                 chosen |= environments[file]
                 excluded.update(*(tree.rivals[label] for label in labels[file]))
@@ -123,18 +121,12 @@ def _list_overlaps(siblings: dict[Path, Keys]) -> set[tuple[Path, Path]]:
 
 def connect(items: Sequence[_T], list_links: Callable[[_T], Iterable[Hashable]]) -> list[list[_T]]:
     """Returns the groups of items that have a link in common, directly or through others. They keep their order."""
-    parents = list(range(len(items)))
-
-    def find_root(index: int) -> int:
-        while parents[index] != index:
-            parents[index] = index = parents[parents[index]]
-        return index
-
+    groups = {index: [index] for index in range(len(items))}
     owners: dict[Hashable, int] = {}
     for index, item in enumerate(items):
         for link in list_links(item):
-            parents[find_root(owners.setdefault(link, index))] = find_root(index)
-    groups: dict[int, list[_T]] = {}
-    for index, item in enumerate(items):
-        groups.setdefault(find_root(index), []).append(item)
-    return list(groups.values())
+            first, second = sorted((groups[owners.setdefault(link, index)], groups[index]), key=lambda group: group[0])
+            if first is not second:
+                first += second
+                groups |= dict.fromkeys(second, first)
+    return [[items[member] for member in sorted(group)] for index, group in groups.items() if index == group[0]]

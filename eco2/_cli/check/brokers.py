@@ -3,13 +3,11 @@
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
-from typing import Any
 
 from eco2._cli.check.folders import read_sample
 from eco2._cli.check.parsers import load_yaml
-from eco2._cli.check.signs import list_mappings
 from eco2._routing.series import NEWEST, Series
 from policies.resources import as_mapping, as_sequence
 
@@ -38,12 +36,20 @@ class Brokers:
             self._beside[folder] |= series
             self._mounted[path] |= series
             for document in load_yaml(text, path).entries:
-                for image, mount in _list_mounts(document.fields):
-                    self._mounted[os.path.normpath(os.path.join(folder, mount))] |= _find_image_series(
-                        f"image: {image}"
-                    )
+                self._add_mounts(folder, document.fields)
         if _LOADS_AT_BOOT.search(text):
             self._boot_folders.add(folder)
+
+    def _add_mounts(self, folder: str, compose: dict[str, object]) -> None:
+        """Only the mounts of a service that runs the broker count. A config or a secret names its file elsewhere."""
+        services = map(as_mapping, as_mapping(compose.get("services", compose)).values())
+        for service, section in product(services, ("volumes", "configs", "secrets")):
+            for entry in as_sequence(service.get(section)):
+                source = str(as_mapping(entry).get("source", entry))
+                file = as_mapping(as_mapping(compose.get(section)).get(source)).get("file", source)
+                if match := _MOUNT.match(str(file)):
+                    path = os.path.normpath(os.path.join(folder, match[1]))
+                    self._mounted[path] |= _find_image_series(f"image: {service.get('image')}")
 
     def find_series(self, path: str) -> Series | None:
         """An image is a better guide than the version that once exported the file."""
@@ -55,17 +61,6 @@ class Brokers:
         settings = Path(path).parent.glob("*.conf") if os.path.isfile(path) else ()
         texts = (read_sample(str(file)) or "" for file in settings if file.is_file())
         return os.path.dirname(path) in self._boot_folders or any(map(_LOADS_AT_BOOT.search, texts))
-
-
-def _list_mounts(compose: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yields the image of each service with each relative path that it mounts, also as a config or a secret."""
-    for service in list_mappings([*as_mapping(compose.get("services", compose)).values()]):
-        for section in ("volumes", "configs", "secrets"):
-            for entry in as_sequence(service.get(section)):
-                source = entry.get("source") if isinstance(entry, dict) else entry
-                file = as_mapping(as_mapping(compose.get(section)).get(str(source))).get("file", source)
-                if match := _MOUNT.match(str(file)):
-                    yield str(service.get("image")), match[1]
 
 
 def _find_image_series(text: str) -> set[Series]:

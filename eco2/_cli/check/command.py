@@ -12,7 +12,7 @@ from eco2._cli.check.report import Report
 from eco2._cli.check.results import Failure, Results, TooMuchInput
 from eco2._routing.diagram import draw_vhosts
 from eco2._routing.files import InputError
-from eco2._routing.series import NEWEST, Series, parse_series
+from eco2._routing.series import NEWEST, parse_series
 
 _FAILED = 1
 _BAD_INPUT = 2
@@ -30,21 +30,16 @@ def check_files(arguments: Namespace) -> int:
 
 
 def _make_report(arguments: Namespace) -> Report:
+    series = parse_series(arguments.rabbitmq or "")
     try:
-        series = _parse_series_option(arguments.rabbitmq)
-        accepted = Acceptances.read(arguments.accept, arguments.accept_file)
+        if arguments.rabbitmq is not None and not series:
+            example = "{}.{}".format(*NEWEST.series)
+            raise InputError(f"--rabbitmq is {arguments.rabbitmq!r}, but must be a release series such as {example}.")
+        accepted = Acceptances(arguments.accept, arguments.accept_file)
         results = check_inputs(arguments.files, arguments.exclude, series)
     except (InputError, TooMuchInput) as error:
-        return Report(Results(errors=[Failure("", str(error))]), Acceptances([]))
+        return Report(Results(errors=[Failure("", str(error))]), Acceptances())
     return Report(results, accepted, has_chosen_series=bool(series))
-
-
-def _parse_series_option(text: str | None) -> Series | None:
-    series = parse_series(text or "")
-    if text is not None and not series:
-        major, minor = NEWEST.series
-        raise InputError(f"--rabbitmq is {text!r}, but must be a release series such as {major}.{minor}.")
-    return series
 
 
 def _print_report(report: Report, format_name: str, *, has_diagram: bool) -> None:

@@ -11,9 +11,8 @@ from typing import Any
 
 from eco2._cli.check import signs
 from eco2._cli.check.definitions import Part, validate
-from eco2._cli.check.documents import Documents, Span
 from eco2._cli.check.manifests import Manifest, list_manifests
-from eco2._cli.check.parsers import is_json, load_json, load_yaml
+from eco2._cli.check.parsers import Documents, Span, is_json, load_json, load_yaml
 from eco2._cli.check.placeholders import TEMPLATE, needs_rendering, quote_placeholders
 from eco2._cli.check.results import report_unread
 from eco2._routing.definitions_file import FIELDS, is_definitions
@@ -109,8 +108,12 @@ class _Search:
     def _visit_mapping(self, entry: Entry, path: tuple[str, ...]) -> None:
         fields = entry.fields
         key = path[-1] if path else os.path.basename(self.contents.name)
-        if str(fields.get("apiVersion")).startswith("rabbitmq.com/") and "spec" in fields:
-            self._add_manifest(entry, path)
+        is_manifest = str(fields.get("apiVersion")).startswith("rabbitmq.com/") and "spec" in fields
+        # Charts deploy the objects in values such as extraDeploy.
+        if is_manifest and any(name.startswith("extra") for name in path):
+            self.contents.manifests += list_manifests([entry])
+        elif is_manifest:
+            self._skip(entry.position.line, "an operator's object", "it is inside another object, and may be a patch")
         elif "definition" in key.lower() and any(map(_lists_objects, map(fields.get, FIELDS))):
             self._add_values(entry, key)
         else:
@@ -119,13 +122,6 @@ class _Search:
                 # kubectl keeps a copy of each object in an annotation, and a kustomization's patches are applied later.
                 if name != "annotations" and not (name.startswith("patches") and not path):
                     self.visit(value, (*path, name), entry.position.line)
-
-    def _add_manifest(self, entry: Entry, path: tuple[str, ...]) -> None:
-        """Charts deploy the objects in values such as ``extraDeploy``. Anywhere else, an object may be a patch."""
-        if any(key.startswith("extra") for key in path):
-            self.contents.manifests += list_manifests([entry])
-        else:
-            self._skip(entry.position.line, "an operator's object", "it is inside another object, and may be a patch")
 
     def _add_values(self, entry: Entry, key: str) -> None:
         """Some charts take each section as a list, and some as the text between the brackets of a JSON list."""

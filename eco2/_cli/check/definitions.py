@@ -31,13 +31,6 @@ class Name(NamedTuple):
     name: str
 
 
-class Use(NamedTuple):
-    name: Name
-    position: Position
-    must_exist: bool
-    """Whether the import fails unless the name has been declared by then."""
-
-
 @dataclass(frozen=True, eq=False, repr=False)
 class Part:
     """The definitions in one file, or in one value of a file."""
@@ -70,10 +63,10 @@ class Part:
         return {*self.queues} or {tuple(str(fields.get(key)) for key in _IDENTITY) for fields in entries}
 
     @cached_property
-    def needs(self) -> list[Use]:
-        """The uses of names that it does not declare."""
+    def needs(self) -> list[tuple[Name, Position, bool]]:
+        """Each use of a name that it does not declare, and whether the import fails unless an earlier part does."""
         return [
-            Use(name, self.root.positions[id(fields)], must_exist)
+            (name, self.root.positions[id(fields)], must_exist)
             for section in SECTIONS
             for fields in self.list_section(section)
             for name, must_exist in _list_used_names(section, fields)

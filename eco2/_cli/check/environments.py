@@ -5,70 +5,51 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Iterator
 from functools import cache
 from pathlib import Path
-from typing import NamedTuple
 
 _AMBIGUOUS = ("local", "test", "sandbox", "demo", "acceptance")
 """These may also be the whole name of an app."""
-_ENVIRONMENTS = {
-    **{name: name for name in (*_AMBIGUOUS, "qa", "uat", "preprod", "nonprod")},
-    **dict.fromkeys(("dev", "develop", "development"), "dev"),
-    **dict.fromkeys(("stg", "stage", "staging"), "staging"),
-    **dict.fromkeys(("prd", "prod", "production"), "prod"),
-}
+_ENVIRONMENTS = (*_AMBIGUOUS, "dev", "qa", "uat", "staging", "preprod", "nonprod", "prod")
+_SYNONYMS = {"develop": "dev", "development": "dev", "stg": "staging", "stage": "staging"}
+_PROD = re.compile(r"\b(?:(pre|non) ?)?(?:prd|prod|production)\b")
 _WORD = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
-_REGION_OR_SUFFIX = re.compile(r"\b(eu|us|uk|ap|central|(north|south)?(east|west)?|ya?ml|jsonc?)\b")
-
-
-class _Mention(NamedTuple):
-    """An environment in a name. ``position`` counts the words before it."""
-
-    environment: str
-    folder: Path
-    position: int
-    other_words: tuple[str, ...]
+_REGION_OR_SUFFIX = re.compile(r"eu|us|uk|ap|central|(north|south)?(east|west)?|ya?ml|jsonc?")
 
 
 def assign_environments(steps: Iterable[Iterable[Path]]) -> Iterator[dict[Hashable, object]]:
-    """Takes the paths that lead to each file. Two files are separate if their results have different values for a key.
-
-    Besides the siblings that differ only by an environment, prod is separate from all others.
-    """
-    mentions = [[item for path in paths for item in _list_mentions(path)] for paths in steps]
-    variants = defaultdict(set)
-    for item in set().union(*mentions):
-        variants[item.folder, item.other_words].add(item.environment)
-    paired = {item for found in mentions for item in found if len(variants[item.folder, item.other_words]) > 1}
-    rivals = {frozenset(names) for names in variants.values() if len(names) > 1}
-    places = {(item.environment, item.folder, item.position) for item in paired}
-
-    def is_likely(item: _Mention) -> bool:
-        """The name ``queues-dev`` may belong to the dev of other siblings, but ``dev-portal`` rarely does."""
-        is_usual = item.position == len(item.other_words) or item.environment == "prod" or item[:3] in places
-        return is_usual and any(item.environment in names for names in rivals)
-
+    """Takes the paths that lead to each file. Files are separate if their results have different values for a key."""
+    mentions = [[mention for path in paths for mention in _list_mentions(path)] for paths in steps]
+    siblings = defaultdict(set)
+    for name, start, end in set().union(*mentions):
+        siblings[start + end].add(name)
+    rivals = {frozenset(names) for names in siblings.values() if len(names) > 1}
+    starts = {(name, start) for name, start, end in set().union(*mentions) if len(siblings[start + end]) > 1}
     for found in mentions:
-        choices: dict[Hashable, object] = {(item.folder, item.other_words): item.environment for item in found}
-        clear = [item for item in found if item in paired or not (item.other_words or item.environment in _AMBIGUOUS)]
-        if candidates := [item.environment for item in clear or filter(is_likely, found)]:
-            name = min(candidates, key=_AMBIGUOUS.__contains__)
-            choices |= {"is prod": name == "prod", **{names: name for names in rivals if name in names}}
+        choices: dict[Hashable, object] = {start + end: name for name, start, end in found}
+        whole = {name for name, start, end in found if not (start[1:] or end or name in _AMBIGUOUS)}
+        clear = [name for name, start, end in found if name in whole or len(siblings[start + end]) > 1]
+        # queues-dev needs no counterpart of its own, but dev-portal is an app unless other siblings start with dev.
+        usual = (name for name, start, end in found if not end or name == "prod" or (name, start) in starts)
+        if names := clear or [name for name in usual if any(name in group for group in rivals)]:
+            name = min(names, key=_AMBIGUOUS.__contains__)
+            choices |= {"is prod": name == "prod", **{group: name for group in rivals if name in group}}
         yield choices
 
 
 def name_different_environments(first: Path, second: Path) -> bool:
-    one, other = (Counter(map(_ENVIRONMENTS.get, _list_words(str(path)))) for path in (first, second))
-    return any(one - other) and any(other - one)
+    """Two environments that share a single object have the same contents as a conflict, so their names must decide."""
+    one, other = (Counter(filter(_ENVIRONMENTS.__contains__, _list_words(str(path)))) for path in (first, second))
+    return bool(one - other and other - one)
 
 
-def _list_mentions(path: Path) -> Iterator[_Mention]:
+def _list_mentions(path: Path) -> list[tuple[str, tuple[Hashable, ...], tuple[str, ...]]]:
+    """Returns each environment in a name, with the folder and the words before it, and with the words after it."""
     words = _list_words(path.name)
-    for index, word in enumerate(words):
-        if word in _ENVIRONMENTS:
-            yield _Mention(_ENVIRONMENTS[word], path.parent, index, (*words[:index], *words[index + 1 :]))
+    found = (index for index, word in enumerate(words) if word in _ENVIRONMENTS)
+    return [(words[index], (path.parent, *words[:index]), words[index + 1 :]) for index in found]
 
 
 @cache
-def _list_words(name: str) -> list[str]:
+def _list_words(name: str) -> tuple[str, ...]:
     """Omits numbers and regions, so that ``dev`` and ``prod-eu-1`` differ only by an environment."""
-    text = re.sub(r"\b(pre|non) ?(prd|prod|production)\b", r"\1prod", " ".join(_WORD.findall(name)).lower())
-    return _REGION_OR_SUFFIX.sub("", text).split()
+    words = _PROD.sub(r"\1prod", " ".join(_WORD.findall(name)).lower()).split()
+    return tuple(_SYNONYMS.get(word, word) for word in words if not _REGION_OR_SUFFIX.fullmatch(word))

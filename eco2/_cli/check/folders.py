@@ -20,11 +20,8 @@ _CACHE = re.compile(r"\.(git|hg|svn|\w+_cache|\..*)|__pycache__")
 def list_files(folder: str, excluded: Sequence[str], results: Results) -> Iterator[str]:
     """Follows no link to a folder, because it may lead back, or out of the repository."""
     count = 0
-
-    def report(error: OSError) -> None:
-        results.errors.append(Failure(str(error.filename), f"{error.strerror}."))
-
-    for parent, folders, files in os.walk(folder, onerror=report):
+    tree = os.walk(folder, onerror=lambda error: results.errors.append(Failure(error.filename, f"{error.strerror}.")))
+    for parent, folders, files in tree:
         count += len(folders) + len(files)
         if count > MOST_ENTRIES:
             raise InputError(f"{folder} has more than {MOST_ENTRIES:,} files. Name its subfolders, or use --exclude.")
@@ -65,9 +62,8 @@ def list_load_folder(folder: str) -> list[str]:
         names = sorted(os.listdir(folder or os.curdir)) if os.path.abspath(folder).endswith(".d") else []
     except OSError:
         return []
-    if any(name.endswith(".conf") for name in names):
-        return []
-    return [os.path.normpath(os.path.join(folder, name)) for name in names]
+    has_settings = any(name.endswith(".conf") for name in names)
+    return [] if has_settings else [os.path.normpath(os.path.join(folder, name)) for name in names]
 
 
 def read_sample(name: str) -> str | None:

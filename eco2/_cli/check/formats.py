@@ -3,7 +3,7 @@
 import json
 import os
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
 from eco2._base.console import replace_control_characters
@@ -22,12 +22,10 @@ def _format_text(report: Report) -> Iterator[str]:
 
 def _format_json(report: Report) -> Iterator[str]:
     results = report.results
+    errors = [{"file": item.file or None, "line": _find_line(item), "message": item.message} for item in results.errors]
     document = {
         "findings": list(map(asdict, report.records)),
-        "errors": [
-            {"file": error.file or None, "line": _find_line(error), "message": error.message}
-            for error in results.errors
-        ],
+        "errors": errors,
         "notes": report.notes,
         "skipped": list(results.skipped),
         "checked": report.checked | {"series": [f"{major}.{minor}" for major, minor in report.series]},
@@ -72,8 +70,4 @@ def _locate_in_repository(file: str) -> str:
     return os.path.abspath(file).removeprefix(root).replace(os.sep, "/")
 
 
-FORMATS: dict[str, Callable[[Report], Iterator[str]]] = {
-    "text": _format_text,
-    "json": _format_json,
-    "github": _format_github,
-}
+FORMATS = {"text": _format_text, "json": _format_json, "github": _format_github}

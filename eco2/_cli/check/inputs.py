@@ -12,12 +12,11 @@ from eco2._cli.check.deployments import join_deployments
 from eco2._cli.check.folders import is_excluded, list_files, list_load_folder
 from eco2._cli.check.kustomize import FILE_NAMES, Build, Kustomization, Loader, find_kustomization
 from eco2._cli.check.loads import list_loads
-from eco2._cli.check.manifests import Manifest, check_manifests, list_manifests
+from eco2._cli.check.manifests import Manifest, check_manifests
 from eco2._cli.check.reader import Reader
 from eco2._cli.check.results import NO_TOPOLOGY, STANDARD_INPUT, Failure, Place, Results, report_unread
 from eco2._routing.causes import Cause
 from eco2._routing.files import InputError, Position
-from eco2._routing.json_file import Entry
 from eco2._routing.objects import Declared, Problem, format_names
 from eco2._routing.series import Series
 from policies._topology.specs import REFERENCE
@@ -35,11 +34,10 @@ def check_inputs(paths: Sequence[str], excluded: Sequence[str], series: Series |
     run = _Run(excluded, series)
     run.read(names)
     run.check()
-    results = run.results
-    if not results.vhosts and not results.errors:
+    if not run.results.vhosts and not run.results.errors:
         expected = "Pass RabbitMQ's definitions as JSON, or the topology operator's objects"
-        results.errors.append(Failure("", f"{format_names(names)}: {NO_TOPOLOGY}. {expected}."))
-    return results
+        run.results.errors.append(Failure("", f"{format_names(names)}: {NO_TOPOLOGY}. {expected}."))
+    return run.results
 
 
 class _Run:
@@ -131,7 +129,7 @@ class _Run:
                 continue
             self.results.problems += build.gaps
             try:
-                yield path, list(filter(_revalidate, build.items))
+                yield path, list(filter(Manifest.revalidate, build.items))
             except InputError as error:
                 self.results.errors.append(Failure(source.name, f"in a patched object, {error}"))
 
@@ -174,8 +172,3 @@ class _Run:
             names = format_names([Path(part.name).name for part in load.parts])
             place = (os.path.dirname(files[0]) or os.curdir) if files[0] == load.parts[0].name else files[0]
             self.results.notes.append(f"checked these in {place} as one topology: {names}.")
-
-
-def _revalidate(item: Manifest) -> bool:
-    """Returns whether a patched object still belongs to RabbitMQ. Raises ``InputError`` if it is malformed."""
-    return any(list_manifests([Entry("", item.fields, {id(item.fields): item.position})]))

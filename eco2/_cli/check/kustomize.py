@@ -21,7 +21,7 @@ from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
 from policies._topology.specs import DEFAULTS
-from policies.resources import get_value_at_path
+from policies.resources import as_mapping, as_sequence, get_value_at_path
 
 FILE_NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 _DEEPEST = 20
@@ -43,8 +43,7 @@ class Kustomization:
         return os.path.normpath(os.path.join(os.path.dirname(self.name), str(path)))
 
     def list_values(self, *keys: str) -> list[Any]:
-        values = map(self.entry.fields.get, keys)
-        return [item for value in values if isinstance(value, list) for item in value if item]
+        return [item for key in keys for item in as_sequence(self.entry.fields.get(key)) if item]
 
     @property
     def patch_files(self) -> set[str]:
@@ -102,7 +101,7 @@ class Build:
         start = len(self._unread)
         for path in source.list_values("resources", "bases"):
             items += self._include(source, path, [], parents)
-        if unread := [os.path.relpath(other.name, source.locate("")) for other in self._unread[start:]]:
+        if unread := [os.path.relpath(other.name, source.locate("")) for other in set(self._unread[start:])]:
             # A subfolder may be an unrelated app. Objects without a former version come from the source's own files.
             has_base = any(path.startswith(os.pardir) for path in unread)
             own = {item for item in items if not item.former and (has_base or item.fields.get("kind") in OWNERS)}
@@ -118,7 +117,7 @@ class Build:
         if items and (step := _find_other_transformation(source)):
             self.gaps.append(report_unread(source.entry.position, step, "only kustomize applies this step"))
             items = [replace(item, doubt=_NOT_APPLIED) for item in items]
-        return [replace(item, may_have_more=True) for item in items] if source in self._unread else items
+        return [replace(item, may_have_more=True) for item in items] if source in self._unread[start:] else items
 
     def _include(
         self, source: Kustomization, path: object, items: list[Manifest], parents: tuple[str, ...]
@@ -143,7 +142,7 @@ class Build:
     def _read_generators(self, source: Kustomization) -> None:
         """The files of a generated ConfigMap or Secret may be definitions."""
         for generator in list_mappings(source.list_values("configMapGenerator", "secretGenerator")):
-            for path in files if isinstance(files := generator.get("files"), list) else ():
+            for path in as_sequence(generator.get("files")):
                 if os.path.isfile(name := source.locate(str(path).rpartition("=")[2])) and ".json" in str(path):
                     self._loader.reader.read(name)
         for step in filter(source.list_values, ("helmCharts", "generators")):
@@ -175,28 +174,20 @@ class Build:
 
 
 def _get_mapping(fields: dict[str, Any], path: str) -> dict[str, Any]:
-    value = get_value_at_path(fields, path)
-    return value if isinstance(value, dict) else {}
+    return dict(as_mapping(get_value_at_path(fields, path)))
 
 
 def _apply_patch(items: list[Manifest], body: Any, target: dict[str, Any], position: Position) -> Iterator[Manifest]:
-    chosen = _select_items(items, body, target)
+    if not isinstance(body, dict | list if target else dict):
+        raise PatchError("it is neither an object, nor a list of operations with a target")
+    chosen = {item for item in items if (_is_target(item, target) if target else _is_same_object(item, body))}
+    if not chosen and not target and str(body.get("apiVersion")).startswith("rabbitmq.com/"):
+        raise PatchError("no object has its kind, name and namespace")
     for item in items:
         if item not in chosen:
             yield item
         elif fields := apply_operations(item.fields, body) if isinstance(body, list) else _merge_object(item, body):
             yield replace(item.change(fields), patches=(*item.patches, position))
-
-
-def _select_items(items: list[Manifest], body: object, target: dict[str, Any]) -> set[Manifest]:
-    if target and isinstance(body, dict | list):
-        return {item for item in items if _is_target(item, target)}
-    if not isinstance(body, dict):
-        raise PatchError("it is neither an object, nor a list of operations with a target")
-    chosen = {item for item in items if _is_same_object(item, body)}
-    if not chosen and str(body.get("apiVersion")).startswith("rabbitmq.com/"):
-        raise PatchError("no object has its kind, name and namespace")
-    return chosen
 
 
 def _merge_object(item: Manifest, body: dict[str, Any]) -> dict[str, Any] | None:
@@ -250,7 +241,7 @@ def _is_selected(labels: dict[str, Any], selector: str) -> bool:
 
 def _set_metadata(source: Kustomization, item: Manifest) -> Manifest:
     fields = source.entry.fields
-    labels = dict(_get_mapping(fields, "commonLabels"))
+    labels = _get_mapping(fields, "commonLabels")
     for label in list_mappings(fields.get("labels")):
         labels |= _get_mapping(label, "pairs")
     name = item.get_text("metadata.name")

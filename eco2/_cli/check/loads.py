@@ -78,7 +78,7 @@ def _list_offers(part: Part) -> Iterator[Name]:
 
 
 def _list_wishes(part: Part) -> Iterator[Name]:
-    yield from (use.name for use in part.needs)
+    yield from (name for name, _, _ in part.needs)
     for fields in part.list_section("policies"):
         yield Name("queues", str(fields.get("vhost") or ""), "")
     for section in ("exchanges", "queues", "policies"):

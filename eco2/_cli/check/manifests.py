@@ -1,5 +1,6 @@
 """Checks the objects of RabbitMQ's operators, as the policy pack checks those of a stack."""
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -8,12 +9,12 @@ from pathlib import Path
 from typing import Any
 from unicodedata import normalize
 
-from eco2._cli.check.object_names import find_invalid_names, separate_repeated
 from eco2._cli.check.placeholders import doubt_placeholders
 from eco2._cli.check.results import Results, Scope
+from eco2._routing.causes import Cause
 from eco2._routing.files import Position
 from eco2._routing.json_file import Entry, check_values, convert_numbers
-from eco2._routing.objects import Problems, format_names
+from eco2._routing.objects import Declared, Problem, Problems, format_names
 from eco2._routing.refusals import DECLARED_ELSEWHERE
 from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
@@ -32,6 +33,13 @@ _NAMES = ("spec.name", "spec.source", "spec.destination")
 _ROUTES = ("spec.arguments.x-dead-letter-exchange", "spec.definition.dead-letter-exchange")
 _REFUSALS = ("invalid-", "duplicate", "deprecated-feature", "queue-mirroring")
 """No further object can solve these causes."""
+_LABEL = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_FORMATS = {
+    "name": (re.compile(rf"{_LABEL}(\.{_LABEL})*"), 253, "lowercase letters, digits, '-' and '.'"),
+    "namespace": (re.compile(_LABEL), 63, "lowercase letters, digits and '-'"),
+}
+_PLACEHOLDER = re.compile(r"[$<{%]|@@|__.+__|RELEASE-NAME")
+"""A tool such as Flux or envsubst still replaces it."""
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -76,6 +84,10 @@ class Manifest:
     def list_values(self, key: str) -> list[str]:
         return [version.get_text(f"metadata.{key}") or "default" for version in (self, *self.former)]
 
+    def revalidate(self) -> bool:
+        """Returns whether it still belongs to RabbitMQ after its patches. Raises ``InputError`` if it is malformed."""
+        return any(list_manifests([Entry("", self.fields, {id(self.fields): self.position})]))
+
     def change(self, fields: dict[str, Any]) -> "Manifest":
         return replace(self, fields=fields, former=(*self.former, self))
 
@@ -86,17 +98,13 @@ def list_manifests(documents: Iterable[Entry]) -> Iterator[Manifest]:
         if str(document.fields.get("kind")).endswith("List"):
             yield from list_manifests(document.list_entries("items"))
         elif str(document.fields.get("apiVersion")).startswith(f"{_GROUP}/"):
-            _check_kind(document)
+            # A misspelt kind would hide its object. Any other unknown kind may belong to a newer operator.
+            kind = document.get("kind", str)
+            if kind not in DEFAULTS and (intended := find_intended(normalize("NFKC", kind), _ROUTING_KINDS)):
+                raise document.make_error("kind", f"is {kind!r}, but must be {intended}")
             document.get("metadata", dict, {})
             check_values(document.get("spec", dict, {}), ("spec",))
             yield Manifest(document.fields, document.position)
-
-
-def _check_kind(document: Entry) -> None:
-    """A misspelt kind would hide its object. Any other unknown kind may belong to a newer operator."""
-    kind = document.get("kind", str)
-    if kind not in DEFAULTS and (intended := find_intended(normalize("NFKC", kind), _ROUTING_KINDS)):
-        raise document.make_error("kind", f"is {kind!r}, but must be {intended}")
 
 
 def check_manifests(results: Results, manifests: Sequence[Manifest], series: Series | None) -> None:
@@ -104,8 +112,7 @@ def check_manifests(results: Results, manifests: Sequence[Manifest], series: Ser
     # Helm prints a namespace only where a template has one. If those agree, the other objects go there too.
     namespaces = {item.get_text("metadata.namespace") for item in manifests} - {""}
     namespace = namespaces.pop() if len(namespaces) == 1 else ""
-    folders = (None if item.is_named else Path(item.source or item.position.file).parent for item in manifests)
-    resources, repeated = separate_repeated([_Resource(item, namespace) for item in manifests], folders)
+    resources, repeated = _separate_repeated([_Resource(item, namespace) for item in manifests])
     stack = Stack(tuple(resources))
     topologies = {
         location: _FileTopology(location, found.resources, found.broker, may_have_more=may_have_more, series=series)
@@ -114,8 +121,8 @@ def check_manifests(results: Results, manifests: Sequence[Manifest], series: Ser
     # A chart that is deployed with the broker or a vhost may declare names for all apps.
     is_open = any(item.may_have_more for item in manifests if item.fields.get("kind") in OWNERS)
     found = defaultdict(list)
-    for problem in (*repeated, *find_invalid_names(resources), *find_problems(stack, list(topologies.values()))):
-        may_exist = is_open and not problem.doubt and problem.cause.id in ("missing-exchange", "missing-queue")
+    for problem in (*repeated, *_find_invalid_names(resources), *find_problems(stack, list(topologies.values()))):
+        may_exist = is_open and not problem.doubt and problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE)
         found[problem.scope].append(replace(problem, doubt=DECLARED_ELSEWHERE) if may_exist else problem)
     problems = [replace(problem, scope=stack) for problem in found[None]]
     for location, topology in topologies.items():
@@ -145,6 +152,7 @@ class _Resource(Resource):
     def __init__(self, manifest: Manifest, namespace: str) -> None:
         self.manifest = manifest
         self.position = manifest.position
+        self.folder = None if manifest.is_named else Path(manifest.source or manifest.position.file).parent
         token = f"kubernetes:{_GROUP}/v1beta1:{manifest.fields['kind']}"
         metadata = dict(manifest.fields.get("metadata") or {})
         fields = manifest.fields | {"metadata": metadata | {"namespace": metadata.get("namespace") or namespace}}
@@ -152,6 +160,44 @@ class _Resource(Resource):
         urn = f"urn:pulumi:check::check::{token}::{id(manifest)}"
         name = str(metadata.get("name") or metadata.get("generateName") or "unnamed")
         super().__init__(token, name, urn, Properties(lambda: (fields, frozenset())))
+
+
+def _find_invalid_names(resources: Iterable[Resource]) -> Problems:
+    """Finds the metadata that Kubernetes refuses. In a stack, Pulumi does that."""
+    for resource in resources:
+        if not resource.get("metadata.name") and not resource.get("metadata.generateName"):
+            yield _make_problem(Cause.INVALID_RESOURCE, resource, "metadata.name is required")
+        for field, (pattern, longest, characters) in _FORMATS.items():
+            value = resource.get(f"metadata.{field}", "")
+            if not isinstance(value, str):
+                yield _make_problem(Cause.INVALID_RESOURCE, resource, f"metadata.{field} must be a string")
+            elif value and not _PLACEHOLDER.search(value) and (len(value) > longest or not pattern.fullmatch(value)):
+                text = f"metadata.{field} must be up to {longest} {characters}, with a letter or digit at each end"
+                doubt = "it is a placeholder that a script replaces" if value.isupper() else ""
+                yield _make_problem(Cause.INVALID_RESOURCE, resource, text, doubt)
+
+
+def _separate_repeated(resources: Iterable[_Resource]) -> tuple[list[_Resource], list[Problem]]:
+    """Returns the objects to check, and those that repeat a name. A second version of one queue is not checked."""
+    seen: dict[object, _Resource] = {}
+    kept, problems = [], []
+    for resource in resources:
+        first = seen.setdefault(resource.title if resource.get("metadata.name") else resource, resource)
+        is_copy = first.get("spec") == resource.get("spec")
+        has_same_subject = first.get("spec.name") == resource.get("spec.name")
+        if first is not resource:
+            text = "an earlier object has the same kind and metadata.name, so Kubernetes keeps only one of them"
+            doubt = "you apply them with kubectl, which accepts an exact copy" if is_copy else ""
+            if has_same_subject and resource.folder != first.folder:
+                doubt = doubt or "their folders are separate environments. Check those one at a time"
+            problems.append(_make_problem(Cause.DUPLICATE, resource, text, doubt))
+        if first is resource or not (is_copy or (has_same_subject and first.get("spec.name"))):
+            kept.append(resource)
+    return kept, problems
+
+
+def _make_problem(cause: Cause, resource: Resource, text: str, doubt: str = "") -> Problem:
+    return Problem(cause, Declared(origin=resource), text, doubt, target=resource.name)
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)

@@ -39,14 +39,11 @@ def apply_operations(original: dict[str, Any], operations: Iterable[Any]) -> dic
 
 def _apply(holder: dict[str, Any], operation: dict[str, Any]) -> None:
     kind = operation["op"]
-    if kind == "copy":
+    if kind in ("copy", "move"):
         parent, key = _locate(holder, operation["from"])
-        value = parent[key]
-        if len(repr(value)) > _LARGEST_COPY:
+        value = parent.pop(key) if kind == "move" else parent[key]
+        if kind == "copy" and len(repr(value)) > _LARGEST_COPY:
             raise ValueError
-    elif kind == "move":
-        parent, key = _locate(holder, operation["from"])
-        value = parent.pop(key)
     else:
         value = operation.get("value")
     parent, key = _locate(holder, operation["path"])

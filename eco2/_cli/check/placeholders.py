@@ -2,7 +2,7 @@
 
 import glob
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -45,7 +45,9 @@ def quote_placeholders(text: str) -> str:
 def doubt_placeholders(problems: Iterable[Problem], vhosts: Sequence[VhostModel]) -> Problems:
     """A mistake is not certain if it depends on a placeholder's value."""
     names = _Texts(target.name for vhost in vhosts for target in vhost.destinations)
-    keys = _Texts(key for vhost in vhosts for key in _list_keys(vhost))
+    bound = (binding.key for vhost in vhosts for binding in vhost.list_objects(Binding))
+    sent = (str(each.get("dead-letter-routing-key", "")) for vhost in vhosts for each in vhost.settings.values())
+    keys = _Texts([*bound, *sent])
     for problem in problems:
         if problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE):
             depends = names.may_equal_another(problem.root)
@@ -70,11 +72,6 @@ class _Texts:
             return True
         own = _to_pattern(text) if PLACEHOLDER.search(text) else None
         return own is not None and any(fnmatchcase(other, own) for other in self._texts if other != text)
-
-
-def _list_keys(vhost: VhostModel) -> Iterator[str]:
-    yield from (binding.key for binding in vhost.list_objects(Binding))
-    yield from (str(settings.get("dead-letter-routing-key", "")) for settings in vhost.settings.values())
 
 
 def _has_placeholder(problem: Problem) -> bool:

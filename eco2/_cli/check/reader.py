@@ -28,7 +28,9 @@ class Reader:
     def read(self, name: str, *, is_named: bool = False) -> Contents:
         """A file that the user has not named may be unrelated. Its faults then do not fail the command."""
         path = os.path.abspath(name)
-        if path not in self.files or (is_named and self._is_skipped(path)):
+        known = self.files.get(path)
+        is_settled = known and (known.parts or known.manifests or path in self.failed or known.name == STANDARD_INPUT)
+        if not known or (is_named and not is_settled):
             self._results.skipped.pop(name, None)
             contents = self.files[path] = self._read(name, is_named=is_named)
             self._results.problems += contents.unread
@@ -37,10 +39,6 @@ class Reader:
             if contents.unread or contents.errors:
                 self.failed.add(path)
         return self.files[path]
-
-    def _is_skipped(self, path: str) -> bool:
-        contents = self.files[path]
-        return not (contents.parts or contents.manifests or path in self.failed or contents.name == STANDARD_INPUT)
 
     def decode(self, name: str) -> Decoded:
         decoded = decode_stream(sys.stdin.buffer) if name == STANDARD_INPUT else decode_file(Path(name))

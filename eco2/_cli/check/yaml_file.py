@@ -1,12 +1,13 @@
 """Parses YAML as Kubernetes does, and remembers the line of each mapping. Errors never quote a value."""
 
 import re
+from contextlib import suppress
 from typing import Any
 
 import yaml
 from yaml.constructor import SafeConstructor
 
-from eco2._cli.check.documents import Documents, Span
+from eco2._cli.check.parsers import Documents, Span
 from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import convert_numbers
 from infra.library._yaml import SafeLoader
@@ -103,13 +104,11 @@ class _Converter:
 def _convert_scalar(node: yaml.ScalarNode) -> object:
     """Unlike PyYAML, Kubernetes reads ``1e+06`` as a number, and ``1:30`` as a string."""
     kind = node.tag.removeprefix(_TAG)
-    try:
+    with suppress(ValueError, LookupError):
         if kind == "float" or (not node.style and _EXPONENT.fullmatch(node.value)):
             return convert_numbers(float(node.value))
         if kind in ("int", "bool", "null") and ":" not in node.value:
             return SafeConstructor().construct_object(node)
-    except (ValueError, LookupError):
-        return node.value
     return node.value
 
 
