@@ -32,13 +32,13 @@ class Brokers:
 
     def add(self, path: str, text: str) -> None:
         folder = os.path.dirname(path)
+        if _LOADS_AT_BOOT.search(text):
+            self._boot_folders.add(folder)
         if series := _find_image_series(text):
             self._beside[folder] |= series
             self._mounted[path] |= series
-            for document in load_yaml(text, path).entries:
+            for document in load_yaml(text, path).entries if _MOUNT.search(text) else ():
                 self._add_mounts(folder, document.fields)
-        if _LOADS_AT_BOOT.search(text):
-            self._boot_folders.add(folder)
 
     def _add_mounts(self, folder: str, compose: dict[str, object]) -> None:
         """Only the mounts of a service that runs the broker count. A config or a secret names its file elsewhere."""

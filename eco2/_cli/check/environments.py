@@ -31,7 +31,8 @@ def assign_environments(steps: Iterable[Iterable[Path]]) -> Iterator[dict[Hashab
         usual = (name for name, start, end in found if not end or name == "prod" or (name, start) in starts)
         if names := clear or [name for name in usual if any(name in group for group in rivals)]:
             name = min(names, key=_AMBIGUOUS.__contains__)
-            choices |= {"is prod": name == "prod", **{group: name for group in rivals if name in group}}
+            choices.update((group, name) for group in rivals if name in group)
+            choices["is prod"] = name == "prod"
         yield choices
 
 
