@@ -3,10 +3,13 @@
 import os
 import re
 from collections import defaultdict
+from itertools import product
 from pathlib import Path
 
 from eco2._cli.check.folders import read_sample
+from eco2._cli.check.parsers import load_yaml
 from eco2._routing.series import NEWEST, Series
+from policies.resources import as_mapping, as_sequence
 
 _VERSION = r"""["']?(\d{1,2})(?:\.(\d{1,2}))?\b"""
 _IMAGE = re.compile(rf"""(?m)^[ -]*+image: ["']?(?:[\w.:/-]{{1,200}}/)?rabbitmq:{_VERSION}""")
@@ -15,7 +18,7 @@ _REPOSITORY_AND_TAG = re.compile(
 )
 _LAST_SERIES = {3: (3, 13), NEWEST.series[0]: NEWEST.series}
 """What a tag without a minor version stands for."""
-_MOUNT = re.compile(r"""(?:[\s"'\[](?=\.\.?/)|PWD\}?/)([\w./-]{0,500}\w)""")
+_MOUNT = re.compile(r"(?:(?=\.\.?/)|\$\{?PWD\}?/)([\w./-]{0,500}\w)")
 _LOADS_AT_BOOT = re.compile(r"(?m)^[ \t]*+(?:load_definitions|definitions\.local\.path) *=")
 
 
@@ -29,12 +32,24 @@ class Brokers:
 
     def add(self, path: str, text: str) -> None:
         folder = os.path.dirname(path)
-        if series := _find_image_series(text):
-            self._beside[folder] |= series
-            for mount in (path, *_MOUNT.findall(text)):
-                self._mounted[os.path.normpath(os.path.join(folder, mount))] |= series
         if _LOADS_AT_BOOT.search(text):
             self._boot_folders.add(folder)
+        if series := _find_image_series(text):
+            self._beside[folder] |= series
+            self._mounted[path] |= series
+            for document in load_yaml(text, path).entries if _MOUNT.search(text) else ():
+                self._add_mounts(folder, document.fields)
+
+    def _add_mounts(self, folder: str, compose: dict[str, object]) -> None:
+        """Only the mounts of a service that runs the broker count. A config or a secret names its file elsewhere."""
+        services = map(as_mapping, as_mapping(compose.get("services", compose)).values())
+        for service, section in product(services, ("volumes", "configs", "secrets")):
+            for entry in as_sequence(service.get(section)):
+                source = str(as_mapping(entry).get("source", entry))
+                file = as_mapping(as_mapping(compose.get(section)).get(source)).get("file", source)
+                if match := _MOUNT.match(str(file)):
+                    path = os.path.normpath(os.path.join(folder, match[1]))
+                    self._mounted[path] |= _find_image_series(f"image: {service.get('image')}")
 
     def find_series(self, path: str) -> Series | None:
         """An image is a better guide than the version that once exported the file."""
