@@ -438,7 +438,7 @@ def test_account_preview_shows_changed_policies_settings_and_workflows(run_job, 
         shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("app", "infra", "lab"):
         (tmp_path / name).symlink_to(ROOT / name)
-    for name in ("Pulumi.yaml", "Pulumi.prod.yaml"):
+    for name in ("Pulumi.yaml", "Pulumi.prod.yaml", "pyproject.toml"):
         shutil.copy(ROOT / name, tmp_path)
     repository.shell(f"git init --quiet && {COMMIT}")
     repository.edit("policies/prod.json", "{", '{"all": "disabled",')

@@ -8,6 +8,8 @@ _SERVERS = ("apps/DaemonSet", "apps/Deployment", "apps/ReplicaSet", "core/Pod")
 _JOBS = ("batch/CronJob", "batch/Job")
 """These may use a store's image as a client."""
 _OPERATOR = "eco2:operators:Operator"
+_GATEWAY = "eco2:gateway:Gateway"
+"""Its configuration decides which requests reach the services."""
 _REFERENCES = {"core/ConfigMap": "configmap", "core/Secret": "secret"}
 """The word in the path of each field that names such an object."""
 
@@ -23,11 +25,25 @@ def _is_part_of_platform(step: Step) -> bool:
     return _OPERATOR in step.parent_types or str(step.metadata.get("namespace")).startswith("kube-")
 
 
+def avoids_dedicated_nodes(step: Step, stack: list[Step]) -> bool:
+    """Returns whether an application tolerates none of the taints that brokers and stores tolerate."""
+    others = (other for other in stack if other.is_kubernetes and not is_application(other, stack))
+    own = _list_tolerated_keys(step)
+    is_intruder = None in own or (bool(own) and any(own & _list_tolerated_keys(other) for other in others))
+    return is_application(step, stack) and not is_intruder
+
+
+def _list_tolerated_keys(step: Step) -> set[str | None]:
+    """None stands for every taint."""
+    holder = pods.get_template(step.kind, step.new) or step.new
+    return {str(item["key"]) if item.get("key") else None for item in pods.list_objects(holder, "spec.tolerations")}
+
+
 def configures_applications(step: Step, stack: list[Step]) -> bool:
     """Returns whether only applications read a ConfigMap or Secret. A new one acts only through its readers."""
     readers = (other for other in _list_neighbours(step, stack) if _refers_to(other, step))
     is_for_applications = step.operation == "create" or all(is_application(reader, stack) for reader in readers)
-    return is_for_applications and not _is_part_of_platform(step)
+    return is_for_applications and not _is_part_of_platform(step) and _GATEWAY not in step.parent_types
 
 
 def _refers_to(reader: Step, target: Step) -> bool:

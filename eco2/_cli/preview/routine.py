@@ -5,11 +5,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from eco2._cli.preview import applications, labels, workers
+from eco2._cli.preview.applications import is_application
 from eco2._cli.preview.differences import Difference, get_value_at_path, list_leaves
 from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
 from eco2._routing.patterns import search
 
+_WORKLOADS = "apps/* batch/* core/Pod"
 _QUEUE = "rabbitmq.com/Queue"
 _EXCHANGE = "rabbitmq.com/Exchange"
 _POD_PATH = re.compile(r"^spec\.(jobTemplate\.spec\.)?template\.spec\.")
@@ -69,20 +71,18 @@ class _Row:
 
 
 _ROUTINE = (
-    _Row(
-        "apps/* batch/* core/Pod",
-        "new spec.replicas spec.strategy.rollingUpdate* spec.*Seconds spec.*Limit spec.schedule spec.timeZone "
-        "spec.concurrencyPolicy spec.parallelism spec.completions spec.ttl* spec.jobTemplate.spec.*Limit "
-        "spec.jobTemplate.spec.*Seconds* metadata.name pod.containers* pod.initContainers* pod.volumes* pod.*Seconds "
-        "pod.restartPolicy pod.imagePullSecrets* pod.affinity* pod.nodeSelector* pod.topologySpread* pod.dnsConfig*",
-        applications.is_application,
-    ),
+    _Row(_WORKLOADS, "new pod.tolerations*", applications.avoids_dedicated_nodes),
+    _Row(_WORKLOADS, "pod.containers* pod.initContainers* pod.volumes* pod.imagePullSecrets*", is_application),
+    _Row(_WORKLOADS, "pod.affinity* pod.nodeSelector* pod.topologySpread* pod.dnsConfig* pod.*Seconds", is_application),
+    _Row("apps/*", "spec.replicas spec.*trategy.rollingUpdate* spec.*Seconds spec.*Limit", is_application),
+    _Row("batch/*", "metadata.name spec.schedule spec.timeZone spec.concurrencyPolicy", is_application),
+    _Row("batch/*", "spec.*Limit spec.*Seconds* spec.*parallelism spec.*completions pod.restartPolicy", is_application),
     _Row("core/ConfigMap core/Secret", "new data* stringData* binaryData*", applications.configures_applications),
     _Row("core/Service", "spec.ports* spec.selector* spec.sessionAffinity*", applications.selects_applications),
     _Row("policy/PodDisruptionBudget", "new spec.*", applications.selects_applications),
     _Row("autoscaling/* keda.sh/ScaledObject", "new spec.*", applications.scales_application),
     _Row("docker-build:index:Image docker:index/image:Image", "*"),
-    _Row("core/Namespace core/PersistentVolumeClaim core/Service core/ServiceAccount", "new"),
+    _Row("core/Namespace core/PersistentVolumeClaim core/Service core/ServiceAccount random:*", "new"),
     _Row("networking.k8s.io/NetworkPolicy", "new", _is_in_own_namespace),
     _Row(f"{_QUEUE} {_EXCHANGE} rabbitmq.com/Vhost", "new"),
     _Row("rabbitmq.com/Binding", "new", _binds_new_queue_or_exchange),

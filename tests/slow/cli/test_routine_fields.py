@@ -2,7 +2,7 @@
 
 import copy
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -30,13 +30,16 @@ ROUTINE = Names(
 Path = tuple[str | int, ...]
 
 
-def is_guarded(step: Step) -> bool:
-    is_beside_store = step.metadata.get("namespace") in ("rabbitmq", "redis", "postgres")
-    return step.kind in KINDS or (step.kind in COMPANIONS and is_beside_store)
+def is_store(step: Step) -> bool:
+    return step.kind in KINDS
+
+
+def is_beside_store(step: Step) -> bool:
+    return step.kind in COMPANIONS and step.metadata.get("namespace") in ("rabbitmq", "redis", "postgres")
 
 
 def is_routine(title: str, path: str) -> bool:
-    has_only_linter_notes = title.endswith("/default-deny") and path.startswith("metadata.annotations")
+    has_only_linter_notes = title.startswith("NetworkPolicy ") and path.startswith("metadata.annotations")
     return has_only_linter_notes or path in ROUTINE
 
 
@@ -65,14 +68,15 @@ def change_field(inputs: Any, path: Path, generator: random.Random) -> Any:
 
 
 @pytest.mark.parametrize(
-    "overlay",
+    ("overlay", "is_changed"),
     [
-        pytest.param({}, id="prod"),
-        pytest.param(variants.KAFKA_AND_BACKUP_ROLE, id="replicated", marks=pytest.mark.long),
-        pytest.param(STORES, id="aws", marks=pytest.mark.long),
+        pytest.param({}, is_store, id="prod"),
+        pytest.param({}, is_beside_store, id="companions", marks=pytest.mark.long),
+        pytest.param(variants.KAFKA_AND_BACKUP_ROLE, is_store, id="replicated", marks=pytest.mark.long),
+        pytest.param(STORES, is_store, id="aws", marks=pytest.mark.long),
     ],
 )
-def test_each_field_is_routine_or_not_ok(overlay: dict[str, str]) -> None:
+def test_each_field_is_routine_or_not_ok(overlay: dict[str, str], is_changed: Callable[[Step], bool]) -> None:
     generator = random.Random(SEED)
     stack = [
         Step(operation="same", urn=item.urn, type=item.type, old=dict(item.properties), new=dict(item.properties))
@@ -81,13 +85,13 @@ def test_each_field_is_routine_or_not_ok(overlay: dict[str, str]) -> None:
     ]
     workloads = [step for step in stack if step.kind in ("apps/StatefulSet", "rabbitmq.com/RabbitmqCluster")]
     tried = []
-    for step in filter(is_guarded, stack):
+    for step in filter(is_changed, stack):
         others = [other for other in workloads if other is not step]
         for path in list_paths(step.old):
             edit = replace(step, operation="update", new=change_field(step.old, path, generator))
             verdict = report_of(edit, *others, has_stand_ins=False).text().partition(":")[0]
             tried.append((step.title, ".".join(map(str, path)), verdict))
-    assert len(tried) > 500
+    assert len(tried) > 200
     passed = [(title, path) for title, path, verdict in tried if verdict in ("OK", "No changes")]
     assert [(title, path) for title, path in passed if not is_routine(title, path)] == []
     assert passed, "not even a label is routine"

@@ -108,6 +108,19 @@ def test_hidden_difference_and_abandoned_resource_are_not_ok() -> None:
     assert not is_ok(step("delete", QUEUE, {}, old_options={"retainOnDelete": True}))
 
 
+@pytest.mark.parametrize(("taint", "expected"), [("spot", True), ("domain", False)])
+def test_application_may_not_join_the_brokers_on_their_nodes(taint: str, expected: bool) -> None:
+    broker = same(BROKER, nest("spec.tolerations", [{"key": "domain"}]), "mq")
+    new = workload(tolerations=[{"key": taint}])
+    assert is_ok(broker, step("create", DEPLOYMENT, new=new)) == expected
+    assert is_ok(broker, step("update", DEPLOYMENT, workload(), new)) == expected
+
+
+def test_configuration_of_the_gateway_is_not_routine() -> None:
+    edit = step("update", "core/v1:ConfigMap", {"data": {"a": "1"}}, {"data": {"a": "2"}}, "web")
+    assert not is_ok(WEB, *below("eco2:gateway:Gateway", edit))
+
+
 def test_operator_is_no_application() -> None:
     release = step("update", DEPLOYMENT, workload(), workload(image="shop:2"))
     assert is_ok(release)
