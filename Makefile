@@ -71,7 +71,9 @@ preview: $(VENV)/deployable ## Show what a stack would create or change, without
 BASE :=
 
 render: $(VENV)/deployable ## Write a stack's Kubernetes objects as YAML: make render STACK=dev OUT=dir [SET="KEY=VALUE ..."]
+	@$(if $(OUT),,echo 'error: name the folder in a variable: make render STACK=$(STACK) OUT=dir' >&2; exit 2)
 	@$(RUN)/python -m eco2 render --stack $(STACK) --out '$(OUT)' $(addprefix --set=,$(SET))
+OUT :=
 
 test: python ## Run ruff and the quick unit tests, then `make smoke` if a container engine is available
 	@[ -d $(VENV) ] || $(PYTHON) -m lab.wheels
@@ -183,8 +185,7 @@ opentofu:
 	@$(PYTHON) -m tests.aws.programs
 
 sbom: $(VENV)/installed ## Write the app image's software bill of materials (CycloneDX): make sbom [OUT=.lab/sbom/app.cdx.json]
-	@$(RUN)/python -m eco2 sbom --out '$(OUT)'
-OUT := .lab/sbom/app.cdx.json
+	@$(RUN)/python -m eco2 sbom $(if $(OUT),--out '$(OUT)')
 
 chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill] [RABBITMQ=4.3]
 	@$(RUN)/python -m eco2 chaos --only '$(ONLY)'

@@ -151,10 +151,15 @@ def sizing(entries: Mapping[str, Entry]) -> list[str]:
         f"hosted model that takes {capacity.MODEL_SECONDS:g} s per scan. They include neither idle load nor spare "
         "replicas."
     )
+    disk = (
+        "PostgreSQL grows by about 2.3 kB per scan, or 8 GB a year at 10,000 scans per day. This figure was measured "
+        "once, and `make bench` does not repeat it. `eventRetentionDays` bounds about half of that growth."
+    )
     return [
         "## Sizing\n",
         paragraph(method),
         table((*head, "RabbitMQ cores", "Redis cores", "PostgreSQL cores"), body),
+        paragraph(disk),
     ]
 
 

@@ -42,3 +42,10 @@ def test_documented_make_targets_exist() -> None:
         assert result.returncode == 0, f"{command}: {result.stderr}"
         missing = [file for file in re.findall(r"tests/\w+/test_\w+\.py", result.stdout) if not (ROOT / file).exists()]
         assert not missing, f"{command} uses unknown targets: {missing}"
+
+
+def test_render_without_a_folder_names_its_variable() -> None:
+    words = ["make", "--old-file=.venv/deployable", "render", "STACK=prod"]
+    result = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert result.returncode != 0
+    assert "make render STACK=prod OUT=dir" in result.stderr
