@@ -52,6 +52,7 @@ LAST = (
     "test_tls.py",
     "test_restore.py",
     "test_destroy.py",
+    "test_broken_broker.py",
     "test_lab.py",
     "test_journey.py",
     "test_interruptions.py",

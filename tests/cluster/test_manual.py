@@ -177,6 +177,15 @@ def test_update_recovers_after_killed_update(docs_reader: DocsReader, shell: She
     assert "PULUMI_K8S_UPSERT_EXISTING_OBJECTS=true" in docs_reader("pulumi up", check=False)
     docs_reader("PULUMI_K8S_UPSERT_EXISTING_OBJECTS=true pulumi up")
 
+    [file] = (state / ".pulumi" / "stacks").rglob("dev.json")
+    checkpoint = json.loads(file.read_text())
+    creation = {"type": "creating", "resource": next(resource for resource in resources if resource["urn"] == urn)}
+    checkpoint["checkpoint"]["latest"]["pending_operations"] = [creation]
+    file.write_text(json.dumps(checkpoint))
+    assert "1 pending operations" in docs_reader("pulumi up")
+    docs_reader("pulumi refresh --clear-pending-creates --target '**::pulumi:pulumi:Stack::**'")
+    assert "pending operations" not in docs_reader("pulumi up")
+
 
 @pytest.mark.every_stack
 @pytest.mark.long
