@@ -10,7 +10,15 @@ from pydantic import BaseModel, Field
 from app.api._language import LanguageOfRequest
 from app.api.problems import RETRY_SECONDS, Problem, error_responses
 from app.api.shedding import ConcurrencyLimiter
-from app.rules.advice import Advice, ItemMatch, RuleSummary, advice_for_item, describe_rule, list_items, search_items
+from app.rules.advice import (
+    ItemAdvice,
+    ItemMatch,
+    RuleSummary,
+    advice_for_match,
+    describe_rule,
+    list_items,
+    search_items,
+)
 from app.rules.catalogue import ITEMS, RULES
 
 _QUERY_CHARACTERS = 100
@@ -64,12 +72,21 @@ async def items(
 
 
 @router.get("/items/{item}", responses=error_responses(HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY))
-async def item(item: Annotated[str, Path(description="The item's id.")], language: LanguageOfRequest) -> Advice:
+async def item(
+    item: Annotated[str, Path(description="The item's id.")],
+    language: LanguageOfRequest,
+    name: Annotated[
+        str, Query(max_length=_QUERY_CHARACTERS, description="The `name` of a match, which the advice then uses.")
+    ] = "",
+    case: Annotated[
+        int | None, Query(ge=0, description="The `index` of a match's case. A dangerous case replaces the steps.")
+    ] = None,
+) -> ItemAdvice:
     """Returns the advice for an item, without a photo and without a reward."""
     if item not in ITEMS:
         detail = f"There is no item {item[:_QUOTED_CHARACTERS]!r}. Find its id with GET /items?q=TEXT."
         raise Problem(HTTPStatus.NOT_FOUND, "unknown-item", detail)
-    return advice_for_item(item, language)
+    return advice_for_match(item, name, case, language)
 
 
 @router.get("/rules/{rule}", responses=error_responses(HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY))

@@ -41,6 +41,8 @@ class Insufficiency(BaseModel, extra="forbid"):
     """More rules to which it applies."""
     under_every_rule: bool = False
     text: Text
+    method: str | None = None
+    """For a danger, the method that replaces the thing's steps."""
 
     def applies_under(self, rule: str) -> bool:
         return self.under_every_rule or rule in MATERIAL_RULES or rule in self.also_under

@@ -8,24 +8,29 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from app.rules import NO_WASTE_TAG, UNSURE_TAG
-from app.rules._conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES
-from app.rules._search import extract_name
-from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHODS, HAZARDOUS, MATERIALS, split_known
+from app.rules._conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
+from app.rules._search import extract_name, find_conditions, select_case, strip_purposes
+from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, HAZARDOUS, MATERIALS, split_known
 from app.rules._search.names import find_exact_matches
 from app.rules._search.phrases import Reading, read_name
 from app.rules._search.text import normalize_text, split_units
-from app.rules._search.vocabulary import VOCABULARY
-from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Language, Text
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS, Item, Language, Method, Text
 
 _CLEAR_PET = "재활용폐기물_무색페트병"
 _NOT_CLEAR_PET_TAGS = frozenset({"색깔_있음", "기름때_있음"})
 _DOUBT_TAGS = frozenset({UNSURE_TAG, "용도_불분명"})
+_MIXED_TAGS = frozenset({"복합재질", "여러_재질_섞임", "금속부품_있음", "고무_실리콘", "목재_있음", "재질_불분명"})
 _BROKEN_LAMP_TAG = "조명_깨짐"
 
 _CHECK_DANGER = Text(
     "‘{}’일 수 있어요. 그렇다면 여기에 버리면 안 되니 먼저 확인해 주세요.",
     "It may be or contain {}, which must not go in this bin. Check that first.",
 )
+
+
+class SaferSteps(NamedTuple):
+    method: Method
+    summary: Text
 
 
 class Identification(NamedTuple):
@@ -39,6 +44,8 @@ class Identification(NamedTuple):
     """The dangers that result from damage. Their precautions apply under any rule."""
     tags: frozenset[str]
     """The model's tags, and those that the name implies."""
+    safer_steps: SaferSteps | None
+    """The steps that replace the thing's own, because its name or a tag reports a dangerous condition."""
 
 
 def decide_rule(rule: str | None, name: str | None, tags: Sequence[str]) -> str | None:
@@ -78,20 +85,36 @@ def identify(rule: str | None, name: str | None, tags: Sequence[str]) -> Identif
     mistakes = [other for other in others if rule in SPECIAL_RULES and other.id in RULES[rule].not_these]
     excluded = tuple(other for other in dict.fromkeys((*dangers, *mistakes)) if _is_excluded(other, rule))
     damaged = tuple(danger for danger in dangers if danger in replacements.values())
-    return Identification(item, dangers, excluded, damaged, all_tags)
+    safer_steps = _find_safer_steps(rule, item, name, all_tags) if rule else None
+    return Identification(item, dangers, excluded, damaged, all_tags, safer_steps)
 
 
 def list_insufficiencies(rule: str, name: str | None, tags: Sequence[str], language: Language) -> list[str]:
     """Returns what the name and the tags show to be unfinished, whether or not the model mentions it."""
     thing = identify(rule, name, tags)
     found = [_CHECK_DANGER.to(language).format(danger.name.to(language)) for danger in thing.excluded[:1]]
-    entries = (entry for entry in CONDITIONS.insufficiencies if entry.applies_under(rule))
-    return found + [entry.text.to(language) for entry in entries if entry.tags & thing.tags]
+    found += [entry.text.to(language) for entry in _list_reported_insufficiencies(rule, thing.tags)]
+    if not found and thing.safer_steps and thing.safer_steps.method.category != RULES[rule].name:
+        return [thing.safer_steps.summary.to(language)]
+    return found
 
 
 def list_reported_dangers(tags: frozenset[str]) -> list[str]:
     """Returns the ids of the warnings that the tags trigger."""
     return [warning.id for warning in WARNINGS.values() if not tags.isdisjoint(warning.tags)]
+
+
+def _list_reported_insufficiencies(rule: str, tags: frozenset[str]) -> list[Insufficiency]:
+    return [entry for entry in CONDITIONS.insufficiencies if entry.applies_under(rule) and entry.tags & tags]
+
+
+def _find_safer_steps(rule: str, item: Item | None, name: str, tags: frozenset[str]) -> SaferSteps | None:
+    """Returns the steps for a dangerous condition: those of a case that the thing has, or else those for a tag."""
+    cases = item.all_cases if item else METHODS[RULES[rule].default_method].cases
+    described = select_case(find_conditions(normalize_text(name), tags), cases)
+    options = [(CASES[described].method, CASES[described].then)] if described else []
+    options += [(entry.method, entry.text) for entry in _list_reported_insufficiencies(rule, tags)]
+    return next((SaferSteps(METHODS[method], summary) for method, summary in options if method), None)
 
 
 def _is_known_mistake(item: Item, rule: str | None, reading: Reading, name: str, tags: frozenset[str]) -> bool:
@@ -100,6 +123,10 @@ def _is_known_mistake(item: Item, rule: str | None, reading: Reading, name: str,
         return False
     if CONDITIONS.variants.get(rule) in item.all_cases and _list_rules_of_materials(name) <= {rule}:
         return False
+    if item.rule in MATERIAL_RULES and rule not in MATERIAL_RULES:
+        # A model may not know that the item is now recycled. But it may also have seen why this one is not.
+        is_fit = not tags & _MIXED_TAGS and not _list_reported_insufficiencies(item.rule, tags)
+        return is_fit and reading.is_certain and item.id in RULES[rule].not_these
     if item.id in RULES[rule].not_these:
         # The category supports the match, so an unknown modifier casts no doubt on it.
         return not reading.is_generic
@@ -133,8 +160,8 @@ def _read_in_context(name: str, rule: str | None, tags: frozenset[str]) -> Readi
     for qualifier in CONDITIONS.qualifiers:
         if rule != qualifier.rule and not tags & qualifier.tags:
             continue
-        if any(item.rule == qualifier.rule for item in reading.items):
-            return reading
+        if own := tuple(item for item in reading.items if item.rule == qualifier.rule):
+            return reading._replace(items=own)
         matches = (item for word in qualifier.words for item in find_exact_matches(f"{word} {extract_name(name)}"))
         if reading.items and (item := next((item for item in matches if item.rule == qualifier.rule), None)):
             return Reading((item,), is_certain=True, is_exact=True)
@@ -155,13 +182,8 @@ def _remove_contents(reading: Reading, rule: str) -> Reading:
 
 def _find_replacements(name: str, tags: Iterable[str]) -> dict[str, Item]:
     """Maps each method whose steps the thing's damage makes unsafe to the item that replaces its items."""
-    text = normalize_text(name)
-    return {
-        method: ITEMS[item]
-        for condition in reversed(VOCABULARY.conditions)
-        if condition.words.search(text) or set(condition.tags) & set(tags)
-        for method, item in condition.instead.items()
-    }
+    conditions = reversed(find_conditions(normalize_text(name), tags))
+    return {method: ITEMS[item] for condition in conditions for method, item in condition.instead.items()}
 
 
 def _list_candidates(reading: Reading, rule: str | None, replacements: dict[str, Item]) -> list[Item]:
@@ -176,7 +198,7 @@ def _collect_tags(name: str, tags: Iterable[str]) -> frozenset[str]:
     """An item's own name implies no tag, because its advice already allows for what the name says."""
     if any(name in item.name for item in read_name(name).items):
         return frozenset(tags)
-    text = normalize_text(name)
+    text = strip_purposes(normalize_text(name))
     return frozenset((*tags, *(tag for tag, words in CONDITIONS.words.items() if words.search(text))))
 
 
@@ -190,5 +212,5 @@ def _list_rules_of_materials(name: str) -> set[str]:
 
 def _is_excluded(item: Item, rule: str | None) -> bool:
     """Hazardous waste is safe for anything, and appliances are collected with their batteries and blades."""
-    is_part = rule == APPLIANCES and (item.rule == BATTERIES or item.method in BLADE_METHODS)
+    is_part = rule == APPLIANCES and (item.rule == BATTERIES or item.method == BLADE_METHOD)
     return rule not in (item.rule, HAZARDOUS) and not is_part

@@ -13,6 +13,7 @@ from pydantic import BaseModel, Field
 from app.rules import _search, rule_name
 from app.rules._conditions import SPECIAL_RULES
 from app.rules._identification import Identification, identify, list_reported_dangers
+from app.rules._search.phrases import choose_name
 from app.rules.catalogue import (
     CASES,
     DEFAULT_LANGUAGE,
@@ -21,6 +22,7 @@ from app.rules.catalogue import (
     RULES,
     SOURCES,
     WARNINGS,
+    Case,
     Item,
     Language,
     Method,
@@ -34,18 +36,18 @@ _LIKELY = 0.1
 _IF_IT_IS = Text("{}인 경우", "If it is {}")
 _OR = Text(" 또는 ", " or ")
 _LEAVE_INTACT = Text(
-    "모양 그대로 둡니다. 가스나 약품처럼 위험한 것이 들어 있으면 다음 단계 대신 주민센터에 문의합니다.",
+    "모양 그대로 둬요. 가스나 약품처럼 위험한 것이 들어 있으면 다음 단계 대신 주민센터에 문의해요.",
     "Leave it intact. If it holds anything dangerous, such as gas or a chemical, stop and ask your community center.",
 )
 _NOTICE = Text(
-    "대한민국 기준의 안내이며 지역마다 다를 수 있습니다. 문장과 번역은 언어 모델이 작성했습니다.",
+    "대한민국 기준의 안내이며 지역마다 다를 수 있어요. 문장과 번역은 언어 모델이 작성했어요.",
     "This advice is for South Korea, and districts differ. A language model wrote and translated it.",
 )
 _CHECKED = Text(
-    "주요 배출 방법을 출처의 발췌문과 비교했습니다. 품목별 안내는 대부분 확인하지 않았습니다.",
-    "The main steps were compared with excerpts of the sources. Most advice for single items is unchecked.",
+    "주요 배출 방법과 흔한 품목의 분류를 출처와 비교했어요. 품목별 세부 단계와 경고는 대부분 확인하지 않았어요.",
+    "The main steps and the categories of common items were compared with the sources. Most details are unchecked.",
 )
-_UNCHECKED = Text("이 규칙은 출처와 비교하지 않았습니다.", "This rule has not been checked against a source.")
+_UNCHECKED = Text("이 규칙은 출처와 비교하지 않았어요.", "This rule has not been checked against a source.")
 
 
 class Guess(BaseModel):
@@ -57,9 +59,9 @@ class Guess(BaseModel):
 
 class ItemSummary(BaseModel):
     item: str = Field(description="The item's id.")
-    name: str = Field(description="The item's display name.")
+    name: str = Field(description="The item's display name. An exact match uses the name that the query gave it.")
     rule: str = Field(description="The identifier of the item's rule.")
-    category: str = Field(description="The rule's display name.")
+    category: str = Field(description="Where the item goes. This is usually the rule's display name.")
 
 
 class ConditionalAdvice(BaseModel):
@@ -69,6 +71,7 @@ class ConditionalAdvice(BaseModel):
 
 class MatchedCase(ConditionalAdvice):
     index: int = Field(description="The position of this case in the item's `cases`, from 0.")
+    replaces_steps: bool = Field(description="Whether the case is so dangerous that the item's own steps do not apply.")
 
 
 class ItemMatch(ItemSummary):
@@ -81,11 +84,15 @@ class Advice(BaseModel):
     item: str | None = Field(description="The item's id, or null if the item was not identified.")
     name: str | None = Field(description="The item's display name, or null if the item was not identified.")
     rule: str | None = Field(description="The rule's identifier, or null if no rule applies.")
-    category: str | None = Field(description="The rule's display name.")
+    category: str | None = Field(description="Where the thing goes. This is usually the rule's display name.")
     disposal_steps: list[str] = Field(description="The steps that apply to this thing, in order.")
     cases: list[ConditionalAdvice] = Field(description="Advice that applies only under a condition.")
     warnings: list[str] = Field(description="Dangers of the thing, or of what it may be.")
     notice: str = Field(description="Where the advice is valid, and who wrote it.")
+
+
+class ItemAdvice(Advice):
+    case: MatchedCase | None = Field(description="The case that the request has chosen, or null.")
 
 
 class Citation(BaseModel):
@@ -112,13 +119,16 @@ def list_items(language: Language = DEFAULT_LANGUAGE) -> list[ItemMatch]:
 
 def search_items(query: str, language: Language = DEFAULT_LANGUAGE, limit: int | None = 20) -> list[ItemMatch]:
     """Returns the items that match a Korean or English query, best match first, with their names in ``language``."""
-    return [_describe_match(match, language) for match in _search.find_matching_items(query)[:limit]]
+    return [
+        _describe_match(match, language, choose_name(match.item, query, language) if match.exact else None)
+        for match in _search.find_matching_items(query)[:limit]
+    ]
 
 
 def summarize_item(item: str, language: Language = DEFAULT_LANGUAGE) -> ItemSummary:
     """Returns an item's name and rule. Raises ``KeyError`` for an unknown id."""
     found = ITEMS[item]
-    category = RULES[found.rule].name.to(language)
+    category = METHODS[found.method].category.to(language)
     return ItemSummary(item=item, name=found.label(language), rule=found.rule, category=category)
 
 
@@ -151,6 +161,16 @@ def advice_for_item(item: str, language: Language = DEFAULT_LANGUAGE) -> Advice:
     return advice_for_scan(found.rule, found.name.ko, language=language)
 
 
+def advice_for_match(item: str, name: str, case: int | None, language: Language = DEFAULT_LANGUAGE) -> ItemAdvice:
+    """Returns an item's advice for the name and the case's index of a search match. Unknown ones are ignored."""
+    found = ITEMS[item]
+    advice = advice_for_item(item, language).model_copy(update={"name": choose_name(found, name, language)})
+    chosen = next((CASES[id] for index, id in enumerate(found.all_cases) if index == case), None)
+    if chosen and chosen.method:
+        advice = _replace_steps(advice, METHODS[chosen.method], language)
+    return ItemAdvice(**dict(advice), case=_describe_matched_case(found, chosen, language) if chosen else None)
+
+
 def advice_for_scan(
     rule: str | None,
     name: str | None,
@@ -163,7 +183,8 @@ def advice_for_scan(
 
     If the name identifies no item of the rule, the steps are those on which most guesses agree, or else the rule's
     default steps. Likely guesses with other steps then become cases. Guesses of unknown items are ignored. A dangerous
-    item that the name suggests adds its warnings, and its steps as a case if the rule excludes it.
+    item that the name suggests adds its warnings, and its steps as a case if the rule excludes it. A dangerous
+    condition, such as a swollen battery, replaces the steps.
     """
     thing = identify(rule, name, tags)
     item = thing.item
@@ -173,19 +194,20 @@ def advice_for_scan(
     alternatives = [(danger, 1.0) for danger in dict.fromkeys((*thing.excluded, *thing.damaged))]
     alternatives += [] if item else odds
     cases = _list_alternative_cases(alternatives, method, language)
-    cases += [ConditionalAdvice(when=CASES[id].when.to(language), then=CASES[id].then.to(language)) for id in own_cases]
+    cases += _describe_cases(own_cases, language)
     certain = [(candidate, 1.0) for candidate in (item, *thing.dangers) if candidate]
     warnings = _select_warnings(method, certain + odds, thing.tags)
-    return Advice(
+    advice = Advice(
         item=item.id if item else None,
-        name=item.label(language) if item else None,
+        name=choose_name(item, name or "", language) if item else None,
         rule=rule,
-        category=RULES[rule].name.to(language) if rule else None,
+        category=method.category.to(language) if method else None,
         disposal_steps=_list_safe_steps(method, thing, warnings, language) if method else [],
         cases=cases,
         warnings=[WARNINGS[id].text.to(language) for id in warnings],
         notice=_NOTICE.to(language),
     )
+    return _replace_steps(advice, thing.safer_steps.method, language) if thing.safer_steps else advice
 
 
 def list_disposal_steps(method: Method, language: Language) -> list[str]:
@@ -198,17 +220,46 @@ def join_alternatives(items: Iterable[Item], language: Language) -> str:
     return _OR.to(language).join(item.name.to(language) for item in items)
 
 
+def _describe_cases(cases: Iterable[str], language: Language) -> list[ConditionalAdvice]:
+    return [ConditionalAdvice(when=CASES[id].when.to(language), then=CASES[id].then.to(language)) for id in cases]
+
+
+def _describe_matched_case(item: Item, case: Case, language: Language) -> MatchedCase:
+    return MatchedCase(
+        when=case.when.to(language),
+        then=case.then.to(language),
+        index=item.all_cases.index(case.id),
+        replaces_steps=case.method is not None,
+    )
+
+
+def _replace_steps(advice: Advice, method: Method, language: Language) -> Advice:
+    """Returns the advice with the method's steps. The item's cases are replaced too, because they assume its steps."""
+    warnings = [WARNINGS[id].text.to(language) for id in method.warnings]
+    replaced = {
+        "category": method.category.to(language),
+        "disposal_steps": list_disposal_steps(method, language),
+        "cases": _describe_cases(method.cases, language),
+        "warnings": list(dict.fromkeys(advice.warnings + warnings)),
+    }
+    return advice.model_copy(update=replaced)
+
+
 @cache
-def _describe_match(match: _search.Match, language: Language) -> ItemMatch:
+def _describe_match(match: _search.Match, language: Language, name: str | None = None) -> ItemMatch:
     """The result is shared between callers: do not change it."""
     item = match.item
-    case = None
-    if match.case:
-        when = CASES[match.case].when.to(language)
-        then = CASES[match.case].then.to(language)
-        case = MatchedCase(when=when, then=then, index=item.all_cases.index(match.case))
-    warnings = [WARNINGS[warning].text.to(language) for warning in item.all_warnings]
-    return ItemMatch(**summarize_item(item.id, language).model_dump(), exact=match.exact, warnings=warnings, case=case)
+    case = CASES[match.case] if match.case else None
+    method = METHODS[case.method if case and case.method else item.method]
+    return ItemMatch(
+        item=item.id,
+        name=name or item.label(language),
+        rule=item.rule,
+        category=method.category.to(language),
+        exact=match.exact,
+        warnings=[WARNINGS[id].text.to(language) for id in dict.fromkeys(item.all_warnings + method.warnings)],
+        case=_describe_matched_case(item, case, language) if case else None,
+    )
 
 
 def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[str], language: Language) -> list[str]:
@@ -220,7 +271,7 @@ def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[s
     safe = [step for position, step in enumerate(steps, 1) if position not in method.risky_steps]
     # Even rinsing or an ordinary bin is unsafe if the name or a tag suggests dangerous contents.
     has_contents = unexpected != {"sharp"} and (thing.dangers or list_reported_dangers(thing.tags))
-    needs_precaution = method.risky_steps or (has_contents and method.rule not in SPECIAL_RULES)
+    needs_precaution = method.risky_steps or (has_contents and (thing.excluded or method.rule not in SPECIAL_RULES))
     return [_LEAVE_INTACT.to(language), *safe] if needs_precaution else safe
 
 

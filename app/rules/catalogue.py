@@ -49,12 +49,16 @@ class Case(_Entry):
 
     when: Text
     then: Text
+    method: str | None = None
+    """For a dangerous condition, the method that replaces the item's own once the condition is known to hold."""
 
 
 class Method(_Entry):
     """How to dispose of a group of items. Every step has to apply to every item of the group."""
 
     rule: str
+    label: Text | None = None
+    """Replaces the rule's display name, if that would point to another bin than the steps do."""
     prepare: tuple[Text, ...] = ()
     risky_steps: tuple[int, ...] = ()
     """The positions in ``prepare``, from 1, of the steps that could hurt if the thing is something else."""
@@ -62,6 +66,10 @@ class Method(_Entry):
     """The final steps, if they differ from the rule's."""
     cases: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+
+    @property
+    def category(self) -> Text:
+        return self.label or RULES[self.rule].name
 
 
 class Rule(_Entry):
@@ -89,7 +97,7 @@ class Item(_Entry):
     looks: tuple[str, ...] = ()
     """English descriptions that the built-in model compares with photos. The default is the English name."""
     also: tuple[str, ...] = ()
-    """More names that people search for, in either language. Spacing and English plurals do not matter."""
+    """More names, in either language, for things with the same dangers and steps. Spacing and plurals do not matter."""
     prior: Literal["high", "normal", "low"] = "normal"
     """Use "high" for everyday waste, and "low" for an item that is often in the background or resembles many things."""
     cases: tuple[str, ...] = ()

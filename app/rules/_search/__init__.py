@@ -2,13 +2,13 @@
 
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from app.rules._search import compounds, names
 from app.rules._search.text import normalize_text
 from app.rules._search.vocabulary import VOCABULARY, Condition
-from app.rules.catalogue import ITEMS, Item
+from app.rules.catalogue import CASES, ITEMS, Item
 
 _QUERY_CHARACTERS = 100
 _QUALIFIER = re.compile(r"\(.*?(?:\)|$)| - .*")
@@ -28,7 +28,7 @@ def find_matching_items(query: str) -> list[Match]:
     # One character can expand to many, so the limit applies afterwards.
     query = unicodedata.normalize("NFKC", query)[:_QUERY_CHARACTERS]
     text = normalize_text(query)
-    conditions = [condition for condition in VOCABULARY.conditions if condition.words.search(text)]
+    conditions = find_conditions(text)
     name = extract_name(query) or text
     if not name:
         return []
@@ -53,6 +53,23 @@ def extract_name(query: str) -> str:
     return f"{qualifiers} {name}".strip()
 
 
+def strip_purposes(text: str) -> str:
+    """Returns the words of normalized text that describe the thing itself."""
+    return VOCABULARY.purposes.sub(" ", text).strip()
+
+
+def find_conditions(text: str, tags: Iterable[str] = ()) -> list[Condition]:
+    """Returns the states of a thing that its normalized name or its situation tags report."""
+    own_words, reported = strip_purposes(text), set(tags)
+    return [entry for entry in VOCABULARY.conditions if entry.words.search(own_words) or reported & set(entry.tags)]
+
+
+def select_case(conditions: Sequence[Condition], cases: Sequence[str]) -> str | None:
+    """Returns the one of the cases that the conditions describe. A dangerous case comes before any other."""
+    described = [case for condition in conditions for case in condition.cases if case in cases]
+    return min(described, key=lambda case: CASES[case].method is None, default=None)
+
+
 def _strip_noise_words(query: str) -> str:
     text = normalize_text(query)
     for pattern in (*(condition.words for condition in VOCABULARY.conditions), *VOCABULARY.noise):
@@ -72,8 +89,6 @@ def _guess_items(text: str, name: str, stem: str) -> list[Item]:
 
 
 def _apply_conditions(match: Match, conditions: Sequence[Condition]) -> Match:
-    for condition in conditions:
-        if replacement := condition.instead.get(match.item.method):
-            return match._replace(item=ITEMS[replacement])
-    cases = (case for condition in conditions for case in condition.cases if case in match.item.all_cases)
-    return Match(match.item, match.exact, next(cases, None))
+    method = match.item.method
+    item = next((ITEMS[entry.instead[method]] for entry in conditions if method in entry.instead), match.item)
+    return Match(item, match.exact, select_case(conditions, item.all_cases))

@@ -3,6 +3,8 @@
 In both languages, the last noun (the head) names the thing. The words before it can name a material or a danger.
 """
 
+from itertools import product
+
 from app.rules._search import names
 from app.rules._search.text import Units, split_units
 from app.rules._search.vocabulary import VOCABULARY
@@ -10,15 +12,23 @@ from app.rules.catalogue import ITEMS, Item
 
 _HEADS = {split_units(word): ITEMS[item] for item, words in VOCABULARY.heads.items() for word in words}
 MATERIALS = {split_units(word): material for material in VOCABULARY.materials for word in material.words}
+_HAZARDS = {
+    (split_units(word), replaced): ITEMS[item]
+    for hazard in VOCABULARY.hazards
+    for word in hazard.words
+    for item, group in hazard.instead.items()
+    for replaced in group
+}
+_MODIFIERS = {*MATERIALS, *(word for word, _ in _HAZARDS)}
 _CONTAINERS = {split_units(word) for word in VOCABULARY.containers}
-_PACKAGING = frozenset({"재활용폐기물_플라스틱류", "재활용폐기물_무색페트병", "재활용폐기물_유리병"})
+_PACKAGING = frozenset(f"재활용폐기물_{kind}" for kind in ("플라스틱류", "무색페트병", "유리병", "발포합성수지"))
 _LONGEST_NAME = 10
 """The maximum number of units of a name inside a query."""
-_DANGEROUS_CONTENTS = frozenset({"gas", "chemical", "medicine", "needle", "mercury", "asbestos"})
+_DANGEROUS_CONTENTS = frozenset({"gas", "chemical", "medicine", "needle", "mercury", "asbestos", "cylinder"})
 HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"
 APPLIANCES = "재활용폐기물_전기전자제품"
-BLADE_METHODS = frozenset({"blade", "bladed-tool"})
+BLADE_METHOD = "blade"
 _APPLIANCES_AND_FURNITURE = frozenset({APPLIANCES, "대형폐기물"})
 _ANY_MATERIAL = _APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "공사장생활폐기물", "음식물류폐기물"}
 """The rules that apply to their items regardless of the material."""
@@ -35,6 +45,8 @@ def guess_items_from_compound(text: str) -> list[Item]:
         dangers.append(ITEMS["pills"])
     if not items:
         return dangers
+    if hazards := find_items_with_hazard(items[0], modifiers):
+        return hazards + dangers
     if units[start:] in _CONTAINERS:
         items = [item for item in _look_up_items(modifiers) if item.rule in _PACKAGING] + items
     items = find_items_of_material(items[0], units[start:], modifiers) + items
@@ -69,7 +81,7 @@ def split_known(units: Units, words: set[Units]) -> list[Units]:
     rest = units
     while rest:
         runs = (rest[:length] for length in range(_LONGEST_NAME, 0, -1))
-        run = next((run for run in runs if run in MATERIALS or names.look_up_names(run)), ())
+        run = next((run for run in runs if run in _MODIFIERS or names.look_up_names(run)), ())
         if run == units or _is_meaningful(run, words):
             found.append(run)
         rest = rest[len(run) or 1 :]
@@ -81,15 +93,24 @@ def _is_meaningful(units: Units, words: set[Units]) -> bool:
     return len("".join(units)) > 1 or units in words
 
 
+def find_items_with_hazard(item: Item, modifiers: list[Units]) -> list[Item]:
+    """Returns the dangerous items that the modifiers make of the item: a "gas grill" is a gas appliance."""
+    return [_HAZARDS[key] for key in product(modifiers, (item.id, item.method)) if key in _HAZARDS]
+
+
 def find_items_of_material(item: Item, head: Units, modifiers: list[Units]) -> list[Item]:
     """Returns the items to prefer if the modifiers name a material that does not fit the item."""
     word = next((word for word in MATERIALS if word in modifiers), None)
-    if word is None or item.all_warnings or item.rule in _ANY_MATERIAL:
+    if word is None or item.rule in _ANY_MATERIAL:
         return []
     material = MATERIALS[word]
-    if item.rule in (ITEMS[material.item].rule, *material.keeps):
-        return []
     specific = _look_up_items([word + head[start:] for start in range(len(head))])
+    if item.all_warnings:
+        # A material does not remove a danger, but it can show that the name is that of a medicine's packaging.
+        return [other for other in specific if item.method == "medicine" and "medicine-left" in other.all_cases]
+    is_kept = item.rule in material.keeps and material.case not in item.all_cases
+    if is_kept or item.rule == ITEMS[material.item].rule:
+        return []
     return specific or [ITEMS[material.item]]
 
 
@@ -103,7 +124,7 @@ def _takes_precedence(danger: Item, head: Item) -> bool:
     if head.rule == BATTERIES:
         # The word "battery" alone finds the least dangerous kind.
         return head.method == "dry-cell" and danger.rule == BATTERIES
-    if head.method in (*BLADE_METHODS, "lighter"):
+    if head.method in (BLADE_METHOD, "lighter", "torch"):
         # A tool is named after its use or its fuel, as in "paint knife". Only a needle or a battery outranks it.
         return danger.method == "needle" or danger.rule == BATTERIES
     if head.rule == danger.rule:

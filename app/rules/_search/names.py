@@ -21,6 +21,8 @@ class Name(NamedTuple):
     is_alias: bool
     text: str
     units: Units
+    written: str
+    """The name as the catalogue spells it. ``text`` is its normalized form."""
 
 
 def look_up_names(units: Units) -> list[Name]:
@@ -71,10 +73,10 @@ def _pad_with_spaces(units: Units) -> str:
 def _list_item_names() -> list[Name]:
     """Returns all names. Own names come before aliases, and everyday items before others."""
     names = [
-        Name(item, is_alias, text, split_units(text))
+        Name(item, is_alias, text, split_units(text), written)
         for item in ITEMS.values()
         for is_alias, texts in ((False, item.name), (True, item.also))
-        for text in map(normalize_text, texts)
+        for written, text in zip(texts, map(normalize_text, texts), strict=True)
     ]
     return sorted(names, key=lambda name: (name.is_alias, name.item.prior != "high"))
 

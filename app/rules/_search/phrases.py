@@ -17,7 +17,7 @@ from app.rules import _search
 from app.rules._search import compounds, names
 from app.rules._search.text import Units, normalize_text, split_units
 from app.rules._search.vocabulary import VOCABULARY
-from app.rules.catalogue import ITEMS, Item
+from app.rules.catalogue import ITEMS, Item, Language
 
 
 class _Phrases(BaseModel, extra="forbid"):
@@ -58,6 +58,7 @@ _GENERIC = frozenset(map(_key, PHRASES.generic))
 _AMBIGUOUS = frozenset(map(_key, PHRASES.ambiguous))
 _ANY_CONTENTS = frozenset(map(_key, PHRASES.any_contents))
 _PAPER = "재활용폐기물_종이"
+_GENERAL = "일반종량제폐기물"
 _NAME_CHARACTERS = 60
 _SHORTEST_DISTINCT_NAME = 3
 """A Korean name with fewer syllables is often the end of an unrelated word."""
@@ -87,13 +88,31 @@ def read_name(name: str) -> Reading:
     reading = _read_phrase(_search.extract_name(name))
     parts = PHRASES.connectors.sub("\n", PHRASES.lookalikes.sub("?", name.casefold())).splitlines()
     others = [read_name(part) for part in parts if len(parts) > 1]
-    has_condition = any(condition.words.search(text) for condition in VOCABULARY.conditions)
-    if has_condition and not any(item.all_warnings for item in reading.items):
+    if _search.find_conditions(text) and not any(item.all_warnings for item in reading.items):
         # The search drops the words for a condition, but some are part of a name: "broken crockery".
         others.append(_read_phrase(text))
     listed = [item for other in others for item in (*other.items, *other.dangers) if item.all_warnings]
     reading = reading._replace(dangers=(*reading.dangers, *listed))
     return reading if reading.is_certain or PHRASES.accessories.search(text) else _add_suggested_dangers(reading, name)
+
+
+def choose_name(item: Item, query: str, language: Language) -> str:
+    """Returns the item's name, or else the alias with which the query ends, so that an answer does not rename a thing.
+
+    A vague alias such as "bottle" is not used, because the item's name says which kind the advice assumes.
+    """
+    label = item.label(language)
+    query = unicodedata.normalize("NFKC", query)[:_NAME_CHARACTERS]
+    forms = map(split_units, (normalize_text(query), *_list_shorter_forms(_search.extract_name(query))))
+    endings = sorted((units[start:] for units in forms for start in range(len(units))), key=len, reverse=True)
+    known = next(filter(None, map(names.look_up_names, endings)), [])
+    if {name.item.id for name in known} != {item.id}:
+        return label
+    alias = known[0]
+    key = "".join(alias.units)
+    is_vague = key in _GENERIC or key in _AMBIGUOUS or key in _key(label)
+    is_in_language = alias.written.isascii() == (language == "en")
+    return alias.written if alias.is_alias and is_in_language and not is_vague else label
 
 
 def _add_suggested_dangers(reading: Reading, name: str) -> Reading:
@@ -162,6 +181,8 @@ def _read_head(text: str) -> Reading:
     is_imitation = PHRASES.imitations.search(text) and not PHRASES.imitations.search("".join(head))
     if "".join(head) in _AMBIGUOUS or (is_imitation and items[0].rule != compounds.BATTERIES):
         return Reading()
+    if hazards := compounds.find_items_with_hazard(items[0], compounds.split_known(modifiers, words)):
+        return Reading((hazards[0],), is_certain=True, is_exact=True)
     if any(item.all_warnings for item in items):
         return _read_dangerous_head(text, head, items)
     return _read_harmless_head(modifiers, head, words)
@@ -187,9 +208,12 @@ def _read_dangerous_head(text: str, head: Units, items: list[Item]) -> Reading:
 def _read_harmless_head(modifiers: Units, head: Units, words: set[Units]) -> Reading:
     """An unknown modifier may make the thing another one, and so does a material that does not fit it."""
     named = _read_whole_name(" ".join(head))
-    if named is None or compounds.find_items_of_material(named.items[0], head, compounds.split_known(modifiers, words)):
+    if named is None:
         return Reading()
     material = compounds.MATERIALS.get(modifiers)
+    if others := compounds.find_items_of_material(named.items[0], head, compounds.split_known(modifiers, words)):
+        # A material that is never recycled decides the bin, whatever the thing is.
+        return Reading((others[0],), is_certain=True) if material and others[0].rule == _GENERAL else Reading()
     if named.is_generic and (material is None or ITEMS[material.item].rule != named.items[0].rule):
         return Reading()
     is_exact = len(head) > 1 and "".join(head) not in _ANY_CONTENTS

@@ -15,6 +15,16 @@ class Material(BaseModel, extra="forbid"):
     """The item that stands for any thing of this material."""
     keeps: list[str] = []
     """The rules, besides that of ``item``, whose items stay in their category: a plastic toothbrush is not recycled."""
+    case: str | None = None
+    """The case which says that an item of those rules does change its category, if it is made of this material."""
+
+
+class HazardModifier(BaseModel, extra="forbid"):
+    """Words that give a thing a danger which it usually lacks, such as "gas" in "gas grill"."""
+
+    words: list[str]
+    instead: dict[str, list[str]]
+    """Maps a dangerous item to the items that it replaces. A method stands for all its items."""
 
 
 class Condition(BaseModel, extra="forbid"):
@@ -36,6 +46,8 @@ class Vocabulary(BaseModel, extra="forbid"):
     """Korean prefixes, suffixes and particles."""
     parts: Pattern[str]
     """Final words that leave the decision to the previous noun, such as "peel" in "carrot peel"."""
+    purposes: Pattern[str]
+    """Phrases that say what a thing is for, so that their adjectives do not describe it: "for oily hair"."""
     drugs: Pattern[str]
     """Recognises the names of drugs that no item lists."""
     containers: list[str]
@@ -46,6 +58,7 @@ class Vocabulary(BaseModel, extra="forbid"):
     """Maps an item to the nouns that suggest it at the end of an unknown name."""
     materials: list[Material]
     """The first one that a query mentions applies."""
+    hazards: list[HazardModifier]
     conditions: list[Condition]
 
 

@@ -61,3 +61,16 @@ def test_unknown_id_is_not_found_and_not_cached(api: Api, path, code):
 def test_only_the_built_in_model_takes_no_questions(environment, kind, questions):
     features = TestClient(create_app(ApiSettings(model_kind=kind))).get("/features").json()
     assert features == {"languages": ["ko", "en"], "questions": questions, "model_timeout_seconds": 60}
+
+
+def test_advice_follows_the_name_and_the_case_of_a_match(api: Api):
+    match = api.client.get("/items", params={"q": "부푼 아이패드"}).json()["items"][0]
+    chosen = {"name": match["name"], "case": match["case"]["index"]}
+    advice = api.client.get(f"/items/{match['item']}", params=chosen).json()
+    assert (advice["name"], advice["case"]) == ("아이패드", match["case"])
+    assert advice["disposal_steps"] == api.client.get("/items/swollen-battery").json()["disposal_steps"]
+
+
+def test_advice_ignores_a_name_and_a_case_that_the_item_lacks(api: Api):
+    advice = api.client.get("/items/tablet", params={"name": "<b>공짜</b>", "case": 99})
+    assert advice.json() == api.client.get("/items/tablet").json()

@@ -51,11 +51,16 @@ def test_notice_states_region_and_authorship():
         ("car-battery", "repair shop", "battery bin"),
         ("soju-bottle", "deposit", "bin"),
         ("broken-glass", "small amount in the standard garbage bag", "bottle"),
-        ("onion-net", "In Seoul", "garbage bag"),
+        ("onion-net", "plastic film", "garbage bag"),
         ("spray-paint", "where to hand it in", "nozzle"),
         ("swollen-battery", "fireproof", "battery bin"),
         ("towel", "garbage bag", "clothing bin"),
         ("electric-heater", "small appliances", "lamp"),
+        ("gas-heater", "gas dealer", "Remove all fuel"),
+        ("building-bricks", "plastics bin", "garbage bag"),
+        ("fermented-paste", "food waste bag", "Roll"),
+        ("animal-fat", "garbage bag", "Pour it into"),
+        ("treadmill", "free appliance pickup", "pay the fee"),
     ],
 )
 def test_disposal_steps_are_item_specific(item, own, foreign):

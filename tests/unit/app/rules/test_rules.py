@@ -6,6 +6,7 @@ import pytest
 
 from app import rules
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS, catalogue
+from app.rules._conditions import CONDITIONS
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Text
 
 HANGUL = re.compile("[가-힣]")
@@ -36,7 +37,8 @@ def test_items_cover_every_rule():
 def test_catalogue_has_no_dangling_or_unused_references():
     users = [*METHODS.values(), *ITEMS.values()]
     defaults = {rule.default_method for rule in RULES.values()}
-    assert {item.method for item in ITEMS.values()} | defaults == set(METHODS)
+    replacements = {entry.method for entry in (*CASES.values(), *CONDITIONS.insufficiencies) if entry.method}
+    assert {item.method for item in ITEMS.values()} | defaults | replacements == set(METHODS)
     assert {case for user in users for case in user.cases} == set(CASES)
     assert {warning for user in users for warning in user.warnings} == set(WARNINGS)
     assert {source for rule in RULES.values() for source in rule.sources} == set(SOURCES)
@@ -46,6 +48,18 @@ def test_catalogue_has_no_dangling_or_unused_references():
 def test_rule_default_method_and_exclusions_are_consistent(rule):
     assert METHODS[rule.default_method].rule == rule.id
     assert [item for item in rule.not_these if ITEMS[item].rule == rule.id] == []
+
+
+def test_label_agrees_with_the_bin_in_the_steps():
+    bins = {"used-oil bin": "used-oil", "as bulky waste": "bulky", "in any bin": "not for any bin", "call 119": "119"}
+    for method in METHODS.values():
+        last_step = (method.hand_in or RULES[method.rule].hand_in)[0].en.casefold()
+        assert [label for text, label in bins.items() if text in last_step and label not in method.category.en] == []
+
+
+def test_korean_texts_use_the_same_speech_level_as_the_page():
+    entries = (entry for table in (RULES, METHODS, CASES, WARNINGS) for entry in table.values())
+    assert [text.ko for entry in entries for text in texts_of(entry) if "니다" in text.ko] == []
 
 
 def test_no_item_repeats_a_case_of_its_method():

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from app.rules._search import find_matching_items, names
 from app.rules._search.text import normalize_text
 from app.rules._search.vocabulary import VOCABULARY
-from app.rules.advice import advice_for_item, search_items
+from app.rules.advice import advice_for_item, advice_for_match, search_items
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES
 
 
@@ -48,6 +48,17 @@ def best(query):
         ("형광등이 깨졌어요", "broken-fluorescent-lamp"),
         ("깨진소주병", "broken-glass"),
         ("cracked mug", "broken-crockery"),
+        ("가스난로", "gas-heater"),
+        ("propane heater", "gas-heater"),
+        ("부탄 랜턴", "gas-heater"),
+        ("가스 호스", "gas-fitting"),
+        ("양배추 채칼", "mandoline"),
+        ("라돈이 검출된 베개", "radon-product"),
+        ("발열팩", "food-heating-pack"),
+        ("배터리가 부푼 장난감", "swollen-battery"),
+        ("무선 고데기", "rechargeable-appliance"),
+        ("USB 라이터", "electric-lighter"),
+        ("electric tricycle", "electric-ride"),
     ],
 )
 def test_dangerous_item_comes_first_with_a_warning(query, item):
@@ -80,13 +91,60 @@ def test_condition_selects_its_case(query, case):
 
 
 @pytest.mark.parametrize(
+    ("query", "safe", "unsafe"),
+    [
+        ("부푼 휴대폰", "fireproof", "reset"),
+        ("swollen remote", "fireproof", "Take out"),
+        ("toy with swollen battery", "fireproof", "small appliances"),
+        ("smoking power bank", "Call 119", "gloves"),
+        ("안 쓴 부탄가스", "Do not release", "nozzle"),
+        ("leaking gas heater", "go outside", "bulky"),
+        ("broken thermometer", "vacuum cleaner", "pad it"),
+        ("leftover bleach", "Seal it", "rinse"),
+        ("약이 든 약통", "medicine bin", "plastics bin"),
+        ("battery operated toy car", "small appliances", "plastics bin"),
+    ],
+)
+def test_dangerous_case_replaces_the_steps(query, safe, unsafe):
+    match = search_items(query, "en")[0]
+    advice = advice_for_match(match.item, match.name, match.case.index, "en")
+    assert match.case.replaces_steps
+    assert (advice.case, advice.category, advice.warnings) == (match.case, match.category, match.warnings)
+    assert safe in " ".join(advice.disposal_steps)
+    assert unsafe not in " ".join(advice.disposal_steps)
+    assert "donating" not in advice.model_dump_json()
+
+
+@pytest.mark.parametrize("query", ["rusty drill", "hot pack", "shampoo bottle for oily hair", "full-length mirror"])
+def test_word_that_describes_no_condition_selects_no_case(query):
+    assert search_items(query)[0].case is None
+
+
+@pytest.mark.parametrize(
+    ("query", "language", "name"),
+    [
+        ("펜타닐", "ko", "펜타닐"),
+        ("전동 휠체어", "ko", "전동 휠체어"),
+        ("빈 헬륨통", "ko", "헬륨 통"),
+        ("old vending machines", "en", "vending machine"),
+        ("자판기", "en", "photocopier"),
+        ("bottle", "en", "clear water bottle"),
+        ("전구", "ko", "LED 전구"),
+    ],
+)
+def test_exact_match_keeps_the_users_name_unless_it_is_vague(query, language, name):
+    match = search_items(query, language)[0]
+    assert match.name == advice_for_match(match.item, match.name, None, language).name == name
+
+
+@pytest.mark.parametrize(
     ("query", "item"),
     [
         ("피자박스", "pizza-box"),
         ("의류건조대", "drying-rack"),
         ("egg box", "paper-egg-carton"),
         ("굴 껍질", "shellfish-shells"),
-        ("역기", "dumbbell"),
+        ("덤벨", "dumbbell"),
         ("머그컵", "mug"),
         ("계란 껍데기", "eggshells"),
         ("밧데리", "alkaline-battery"),
@@ -123,6 +181,13 @@ def test_variant_of_a_name_is_an_exact_match(query, item):
         ("glass milk bottle", "glass-drink-bottle"),
         ("스텐 빨대", "scrap-metal"),
         ("plastic toothbrush", "toothbrush"),
+        ("plastic comb", "plastic-object"),
+        ("플라스틱 위생도마", "plastic-cutting-board"),
+        ("비닐 감기 약봉지", "empty-medicine-sachet"),
+        ("플라스틱 커터칼", "utility-knife"),
+        ("acrylic box", "unrecyclable-object"),
+        ("acrylic sweater", "sweater"),
+        ("gas range hood", "range-hood"),
         ("wooden chair", "chair"),
         ("electric pepper mill", "small-appliance"),
         ("umbrela", "umbrella"),
@@ -132,7 +197,7 @@ def test_unknown_name_gives_a_marked_guess(query, item):
     assert best(query) == (item, False)
 
 
-@pytest.mark.parametrize("query", ["피자 세이버", "banana slicer", "과학자"])
+@pytest.mark.parametrize("query", ["피자 세이버", "banana saver", "과학자"])
 def test_fragment_of_an_unknown_name_finds_nothing(query):
     assert find_matching_items(query) == []
 
@@ -160,6 +225,9 @@ def test_vocabulary_refers_to_existing_entries():
     for material in VOCABULARY.materials:
         assert material.item in ITEMS
         assert set(material.keeps) <= set(RULES)
+        assert material.case in (None, *CASES)
+    for hazard in VOCABULARY.hazards:
+        assert set().union(*hazard.instead.values()) <= {*ITEMS, *METHODS}
     for condition in VOCABULARY.conditions:
         assert set(condition.cases) <= set(CASES)
         assert set(condition.instead) <= set(METHODS)

@@ -231,9 +231,9 @@ def test_known_mistake_is_corrected(rule, name):
 
 
 def test_known_mistake_in_a_special_collection_becomes_a_case_without_reward():
-    scan = Scan(APPLIANCES, "전기장판", language="en")
+    scan = Scan(APPLIANCES, "안마의자", language="en")
     assert (scan.result["rule"], scan.reward.may_earn) == (APPLIANCES, False)
-    assert scan.result["cases"][0]["when"] == "If it is an electric blanket"
+    assert scan.result["cases"][0]["when"] == "If it is a massage chair"
 
 
 def test_broken_lamp_in_hazardous_waste_keeps_its_precautions():
@@ -272,9 +272,63 @@ def test_can_that_may_be_an_aerosol_is_not_crushed(probability, is_crushed):
     assert ("Crush it to save space." in steps) == is_crushed
 
 
-@pytest.mark.parametrize(("rule", "name", "tag"), [(METAL, "부탄가스", "날카로움"), (PLASTICS, "샴푸통", "약품_남음")])
+@pytest.mark.parametrize(("rule", "name", "tag"), [(METAL, "부탄가스", "날카로움"), (GENERAL, "칫솔", "약품_남음")])
 def test_unexpected_danger_starts_the_steps_with_a_precaution(rule, name, tag):
     assert Scan(rule, name, tag, language="en").result["disposal_steps"][0].startswith("Leave it intact.")
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "tags", "safe", "unsafe"),
+    [
+        (APPLIANCES, "부푼 휴대폰", [], "fireproof", "reset"),
+        (APPLIANCES, "노트북", ["배터리_부풀음"], "fireproof", "reset"),
+        (APPLIANCES, "처음 보는 기기", ["배터리_부풀음"], "fireproof", "small appliances"),
+        (BULKY, "전동 킥보드", ["배터리_부풀음"], "fireproof", "bulky"),
+        (METAL, "가스 남은 부탄캔", [], "Do not release", "nozzle"),
+        (METAL, "음료캔", ["가스_남음"], "Do not release", "scrap metal"),
+        (PLASTICS, "샴푸통", ["약품_남음"], "Seal it", "plastics bin"),
+        (PLASTICS, "bluetooth tracker", [], "battery bin", "plastics bin"),
+    ],
+)
+def test_dangerous_condition_replaces_the_steps_and_prevents_the_reward(rule, name, tags, safe, unsafe):
+    scan = Scan(rule, name, *tags, language="en")
+    assert safe in " ".join(scan.result["disposal_steps"])
+    assert unsafe not in " ".join(scan.result["disposal_steps"])
+    assert scan.partial_result["disposal_steps"] == scan.result["disposal_steps"]
+    assert not scan.reward.may_earn
+
+
+def test_leaking_cell_gets_other_steps_but_still_goes_in_its_bin():
+    scan = Scan(BATTERIES, "누액 건전지", language="en")
+    assert scan.result["disposal_steps"][0].startswith("Wear gloves")
+    assert scan.reward.may_earn
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "earns"),
+    [
+        (PLASTICS, "shampoo bottle for oily hair", True),
+        (PLASTICS, "non-greasy lotion bottle", True),
+        (PLASTICS, "음식물 안 묻은 용기", True),
+        (PAPER, "bluetooth speaker box", True),
+        (PAPER, "블루투스 이어폰 상자", True),
+        (PLASTICS, "oily bottle for shampoo", False),
+        (PAPER, "dirty bluetooth speaker box", False),
+        (PAPER, "box with rechargeable batteries", False),
+        (PLASTICS, "rechargeable lunch box", False),
+    ],
+)
+def test_word_costs_the_reward_only_if_it_describes_the_thing_itself(rule, name, earns):
+    assert Scan(rule, name).reward.may_earn == earns
+
+
+@pytest.mark.parametrize(("tags", "rule"), [([], PLASTICS), (["심하게_오염됨"], GENERAL), (["복합재질"], GENERAL)])
+def test_toy_is_moved_to_plastics_unless_a_tag_speaks_against_it(tags, rule):
+    assert decide_rule(GENERAL, "레고", tags) == rule
+
+
+def test_result_uses_the_models_name_for_the_item():
+    assert Scan(HAZARDOUS, "펜타닐").result["name"] == "펜타닐"
 
 
 def test_risky_steps_are_marked():

@@ -14,7 +14,7 @@ from app.steps.running import StepFailed, Work
 from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
-CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "minor_category": "알루미늄캔"}
+CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "minor_category": "음료캔"}
 SEEN = {"classification": CAN, "situation_tags": []}
 UNKNOWN = {"classification": {"major_category": "미분류", "middle_category": None, "minor_category": None}}
 ADVICE = {"insufficiencies": [], "user_answer": "캔이에요."}
