@@ -1,15 +1,18 @@
 """Serves the web page from app/web, and the feature list that the page reads."""
 
+import html
+import re
 from pathlib import Path
 from typing import Any
 
 from fastapi import APIRouter, Request
-from fastapi.responses import FileResponse
+from fastapi.responses import HTMLResponse
 from pydantic import BaseModel, Field
 from starlette.responses import Response
 from starlette.staticfiles import StaticFiles
 
 from app._languages import LANGUAGES, Language
+from app.api._language import AcceptLanguage, negotiate_language
 from app.settings import ApiSettings
 
 FILES = Path(__file__).parent.parent / "web"
@@ -24,6 +27,9 @@ HEADERS = {
     "Cache-Control": "no-cache",
 }
 """The response headers of the page and its files."""
+
+_PAGE_TEXT = re.compile(r'^  (\w+): "(.*)",$', re.MULTILINE)
+_TEXT_ELEMENT = re.compile(r'(data-text="(\w+)"[^>]*>)[^<]*')
 
 router = APIRouter()
 
@@ -65,5 +71,17 @@ async def features(request: Request) -> Features:
 
 
 @router.get("/", include_in_schema=False)
-async def page() -> FileResponse:
-    return FileResponse(FILES / "index.html", headers=HEADERS)
+def page(accept_language: AcceptLanguage = None) -> HTMLResponse:
+    """Serves the page with its texts, so that users can read it while its scripts load."""
+    language = negotiate_language(accept_language)
+    headers = HEADERS | {"Content-Language": language, "Vary": "Accept-Language"}
+    return HTMLResponse(_render_page(language), headers=headers)
+
+
+def _render_page(language: Language) -> str:
+    """Fills index.html from the first object of the language's script, as texts.js does in the browser."""
+    script = (FILES / f"{language}.js").read_text(encoding="utf-8")
+    texts = dict(_PAGE_TEXT.findall(script.partition("};")[0]))
+    markup = (FILES / "index.html").read_text(encoding="utf-8")
+    markup = _TEXT_ELEMENT.sub(lambda match: match[1] + html.escape(texts[match[2]]), markup)
+    return markup.replace('<html lang="ko">', f'<html lang="{language}">')

@@ -5,6 +5,11 @@ export function parameters() {
   return new URLSearchParams(location.hash.slice(1));
 }
 
+/** Returns the `name` and the `case` that a search has added to the address of an item. */
+export function matchParameters() {
+  return Object.fromEntries([...parameters()].filter(([key]) => ["name", "case"].includes(key)));
+}
+
 /** Returns the fragment of a view. Without parameters, that is the current scan. */
 export function addressOf(view = {}) {
   const entries = Object.entries({ ...view, scan: parameters().get("scan") });

@@ -38,18 +38,20 @@ export function showAdvice(advice) {
 
 /**
  * Returns a result in the page's language, as far as possible. After a switch of language, the item's advice replaces
- * the model's wording. A result without an item, or with more warnings than its item, keeps its language.
+ * the model's wording. A result without an item, or with other steps or more warnings than its item, keeps its language.
  */
 export async function translated(result) {
   const original = { language: "ko", ...result };
   if (original.language === language) return original;
   const wanted = language;
-  const read = (item) => readItem(item).catch(() => null);
-  const [advice, ...guesses] = await Promise.all([
+  const read = (item, query) => readItem(item, query).catch(() => null);
+  const [advice, usual, ...guesses] = await Promise.all([
     result.item && read(result.item),
+    result.item && read(result.item, { language: original.language }),
     ...(result.guesses ?? []).map(async (guess) => ({ ...guess, ...(await read(guess.item)) })),
   ]);
-  const losesNothing = advice && advice.warnings.length >= result.warnings.length && !result.insufficiencies.length;
+  const isUsual = advice && usual?.disposal_steps.join() === result.disposal_steps.join();
+  const losesNothing = isUsual && advice.warnings.length >= result.warnings.length && !result.insufficiencies.length;
   return losesNothing ? { ...result, ...advice, guesses, answer: "", language: wanted } : { ...original, guesses };
 }
 

@@ -73,9 +73,9 @@ export function searchItems(query) {
   return ask(`/items?${new URLSearchParams({ q: query, limit: MAX_MATCHES })}`, READ_TIMEOUT_MS);
 }
 
-/** Returns the advice for an item. Throws `Failure`. */
-export function readItem(item) {
-  return ask(`/items/${encodeURIComponent(item)}`, READ_TIMEOUT_MS);
+/** Returns the advice for an item. `query` may have `name` and `case` of a match, or `language`. Throws `Failure`. */
+export function readItem(item, query = {}) {
+  return ask(`/items/${encodeURIComponent(item)}?${new URLSearchParams(query)}`, READ_TIMEOUT_MS);
 }
 
 /** Returns a rule's description and sources. Throws `Failure`. */
@@ -103,10 +103,17 @@ function headersOf({ id, token }) {
   return { "X-User-ID": id, ...(token && { Authorization: `Bearer ${token}` }) };
 }
 
+/** Returns a signal that aborts after a time in ms. Safari has AbortSignal.timeout only from version 16. */
+function abortAfter(ms) {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), ms);
+  return controller.signal;
+}
+
 async function ask(path, timeoutMs, options = {}) {
   // During an update, older pods ignore this header, but they would refuse a form field.
   const headers = { "Accept-Language": language, ...options.headers };
-  const response = await fetch(path, { ...options, headers, signal: AbortSignal.timeout(timeoutMs) }).catch(() => null);
+  const response = await fetch(path, { ...options, headers, signal: abortAfter(timeoutMs) }).catch(() => null);
   if (response?.status === 204) return null;
   // The body may not be JSON: a connection can break mid-response, and a captive portal returns its own page.
   const body = await response?.json().catch(() => null);

@@ -32,9 +32,9 @@ export function capitalized(name) {
   return name.charAt(0).toUpperCase() + name.slice(1);
 }
 
-/** Returns a link to the advice for an item. `case` is the case that a search has matched, if any. */
-export function itemLink({ item, name, category, case: matched }) {
-  const link = element("a", "", { href: addressOf({ item, case: matched?.index }) });
+/** Returns a link to the advice for an item. `case` and `alias` are the case and the name that a search has matched. */
+export function itemLink({ item, name, category, case: matched, alias }) {
+  const link = element("a", "", { href: addressOf({ item, case: matched?.index, name: alias }) });
   link.append(element("strong", capitalized(name)), " ", element("span", category));
   return link;
 }

@@ -1,6 +1,6 @@
 /** The page's texts in Korean. en.js has the same keys. */
 
-/** The texts of index.html, by the keys in its `data-` attributes. */
+/** The texts of index.html, by the keys in its `data-` attributes. The API reads them too: keep one per line. */
 export const page = {
   title: "이코에코 · 사진으로 알아보는 분리배출",
   brand: "이코에코",

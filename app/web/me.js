@@ -30,6 +30,17 @@ export async function showMe(expected) {
   }
 }
 
+/** Returns an earned character in the page's language, or unchanged if the user's history does not have it. */
+export async function translatedCharacter(character) {
+  for (let tries = 1; tries <= TRIES; tries += 1) {
+    const answer = await readMe(user()).catch(() => null);
+    const owned = answer?.characters.find(({ code }) => code === character.code);
+    if (owned) return owned;
+    await pause(TRY_MS);
+  }
+  return character;
+}
+
 /** Erases the user's data after a confirmation, and returns whether it was erased. */
 export async function erase() {
   if (!confirm(texts.me.confirmErase)) return false;

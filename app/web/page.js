@@ -1,10 +1,10 @@
 /** The page's four views (start, search, scan, failure) and the navigation. The URL fragment names the view. */
 
-import { parameters } from "/web/address.js";
+import { matchParameters, parameters } from "/web/address.js";
 import { translated } from "/web/advice.js";
 import { Failure, pause, randomId, readFeatures, readItem, send } from "/web/client.js";
 import { $ } from "/web/elements.js";
-import { erase, showMe } from "/web/me.js";
+import { erase, showMe, translatedCharacter } from "/web/me.js";
 import { prepare } from "/web/photo.js";
 import {
   resetProgress,
@@ -16,7 +16,7 @@ import {
 } from "/web/progress.js";
 import { listenToSearch, showSearch } from "/web/search.js";
 import { forget, recall, remember, user } from "/web/storage.js";
-import { switchLanguage, texts } from "/web/texts.js";
+import { language, switchLanguage, texts } from "/web/texts.js";
 import { clearScan, showAnswer, showFailure, showItem, showPartialResult, showReward } from "/web/views.js";
 import { watch } from "/web/watch.js";
 
@@ -139,7 +139,7 @@ function onStatus(status) {
   // A scan counts once its reward is decided.
   if (result && result.reward.status !== "pending") askForMe();
   // Only the reward was still to come.
-  if ($("scan").dataset.state === "done") return showReward(result);
+  if ($("scan").dataset.state === "done") return showTranslatedReward(result);
   showProgress(status);
   if (seen) showPartialResult(seen);
   if (status.status !== "completed") return;
@@ -153,7 +153,16 @@ async function showResult(result) {
   const shown = await translated(result);
   if (visit !== opened) return;
   showAnswer(shown);
-  showReward(latest.result);
+  showTranslatedReward(latest.result);
+}
+
+/** Shows the reward at once. After a switch of language, its character is then replaced by the translation. */
+async function showTranslatedReward(result) {
+  const opened = visit;
+  showReward(result);
+  if (!result.reward.character || result.language === language) return;
+  const character = await translatedCharacter(result.reward.character);
+  if (visit === opened) showReward({ ...result, reward: { ...result.reward, character } });
 }
 
 function askForMe() {
@@ -207,9 +216,9 @@ function openSearch() {
 
 async function openItem(item) {
   const opened = visit;
-  const advice = await readItem(item).catch((failure) => failure);
+  const advice = await readItem(item, matchParameters()).catch((failure) => failure);
   if (visit !== opened) return;
-  if (advice instanceof Failure) return fail(advice.status === 404 ? "unknownItem" : "noAdvice", { photo: null });
+  if (advice instanceof Failure) return fail([404, 422].includes(advice.status) ? "unknownItem" : "noAdvice", { photo: null });
   clearScan(recall(parameters().get("scan")).thumbnail);
   showItem(advice);
   show("scan", "scan-title");

@@ -42,8 +42,8 @@ async function loadMatches(query) {
   if (!query) return { categories: await loadCategories() };
   const { items, total } = await searchItems(query);
   // During an update, older pods send neither `exact` nor `total`.
-  const matches = items.filter(({ exact = true }) => exact);
-  const similar = items.filter((item) => !matches.includes(item));
+  const matches = items.filter(({ exact = true }) => exact).map((match) => ({ ...match, alias: match.name }));
+  const similar = items.filter(({ exact = true }) => !exact);
   if (matches.length === 0) {
     const summary = similar.length > 0 ? texts.search.inexact : texts.search.none;
     return { summary, similar, categories: await loadCategories() };
@@ -55,6 +55,10 @@ async function loadMatches(query) {
 /** Returns `[rule, name]` for each category. The browser caches the list of items. */
 async function loadCategories() {
   const { items } = await searchItems("");
+  // A few items have a label of their own, so the most frequent one names the rule.
+  const counts = new Map();
+  for (const { category } of items) counts.set(category, (counts.get(category) ?? 0) + 1);
+  items.sort((first, second) => counts.get(first.category) - counts.get(second.category));
   const names = new Map(items.map(({ rule, category }) => [rule, category]));
   return [...names].sort(([, first], [, second]) => first.localeCompare(second, language));
 }
@@ -66,8 +70,9 @@ async function loadCategory(rule) {
 
 function render({ summary = "", matches = [], similar = [], categories = [], category = null }) {
   $("search-summary").textContent = summary;
-  fillList("matches", matches.map(resultLink));
-  fillSection("similar", "similar-list", similar.map(resultLink));
+  const warned = new Set();
+  fillList("matches", matches.map((match) => resultLink(match, warned)));
+  fillSection("similar", "similar-list", similar.map((match) => resultLink(match, warned)));
   fillSection("materials", "material-list", categories.map(categoryLink));
   $("category").hidden = !category;
   if (!category) return;
@@ -76,10 +81,13 @@ function render({ summary = "", matches = [], similar = [], categories = [], cat
   fillList("category-steps", category.disposal_steps ?? []);
 }
 
-function resultLink(match) {
+/** Shows each warning only under the first result that has it. `warned` collects the warnings shown so far. */
+function resultLink(match, warned) {
   const link = itemLink(match);
   if (match.case) link.append(element("p", `${match.case.when}: ${match.case.then}`));
-  if (match.warnings?.length) link.append(element("p", match.warnings.join(" "), { className: "warning" }));
+  const warnings = (match.warnings ?? []).filter((warning) => !warned.has(warning));
+  for (const warning of warnings) warned.add(warning);
+  if (warnings.length > 0) link.append(element("p", warnings.join(" "), { className: "warning" }));
   return link;
 }
 

@@ -29,7 +29,7 @@ export function switchLanguage() {
 /** Returns the stored choice, or else the browser's first supported language, or else English. */
 function preferred() {
   const wanted = [storedChoice(), ...navigator.languages.map((tag) => tag.toLowerCase().split("-")[0])];
-  return wanted.find((one) => Object.hasOwn(LANGUAGES, one)) ?? "en";
+  return wanted.find((one) => Object.keys(LANGUAGES).includes(one)) ?? "en";
 }
 
 function storedChoice() {

@@ -68,8 +68,8 @@ export function showAnswer(result) {
 export function showItem(advice) {
   $("scan-title").textContent = capitalized(advice.name);
   showHeading(texts.result.chosen, advice.name, advice.category, []);
-  const matched = advice.cases.find((_, index) => String(index) === parameters().get("case"));
-  showEnd("chosen", { ...advice, language, cases: advice.cases.filter((other) => other !== matched) });
+  const { case: matched } = advice;
+  showEnd("chosen", { ...advice, language, cases: advice.cases.filter(({ when }) => when !== matched?.when) });
   $("matched-case").hidden = !matched;
   $("matched-when").textContent = matched?.when ?? "";
   $("matched-then").textContent = matched?.then ?? "";

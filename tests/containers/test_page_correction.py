@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Browser, expect
 
 from app.rules.advice import advice_for_item, describe_rule
-from app.rules.catalogue import RULES
+from app.rules.catalogue import RULES, WARNINGS
 from tests.common.accessibility import assert_accessible
 from tests.common.clients import ModelControl, Scans
 from tests.common.pages import PHONE, FailingRoute, ScanPage, amend_status, describe_guesses
@@ -104,7 +104,7 @@ def test_search_follows_korean_composition_key_by_key(page: ScanPage) -> None:
         for state in states:
             page.find("#similar-list").evaluate("list => list.replaceChildren()")
             keyboard.send("Input.imeSetComposition", {"text": state, "selectionStart": 1, "selectionEnd": 1})
-            expect(page.find("#search a[href='#item=fluorescent-tube']")).to_be_visible()
+            expect(page.find("#search a[href^='#item=fluorescent-tube']")).to_be_visible()
         keyboard.send("Input.insertText", {"text": states[-1]})
     expect(page.find("#query")).to_have_value("형광등")
     expect(page.find("#matches .warning")).to_contain_text("수은")
@@ -118,6 +118,29 @@ def test_search_separates_guesses_and_leads_to_a_case(page: ScanPage) -> None:
     page.find("#matches a").click()
     expect(page.find("#matched-when")).to_contain_text("부풀")
     expect(page.find("#matched-case")).to_be_in_viewport()
+    expect(page.find("#how-steps li")).to_have_text(advice_for_item("swollen-battery").disposal_steps)
+
+
+def test_search_keeps_the_users_name_and_shows_each_warning_once(page: ScanPage) -> None:
+    page.open("#search=battery")
+    expect(page.find("#similar-list a").nth(3)).to_be_attached()
+    expect(page.find("#search .warning").filter(has_text=WARNINGS["battery"].text.ko)).to_have_count(1)
+    page.find("#query").fill("헬륨 통")
+    page.find("#matches a").filter(has_text="헬륨 통").click()
+    expect(page.find("#thing")).to_have_text("헬륨 통")
+
+
+def test_page_has_its_text_without_scripts(browser: Browser, scans: Scans) -> None:
+    with open_page(browser, scans, "en-US") as page:
+        page.tab.route("**/web/*.js", lambda route: route.abort())
+        page.reload()
+        expect(page.find("#start-title")).to_have_text("How do I throw this away?")
+
+
+def test_page_works_without_the_functions_that_safari_15_lacks(page: ScanPage) -> None:
+    page.tab.add_init_script("delete AbortSignal.timeout; delete Object.hasOwn;")
+    page.open("#search=우산")
+    expect(page.find("#matches a").first).to_contain_text("우산")
 
 
 def test_overlong_search_without_a_match_offers_the_categories(page: ScanPage) -> None:
@@ -162,9 +185,23 @@ def test_language_switch_translates_answer_and_persists(page: ScanPage, photo: P
     english = advice_for_item(page.status()["result"]["item"], "en")
     page.find("#language").click()
     expect(page.find("#how-steps li")).to_have_text(english.disposal_steps)
+    expect(page.find("#reward-dialog")).to_have_text(re.compile("^[^가-힣]+$"))
+    expect(page.find("#reward")).not_to_contain_text(HANGUL)
     page.open()
     expect(page.find("html")).to_have_attribute("lang", "en")
     assert not HANGUL.search(page.find("main").inner_text())
+
+
+def test_language_switch_keeps_steps_that_replace_the_items_own(
+    page: ScanPage, photo: Path, model: ModelControl
+) -> None:
+    steps = advice_for_item("swollen-battery").disposal_steps
+    amend_status(page, "result", disposal_steps=steps)
+    page.ask(photo)
+    page.expect_answer()
+    page.find("#language").click()
+    expect(page.find("#untranslated")).to_be_visible()
+    expect(page.find("#how-steps li")).to_have_text(steps)
 
 
 def test_unsupported_locale_falls_back_to_english(browser: Browser, scans: Scans) -> None:

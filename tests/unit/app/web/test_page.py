@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from app.rules import SITUATION_TAGS
+from tests.unit.app.conftest import Api
 
 WEB = Path(__file__).parents[4] / "app" / "web"
 SCRIPTS = sorted(WEB.glob("*.js"))
@@ -82,6 +83,15 @@ def test_page_declares_korean_and_allows_zoom() -> None:
     assert '<html lang="ko">' in html
     assert "user-scalable" not in html
     assert "maximum-scale" not in html
+
+
+@pytest.mark.parametrize(("language", "heading"), [("ko", "이거, 어떻게 버리지?"), ("en", "How do I throw this away?")])
+def test_page_is_served_with_its_texts(api: Api, language: str, heading: str) -> None:
+    response = api.client.get("/", headers={"Accept-Language": language})
+    assert f'<html lang="{language}">' in response.text
+    assert f">{heading}</h1>" in response.text
+    assert re.findall(r'data-text="\w+"[^>]*><', response.text) == []
+    assert response.headers["Vary"] == "Accept-Language"
 
 
 def keys(language: str) -> list[str]:
