@@ -1,0 +1,219 @@
+"""Measures how scans recover from a model's faults: ``python -m tests.bench.model_faults [COMMIT]``.
+
+The cases run side by side, in real time, for about five minutes. Each has its own scripted model, vhost, Redis and API,
+and two workers from the commit. The API and the workers run on this machine. Times count from the first scan.
+"""
+
+import argparse
+import sys
+import tempfile
+import time
+import zlib
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, redirect_stdout
+from dataclasses import dataclass, field
+from functools import partial
+from io import StringIO
+from itertools import pairwise
+from pathlib import Path
+
+import httpx
+import yaml
+
+from app import topology
+from tests.common.clients import ROOT, Broker, Scans, wait_for
+from tests.common.releases import Release
+from tests.common.rewards import CAN
+from tests.containers.application import API, APP_SERVICES, GATEWAY, WEBHOOKS, WORKER, Application
+from tests.containers.fragile_model import CRASHES, HARMLESS, FragileModel, Front
+from tests.containers.local_services import LocalService, run_locally
+
+LIMIT_SECONDS = 300
+"""A scan that has not ended by this time counts as unfinished."""
+
+
+@dataclass
+class Lane:
+    """The services and scans of one case."""
+
+    model: FragileModel
+    scans: Scans
+    workers: list[LocalService]
+    ids: list[str] = field(default_factory=list)
+    start: float = 0
+    seconds: float = 0
+
+    def submit(self, count: int, kind: str = HARMLESS) -> None:
+        self.start = self.start or time.monotonic()
+        for _ in range(count):
+            response = self.scans.post_url(CAN, user_input=f"scan-{kind}-{len(self.ids)}")
+            self.ids.append(response.raise_for_status().json()["task_id"])
+
+    def wait_for_call(self) -> None:
+        wait_for("a call", self.model.list_running, LIMIT_SECONDS, every_seconds=0.1)
+
+    def finish(self) -> str:
+        """Waits for the scans, and describes how they have ended."""
+        for task_id in self.ids:
+            while self._read_end(task_id) == "unfinished" and time.monotonic() < self.start + LIMIT_SECONDS:
+                time.sleep(0.5)
+        self.seconds = time.monotonic() - self.start
+        ends = Counter(map(self._read_end, self.ids))
+        return f"{', '.join(f'{count} {end}' for end, count in ends.most_common())} after {self.seconds:.0f} s"
+
+    def _read_end(self, task_id: str) -> str:
+        state = self.scans.status(task_id)
+        return {"completed": "completed", "failed": (state["error"] or {}).get("code")}.get(
+            state["status"], "unfinished"
+        )
+
+
+def crash_on_one_photo(lane: Lane) -> str:
+    lane.model.reset(Front.HTTP_PROXY, call_seconds=5, restart_seconds=10)
+    for count, kind in ((5, HARMLESS), (1, CRASHES), (5, HARMLESS)):
+        lane.submit(count, kind)
+    return f"{lane.finish()}, {lane.model.crashes} crashes"
+
+
+def stay_down(lane: Lane, *, has_proxy: bool) -> str:
+    lane.model.reset(Front.HTTP_PROXY if has_proxy else Front.NOTHING, call_seconds=5)
+    lane.submit(5)
+    lane.wait_for_call()
+    with ExitStack() as stack:
+        if has_proxy:
+            lane.model.crash(180)
+        else:
+            stack.enter_context(lane.model.stopped())
+        for _ in range(18):
+            lane.submit(1)
+            time.sleep(10)
+    return lane.finish()
+
+
+def limit_rate(lane: Lane) -> str:
+    lane.model.reset(Front.HTTP_PROXY, call_seconds=0.5, calls_per_second=1)
+    lane.submit(1)
+    lane.wait_for_call()
+    lane.model.crash(0)
+    return f"{lane.finish()}, {lane.model.count_calls('')} probes"
+
+
+def answer_slowly(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, call_seconds=36, probe_seconds=36)
+    lane.submit(1)
+    lane.wait_for_call()
+    lane.model.crash(0)
+    return f"{lane.finish()}, {sum(worker.log.count('no answer within') for worker in lane.workers)} timeouts"
+
+
+def restart(lane: Lane, *, scans: int, times: int = 2) -> str:
+    lane.model.reset(Front.NOTHING, call_seconds=10, probe_seconds=1, restart_seconds=5)
+    lane.submit(scans)
+    for _ in range(times):
+        lane.wait_for_call()
+        time.sleep(5)
+        lane.model.crash()
+        time.sleep(1)
+    return lane.finish()
+
+
+def fail_at_random(lane: Lane) -> str:
+    """Sends 10 scans per second for 200 s."""
+    lane.model.reset(Front.HTTP_PROXY, call_seconds=5, probe_seconds=0.5, error_share=0.1)
+    for number in range(2000):
+        lane.submit(1)
+        time.sleep(max(0, lane.start + number / 10 - time.monotonic()))
+    ends = lane.finish()
+    steps = defaultdict(list)
+    for call in lane.model.calls:
+        if call.scan:
+            steps[call.scan, call.form].append(call)
+    pause = max(after.start - before.end for calls in steps.values() for before, after in pairwise(calls))
+    return f"{ends}, at most {pause:.0f} s between a step's calls"
+
+
+def limit_slots(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, call_seconds=5, slots=4)
+    lane.submit(40)
+    ends = lane.finish()
+    busy = sum(call.end - call.start for call in lane.model.calls) / (4 * lane.seconds)
+    return f"{ends}, {busy:.0%} busy, {lane.model.refused} refusals"
+
+
+CASES: dict[str, Callable[[Lane], str]] = {
+    "crashes on one photo of 11": crash_on_one_photo,
+    "is down for 3 minutes": partial(stay_down, has_proxy=False),
+    "is down for 3 minutes behind a proxy": partial(stay_down, has_proxy=True),
+    "allows one request per second, and answers one 502": limit_rate,
+    "takes 60% of the timeout, and drops one call": answer_slowly,
+    "restarts twice under 16 calls of 10 s": partial(restart, scans=16),
+    "restarts twice under 100 calls of 10 s": partial(restart, scans=100),
+    "restarts three times under 16 calls of 10 s": partial(restart, scans=16, times=3),
+    "answers 10% of calls with 502": fail_at_random,
+    "has 4 slots, and answers 429 above them": limit_slots,
+}
+
+
+def copy_vhost(broker: Broker, name: str) -> None:
+    """Creates a vhost with the application's permissions, and the queues that scans use."""
+    definitions = broker.http.get(f"/api/definitions/{topology.VHOST}").raise_for_status().json()
+    queues = {retry.name for retry in topology.VISION.delays}
+    queues |= {queue["name"] for queue in definitions["queues"] if "scan." in queue["name"]}
+    definitions["queues"] = [queue for queue in definitions["queues"] if queue["name"] in queues]
+    definitions["bindings"] = [binding for binding in definitions["bindings"] if binding["destination"] in queues]
+    broker.http.put(f"/api/vhosts/{name}").raise_for_status()
+    for permission in broker.everywhere("permissions"):
+        if permission["vhost"] == topology.VHOST:
+            broker.http.put(f"/api/permissions/{name}/{permission['user']}", json=permission).raise_for_status()
+    broker.http.post(f"/api/definitions/{name}", json=definitions, timeout=120).raise_for_status()
+
+
+@contextmanager
+def open_lane(application: Application, roots: list[Path], redis_port: int) -> Iterator[Lane]:
+    vhost = f"lane-{redis_port}"
+    copy_vhost(application.broker, vhost)
+    with ExitStack() as stack:
+        stand_in = stack.enter_context(httpx.Client(base_url=application.url("model", 8000), timeout=30))
+        model = stack.enter_context(FragileModel(stand_in))
+        run = partial(run_locally, application, RABBITMQ_VHOST=vhost, REDIS_PORT=str(redis_port))
+        api = stack.enter_context(run(API, ROOT, "app.api"))
+        workers = [stack.enter_context(run(WORKER, root, MODEL_BASE_URL=model.url)) for root in roots]
+        for worker in workers:
+            stack.callback(worker.process.kill)
+        yield Lane(model, Scans(stack.enter_context(httpx.Client(base_url=api.url, timeout=30))), workers)
+
+
+def measure(roots: list[Path], name: str, cases: list[str]) -> list[str]:
+    redis = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["redis"]
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        application = stack.enter_context(Application(name, folder, for_tests=False))
+        application.stop(GATEWAY, WEBHOOKS, *APP_SERVICES[1:], "postgres")
+        application.model.call_control_api(vision_seconds=0, answer_seconds=0)
+        ports = [next(application.spare_ports) for _ in cases]
+        redis |= {"volumes": ["files:/etc/eco2:ro"], "depends_on": []}
+        stores = {f"redis-{port}": redis | {"ports": [f"127.0.0.1:{port}:6379"]} for port in ports}
+        stack.enter_context(application.extra_services(stores))
+        stack.enter_context(redirect_stdout(StringIO()))  # The services print their logs when they stop.
+        lanes = [stack.enter_context(open_lane(application, roots, port)) for port in ports]
+        with ThreadPoolExecutor(len(cases)) as threads:
+            return list(threads.map(lambda case, lane: CASES[case](lane), cases, lanes))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m tests.bench.model_faults", description=__doc__)
+    parser.add_argument("commit", nargs="?", help="any name that git knows (default: this checkout)")
+    parser.add_argument("--beside", metavar="COMMIT", help="take the second worker from this commit")
+    parser.add_argument("--only", default="", metavar="TEXT", help="run only the cases whose name contains this text")
+    arguments = parser.parse_args()
+    releases = [commit and Release(commit) for commit in (arguments.commit, arguments.beside or arguments.commit)]
+    cases = [case for case in CASES if arguments.only in case]
+    name = f"eco2-faults-{zlib.crc32(repr(releases).encode()):08x}"
+    results = measure([release.root if release else ROOT for release in releases], name, cases)
+    sys.stdout.writelines(f"The model {case}: {result}\n" for case, result in zip(cases, results, strict=True))
+
+
+if __name__ == "__main__":
+    main()
