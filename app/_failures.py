@@ -24,8 +24,8 @@ class Postponed(Exception):
         self.seconds = seconds
 
 
-class RateLimited(Postponed):
-    """The model has told the step to wait."""
+class Waiting(Postponed):
+    """The step waits for the model."""
 
     outcome = "told_to_wait"
 

@@ -77,7 +77,9 @@ def step_store() -> StepStore:
     """Returns the store of leases and outputs, and starts the heartbeats that keep this process's leases valid."""
     settings = _read_settings(Settings)
     owner = f"{socket.gethostname()}:{uuid.uuid4()}"
-    lease_seconds = LEASE_SECONDS + (settings.extra_model_seconds if isinstance(settings, ScanWorkerSettings) else 0)
+    lease_seconds = LEASE_SECONDS
+    if isinstance(settings, ScanWorkerSettings):
+        lease_seconds += 2 * settings.extra_model_seconds  # A probe and a call each get the whole timeout.
 
     def connect(connections: int) -> StepStore:
         redis = connect_redis(settings, connections)

@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 from redis import Redis
 
-from app.state.connection import load_script
+from app.state.connection import LuaScript
 
 JTI_CHARACTERS = 256
 Jti = Annotated[str, Field(min_length=1, max_length=JTI_CHARACTERS)]
@@ -17,6 +17,7 @@ _BLOCKED = "authz:blocked"
 """A sorted set of token ids, scored by expiry time."""
 
 _VERSION = "authz:version"
+_KEYS = {"version": _VERSION, "blocked": _BLOCKED}
 _PAGE = 1000
 
 
@@ -45,16 +46,16 @@ class BlockStore:
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
-        self._change = redis.register_script(load_script("block"))
+        self._change = LuaScript(redis, "block")
 
     def block_token(self, jti: str, until: float) -> Change:
         """Blocks a token until the given time, and removes expired entries."""
-        version = self._change(keys=[_VERSION, _BLOCKED], args=[jti, until, time.time()])
+        version = self._change(_KEYS, token=jti, expiry=until, now=time.time())
         return Change(type="block", jti=jti, until=until, version=version)
 
     def unblock_token(self, jti: str) -> Change:
         """Unblocks a token. Does not fail if the token is not blocked."""
-        return Change(type="unblock", jti=jti, version=self._change(keys=[_VERSION, _BLOCKED], args=[jti]))
+        return Change(type="unblock", jti=jti, version=self._change(_KEYS, token=jti))
 
     def load(self) -> tuple[dict[str, float], int]:
         """Returns the blocked tokens, and a version whose changes they all include.

@@ -81,7 +81,7 @@ class Action:
 def _plan_requeue(letter: DeadLetter, reopen: Reopen) -> Decision:
     """Decides how to requeue a message.
 
-    A failed scan is reopened and resumes at the failed step. Its dead letter is deleted, or the step would run twice.
+    A failed scan is reopened at the failed step. Its dead letter is deleted, or the step would run twice.
     """
     if letter.work_queue is None:
         return "it was not sent to a known queue"

@@ -7,25 +7,17 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from http.client import HTTPException
-from typing import Annotated, Any, NamedTuple, TypeGuard, TypeVar
+from typing import Annotated, Any, NamedTuple, TypeVar
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
 from opentelemetry.trace import SpanKind
 from prometheus_client import Counter, Gauge
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
+from app.model_client import errors
 from app.model_client.complaint import SentRequest, read_provider_error
 from app.model_client.content import find_json_objects, find_leading_object, get_content_text
-from app.model_client.errors import (
-    Cause,
-    FormatRefused,
-    ModelMisconfigured,
-    ModelRejected,
-    ModelTimedOut,
-    ModelUnavailable,
-    ModelUnreachable,
-    read_error,
-)
+from app.model_client.errors import MISCONFIGURATIONS, OUTAGES, Action, CallFailed, Cause
 from app.model_client.transport import ConnectionLost, HttpTransport, encode_basic_auth
 from app.runtime._caching import cache
 from app.tracing import names
@@ -48,17 +40,18 @@ _WAITING_SECONDS = 300
 _RESTART_SECONDS = 120
 """A server that is unreachable for less than this is probably restarting, which is no reason for an alert."""
 
-_PROBING_SECONDS = 30
-"""After an interrupted call, all calls begin with a probe for this long, or until one succeeds. Behind a proxy, an
-outage would otherwise count as an interruption of every new scan."""
 _PROBE_MESSAGES = ({"role": "user", "content": 'Answer in JSON with {"ok": true}.'},)
+
+_ALARMS = {cause: cause for cause in MISCONFIGURATIONS | OUTAGES}
+_ALARMS |= {Cause.FORMAT: Cause.REQUEST, Cause.NOT_READY: Cause.UNREACHABLE}
+"""The causes for which no call can succeed, and their labels in the metric."""
 
 MISCONFIGURED = Gauge(
     "scan_model_misconfigured",
     "1 while the model's endpoint refuses all calls because of a configuration error, or stays unreachable, by cause.",
     ["cause"],
 )
-for _cause in Cause:
+for _cause in _ALARMS.values():
     MISCONFIGURED.labels(_cause).set(0)
 TOKENS = Counter(
     "scan_model_tokens",
@@ -130,12 +123,12 @@ class Completion(BaseModel):
     def read_answer(self, answer: type[AnswerForm]) -> AnswerForm:
         """Validates the model's answer. An invalid one is retryable, because the model may do better next time."""
         if self.choices[0].message.refusal or self.choices[0].finish_reason == "content_filter":
-            raise ModelRejected("it refuses to answer")
+            raise CallFailed(errors.FAIL, "it refuses to answer")
         if (found := self.find_answer(answer)) is not None:
             return found
         if self.is_truncated:
-            raise ModelUnavailable("its output reached the token limit before the answer was complete")
-        raise ModelUnavailable(f"its answer is not the {answer.__name__} that was asked for")
+            raise CallFailed(errors.RETRY, "its output reached the token limit before the answer was complete")
+        raise CallFailed(errors.RETRY, f"its answer is not the {answer.__name__} that was asked for")
 
 
 class ModelClient:
@@ -155,8 +148,6 @@ class ModelClient:
         self._alarm = _MisconfigurationAlarm()
         self._refused_formats: dict[tuple[str, str], int] = {}
         """How many of the response formats to skip, by model and form."""
-        self._probing_until: dict[str, float] = {}
-        """The monotonic time until which all calls begin with a probe, by model."""
 
     def close(self) -> None:
         self._endpoint.close()
@@ -166,38 +157,32 @@ class ModelClient:
     ) -> AnswerForm:
         """Asks for an answer of the given form; ``name`` names that form to the model.
 
-        With ``probe``, the messages are sent only if the server has just responded to a tiny request.
-        Raises ``ModelUnavailable`` or ``ModelRejected``.
+        With ``probe``, the messages are sent only if the server has just responded to a probe. Raises ``CallFailed``.
         """
         # No trace context is sent, because the endpoint may belong to a third party.
         with start_span("ask the model", SpanKind.CLIENT, {names.STEP: name}) as traced:
             try:
-                completion = self.request_completion(
-                    model=model, name=name, messages=messages, answer=answer, probe=probe
-                )
-            except ModelMisconfigured as failure:
-                self._alarm.trigger(model, failure)
+                if probe:
+                    self._probe_server(model)
+                completion = self.request_completion(model=model, name=name, messages=messages, answer=answer)
+                self._alarm.clear(model, has_fetched=bool(SentRequest(messages, "").picture_urls))
+                answered = completion.read_answer(answer)
+            except CallFailed as failure:
+                traced.set_outcome(failure.decision.cause.value, is_fault=True)
+                if failure.decision.cause in _ALARMS:
+                    self._alarm.trigger(model, failure)
                 raise
-            self._alarm.clear(model, has_fetched=bool(SentRequest(messages, "").picture_urls))
-            answered = completion.read_answer(answer)
             traced.set_outcome("answered")
             return answered
 
     def request_completion(
-        self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel], probe: bool = False
+        self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel]
     ) -> Completion:
         """Like ``complete``, but returns the whole response, whose answer may be invalid."""
         deadline = time.monotonic() + self._timeout_seconds
-        if probe or time.monotonic() < self._probing_until.get(model, 0):
-            self._probe_server(model, deadline)
-        try:
-            request, completion = self._post_with_best_format(
-                {"model": model, "messages": list(messages)}, name, answer, deadline
-            )
-        except ModelUnavailable as failure:
-            if failure.is_interrupted:
-                self._probing_until[model] = time.monotonic() + _PROBING_SECONDS
-            raise
+        request, completion = self._post_with_best_format(
+            {"model": model, "messages": messages}, name, answer, deadline
+        )
         may_say_more = self._fields.keys().isdisjoint(_TOKEN_LIMITS) and (
             completion.count_tokens("completion") < _LONG_ANSWER_TOKENS
         )
@@ -205,22 +190,22 @@ class ModelClient:
             return self._post_with_token_limit(request, name, deadline) or completion
         return completion
 
-    def _probe_server(self, model: str, deadline: float) -> None:
-        """Raises ``ModelUnavailable`` if the server is down or busy. That is never an interruption.
+    def _probe_server(self, model: str) -> None:
+        """Raises ``CallFailed`` if the server is down or busy.
 
         Through a proxy, a server that was down looks the same as one that the request has crashed. The probe tells
         them apart. It is a completion, because a gateway answers other routes itself.
         """
+        deadline = time.monotonic() + self._timeout_seconds
         try:
             self._post_with_best_format({"model": model, "messages": _PROBE_MESSAGES}, "probe", _Probe, deadline)
-        except ModelTimedOut as failure:
-            raise ModelUnreachable(str(failure)) from failure
-        except (ModelUnavailable, ModelRejected) as failure:
-            if _is_down_or_busy(failure):
-                failure.is_interrupted = False
-                raise
-        self._probing_until.pop(model, None)
-        self._alarm.clear(model, has_fetched=False)
+        except CallFailed as failure:
+            decision = errors.UNREACHABLE if failure.decision.cause is Cause.TIMEOUT else failure.decision
+            # Any other error shows that the server is up. The built-in model, for example, refuses the probe's form.
+            if decision.cause in (*OUTAGES, Cause.BUSY):
+                raise CallFailed(decision._replace(action=Action.HOLD), failure.detail) from failure
+        else:
+            self._alarm.clear(model, has_fetched=False)
 
     def _post_with_token_limit(self, request: _Request, name: str, deadline: float) -> Completion | None:
         """Repeats a request, because without a limit, some endpoints stop after a few hundred tokens."""
@@ -228,9 +213,10 @@ class ModelClient:
             for limit in _TOKEN_LIMITS:
                 with suppress(_TokenLimitRefused):
                     return self._post(request | {limit: _LONG_ANSWER_TOKENS}, name, deadline)
-        except ModelUnavailable as failure:
-            # Whatever the reason for the wait, the truncated answer is billed.
-            failure.is_interrupted = failure.retry_after_seconds > 0
+        except CallFailed as failure:
+            if failure.decision.action is Action.WAIT:
+                # The wait is not free, because the truncated answer is billed.
+                raise CallFailed(failure.decision._replace(action=Action.INTERRUPT), failure.detail) from failure
             raise
         return None
 
@@ -249,9 +235,13 @@ class ModelClient:
             formatted = request | {"response_format": formats[position]}
             try:
                 completion = self._post(formatted, name, deadline)
-            except FormatRefused:
+            except CallFailed as failure:
                 position += 1
-                if position == len(formats) or "response_format" in self._fields:
+                if (
+                    failure.decision.cause is not Cause.FORMAT
+                    or position == len(formats)
+                    or "response_format" in self._fields
+                ):
                     raise
             else:
                 if position > first:
@@ -267,22 +257,22 @@ class ModelClient:
                 json.dumps(fields, ensure_ascii=False).encode(), deadline, _ANSWER_BYTES + 1
             )
         except TimeoutError as error:
-            raise ModelTimedOut(f"no answer within {self._timeout_seconds:g} s") from error
+            raise CallFailed(errors.TIMED_OUT, f"no answer within {self._timeout_seconds:g} s") from error
         except ConnectionLost as error:
-            raise ModelUnreachable(f"the call failed: {error}", is_interrupted=True) from error
+            raise CallFailed(errors.INTERRUPTED, f"the call failed: {error}") from error
         except OSError as error:
-            raise ModelUnreachable(f"the call failed: {error!r}") from error
+            raise CallFailed(errors.UNREACHABLE, f"the call failed: {error!r}") from error
         except (HTTPException, ValueError) as error:
             # The messages of these errors may contain headers and the URL.
-            raise ModelUnavailable(f"the call failed: {type(error).__name__}") from None
+            raise CallFailed(errors.RETRY, f"the call failed: {type(error).__name__}") from None
         if len(body) > _ANSWER_BYTES:
-            raise ModelUnavailable(f"its answer is longer than {_ANSWER_BYTES} bytes")
+            raise CallFailed(errors.RETRY, f"its answer is longer than {_ANSWER_BYTES} bytes")
         sent = SentRequest(request["messages"], self._secrets, tuple(self._fields))
-        complaint = read_provider_error(response.status, body, sent)
+        complaint = read_provider_error(response.status, body, sent, response.getheader("Retry-After") or "")
         if complaint is not None:
             if request.keys() & _TOKEN_LIMITS and complaint.status in (400, 422):
                 raise _TokenLimitRefused
-            raise read_error(complaint, response.getheader("Retry-After"))
+            raise CallFailed(errors.decide(complaint), complaint.reason)
         completion = _parse_completion(body)
         for kind in ("prompt", "completion"):
             TOKENS.labels(request["model"], name, kind).inc(completion.count_tokens(kind))
@@ -309,13 +299,14 @@ class _MisconfigurationAlarm:
         self._refusals: dict[str, _Refusal] = {}
         """The current refusal of each model, by its name."""
 
-    def trigger(self, model: str, failure: ModelMisconfigured) -> None:
+    def trigger(self, model: str, failure: CallFailed) -> None:
+        cause = _ALARMS[failure.decision.cause]
         now = time.monotonic()
         with self._lock:
             before = self._refusals.get(model)
-            is_known = before is not None and before.cause is failure.cause
+            is_known = before is not None and before.cause is cause
             first = before.first if before and is_known and now - before.last < _WAITING_SECONDS else now
-            self._refusals[model] = _Refusal(failure.cause, first, now)
+            self._refusals[model] = _Refusal(cause, first, now)
             self._update_gauge()
         if not is_known:
             logger.error("the model %s cannot be used, and its scans wait: %s", model, failure)
@@ -334,15 +325,8 @@ class _MisconfigurationAlarm:
 
     def _update_gauge(self) -> None:
         present = {refusal.cause for refusal in self._refusals.values() if refusal.needs_alert}
-        for cause in Cause:
+        for cause in _ALARMS.values():
             MISCONFIGURED.labels(cause).set(cause in present)
-
-
-def _is_down_or_busy(failure: Exception) -> TypeGuard[ModelUnavailable]:
-    """Any other error shows that the server is up. The built-in model, for example, refuses the probe's form."""
-    if isinstance(failure, ModelMisconfigured):
-        return failure.cause is Cause.UNREACHABLE
-    return isinstance(failure, ModelUnavailable) and failure.retry_after_seconds > 0
 
 
 def _build_completions_url(base_url: str) -> SplitResult:
@@ -372,7 +356,7 @@ def _parse_completion(body: bytes) -> Completion:
     try:
         return Completion.model_validate_json(body)
     except ValidationError:
-        raise ModelUnavailable("its answer is not a chat completion") from None
+        raise CallFailed(errors.RETRY, "its answer is not a chat completion") from None
 
 
 @cache

@@ -4,10 +4,13 @@ Errors may quote keys, photos, and users' texts and URLs. These must not affect 
 """
 
 import json
+import math
 import re
 import textwrap
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from email.utils import mktime_tz, parsedate_tz
 from functools import cached_property
 from itertools import groupby
 from typing import Any
@@ -65,6 +68,7 @@ class ProviderError:
     parameter: str
     """The field of the request that it names, if any."""
     sent: SentRequest
+    retry_after_seconds: float
 
     def has_phrase(self, *phrases: str) -> bool:
         """Returns whether a phrase is one of the codes, or is in the message and was not written by the user."""
@@ -92,7 +96,7 @@ class ProviderError:
         return _padded_words(_URL.sub("_", self.message))
 
 
-def read_provider_error(status: int, body: bytes, sent: SentRequest) -> ProviderError | None:
+def read_provider_error(status: int, body: bytes, sent: SentRequest, retry_after: str = "") -> ProviderError | None:
     """Returns the error in a response, or None. An error in a 2xx body gets the status that it names, or 400."""
     document = _parse_json_body(body.decode("utf-8-sig", errors="replace"))
     error = _find_error(document)
@@ -102,11 +106,18 @@ def read_provider_error(status: int, body: bytes, sent: SentRequest) -> Provider
         code = str(error.get("code"))
         status = int(code) if re.fullmatch("[45][0-9][0-9]", code) else 400
     match error:
-        case {"metadata": {"raw": str(raw)}} if raw:
-            # OpenRouter passes on the error of the provider behind it.
-            document = _parse_json_body(raw)
+        # OpenRouter and Ollama pass on the error of the server behind them.
+        case {"metadata": {"raw": str(inner)}} if inner:
+            document = _parse_json_body(inner)
             error = _find_error(document)
-    return _build_provider_error(status, error or document, sent)
+        case {"message": str(inner)}:
+            error = _find_error(_parse_json_body(inner)) or error
+    error = error or document
+    message = _QUOTED_REQUEST.split(_get_error_message(error.get("message") or error)[:_READ_CHARACTERS])[0]
+    names = (error.get(field) for field in ("code", "type", "status"))
+    codes = tuple(name[:_SHOWN_CHARACTERS].lower() for name in names if isinstance(name, str))
+    parameter = _get_error_message(error.get("param"))
+    return ProviderError(status, message, codes, parameter, sent, _parse_retry_after(retry_after))
 
 
 def _parse_json_body(text: str) -> dict[str, Any]:
@@ -131,11 +142,14 @@ def _find_error(document: dict[str, Any]) -> dict[str, Any] | None:
     return None
 
 
-def _build_provider_error(status: int, error: dict[str, Any], sent: SentRequest) -> ProviderError:
-    message = _get_error_message(error.get("message") or error)[:_READ_CHARACTERS]
-    names = (error.get(field) for field in ("code", "type", "status"))
-    codes = tuple(name[:_SHOWN_CHARACTERS].lower() for name in names if isinstance(name, str))
-    return ProviderError(status, _QUOTED_REQUEST.split(message)[0], codes, _get_error_message(error.get("param")), sent)
+def _parse_retry_after(header: str) -> float:
+    """Returns the seconds in a Retry-After header, which may be a number or a date. Returns 0 if it is invalid."""
+    try:
+        date = parsedate_tz(header)
+        seconds = mktime_tz(date) - time.time() if date else float(header)
+    except (ValueError, OverflowError):
+        return 0
+    return max(0.0, seconds) if math.isfinite(seconds) else 0
 
 
 def _get_error_message(value: object) -> str:

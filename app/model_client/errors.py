@@ -1,57 +1,83 @@
-"""Classifies an endpoint's error: retry, wait, fix the configuration, or reject the photo.
+"""Turns an endpoint's error into a decision, by the first matching row of ``_TABLE``.
 
-Providers use status codes differently. A wrong key is a 401 at OpenAI and a 400 at Google. A 403 is a missing
-permission at OpenAI, but may be a refused image at OpenRouter. In such cases the error's text decides. A 400 that
-mentions neither the photo nor the configuration is retried.
+The status decides first. Providers use some statuses differently, though: a wrong key is a 401 at OpenAI and a 400 at
+Google, and a 403 may be a missing permission or a refused image. In such cases the error's text decides.
 """
 
-import math
-import time
-from email.utils import mktime_tz, parsedate_tz
-from enum import StrEnum
+from collections.abc import Callable, Container
+from enum import Enum, StrEnum, auto
+from typing import NamedTuple
 
 from app.model_client.complaint import ProviderError
 
-_BUSY_SECONDS = 15
-"""How long a scan waits after a 429 without Retry-After, or while the server is unreachable."""
 
-_REPAIR_SECONDS = 60
-"""How long a scan waits between attempts while the configuration is wrong."""
+class Action(Enum):
+    """What a step does after a failed attempt. docs/reference/scan-lifecycle.md has the limits of each."""
 
-_PHOTO_ERROR_STATUSES = frozenset({413, 415})
-_BAD_REQUEST = frozenset({400, 412, 422})
-_TRANSIENT = frozenset({408, 409, 425, 429})
-"""Client errors that a retry may resolve."""
-_BUSY = frozenset({429, 529})
-_PROXY_CANNOT_CONNECT = frozenset({521, 522, 523, 525, 526, 530})
-"""Cloudflare's statuses for a request that has not reached the server."""
-_PROXY_GOT_NO_ANSWER = frozenset({502, 504, 520, 524})
-"""The server behind the proxy was either down already, or has failed during the call."""
+    RETRY = auto()
+    WAIT = auto()
+    """The server has refused the call, which is therefore free."""
+    HOLD = auto()
+    """The step waits, and has not sent its call. If it was due to probe, it still is."""
+    INTERRUPT = auto()
+    """The step waits, and then probes. The server may have started the call, and the call may have crashed it."""
+    FAIL = auto()
 
 
 class Cause(StrEnum):
-    """Why no call can succeed."""
+    KEY = auto()
+    QUOTA = auto()
+    PERMISSION = auto()
+    ADDRESS = auto()
+    REQUEST = auto()
+    FORMAT = auto()
+    """The endpoint refuses the request's ``response_format``, but may accept a simpler one."""
+    IMAGE_URL = auto()
+    UNREACHABLE = auto()
+    NOT_READY = auto()
+    """The server responds, but is overloaded or still loading its model."""
+    BUSY = auto()
+    TIMEOUT = auto()
+    INPUT = auto()
+    OTHER = auto()
 
-    KEY = "key"
-    QUOTA = "quota"
-    PERMISSION = "permission"
-    ADDRESS = "address"
-    REQUEST = "request"
-    IMAGE_URL = "image_url"
-    UNREACHABLE = "unreachable"
+
+class Decision(NamedTuple):
+    action: Action
+    cause: Cause
+    delay_seconds: float = 0
+    """The least time to wait. Retries have their own delays."""
 
 
-_REMEDIES = {
+RETRY = Decision(Action.RETRY, Cause.OTHER)
+TIMED_OUT = Decision(Action.RETRY, Cause.TIMEOUT)
+FAIL = Decision(Action.FAIL, Cause.INPUT)
+BUSY = Decision(Action.WAIT, Cause.BUSY, 15)
+UNREACHABLE = Decision(Action.WAIT, Cause.UNREACHABLE, 15)
+INTERRUPTED = Decision(Action.INTERRUPT, Cause.UNREACHABLE, 15)
+
+MISCONFIGURATIONS = {
     Cause.KEY: "the API key is not valid",
     Cause.QUOTA: "the account has no credit left",
     Cause.PERMISSION: "the API key may not use this model, or not from this region",
     Cause.ADDRESS: "the base URL or the model's name is wrong",
     Cause.REQUEST: "this model does not support pictures, structured output, or a field of the request",
+    Cause.FORMAT: "this model does not support pictures, structured output, or a field of the request",
     Cause.IMAGE_URL: "this model takes uploaded photos, but fetches no image_url",
-    Cause.UNREACHABLE: "the server is unavailable",
 }
+OUTAGES = dict.fromkeys((Cause.UNREACHABLE, Cause.NOT_READY), "the server is unavailable")
 
-_CAUSE_OF_STATUS = {401: Cause.KEY, 402: Cause.QUOTA, 403: Cause.PERMISSION}
+
+class CallFailed(Exception):
+    """A call has brought no usable answer."""
+
+    def __init__(self, decision: Decision, detail: str) -> None:
+        summary = (MISCONFIGURATIONS | OUTAGES).get(decision.cause)
+        super().__init__(f"{summary} ({detail})" if summary else detail)
+        self.decision = decision
+        self.detail = detail
+
+
 _FORMAT_PHRASES = (
     *("response_format", "response format", "response_schema", "json_schema", "json schema", "json mode"),
     *("json_object", "structured output", "structured outputs", "parse grammar"),
@@ -76,168 +102,111 @@ _PHRASES = {
         *("operationnotsupported", "unknown variant image_url", "content must be a string"),
         *("only supported by certain models", "not a multimodal model", "at most 0 image", "support image input"),
         *("support image inputs", "not support images", "not support vision", "image input is not"),
-        *("image inputs are not", "modality is not enabled", "instruction is not enabled"),
+        *("image inputs are not", "modality is not enabled", "instruction is not enabled", "not support multimodal"),
     ),
 }
-"""Error codes and lowercase phrases without punctuation. The first matching cause applies."""
+"""Error codes and lowercase phrases without punctuation."""
 
 _NO_URL_SUPPORT_PHRASES = ("urls are not currently supported", "must be a base64 encoded image")
 _NO_VISION_PHRASES = ("image input is not supported", "this model is missing data required for image input")
 """llama.cpp and Ollama begin their 500 error like this for a model without vision."""
-
-_CRASH_PHRASES = ("reset before headers", "runner has unexpectedly stopped", "enginecore encountered an issue")
-"""Envoy (503), Ollama (500) and vLLM (500) report a dead model process with these words."""
-
+_CRASH_PHRASES = (
+    *("reset before headers", "enginecore encountered an issue"),
+    *("runner has unexpectedly stopped", "encountered while running the model"),
+)
+"""Envoy (503), vLLM (500) and Ollama (500) report with these words that the model's process died during the call."""
+_NO_RUNNER_PHRASES = ("runner process no longer running", "runner process has terminated")
+"""Ollama reports with these words that the model's process died before the call could start."""
 _PHOTO_CODES = ("invalid_image", "image_parse_error", "invalid_base64", "content_filter", "content_policy")
 _PHOTO_STEMS = ("image", "picture", "media type", "file uri", "filter", "safety", "moderation", "inappropriate")
 _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
 
 
-class ModelUnavailable(Exception):
-    """The call failed, timed out or returned an invalid answer. It may succeed later.
-
-    ``retry_after_seconds`` is positive if the endpoint should not be called for that long. ``is_interrupted`` then
-    says that the server may have started the call, so it may be billed, and may have caused the outage.
-    """
-
-    def __init__(self, detail: str, retry_after_seconds: float = 0, *, is_interrupted: bool = False) -> None:
-        super().__init__(detail)
-        self.retry_after_seconds = retry_after_seconds
-        self.is_interrupted = is_interrupted
+def _only_looks_permanent(error: ProviderError) -> bool:
+    return error.message.lower().startswith("timeout while downloading") or "json_validate_failed" in error.codes
 
 
-class ModelMisconfigured(ModelUnavailable):
-    """The endpoint refuses every call until the configuration is fixed."""
-
-    def __init__(self, cause: Cause, reason: str) -> None:
-        super().__init__(f"{_REMEDIES[cause]} ({reason})", _REPAIR_SECONDS)
-        self.cause = cause
+def _is_about_photo(error: ProviderError) -> bool:
+    """The message of a failed download may quote the user's own server, so it must not be searched for other causes."""
+    is_download = bool(error.sent.picture_urls) and error.mentions(*_DOWNLOAD_STEMS)
+    return is_download or any(code.startswith(_PHOTO_CODES) for code in error.codes)
 
 
-class FormatRefused(ModelMisconfigured):
-    """The endpoint refuses the request's ``response_format``, but may accept a simpler one."""
-
-    def __init__(self, reason: str) -> None:
-        super().__init__(Cause.REQUEST, reason)
+def _is_about_format(error: ProviderError) -> bool:
+    return error.parameter.startswith("response_format") or error.has_phrase(*_FORMAT_PHRASES)
 
 
-class ModelUnreachable(ModelMisconfigured):
-    """The server is stopped or restarting, or the base URL does not lead to it."""
-
-    def __init__(self, reason: str, retry_after_seconds: float = 0, *, is_interrupted: bool = False) -> None:
-        super().__init__(Cause.UNREACHABLE, reason)
-        self.retry_after_seconds = retry_after_seconds or _BUSY_SECONDS
-        self.is_interrupted = is_interrupted
+def _is_about_urls(error: ProviderError) -> bool:
+    return bool(error.sent.picture_urls) and error.has_phrase(*_NO_URL_SUPPORT_PHRASES)
 
 
-class ModelNotReady(ModelUnreachable):
-    """The server responds, but is overloaded or still loading its model."""
+def _is_about_settings(error: ProviderError) -> bool:
+    added = error.sent.added_fields
+    return error.parameter.startswith(("model", *added)) or error.has_phrase(*added)
 
 
-class ModelTimedOut(ModelUnavailable):
-    """The server took the call, but did not answer in time."""
+def _has_retry_after(error: ProviderError) -> bool:
+    return error.retry_after_seconds > 0
 
 
-class ModelRejected(Exception):
-    """The model refuses this photo or text; it would refuse it again."""
+def _says(*phrases: str) -> Callable[[ProviderError], bool]:
+    return lambda error: error.has_phrase(*phrases)
 
 
-def read_error(complaint: ProviderError, retry_after: str | None) -> ModelUnavailable | ModelRejected:
-    """Returns the exception for an endpoint's error."""
-    told_seconds = _retry_after_seconds(retry_after or "")
-    if _is_transient(complaint, told_seconds):
-        return _build_retryable_error(complaint, told_seconds)
-    if _is_photo_error(complaint):
-        return ModelRejected(complaint.reason)
-    if _is_format_error(complaint):
-        return FormatRefused(complaint.reason)
-    cause = _detect_misconfiguration(complaint)
-    if cause is not None:
-        return ModelMisconfigured(cause, complaint.reason)
-    if complaint.status in _BAD_REQUEST and complaint.mentions(*_PHOTO_STEMS):
-        return ModelRejected(complaint.reason)
-    return _detect_outage(complaint, told_seconds) or _build_retryable_error(complaint, told_seconds)
+def _await_repair(cause: Cause) -> Decision:
+    return Decision(Action.WAIT, cause, 60)
 
 
-def _detect_outage(complaint: ProviderError, told_seconds: float) -> ModelUnreachable | None:
-    status = complaint.status
-    # A proxy's error page may mention images, but never means the photo.
-    is_html = complaint.message.lstrip().startswith("<")
-    if status < 500 or (complaint.mentions(*_PHOTO_STEMS) and not is_html):
-        return None
-    if status in _PROXY_GOT_NO_ANSWER or complaint.has_phrase(*_CRASH_PHRASES):
-        return ModelUnreachable(complaint.reason, told_seconds, is_interrupted=True)
-    if status in _PROXY_CANNOT_CONNECT:
-        return ModelUnreachable(complaint.reason, told_seconds)
-    return ModelNotReady(complaint.reason) if status == 503 and not told_seconds else None
+class _Row(NamedTuple):
+    statuses: Container[int]
+    decision: Decision
+    applies: Callable[[ProviderError], bool] = lambda _: True
 
 
-def _build_retryable_error(complaint: ProviderError, told_seconds: float) -> ModelUnavailable:
-    if complaint.status in _BUSY:
-        return ModelUnavailable(complaint.reason, told_seconds or _BUSY_SECONDS)
-    is_refused = complaint.status in (*_TRANSIENT, 402, 503)
-    return ModelUnavailable(complaint.reason, told_seconds, is_interrupted=told_seconds > 0 and not is_refused)
+_BAD_REQUEST = (400, 412, 422)
+_4XX = range(400, 500)
+_5XX = range(500, 600)
+
+_TABLE = (
+    # The built-in model reports with this code that the picture's own server has failed.
+    _Row({502}, RETRY, lambda error: "invalid_image_url" in error.codes),
+    # A proxy got no answer. The server behind it was either down already, or has failed during the call.
+    _Row({502, 504, 520, 524}, INTERRUPTED),
+    _Row(_5XX, INTERRUPTED, _says(*_CRASH_PHRASES)),
+    _Row(_5XX, UNREACHABLE, _says(*_NO_RUNNER_PHRASES)),
+    # A proxy, such as Cloudflare, has not passed the request on.
+    _Row({407, 521, 522, 523, 525, 526, 530}, UNREACHABLE),
+    # With 402, running calls hold the remaining credit.
+    _Row({402, 503}, BUSY, _has_retry_after),
+    _Row({503}, UNREACHABLE._replace(cause=Cause.NOT_READY)),
+    _Row(_BAD_REQUEST, RETRY, _only_looks_permanent),
+    _Row({413, 415}, FAIL),
+    _Row({403}, FAIL, lambda error: error.mentions("flagged", "guardrail", "violates usage")),
+    _Row(_BAD_REQUEST, FAIL, _is_about_photo),
+    # llama.cpp and Ollama report a schema that they cannot compile with 500, and OpenRouter with 404.
+    _Row({*_BAD_REQUEST, 404, 500, 501}, _await_repair(Cause.FORMAT), _is_about_format),
+    _Row(_5XX, _await_repair(Cause.REQUEST), lambda error: error.message.lower().startswith(_NO_VISION_PHRASES)),
+    _Row(_BAD_REQUEST, _await_repair(Cause.IMAGE_URL), _is_about_urls),
+    _Row(_4XX, _await_repair(Cause.QUOTA), _says(*_PHRASES[Cause.QUOTA])),
+    _Row(_BAD_REQUEST, _await_repair(Cause.KEY), _says(*_PHRASES[Cause.KEY])),
+    _Row(_BAD_REQUEST, _await_repair(Cause.PERMISSION), _says(*_PHRASES[Cause.PERMISSION])),
+    _Row(_BAD_REQUEST, _await_repair(Cause.ADDRESS), _says(*_PHRASES[Cause.ADDRESS])),
+    _Row({*_BAD_REQUEST, 404}, _await_repair(Cause.REQUEST), _says(*_PHRASES[Cause.REQUEST])),
+    _Row(_BAD_REQUEST, _await_repair(Cause.REQUEST), _is_about_settings),
+    _Row(_BAD_REQUEST, FAIL, lambda error: error.mentions(*_PHOTO_STEMS)),
+    _Row({401}, _await_repair(Cause.KEY)),
+    _Row({402}, _await_repair(Cause.QUOTA)),
+    _Row({403}, _await_repair(Cause.PERMISSION)),
+    _Row({*range(300, 400), 404, 405, 410, 421, 426}, _await_repair(Cause.ADDRESS)),
+    _Row({429, 529}, BUSY),
+    _Row({*_BAD_REQUEST, *_5XX}, BUSY._replace(action=Action.INTERRUPT), _has_retry_after),
+    _Row(_4XX, BUSY, _has_retry_after),
+)
 
 
-def _is_transient(complaint: ProviderError, told_seconds: float) -> bool:
-    """Detects errors that only look permanent: a slow download, invalid JSON, or credit held by running calls."""
-    return (
-        complaint.message.lower().startswith("timeout while downloading")
-        or "json_validate_failed" in complaint.codes
-        or (complaint.status == 402 and told_seconds > 0)
-    )
-
-
-def _is_photo_error(complaint: ProviderError) -> bool:
-    """Returns whether the error is about the photo, whatever else it says.
-
-    The message of a failed download may quote the user's own server, so it must not be searched for other causes.
-    """
-    if complaint.status == 403:
-        return complaint.mentions("flagged", "guardrail", "violates usage")
-    if complaint.status in _BAD_REQUEST:
-        is_download = bool(complaint.sent.picture_urls) and complaint.mentions(*_DOWNLOAD_STEMS)
-        return is_download or any(code.startswith(_PHOTO_CODES) for code in complaint.codes)
-    return complaint.status in _PHOTO_ERROR_STATUSES
-
-
-def _is_format_error(complaint: ProviderError) -> bool:
-    """llama.cpp and Ollama report a schema that they cannot compile with status 500, and OpenRouter with 404."""
-    return complaint.status in (*_BAD_REQUEST, 404, 500, 501) and (
-        complaint.parameter.startswith("response_format") or complaint.has_phrase(*_FORMAT_PHRASES)
-    )
-
-
-def _detect_misconfiguration(complaint: ProviderError) -> Cause | None:
-    """Returns the configuration error that the complaint indicates, or None."""
-    status = complaint.status
-    if status >= 500:
-        return Cause.REQUEST if complaint.message.lower().startswith(_NO_VISION_PHRASES) else None
-    if status in _BAD_REQUEST:
-        return _find_named_cause(complaint)
-    if complaint.has_phrase(*_PHRASES[Cause.QUOTA]):
-        return Cause.QUOTA
-    if status == 404 and complaint.has_phrase(*_PHRASES[Cause.REQUEST]):
-        return Cause.REQUEST
-    return None if status in _TRANSIENT else _CAUSE_OF_STATUS.get(status, Cause.ADDRESS)
-
-
-def _find_named_cause(complaint: ProviderError) -> Cause | None:
-    if complaint.sent.picture_urls and complaint.has_phrase(*_NO_URL_SUPPORT_PHRASES):
-        return Cause.IMAGE_URL
-    for cause, phrases in _PHRASES.items():
-        if complaint.has_phrase(*phrases):
-            return cause
-    added = complaint.sent.added_fields
-    is_ours = complaint.parameter.startswith(("model", *added)) or complaint.has_phrase(*added)
-    return Cause.REQUEST if is_ours else None
-
-
-def _retry_after_seconds(header: str) -> float:
-    """Returns the seconds in a Retry-After header, which may be a number or a date. Returns 0 if it is invalid."""
-    try:
-        date = parsedate_tz(header)
-        seconds = mktime_tz(date) - time.time() if date else float(header)
-    except (ValueError, OverflowError):
-        return 0
-    return max(0.0, seconds) if math.isfinite(seconds) else 0
+def decide(error: ProviderError) -> Decision:
+    """Returns the decision for an error. Retry-After sets the delay, unless the configuration has to be fixed."""
+    decision = next((row.decision for row in _TABLE if error.status in row.statuses and row.applies(error)), RETRY)
+    if decision.delay_seconds and _has_retry_after(error) and decision.cause not in MISCONFIGURATIONS:
+        return decision._replace(delay_seconds=error.retry_after_seconds)
+    return decision

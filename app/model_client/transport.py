@@ -15,6 +15,7 @@ import sys
 import time
 from collections import deque
 from collections.abc import Mapping
+from contextlib import suppress
 from http.client import HTTPConnection, HTTPResponse, HTTPSConnection, IncompleteRead
 from typing import Any, cast
 from urllib.parse import SplitResult, unquote, urlsplit
@@ -69,6 +70,8 @@ class HttpTransport:
             connection.request("POST", self._target, document, self._headers)
             response = connection.getresponse()
             body = response.read(answer_bytes)
+            if response.length and len(body) < answer_bytes:
+                raise IncompleteRead(body, response.length)
         except BaseException as error:
             connection.close()
             if isinstance(error, TimeoutError) and error.errno == errno.ETIMEDOUT:
@@ -88,11 +91,12 @@ class HttpTransport:
 
     def _find_reusable_connection(self) -> HTTPConnection | None:
         """Returns the most recently used connection that is still open and not about to time out, or None."""
-        while self._idle:
-            connection, since = self._idle.pop()
-            if time.monotonic() - since < _IDLE_SECONDS and not cast(_DeadlineSocket, connection.sock).has_ended:
-                return connection
-            connection.close()
+        with suppress(IndexError):  # Another thread may take the last connection at any time.
+            while True:
+                connection, since = self._idle.pop()
+                if time.monotonic() - since < _IDLE_SECONDS and not cast(_DeadlineSocket, connection.sock).has_ended:
+                    return connection
+                connection.close()
         return None
 
     def _open_connection(self, seconds: float) -> HTTPConnection:

@@ -16,14 +16,7 @@ from PIL import Image
 from pydantic import BaseModel, ConfigDict
 
 from app.model_client.chat import Completion, ModelClient
-from app.model_client.errors import (
-    Cause,
-    ModelMisconfigured,
-    ModelRejected,
-    ModelTimedOut,
-    ModelUnavailable,
-    ModelUnreachable,
-)
+from app.model_client.errors import CallFailed, Cause
 from app.settings import ScanWorkerSettings
 
 _LONGEST_SECONDS = 120
@@ -64,7 +57,7 @@ def try_models(settings: ScanWorkerSettings) -> None:
         messages = [{"role": "user", "content": [*pictures, {"type": "text", "text": _QUESTION}]}]
         try:
             return client.request_completion(model=model, name="trial", messages=messages, answer=_Colours)
-        except (ModelUnavailable, ModelRejected) as error:
+        except CallFailed as error:
             fix = _suggest_fix(error, variable, settings.model_base_url.host or "")
             raise TrialFailed(f"{variable}={model} failed: {error}. {fix}") from None
 
@@ -111,29 +104,29 @@ def _check_format(model: str, completion: Completion) -> None:
     raise TrialFailed(f"MODEL_VISION={model} did not answer in JSON. Choose a model that supports structured output.")
 
 
-def _suggest_fix(error: Exception, variable: str, host: str) -> str:
-    match error:
-        case ModelUnreachable():
+def _suggest_fix(error: CallFailed, variable: str, host: str) -> str:
+    match error.decision.cause:
+        case Cause.UNREACHABLE | Cause.NOT_READY:
             return _suggest_connection_fix(error, host)
-        case ModelTimedOut():
+        case Cause.TIMEOUT:
             return "If the server is still loading the model, try again. If it is slow, raise MODEL_TIMEOUT_SECONDS."
-        case ModelMisconfigured(cause=Cause.KEY | Cause.PERMISSION):
+        case Cause.KEY | Cause.PERMISSION:
             return "Check MODEL_API_KEY."
-        case ModelMisconfigured(cause=Cause.QUOTA):
+        case Cause.QUOTA:
             return "Add credit at the provider."
-        case ModelMisconfigured(cause=Cause.ADDRESS):
+        case Cause.ADDRESS:
             return (
                 f"Set {variable} to a name that the server lists, as `ollama list` does. "
                 "Also check the path of MODEL_BASE_URL, which usually ends in /v1."
             )
-        case ModelMisconfigured() | ModelRejected():
+        case Cause.REQUEST | Cause.FORMAT | Cause.INPUT:
             return f"Check MODEL_REQUEST_FIELDS, and that {variable} is a vision model. llama-server needs --mmproj."
-        case ModelUnavailable(retry_after_seconds=seconds) if seconds:
+        case Cause.BUSY:
             return "The server is busy or limits this key, so scans may wait."
     return "Check MODEL_BASE_URL, MODEL_REQUEST_FIELDS and the server's log."
 
 
-def _suggest_connection_fix(error: ModelUnreachable, host: str) -> str:
+def _suggest_connection_fix(error: CallFailed, host: str) -> str:
     if not isinstance(error.__cause__, OSError):
         return "The server is still loading, or its proxy cannot reach it. Scans wait until it is ready."
     if _is_loopback(host):

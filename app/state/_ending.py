@@ -6,7 +6,7 @@ from typing import NamedTuple, cast
 from redis import Redis
 
 from app._languages import get_stored_language
-from app.state.connection import load_script, search_all_keys
+from app.state.connection import LuaScript
 from app.state.record import (
     LANGUAGE_FIELD,
     Reason,
@@ -33,14 +33,14 @@ class EndingStore:
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
         self._redis = redis
         self._ttl_seconds = ttl_seconds
-        self._find_unfinished = redis.register_script(load_script("find_unfinished"))
-        self._fail_scan = redis.register_script(load_script("fail_scan"))
-        self._cancel = redis.register_script(load_script("cancel", "fail_scan"))
+        self._find_unfinished = LuaScript(redis, "find_unfinished")
+        self._fail_scan = LuaScript(redis, "fail_scan")
+        self._cancel = LuaScript(redis, "cancel")
 
     def list_unfinished(self) -> list[UnfinishedScan]:
         """Returns the queued and running scans, and keeps their records from expiring in the next minutes."""
         found = {}
-        for task_id, user, idle_ms, waits in search_all_keys(self._find_unfinished):
+        for task_id, user, idle_ms, waits in self._find_unfinished.search():
             is_overdue = idle_ms >= self._ttl_seconds * 1000
             found[task_id] = UnfinishedScan(task_id.decode(), user.decode(), is_overdue, bool(waits))
         return list(found.values())
@@ -48,15 +48,15 @@ class EndingStore:
     def fail(self, task_id: str, reason: Reason) -> bool:
         """Fails a scan, unless it has ended or a worker is running its step. Returns whether it did."""
         step = cast(bytes, self._redis.hget(task_key(task_id), "step") or b"").decode()
-        keys = [task_key(task_id), step_key(task_id, step)]
-        args = [*self._build_arguments(task_id, reason), *list_later_stages(step)]
-        return bool(self._fail_scan(keys=keys, args=args) == b"failed")
+        keys = {"task": task_key(task_id), "step": step_key(task_id, step)}
+        error, later = self._encode_error(task_id, reason), list_later_stages(step)
+        return bool(self._fail_scan(keys, error=error, ttl=self._ttl_seconds, later=later) == b"failed")
 
     def cancel(self, task_id: str) -> bool:
         """Fails a scan for good, even while it is running, and deletes its photo. Returns False if it has ended."""
-        keys = [task_key(task_id), "-", photo_key(task_id), erased_scan_key(task_id)]
-        return bool(self._cancel(keys=keys, args=self._build_arguments(task_id, Reason.CANCELLED)) == b"failed")
+        keys = {"task": task_key(task_id), "photo": photo_key(task_id), "mark": erased_scan_key(task_id)}
+        return bool(self._cancel(keys, error=self._encode_error(task_id, Reason.CANCELLED), ttl=self._ttl_seconds))
 
-    def _build_arguments(self, task_id: str, reason: Reason) -> list[str | int]:
+    def _encode_error(self, task_id: str, reason: Reason) -> str:
         language = get_stored_language(self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
-        return ["", json.dumps(encode_error_field(reason, language), ensure_ascii=False), self._ttl_seconds]
+        return json.dumps(encode_error_field(reason, language), ensure_ascii=False)

@@ -4,14 +4,13 @@ There is no index of unfinished scans, so a search reads all records in batches.
 finds scans that an earlier release accepted.
 """
 
-import json
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, NamedTuple
 
 from redis import Redis
 
-from app.state.connection import load_script, search_all_keys
+from app.state.connection import LuaScript
 from app.state.record import OUTBOX, OUTBOX_FIELD, WORKER_STEPS, task_key
 from app.topology import CHAIN
 
@@ -20,8 +19,6 @@ SEARCH_LOCK = "lost-scans-search"
 
 MAX_RESUMPTIONS = 3
 """The limit for one scan. It bounds the duplicates if a message only seems to be lost."""
-
-_STEPS = json.dumps(WORKER_STEPS)
 
 
 class ResumeResult(StrEnum):
@@ -51,14 +48,13 @@ class ResumingStore:
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
-        self._find_queued = redis.register_script(load_script("positions", "find_queued"))
-        self._report_absences = redis.register_script(load_script("positions", "report_absences"))
-        self._resume = redis.register_script(load_script("positions", "resume"))
+        self._find_queued = LuaScript(redis, "positions", "find_queued")
+        self._report_absences = LuaScript(redis, "positions", "report_absences")
+        self._resume = LuaScript(redis, "positions", "resume")
 
     def report_absences(self, seconds_by_scan: Mapping[str, float]) -> None:
         """Records for how long each scan's message will stay outside its work queue."""
-        pairs = [part for task_id, seconds in seconds_by_scan.items() for part in (task_id, int(seconds * 1000))]
-        self._report_absences(args=[_STEPS, *pairs])
+        self._report_absences(steps=WORKER_STEPS, seconds_by_scan=seconds_by_scan)
 
     def claim_search(self, seconds: int) -> bool:
         """Returns True for one caller every ``seconds``."""
@@ -66,7 +62,7 @@ class ResumingStore:
 
     def list_queued(self) -> list[QueuedScan]:
         """Returns the scans whose message should be in a work queue, oldest first."""
-        rows = search_all_keys(self._find_queued, _STEPS)
+        rows = self._find_queued.search(steps=WORKER_STEPS)
         found = {task_id: QueuedScan(since, position, task_id.decode()) for task_id, position, since in rows}
         entries: Any = self._redis.xrange(OUTBOX)
         unpublished = {fields[OUTBOX_FIELD.encode()] for _, fields in entries}
@@ -74,5 +70,5 @@ class ResumingStore:
 
     def resume(self, scan: QueuedScan) -> ResumeResult:
         """Adds the scan to the outbox again."""
-        args: list[str | int] = [_STEPS, scan.task_id, scan.position, scan.since_ms, MAX_RESUMPTIONS]
-        return ResumeResult(self._resume(keys=[task_key(scan.task_id), OUTBOX], args=args).decode())
+        keys = {"task": task_key(scan.task_id), "outbox": OUTBOX}
+        return ResumeResult(self._resume(keys, steps=WORKER_STEPS, limit=MAX_RESUMPTIONS, **scan._asdict()).decode())

@@ -4,7 +4,8 @@ The pools block until a connection is free, whereas redis-py's default pool fail
 connections follow the primary (sentinels.py), and scripts wait for the replicas (replicas.py).
 """
 
-from collections.abc import Iterator
+import json
+from collections.abc import Iterator, Mapping
 from importlib.resources import files
 from queue import Empty
 from typing import Any
@@ -14,7 +15,6 @@ import redis
 import redis.asyncio
 from redis.asyncio.retry import Retry as AsyncRetry
 from redis.backoff import NoBackoff
-from redis.commands.core import Script
 from redis.exceptions import MasterDownError
 from redis.maint_notifications import MaintNotificationsConfig
 from redis.retry import Retry
@@ -41,18 +41,33 @@ may lead to a former primary, which keeps its connections but refuses writes. Ti
 them would outlast the client's timeout."""
 
 
-def load_script(*names: str) -> str:
-    """Returns a Lua script made of common.lua and the named files. Redis runs a script atomically."""
-    folder = files("app.state") / "lua"
-    return "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
+Keys = Mapping[str, str | list[str] | None]
 
 
-def search_all_keys(script: Script, *args: str) -> Iterator[Any]:
-    """Yields the findings of a script that takes a SCAN cursor as its last argument. A finding may repeat."""
-    cursor = None
-    while cursor != b"0":
-        cursor, batch = script(args=[*args, cursor or 0])
-        yield from batch
+class LuaScript:
+    """A script made of common.lua and the named files. Redis runs it atomically. It suits both kinds of clients."""
+
+    def __init__(self, client: redis.Redis | redis.asyncio.Redis, *names: str) -> None:
+        folder = files("app.state") / "lua"
+        self.text = "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
+        self._script = client.register_script(self.text)
+
+    def __call__(self, keys: Keys | None = None, payload: bytes = b"", **args: object) -> Any:
+        return self._script(*encode_script_call(keys or {}, payload, args))
+
+    def search(self, **args: object) -> Iterator[Any]:
+        """Yields the findings of a script that takes a SCAN cursor. A finding may repeat."""
+        cursor = b""
+        while cursor != b"0":
+            cursor, batch = self(cursor=cursor.decode() or "0", **args)
+            yield from batch
+
+
+def encode_script_call(keys: Keys, payload: bytes, args: Mapping[str, object]) -> tuple[list[str], list[str | bytes]]:
+    """Returns KEYS and ARGV, from which common.lua reads ``keys``, ``args`` and ``payload``. None becomes nil."""
+    declared = [key for value in keys.values() if value for key in ([value] if isinstance(value, str) else value)]
+    tables = [{name: value for name, value in table.items() if value is not None} for table in (keys, args)]
+    return declared, [json.dumps(tables, ensure_ascii=False), payload]
 
 
 class _Pool(redis.BlockingConnectionPool):

@@ -12,7 +12,7 @@ from typing import Any
 from redis.asyncio import Redis
 
 from app._languages import get_stored_language
-from app.state.connection import load_script
+from app.state.connection import LuaScript
 from app.state.record import (
     LANGUAGE_FIELD,
     WEBHOOKS,
@@ -36,9 +36,9 @@ class ErasureStore:
         self._redis = redis
         # A message may wait for a retry, and then in its queue for as long as a record lives.
         self._mark_seconds = 2 * ttl_seconds
-        self._find = redis.register_script(load_script("find_of_users"))
-        self._erase_scan = redis.register_script(load_script("erase_scan"))
-        self._run_id = redis.register_script(load_script("run_id"))
+        self._find = LuaScript(redis, "find_of_users")
+        self._erase_scan = LuaScript(redis, "erase_scan")
+        self._run_id = LuaScript(redis, "run_id")
         self._scan_lock = asyncio.Lock()
         self._waiting: dict[object, str] = {}
 
@@ -70,21 +70,24 @@ class ErasureStore:
             after = await self._run_id()
 
     async def _erase_keys(self, users: Collection[str]) -> None:
-        patterns = [part for user in users for part in (user, idempotency_key(user, ""))]
-        cursor = None
+        prefixes = {idempotency_key(user, ""): True for user in users}
+        cursor = b""
         while cursor != b"0":
-            cursor, scans, keys = await self._find(args=[cursor or 0, task_key(""), *patterns])
+            cursor, scans, keys = await self._find(
+                cursor=cursor.decode() or "0", users=dict.fromkeys(users, True), idempotency_prefixes=prefixes
+            )
             if keys:
                 await self._redis.delete(*keys)
             for task_id in scans:
                 await self._erase_scan_keys(task_id.decode())
 
     async def _erase_scan_keys(self, task_id: str) -> None:
-        steps = [step_key(task_id, step) for step in WORKER_STEPS]
+        contents = [photo_key(task_id), *(step_key(task_id, step) for step in WORKER_STEPS)]
         language = get_stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         await self._erase_scan(
-            keys=[task_key(task_id), erased_scan_key(task_id), photo_key(task_id), *steps],
-            args=[json.dumps(encode_error_field(Reason.ERASED, language), ensure_ascii=False), self._mark_seconds],
+            {"task": task_key(task_id), "mark": erased_scan_key(task_id), "contents": contents},
+            error=json.dumps(encode_error_field(Reason.ERASED, language), ensure_ascii=False),
+            ttl=self._mark_seconds,
         )
 
     async def _erase_webhooks(self, users: Collection[str]) -> None:

@@ -38,7 +38,10 @@ QUARANTINE = "quarantine"
 """A short lock, taken by a step that may have crashed workers, so that only one such step starts at a time."""
 
 INTERRUPTED_STEPS = "interrupted-steps"
-"""The set of the keys of steps that are running again after an interruption. It may include steps that have stopped."""
+"""The set of the keys of steps that have a turn. It may include steps that have stopped."""
+
+NEXT_TURN = "next-turn"
+"""The creation time of the oldest scan that waits for a turn."""
 
 
 def task_key(task_id: str) -> str:

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from redis import Redis
 
-from app.state.connection import load_script
+from app.state.connection import Keys, LuaScript
 from app.state.record import OUTBOX, WORKER_STEPS, Status, photo_key, step_key, task_key
 
 
@@ -26,7 +26,7 @@ class ReopeningStore:
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
         self._redis = redis
         self._ttl_seconds = ttl_seconds
-        self._reopen = redis.register_script(load_script("reopen"))
+        self._reopen = LuaScript(redis, "reopen")
 
     def reopen(self, task_id: str) -> ReopenResult:
         """Atomically sets a failed scan to ``queued`` and adds it to the outbox.
@@ -34,10 +34,8 @@ class ReopeningStore:
         This is the only way out of ``failed``. It increments the attempt and resets the counts of failures.
         """
         steps = [step_key(task_id, step) for step in WORKER_STEPS]
-        answer = self._reopen(
-            keys=[task_key(task_id), photo_key(task_id), OUTBOX, *steps], args=[task_id, self._ttl_seconds]
-        )
-        return ReopenResult(answer.decode())
+        keys: Keys = {"task": task_key(task_id), "photo": photo_key(task_id), "outbox": OUTBOX, "steps": steps}
+        return ReopenResult(self._reopen(keys, task_id=task_id, ttl=self._ttl_seconds).decode())
 
     def preview_reopen(self, task_id: str) -> ReopenResult:
         """Returns what ``reopen`` would return, without changing anything."""

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, cast
 from redis.asyncio import Redis
 
 from app._languages import DEFAULT_LANGUAGE, Language, get_stored_language
-from app.state.connection import load_script
+from app.state.connection import Keys, LuaScript, encode_script_call
 from app.state.record import (
     CALLBACK_FIELD,
     LANGUAGE_FIELD,
@@ -64,7 +64,7 @@ class TooManyScansPerDay(Exception):
 
 
 class UserLimits(NamedTuple):
-    """The limits per user, in the order in which the scripts take them. 0 means no limit."""
+    """The limits per user. 0 means no limit."""
 
     open_scans: int = 0
     scans_per_day: int = 0
@@ -105,16 +105,15 @@ class ScanStore:
         self._waits_for_disk = waits_for_disk
         self._has_replicas = isinstance(redis, AsyncReplicatedRedis)
         self._answered_at = -math.inf
-        self._accept = redis.register_script(load_script("limits", "accept"))
-        self._check_limits = redis.register_script(load_script("limits", "check_limits"))
-        self._fail_scan = redis.register_script(load_script("fail_scan"))
+        self._accept = LuaScript(redis, "limits", "accept")
+        self._check_limits = LuaScript(redis, "limits", "check_limits")
+        self._fail_scan = LuaScript(redis, "fail_scan")
 
     async def check_limits(self, user: str, key: str | None) -> None:
         """Raises ``TooManyOpenScans`` or ``TooManyScansPerDay`` if ``accept`` would at this moment. Counts nothing."""
         if any(self.limits):
-            _raise_if_refused(
-                await self._with_failover_retries(partial(self._check_limits, _user_keys(user, key), self.limits))
-            )
+            check = partial(self._check_limits, _user_keys(user, key), limits=self.limits._asdict())
+            _raise_if_refused(await self._with_failover_retries(check))
 
     async def accept(
         self, task_id: str, scan: NewScan, key: str | None = None, *, traceparent: str | None = None
@@ -139,23 +138,28 @@ class ScanStore:
             CALLBACK_FIELD: scan.callback_url,
             TRACE_PARENT_FIELD: traceparent,
         }
-        keys = [*_user_keys(scan.user, key), task_key(task_id), photo_key(task_id), OUTBOX]
-        args: list[Any] = [*self.limits, task_id, self._ttl_seconds, self._outbox_max_entries]
-        args += [scan.photo or b"", scan.digest]
-        args += [part for field in fields.items() if field[1] is not None for part in field]
-        return _raise_if_refused(await self._with_failover_retries(partial(self._accept_once, keys, args)))
+        keys = {**_user_keys(scan.user, key), "task": task_key(task_id), "photo": photo_key(task_id), "outbox": OUTBOX}
+        args = {
+            "record": {name: value for name, value in fields.items() if value is not None},
+            "digest": scan.digest,
+            "limits": self.limits._asdict(),
+            "outbox_max": self._outbox_max_entries,
+            "ttl": self._ttl_seconds,
+        }
+        accept = partial(self._accept_once, keys, scan.photo or b"", args)
+        return _raise_if_refused(await self._with_failover_retries(accept))
 
     def _with_failover_retries(self, call: Callable[[], Awaitable[bytes]]) -> Awaitable[bytes]:
         return retry_during_failover(call) if self._has_replicas else call()
 
-    async def _accept_once(self, keys: list[str], args: list[Any]) -> bytes:
+    async def _accept_once(self, keys: Keys, photo: bytes, args: Mapping[str, object]) -> bytes:
         if self._waits_for_disk:
-            answer = await self._accept_on_disk(keys, args)
+            answer = await self._accept_on_disk(*encode_script_call(keys, photo, args))
             # A pipeline does not wait for replicas. Running the script again does, and it finds the scan that was just
             # stored.
             if not self._has_replicas:
                 return answer
-        return cast(bytes, await self._accept(keys=keys, args=args))
+        return cast(bytes, await self._accept(keys, photo, **args))
 
     async def _accept_on_disk(self, keys: list[str], args: list[Any]) -> bytes:
         """Runs the script and WAITAOF in one pipeline, because WAITAOF covers only its own connection's writes.
@@ -164,7 +168,7 @@ class ScanStore:
         has no cached scripts.
         """
         pipeline = self._redis.pipeline(transaction=False)
-        pipeline.eval(cast(str, self._accept.script), len(keys), *keys, *args)
+        pipeline.eval(self._accept.text, len(keys), *keys, *args)
         pipeline.waitaof(1, 0, _WAITAOF_MS)
         answer, (is_on_disk, _) = await pipeline.execute()
         _raise_if_refused(answer)
@@ -174,11 +178,12 @@ class ScanStore:
 
     async def fail_scan(self, task_id: str, step: str, reason: Reason) -> FinishResult:
         """Fails a scan whose message for ``step`` was dead-lettered, unless another message is advancing it."""
-        later = list_later_stages(step)
         language = get_stored_language(await self._redis.hget(task_key(task_id), LANGUAGE_FIELD))
         answer = await self._fail_scan(
-            keys=[task_key(task_id), step_key(task_id, step)],
-            args=["", json.dumps(encode_error_field(reason, language), ensure_ascii=False), self._ttl_seconds, *later],
+            {"task": task_key(task_id), "step": step_key(task_id, step)},
+            error=json.dumps(encode_error_field(reason, language), ensure_ascii=False),
+            ttl=self._ttl_seconds,
+            later=list_later_stages(step),
         )
         return FinishResult(answer.decode())
 
@@ -215,8 +220,10 @@ class ScanStore:
             await self._redis.ping()
 
 
-def _user_keys(user: str, key: str | None) -> list[str]:
-    return [*user_limit_keys(user), idempotency_key(user, key) if key else "-"]
+def _user_keys(user: str, key: str | None) -> Keys:
+    open_scans, day_scans = user_limit_keys(user)
+    idempotency = idempotency_key(user, key) if key else None
+    return {"open_scans": open_scans, "day_scans": day_scans, "idempotency": idempotency}
 
 
 def _raise_if_refused(answer: bytes) -> str:

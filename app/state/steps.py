@@ -11,13 +11,13 @@ from enum import StrEnum
 from typing import Any, cast
 
 from redis import Redis, RedisError, TimeoutError
-from redis.commands.core import Script
 
 from app._languages import DEFAULT_LANGUAGE, Language, get_stored_language
-from app.state.connection import LOST, load_script
+from app.state.connection import LOST, LuaScript
 from app.state.record import (
     INTERRUPTED_STEPS,
     LANGUAGE_FIELD,
+    NEXT_TURN,
     QUARANTINE,
     WORKER_STEPS,
     FinishResult,
@@ -67,7 +67,7 @@ class LeaseResult(StrEnum):
     SUSPECT = "suspect"
     """Workers died while running this step, and another suspect step has just started."""
     NOT_ITS_TURN = "not its turn"
-    """The step was interrupted, and may not run beside the interrupted steps that are running."""
+    """The step was interrupted repeatedly, and has to let other such steps go first."""
     DONE = "done"
     """The output is stored."""
     FAILED = "failed"
@@ -96,7 +96,8 @@ class Lease:
     """The right to run a step of a scan.
 
     ``fence`` increases with each lease, and the holder of an older one cannot fail the scan. ``losses`` counts the
-    workers that died or hung while running the step. The other counts say how its earlier attempts have ended.
+    workers that died or hung while running the step. The other counts say how its earlier attempts have ended,
+    and ``probed`` how many of the interruptions were followed by a successful probe.
     """
 
     task_id: str
@@ -106,6 +107,7 @@ class Lease:
     retries: int = 0
     waits: int = 0
     interruptions: int = 0
+    probed: int = 0
     given: StepInput
 
 
@@ -120,10 +122,10 @@ class StepStore:
         self._lock = threading.Lock()
         self._running: dict[tuple[str, str], float] = {}
         """When the lease expires, in monotonic seconds, for each scan and step that this process is running."""
-        self._begin = redis.register_script(load_script("turns", "begin"))
-        self._finish = redis.register_script(load_script("finish"))
-        self._wait = redis.register_script(load_script("wait"))
-        self._fail_scan = redis.register_script(load_script("fail_scan"))
+        self._begin = LuaScript(redis, "turns", "begin")
+        self._finish = LuaScript(redis, "finish")
+        self._wait = LuaScript(redis, "wait")
+        self._fail_scan = LuaScript(redis, "fail_scan")
 
     @contextmanager
     def lease(
@@ -153,29 +155,28 @@ class StepStore:
     def _take_lease(self, task_id: str, step: str, progress: int, with_photo: bool) -> Lease | LeaseResult:
         before = WORKER_STEPS[: WORKER_STEPS.index(step)]
         answer = self._begin(
-            keys=[
-                task_key(task_id),
-                step_key(task_id, step),
-                QUARANTINE,
-                photo_key(task_id) if with_photo else "-",
-                INTERRUPTED_STEPS,
-                *(step_key(task_id, earlier_step) for earlier_step in before),
-            ],
-            args=[
-                self._owner,
-                self._lease_seconds * 1000,
-                self._ttl_seconds,
-                step,
-                progress,
-                SUSPICIOUS_LOSSES,
-                int(QUARANTINE_SECONDS * 1000),
-                MAX_INTERRUPTIONS,
-            ],
+            {
+                "task": task_key(task_id),
+                "step": step_key(task_id, step),
+                "earlier_steps": [step_key(task_id, earlier_step) for earlier_step in before],
+                "photo": photo_key(task_id) if with_photo else None,
+                "quarantine": QUARANTINE,
+                "turns": INTERRUPTED_STEPS,
+                "next_turn": NEXT_TURN,
+            },
+            owner=self._owner,
+            lease_ms=self._lease_seconds * 1000,
+            ttl=self._ttl_seconds,
+            name=step,
+            progress=progress,
+            suspicious_losses=SUSPICIOUS_LOSSES,
+            quarantine_ms=int(QUARANTINE_SECONDS * 1000),
+            max_interruptions=MAX_INTERRUPTIONS,
         )
         beginning = LeaseResult(answer[0].decode())
         if beginning is not LeaseResult.BEGUN:
             return beginning
-        _, fence, (losses, retries, waits, interruptions), texts, photo, *outputs = answer
+        _, fence, counts, texts, photo, *outputs = answer
         user, image_url, user_input, language = (text.decode() if text else None for text in texts)
         inputs = StepInput(
             user=user or "",
@@ -187,16 +188,7 @@ class StepStore:
                 earlier_step: json.loads(output) for earlier_step, output in zip(before, outputs, strict=True) if output
             },
         )
-        return Lease(
-            task_id=task_id,
-            step=step,
-            fence=fence,
-            losses=losses,
-            retries=retries,
-            waits=waits,
-            interruptions=interruptions,
-            given=inputs,
-        )
+        return Lease(task_id=task_id, step=step, fence=fence, given=inputs, **json.loads(counts))
 
     def finish(
         self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_photo: bool = False
@@ -208,13 +200,8 @@ class StepStore:
         give_up = time.monotonic() + _OUTPUT_PATIENCE_SECONDS
         while True:
             try:
-                return self._run_final_script(
-                    self._finish,
-                    lease,
-                    _to_json(output),
-                    self._ttl_seconds,
-                    _to_json(changes),
-                    "1" if drops_photo else "",
+                return self._end_lease(
+                    self._finish, lease, output=_to_json(output), changes=changes, drops_photo=drops_photo
                 )
             except (*LOST, TimeoutError, NotReplicated):
                 if time.monotonic() > give_up:
@@ -223,27 +210,30 @@ class StepStore:
 
     def release(self, lease: Lease, *, uses_retry: bool = False) -> None:
         """Releases the lease without an output, so that a retry can start at once."""
-        self._run_final_script(self._wait, lease, "", self._ttl_seconds, 0, "retries", lease.retries + uses_retry)
+        self._end_lease(self._wait, lease, counts={"retries": lease.retries + uses_retry})
 
     def wait(
-        self, lease: Lease, seconds: float, notice: Mapping[str, str], *, is_interrupted: bool = False
+        self, lease: Lease, seconds: float, notice: Mapping[str, str], *, has_called: bool, is_interrupted: bool
     ) -> FinishResult:
-        """Releases the lease for a retry after ``seconds``, and shows ``notice`` until then.
+        """Releases the lease for ``seconds``, and shows ``notice`` until then. ``has_called`` means no probe is owed.
 
         Returns ``LATE`` if the scan's deadline comes first, which is ``ttl_seconds`` after it was accepted or reopened.
         """
-        counts = ("waits", lease.waits + 1, "interruptions", lease.interruptions + is_interrupted)
-        return self._run_final_script(
-            self._wait, lease, _to_json(notice), self._ttl_seconds, int(seconds * 1000), *counts
-        )
+        counts = {
+            "waits": lease.waits + 1,
+            "interruptions": lease.interruptions + is_interrupted,
+            "probed": lease.interruptions if has_called else lease.probed,
+        }
+        return self._end_lease(self._wait, lease, counts=counts, notice=_to_json(notice), seconds=seconds)
 
     def fail(self, lease: Lease, error: Mapping[str, str]) -> FinishResult:
         """Fails the scan, if the lease is still the caller's."""
-        return self._run_final_script(self._fail_scan, lease, _to_json(error), self._ttl_seconds)
+        return self._end_lease(self._fail_scan, lease, error=_to_json(error))
 
-    def _run_final_script(self, run: Script, lease: Lease, *args: str | int) -> FinishResult:
-        keys = [task_key(lease.task_id), step_key(lease.task_id, lease.step), photo_key(lease.task_id)]
-        return FinishResult(run(keys=keys, args=[lease.fence, *args]).decode())
+    def _end_lease(self, script: LuaScript, lease: Lease, **args: Any) -> FinishResult:
+        task_id = lease.task_id
+        keys = {"task": task_key(task_id), "step": step_key(task_id, lease.step), "photo": photo_key(task_id)}
+        return FinishResult(script(keys, fence=str(lease.fence), ttl=self._ttl_seconds, **args).decode())
 
     def output(self, task_id: str, step: str) -> dict[str, Any] | None:
         """Returns a step's stored output, or None if there is none or it has expired."""
@@ -283,7 +273,7 @@ class RewardStore:
     def __init__(self, redis: Redis, *, ttl_seconds: int) -> None:
         self._redis = redis
         self._ttl_seconds = ttl_seconds
-        self._set_reward = redis.register_script(load_script("set_reward"))
+        self._set_reward = LuaScript(redis, "set_reward")
 
     def get_scan_language(self, task_id: str) -> Language:
         """Returns the scan's language, or the default if its record has expired."""
@@ -291,7 +281,7 @@ class RewardStore:
 
     def store_reward(self, task_id: str, reward: Mapping[str, Any]) -> bool:
         """Stores the reward in the scan's record, unless that has expired. Returns whether the record changed."""
-        return bool(self._set_reward(keys=[task_key(task_id)], args=[_to_json(reward), self._ttl_seconds]) == b"stored")
+        return bool(self._set_reward({"task": task_key(task_id)}, reward=_to_json(reward), ttl=self._ttl_seconds))
 
 
 def _to_json(document: object) -> str:

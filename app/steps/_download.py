@@ -12,6 +12,7 @@ from ipaddress import ip_address
 from urllib.request import getproxies
 
 from app.addresses import AddressRefused, check_url, is_allowed
+from app.model_client.errors import RETRY, Action, Cause, Decision
 from app.photos.download import DownloadBlocked, DownloadFailed, download_public_url
 from app.photos.pictures import DECODERS, prepare_photo
 from app.problem import Problem
@@ -31,18 +32,19 @@ def download_photo(url: str, fallback_model: str | None) -> bytes | None:
     Returns None if the download is blocked here, and the model at the origin ``fallback_model`` may try it instead.
     """
     if not _SLOTS.acquire(timeout=_SLOT_SECONDS):
-        detail = "too many pictures are being downloaded"
-        raise StepFailed(Reason.MODEL_UNAVAILABLE, detail, retryable=True, retry_after_seconds=_SLOT_SECONDS)
+        hold = Decision(Action.HOLD, Cause.BUSY, _SLOT_SECONDS)
+        raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being downloaded", hold)
     try:
         content = asyncio.run(download_public_url(url))
         return _DECODERS.submit(prepare_photo, BytesIO(content)).result()
     except DownloadFailed as failure:
         if isinstance(failure, DownloadBlocked) and fallback_model and _is_public_server(fallback_model):
             return None
-        reason = Reason.MODEL_UNAVAILABLE if failure.may_pass else Reason.MODEL_REJECTED
-        raise StepFailed(reason, str(failure), retryable=failure.may_pass) from None
+        if failure.may_pass:
+            raise StepFailed(Reason.MODEL_UNAVAILABLE, str(failure), RETRY) from None
+        raise StepFailed(Reason.MODEL_REJECTED, str(failure)) from None
     except Problem as problem:
-        raise StepFailed(Reason.MODEL_REJECTED, problem.detail, retryable=False) from None
+        raise StepFailed(Reason.MODEL_REJECTED, problem.detail) from None
     finally:
         _SLOTS.release()
 

@@ -14,7 +14,7 @@ def picture_url(inputs: StepInput) -> str:
     if inputs.photo is not None:
         return _encode_data_url(inputs.photo)
     if inputs.image_url is None:
-        raise StepFailed(Reason.INPUT_EXPIRED, "the photo has expired", retryable=False)
+        raise StepFailed(Reason.INPUT_EXPIRED, "the photo has expired")
     models = clients.models()
     if models.downloader is ImageDownloader.MODEL:
         return inputs.image_url

@@ -10,9 +10,9 @@ from typing import Any
 
 from app import clients
 from app.model_client.chat import AnswerForm, Message
-from app.model_client.errors import ModelMisconfigured, ModelNotReady, ModelRejected, ModelUnavailable, ModelUnreachable
+from app.model_client.errors import FAIL, CallFailed
 from app.rules.advice import Advice
-from app.state.record import Reason, Step, WaitCause
+from app.state.record import Reason, Step
 from app.state.steps import StepInput
 from app.steps._forms import DisposalAnswer, WasteClassification
 from app.steps._picture import picture_url
@@ -25,7 +25,7 @@ from app.steps._result import (
     other_guesses,
     rule_for_vision_output,
 )
-from app.steps.running import StepFailed, StepOutcome, was_interrupted
+from app.steps.running import StepFailed, StepOutcome, must_probe
 
 CLASSIFICATION_FORM = "waste_classification"
 ANSWER_FORM = "disposal_answer"
@@ -38,25 +38,11 @@ def ask_model(name: str, form: str, answer: type[AnswerForm], messages: Sequence
     """Asks the model ``name`` for an answer in the given form. Raises ``StepFailed``."""
     try:
         return clients.models().client.complete(
-            model=name, name=form, messages=messages, answer=answer, probe=was_interrupted.get()
+            model=name, name=form, messages=messages, answer=answer, probe=must_probe.get()
         )
-    except ModelUnavailable as error:
-        raise StepFailed(
-            Reason.MODEL_UNAVAILABLE,
-            str(error),
-            retryable=True,
-            retry_after_seconds=error.retry_after_seconds,
-            wait_cause=_find_wait_cause(error),
-            is_interrupted=error.is_interrupted,
-        ) from error
-    except ModelRejected as error:
-        raise StepFailed(Reason.MODEL_REJECTED, str(error), retryable=False) from error
-
-
-def _find_wait_cause(error: ModelUnavailable) -> WaitCause:
-    if isinstance(error, ModelNotReady) or not isinstance(error, ModelMisconfigured):
-        return WaitCause.BUSY
-    return WaitCause.UNREACHABLE if isinstance(error, ModelUnreachable) else WaitCause.MISCONFIGURED
+    except CallFailed as error:
+        reason = Reason.MODEL_REJECTED if error.decision == FAIL else Reason.MODEL_UNAVAILABLE
+        raise StepFailed(reason, str(error), error.decision) from error
 
 
 def serialize_prompt_data(document: Mapping[str, Any]) -> str:
@@ -130,5 +116,5 @@ def _generate_answer(advice: Advice, required: list[str], seen: Mapping[str, Any
 def get_required_output(inputs: StepInput, step: str) -> dict[str, Any]:
     """Returns the output of an earlier step. Raises ``StepFailed`` if it has expired."""
     if step not in inputs.outputs:
-        raise StepFailed(Reason.INPUT_EXPIRED, f"the output of step {step} has expired", retryable=False)
+        raise StepFailed(Reason.INPUT_EXPIRED, f"the output of step {step} has expired")
     return inputs.outputs[step]

@@ -2,6 +2,7 @@
 
 import json
 import logging
+import random
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
@@ -11,7 +12,8 @@ from typing import Any, NamedTuple, NoReturn
 from celery.exceptions import Ignore, Reject, Retry
 from redis import RedisError
 
-from app._failures import PermanentFailure, Postponed, RateLimited, ScanFailed, TemporaryFailure
+from app._failures import PermanentFailure, Postponed, ScanFailed, TemporaryFailure, Waiting
+from app.model_client.errors import FAIL, MISCONFIGURATIONS, RETRY, Action, Cause, Decision
 from app.state.record import (
     REWARD_PENDING,
     WORKER_STEPS,
@@ -31,41 +33,24 @@ logger = logging.getLogger(__name__)
 _LONGEST_WAIT_SECONDS = SCAN_WAITS[-1].delay.total_seconds()
 """A step that is told to wait longer is retried after this time."""
 
-_BACKOFF_SECONDS = (1, 2, 4, 15, 15, 15, 15, 30, 30, 60)
-"""The least time for each successive wait of a step, whatever it was told. The last value repeats."""
-
 _OUTAGE_SECONDS = SCAN_LADDER[-1].delay.total_seconds()
 """The delay for a message that is blocked by an outage, and not just by another copy."""
 
+_WAIT_CAUSES = dict.fromkeys(MISCONFIGURATIONS, WaitCause.MISCONFIGURED) | {Cause.UNREACHABLE: WaitCause.UNREACHABLE}
+
 _PROGRESS_PER_STEP = 99 // len(WORKER_STEPS)
 
-was_interrupted: ContextVar[bool] = ContextVar("was_interrupted", default=False)
-"""Whether an earlier attempt of the running step was interrupted. This way, added steps need not pass it on."""
+must_probe: ContextVar[bool] = ContextVar("must_probe", default=False)
+"""Whether the running step has to probe before its call. This way, added steps need not pass it on."""
 
 
 class StepFailed(Exception):
-    """A step failed. ``retryable`` says whether another attempt may help.
+    """An attempt has failed. ``decision`` says what follows, and ``reason`` is the error code if the scan fails."""
 
-    ``retry_after_seconds`` is positive if the step has to wait. Such a wait uses up no retry, and the user reads its
-    ``wait_cause``. With ``is_interrupted``, it counts towards ``MAX_INTERRUPTIONS``.
-    """
-
-    def __init__(
-        self,
-        reason: Reason,
-        detail: str,
-        *,
-        retryable: bool,
-        retry_after_seconds: float = 0,
-        wait_cause: WaitCause = WaitCause.BUSY,
-        is_interrupted: bool = False,
-    ) -> None:
+    def __init__(self, reason: Reason, detail: str, decision: Decision = FAIL) -> None:
         super().__init__(f"{reason}: {detail}")
         self.reason = reason
-        self.retryable = retryable
-        self.retry_after_seconds = retry_after_seconds
-        self.wait_cause = wait_cause
-        self.is_interrupted = is_interrupted
+        self.decision = decision
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -110,7 +95,7 @@ class StoredOutput(NamedTuple):
 
 
 def run_step(step: ScanStep, store: StepStore, scan_id: str, *, may_retry: bool) -> StoredOutput:
-    """Runs the step if it is this message's turn.
+    """Runs the step unless it is done or has to be deferred.
 
     Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if the scan was erased or cancelled.
     """
@@ -154,10 +139,10 @@ def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: b
         if lease.losses >= WORK_DELIVERY_LIMIT:
             # The broker's delivery count cannot detect this: it restarts whenever a message is deferred for a dead
             # worker's lease.
-            raise StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it", retryable=False)
+            raise StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it")
         outcome = _call_work(step, lease)
         if step.is_last and outcome.result is None:
-            raise StepFailed(Reason.INTERNAL, "the last step must set the result of its outcome", retryable=False)
+            raise StepFailed(Reason.INTERNAL, "the last step must set the result of its outcome")
         changes = list_changes(step, outcome)
         ending = store.finish(lease, outcome.output, changes, drops_photo=outcome.result is not None)
     except StepFailed as failure:
@@ -171,8 +156,8 @@ def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: b
         raise
     except Exception as error:
         logger.exception("unhandled error in step %s", step.name)
-        retryable = not isinstance(error, PermanentFailure)
-        _record_failure(StepFailed(Reason.INTERNAL, repr(error), retryable=retryable), lease, store, may_retry)
+        decision = FAIL if isinstance(error, PermanentFailure) else RETRY
+        _record_failure(StepFailed(Reason.INTERNAL, repr(error), decision), lease, store, may_retry)
     _postpone_if_lease_is_lost(ending)
     if ending is not FinishResult.STORED:
         raise PermanentFailure(f"its output came too late: {ending}")
@@ -180,11 +165,11 @@ def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: b
 
 
 def _call_work(step: ScanStep, lease: Lease) -> StepOutcome:
-    token = was_interrupted.set(lease.interruptions > 0)
+    token = must_probe.set(lease.interruptions > lease.probed)
     try:
         return step.work(lease.task_id, lease.given)
     finally:
-        was_interrupted.reset(token)
+        must_probe.reset(token)
 
 
 def list_changes(step: ScanStep, outcome: StepOutcome) -> list[Change]:
@@ -206,18 +191,20 @@ def list_changes(step: ScanStep, outcome: StepOutcome) -> list[Change]:
 
 def _record_failure(failure: StepFailed, lease: Lease, store: StepStore, may_retry: bool) -> NoReturn:
     """Ends the lease, and raises whether the step waits, is retried, or has failed its scan."""
-    if failure.is_interrupted and lease.interruptions + 1 >= MAX_INTERRUPTIONS:
+    action, cause, least_seconds = failure.decision
+    if action is Action.INTERRUPT and lease.interruptions + 1 >= MAX_INTERRUPTIONS:
         detail = f"{MAX_INTERRUPTIONS} calls were interrupted, the last with {failure}"
-        failure = StepFailed(Reason.MODEL_INTERRUPTED, detail, retryable=False)
-    elif failure.retry_after_seconds > 0:
-        backoff = _BACKOFF_SECONDS[min(lease.waits, len(_BACKOFF_SECONDS) - 1)]
-        seconds = min(max(failure.retry_after_seconds, backoff), _LONGEST_WAIT_SECONDS)
-        notice = encode_waiting_notice(lease.given.language, failure.wait_cause)
-        ending = store.wait(lease, seconds, notice, is_interrupted=failure.is_interrupted)
+        failure = StepFailed(Reason.MODEL_INTERRUPTED, detail)
+    elif action in (Action.WAIT, Action.HOLD, Action.INTERRUPT):
+        seconds = min(max(least_seconds, _draw_backoff(lease.waits)), _LONGEST_WAIT_SECONDS)
+        notice = encode_waiting_notice(lease.given.language, _WAIT_CAUSES.get(cause, WaitCause.BUSY))
+        ending = store.wait(
+            lease, seconds, notice, has_called=action is not Action.HOLD, is_interrupted=action is Action.INTERRUPT
+        )
         _postpone_if_lease_is_lost(ending)
         if ending is not FinishResult.LATE:
-            raise RateLimited(str(failure), seconds)
-    elif failure.retryable and may_retry:
+            raise Waiting(str(failure), seconds)
+    elif action is Action.RETRY and may_retry:
         store.release(lease, uses_retry=True)
         raise TemporaryFailure(str(failure))
     ending = store.fail(lease, encode_error_field(failure.reason, lease.given.language))
@@ -225,6 +212,14 @@ def _record_failure(failure: StepFailed, lease: Lease, store: StepStore, may_ret
     if ending is FinishResult.FAILED:
         raise ScanFailed(str(failure))
     raise PermanentFailure(str(failure))
+
+
+def _draw_backoff(waits: int) -> float:
+    """Returns random seconds, so that steps which were refused together do not return together.
+
+    The first 40 waits stay within 4 s, which keeps a model with few slots busy. Later ones grow to a minute.
+    """
+    return random.uniform(0, min(max(4, waits - 35), 60))
 
 
 def _postpone_if_lease_is_lost(ending: FinishResult) -> None:

@@ -12,7 +12,7 @@ from prometheus_client import Counter, Gauge, Histogram
 
 from app import topology
 from app._base_tasks import BaseTask
-from app._failures import PermanentFailure, Postponed, RateLimited, ReceiverBusy, ScanFailed, TemporaryFailure
+from app._failures import PermanentFailure, Postponed, ReceiverBusy, ScanFailed, TemporaryFailure, Waiting
 from app.messaging.messages import DELIVERY_COUNT
 from app.messaging.publishing import PUBLISHED_AT
 from app.runtime.logs import current_task_id
@@ -97,7 +97,7 @@ def _log_exception(task: BaseTask, exception: object) -> str:
             return "retried"
         case Ignore(__cause__=Postponed() as reason):
             # Many messages wait at once. Logging each would bury the line that names the cause.
-            level = logging.DEBUG if isinstance(reason, RateLimited | ReceiverBusy) else logging.INFO
+            level = logging.DEBUG if isinstance(reason, Waiting | ReceiverBusy) else logging.INFO
             logger.log(level, "%s is deferred for %g s: %s", task.name, reason.seconds, reason)
             return reason.outcome
         case Ignore():

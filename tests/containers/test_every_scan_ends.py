@@ -26,7 +26,7 @@ from tests.containers.local_services import run_locally
 
 MAX_CRASHES = 4
 MAX_CALLS_PER_STEP = 7
-"""The limits that docs/reference/workers.md states. Each killed worker may add one."""
+"""The limits that docs/reference/scan-lifecycle.md states. Each killed worker may add one."""
 END_SECONDS = 180
 
 
@@ -151,6 +151,27 @@ def test_long_outage_fails_no_scan(scenario, fragile, front):
     fragile.reset(front)
     assert set(scenario.wait_for_ends().values()) == {"completed"}
     assert {fragile.count_calls(name) for name in scenario.ids} == {2}
+
+
+def test_probe_does_not_use_up_a_rate_limit(scenario, fragile):
+    fragile.reset(Front.HTTP_PROXY, call_seconds=END_SECONDS, probe_seconds=0, calls_per_second=1)
+    scenario.submit(HARMLESS)
+    wait_for("the call", fragile.list_running)
+    fragile.crash(0)
+    fragile.answer_at_once()
+    assert set(scenario.wait_for_ends().values()) == {"completed"}
+    assert fragile.count_calls("") == 1
+
+
+def test_scans_run_together_after_two_restarts(scenario, fragile):
+    fragile.reset(Front.NOTHING, call_seconds=END_SECONDS, probe_seconds=0)
+    scenario.submit(*[HARMLESS] * 16)
+    for _ in range(2):
+        wait_for("16 calls at once", lambda: len(fragile.list_running()) == 16)
+        fragile.crash(0)
+    wait_for("16 calls at once", lambda: len(fragile.list_running()) == 16)
+    fragile.answer_at_once()
+    assert set(scenario.wait_for_ends().values()) == {"completed"}
 
 
 def inject_faults(random, scenario, workers):

@@ -11,6 +11,7 @@ from uuid import uuid4
 import pytest
 
 from app import topology
+from app.state.steps import MAX_INTERRUPTIONS
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.pages import is_korean
 from tests.common.rewards import CAN
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.usefixtures("clean_queues")
 
 TRIES = 1 + len(topology.SCAN_LADDER)
 DELAYS_SECONDS = [retry_queue.delay.total_seconds() for retry_queue in topology.SCAN_LADDER]
-FAULTS = ("error500", "download_timeout", "hang", "nonsense", "close_mid_body", "huge")
+FAULTS = ("error500", "download_timeout", "hang", "nonsense", "huge")
 DEAD_VISION = topology.dead_letter_queue(topology.VISION.queue)
 SLOTS = 4
 
@@ -131,6 +132,15 @@ def test_unusual_model_response_causes_no_extra_calls(
         end = scans.finish(task_id)
     assert (end["status"], (end["error"] or {}).get("code")) == (status, code)
     assert calls(model, marker) == paid
+
+
+def test_dropped_responses_fail_scan_as_interrupted(
+    scans: Scans, model: ModelControl, application: Application
+) -> None:
+    with application.quick_retries(), model.set(vision_seconds=0.1, fault="close_mid_body", fault_marker="marker-cut"):
+        task_id, marker = submit(scans, "cut")
+        end = scans.finish(task_id)
+    assert (end["error"]["code"], calls(model, marker)) == ("model_interrupted", MAX_INTERRUPTIONS)
 
 
 @pytest.mark.usefixtures("short_model_timeout")

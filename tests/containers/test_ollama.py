@@ -10,7 +10,7 @@ import httpx
 import pytest
 
 from tests.common import manual
-from tests.common.clients import Scans, wait_for
+from tests.common.clients import ROOT, Scans, wait_for
 from tests.containers.application import free_ports, instance_name
 from tests.containers.checkouts import clone, run_shell
 from tests.containers.ollama.server import TEXT_MODEL, VISION_MODEL, Ollama
@@ -20,6 +20,7 @@ pytestmark = pytest.mark.long
 Run = Callable[[str], str]
 SERVE = "OLLAMA_HOST=0.0.0.0 OLLAMA_CONTEXT_LENGTH=8192 ollama serve"
 IN_WORKER = "python3 -m eco2 compose exec -T --user=0 scan-worker"
+LOGS = "python3 -m eco2 compose logs scan-worker"
 TRIAL = "python -m app.model_client.trial"
 
 
@@ -82,10 +83,10 @@ def test_scan_completes_although_ollama_restarts(run: Run, ollama: Ollama, ports
 
     with ThreadPoolExecutor() as background:
         scan = background.submit(run, "make scan PHOTO=examples/photos/pan.jpg")
-        wait_for("the scan's call to Ollama", lambda: is_called(run, ollama.port), 120)
+        wait_for("the scan's call to Ollama", lambda: count_calls(run, ollama.port), 120)
         ollama.stop()
         try:
-            wait_for("the scan to wait", lambda: "its scans wait" in run("python3 -m eco2 compose logs scan-worker"))
+            wait_for("the scan to wait", lambda: "its scans wait" in run(LOGS))
         finally:
             ollama.start(**served)
         output = scan.result()
@@ -93,6 +94,24 @@ def test_scan_completes_although_ollama_restarts(run: Run, ollama: Ollama, ports
     assert "Reward: " in output
 
 
-def is_called(run: Run, port: int) -> bool:
-    """Returns whether scan-worker has an established connection (state 01) to this port."""
-    return f":{port:04X} 01 " in run(f"{IN_WORKER} cat /proc/net/tcp")
+def test_killed_runner_costs_the_scans_no_retry(ollama: Ollama, run: Run, ports: dict[str, str]) -> None:
+    """Ollama runs one call at a time, so the others are in its queue when the model's process dies."""
+    run("make run")
+    ollama.stop()
+    ollama.start(OLLAMA_HOST=f"{find_host_address(run)}:{ollama.port}", OLLAMA_CONTEXT_LENGTH="8192")
+    run("make run")
+    since = len(run(LOGS))
+    with httpx.Client(base_url=f"http://127.0.0.1:{ports['API_PORT']}", timeout=30) as http:
+        scans = Scans(http)
+        ids = [scans.submit(ROOT / "examples" / "photos" / "pan.jpg") for _ in range(4)]
+        wait_for("four calls to Ollama", lambda: count_calls(run, ollama.port) == len(ids), 120)
+        ollama.kill_runner()
+        wait_for("all scans to wait", lambda: all(scans.status(task_id)["waiting"] for task_id in ids))
+        assert "retry 1 of" not in run(LOGS)[since:]
+        for task_id in ids:
+            assert scans.finish(task_id, 900)["status"] == "completed"
+
+
+def count_calls(run: Run, port: int) -> int:
+    """Returns the number of scan-worker's established connections (state 01) to this port."""
+    return run(f"{IN_WORKER} cat /proc/net/tcp").count(f":{port:04X} 01 ")

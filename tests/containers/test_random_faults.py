@@ -22,6 +22,11 @@ from app._failures import Postponed
 from app.celery import app
 from app.messaging.confirms import PublisherPool
 from app.messaging.publishing import Publisher
+from app.model_client.errors import (
+    BUSY,
+    FAIL,
+    RETRY,
+)
 from app.settings import BrokerSettings
 from app.state import steps
 from app.state.record import (
@@ -43,11 +48,11 @@ MAX_FAULTS = 6
 MAX_TURNS = 100
 TURNS_PER_LEASE = 4
 RUN_ONCE = StepTask.run_once
-TEMPORARY = partial(StepFailed, Reason.MODEL_UNAVAILABLE, "500", retryable=True)
 ERRORS = (
-    TEMPORARY,
-    partial(TEMPORARY, retry_after_seconds=1),
-    partial(TEMPORARY, retryable=False),
+    *(
+        partial(StepFailed, Reason.MODEL_UNAVAILABLE, "500", decision)
+        for decision in (RETRY, BUSY._replace(delay_seconds=1), FAIL)
+    ),
     partial(Postponed, "not yet"),
     partial(Reject, requeue=True),
     redis.ConnectionError,

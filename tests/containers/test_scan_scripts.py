@@ -11,6 +11,7 @@ from app.api import _resumer
 from app.state._ending import EndingStore
 from app.state._resuming import ResumeResult, ResumingStore
 from app.state.record import (
+    NEXT_TURN,
     OUTBOX,
     WEBHOOKS,
     WORKER_STEPS,
@@ -45,7 +46,7 @@ class Stores:
         task_id = asyncio.run(self._accept(scan))
         self.redis.delete(OUTBOX)
         for _ in range(interruptions):
-            self.steps.wait(self.begin(task_id), 1, NOTICE, is_interrupted=True)
+            self.steps.wait(self.begin(task_id), 1, NOTICE, has_called=True, is_interrupted=True)
         return task_id
 
     async def _accept(self, scan):
@@ -89,7 +90,7 @@ def stores(application, monkeypatch):
 
 @pytest.mark.parametrize(
     ("running", "starting", "may_start"),
-    [(1, 1, True), (1, 2, True), (2, 2, False), (1, 3, False), (3, 1, False), (3, 0, True), (0, 3, True)],
+    [(1, 1, True), (2, 2, True), (2, 3, False), (3, 2, False), (3, 3, False), (3, 1, True), (1, 3, True)],
 )
 def test_interrupted_steps_take_turns(stores, running, starting, may_start):
     first, second = stores.accept(interruptions=running), stores.accept(interruptions=starting)
@@ -99,9 +100,34 @@ def test_interrupted_steps_take_turns(stores, running, starting, may_start):
     assert stores.begin(second).interruptions == starting
 
 
-def test_second_attempts_run_in_limited_numbers(stores):
-    interrupted = [stores.accept(interruptions=1) for _ in range(34)]
-    assert [stores.begin(task_id) for task_id in interrupted].count(LeaseResult.NOT_ITS_TURN) == 2
+@pytest.mark.parametrize(("interruptions", "deferred"), [(1, 0), (2, 2), (3, 33)])
+def test_turns_limit_the_group(stores, interruptions, deferred):
+    interrupted = [stores.accept(interruptions=interruptions) for _ in range(34)]
+    assert [stores.begin(task_id) for task_id in interrupted].count(LeaseResult.NOT_ITS_TURN) == deferred
+
+
+def test_oldest_waiting_scan_gets_the_next_turn(stores):
+    running, old, young = (stores.accept(interruptions=count) for count in (2, 3, 2))
+    stores.redis.hincrby(task_key(old), "created_at", -1000)
+    lease = stores.begin(running)
+    assert (stores.begin(old), stores.begin(young)) == (LeaseResult.NOT_ITS_TURN,) * 2
+    stores.steps.finish(lease, {}, [])
+    assert stores.begin(young) is LeaseResult.NOT_ITS_TURN
+    assert stores.redis.pttl(NEXT_TURN) > 0, "a cancelled scan would keep its place for ever"
+    stores.steps.finish(stores.begin(old), {}, [])
+    assert isinstance(stores.begin(young), Lease)
+
+
+def test_probe_counts_until_the_step_is_interrupted_or_waits_for_a_turn(stores):
+    task_id, other = stores.accept(interruptions=2), stores.accept(interruptions=3)
+    for has_called, probed in ((False, 1), (True, 2)):
+        stores.steps.wait(stores.begin(task_id), 1, NOTICE, has_called=has_called, is_interrupted=False)
+        assert stores.begin(task_id).probed == probed
+    stores.steps.release(stores.begin(task_id))
+    lease = stores.begin(other)
+    assert stores.begin(task_id) is LeaseResult.NOT_ITS_TURN
+    stores.steps.finish(lease, {}, [])
+    assert stores.begin(task_id).probed == 0
 
 
 def test_turn_ends_with_its_worker(stores):
@@ -113,7 +139,7 @@ def test_turn_ends_with_its_worker(stores):
 
 def test_counts_survive_a_resumption_but_not_a_reopening(stores):
     task_id = stores.accept(interruptions=2)
-    stores.steps.wait(stores.begin(task_id), 1, NOTICE)
+    stores.steps.wait(stores.begin(task_id), 1, NOTICE, has_called=True, is_interrupted=False)
     lease = stores.begin(task_id)
     for _ in range(2):  # The client repeats a call whose response was lost.
         stores.steps.release(lease, uses_retry=True)
@@ -215,7 +241,7 @@ def test_cancellation_is_final_even_for_a_running_step(stores, picture):
     lease = stores.begin(task_id)
     assert stores.endings.cancel(task_id)
     cancelled = stores.read(task_id)
-    stores.steps.wait(lease, 1, NOTICE)
+    stores.steps.wait(lease, 1, NOTICE, has_called=True, is_interrupted=False)
     stores.steps.finish(lease, {}, [{"status": "completed"}])
     assert not stores.endings.cancel(task_id)
     assert stores.reopening.reopen(task_id) is ReopenResult.EXPIRED

@@ -1,11 +1,10 @@
--- Blocks a token and removes expired ones, or unblocks a token. Returns the version of the change.
---
--- KEYS: version, blocked tokens. ARGV: token, and to block it also its expiry and the current time.
-local version = redis.call('INCR', KEYS[1])
-if ARGV[2] then
-  redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', ARGV[3])
-  redis.call('ZADD', KEYS[2], ARGV[2], ARGV[1])
+-- Blocks a token until its expiry and removes expired ones. Without an expiry, it unblocks the token.
+-- Returns the version of the change.
+local version = redis.call('INCR', keys.version)
+if args.expiry then
+  redis.call('ZREMRANGEBYSCORE', keys.blocked, '-inf', args.now)
+  redis.call('ZADD', keys.blocked, args.expiry, args.token)
 else
-  redis.call('ZREM', KEYS[2], ARGV[1])
+  redis.call('ZREM', keys.blocked, args.token)
 end
 return version

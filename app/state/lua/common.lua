@@ -1,4 +1,6 @@
--- This file is prepended to every script.
+-- This file is prepended to every script. A script gets its keys and arguments by name, and binary data as `payload`.
+local keys, args = unpack(cjson.decode(ARGV[1]))
+local payload = ARGV[2]
 
 local CHANNEL = 'task-changes'
 
@@ -7,6 +9,8 @@ local WEBHOOKS_MAX = 10000
 
 -- An unfinished scan's record outlives its ttl by this time, in which the API fails the scan (app/api/_resumer.py).
 local GRACE_SECONDS = 600
+
+local STEP_COUNTS = {'losses', 'retries', 'waits', 'interruptions', 'probed'}
 
 local function is_unfinished(status)
   return status == 'queued' or status == 'processing'
@@ -17,17 +21,22 @@ local function now_ms()
   return time[1] * 1000 + math.floor(time[2] / 1000)
 end
 
+local function set_fields(hash, fields)
+  local flat = {}
+  for name, value in pairs(fields) do
+    flat[#flat + 1] = name
+    flat[#flat + 1] = value
+  end
+  redis.call('HSET', hash, unpack(flat))
+end
+
 -- Writes fields (a table of names and values) to the record, increments its version and notifies the event hubs. Any
 -- change other than a wait clears the field 'waiting'. Results, rewards and errors are already JSON. They are
 -- concatenated instead of re-encoded, because cjson turns an empty array into {}. The reward becomes the result's last
 -- field.
 local function change(task, fields, ttl)
-  local written = {'updated_at', now_ms()}
-  for name, value in pairs(fields) do
-    written[#written + 1] = name
-    written[#written + 1] = value
-  end
-  redis.call('HSET', task, unpack(written))
+  fields.updated_at = now_ms()
+  set_fields(task, fields)
   redis.call('HINCRBY', task, 'version', 1)
   local r = redis.call('HMGET', task, 'id', 'version', 'status', 'step', 'progress', 'partial_result', 'result', 'error',
     'reward', 'waiting', 'callback_url', 'user', 'attempt')

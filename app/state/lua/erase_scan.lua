@@ -1,14 +1,12 @@
 -- Deletes a scan, and leaves a mark by which workers know to drop its messages.
--- KEYS: record, mark, photo, then the steps. ARGV: error (JSON), the mark's ttl.
-local task, mark = KEYS[1], KEYS[2]
-local failure, ttl = ARGV[1], ARGV[2]
+local task, ttl = keys.task, args.ttl
 
 -- Delete first: a full Redis refuses a script's writes only until one write has succeeded.
-redis.call('DEL', unpack(KEYS, 3))
+redis.call('DEL', unpack(keys.contents))
 if is_unfinished(redis.call('HGET', task, 'status')) then
   -- Its event streams end, and no webhook is sent.
   redis.call('HDEL', task, 'callback_url', 'partial_result')
-  change(task, {status = 'failed', error = failure}, ttl)
+  change(task, {status = 'failed', error = args.error}, ttl)
 end
 redis.call('DEL', task)
-redis.call('SET', mark, 1, 'EX', ttl)
+redis.call('SET', keys.mark, 1, 'EX', ttl)

@@ -1,12 +1,10 @@
 -- Searches the next batch of keys for unfinished scans, and keeps their records from expiring before the next search.
 -- Earlier releases add no grace period, and a running step may outlast it.
 --
--- ARGV: cursor.
---
 -- Returns {next cursor, {{id, user, ms since its last change, 1 if it waits for the model}, ...}}.
-local cursor, keys = unpack(redis.call('SCAN', ARGV[1], 'MATCH', 'task:*', 'COUNT', 1000))
+local cursor, tasks = unpack(redis.call('SCAN', args.cursor, 'MATCH', 'task:*', 'COUNT', 1000))
 local now, unfinished = now_ms(), {}
-for _, task in ipairs(keys) do
+for _, task in ipairs(tasks) do
   local status, id, user, updated_at, waiting =
     unpack(redis.call('HMGET', task, 'status', 'id', 'user', 'updated_at', 'waiting'))
   if is_unfinished(status) then

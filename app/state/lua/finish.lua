@@ -1,9 +1,7 @@
 -- Stores a step's first output, and applies its changes to the record. The caller need not hold the lease any more.
 -- Otherwise, two copies of a step that outlasts its lease would keep taking it from each other.
--- KEYS: record, step, photo. ARGV: fencing number, output, ttl, changes (JSON: a list of objects), '1' to drop the photo.
 -- Returns 'stored', 'lost' (another copy has stored its output), 'failed' or 'gone'.
-local task, step, photo = KEYS[1], KEYS[2], KEYS[3]
-local fence, output, ttl, changes, drops_photo = ARGV[1], ARGV[2], ARGV[3], cjson.decode(ARGV[4]), ARGV[5] == '1'
+local task, step, fence, output, ttl = keys.task, keys.step, args.fence, args.output, args.ttl
 
 local status, progress = unpack(redis.call('HMGET', task, 'status', 'progress'))
 if not status then
@@ -21,12 +19,12 @@ if status == 'failed' then
 end
 redis.call('HSET', step, 'output', output, 'fence', fence)
 redis.call('EXPIRE', step, ttl)
-for _, fields in ipairs(changes) do
+for _, fields in ipairs(args.changes) do
   -- During an update, a worker with fewer steps may have reported more progress.
   fields.progress = math.max(fields.progress or 0, tonumber(progress))
   change(task, fields, ttl)
 end
-if drops_photo then
-  redis.call('DEL', photo)
+if args.drops_photo then
+  redis.call('DEL', keys.photo)
 end
 return 'stored'

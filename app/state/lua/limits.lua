@@ -1,9 +1,8 @@
--- This file is prepended to the scripts that check a user's limits. Their KEYS start with the user's open scans and
--- daily scans, and their ARGV with the two limits. A limit of 0 is disabled and costs no call.
+-- This file is prepended to the scripts that check a user's limits. A limit of 0 is disabled and costs no call.
 
 local DAY_MS = 86400000
-local open_scans, day_scans = KEYS[1], KEYS[2]
-local open_max, day_max = tonumber(ARGV[1]), tonumber(ARGV[2])
+local open_scans, day_scans = keys.open_scans, keys.day_scans
+local open_max, day_max = args.limits.open_scans, args.limits.scans_per_day
 
 -- A scan's record says whether it is open, so there is no counter to decrement and none that can get stuck.
 local function ended_scans()

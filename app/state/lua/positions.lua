@@ -1,6 +1,5 @@
--- This file is prepended to the scripts that locate a scan's message. Their ARGV[1] lists the steps' names, as JSON.
-
-local STEPS = cjson.decode(ARGV[1])
+-- This file is prepended to the scripts that locate a scan's message.
+local STEPS = args.steps
 
 local function step_key(id, position)
   return 'step:' .. id .. ':' .. STEPS[position]

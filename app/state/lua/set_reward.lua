@@ -1,13 +1,7 @@
--- Stores a scan's reward. KEYS: record. ARGV: reward (JSON), ttl.
--- Returns 'stored', 'known' (it is unchanged) or 'gone'.
-local task, reward, ttl = KEYS[1], ARGV[1], ARGV[2]
-
-local record = redis.call('HMGET', task, 'status', 'reward')
-if not record[1] then
-  return 'gone'
+-- Stores a scan's reward, unless it is unchanged or the record is gone. Returns whether it did.
+local status, reward = unpack(redis.call('HMGET', keys.task, 'status', 'reward'))
+if not status or reward == args.reward then
+  return false
 end
-if record[2] == reward then
-  return 'known'
-end
-change(task, {reward = reward}, ttl)
-return 'stored'
+change(keys.task, {reward = args.reward}, args.ttl)
+return true

@@ -3,6 +3,7 @@
 import os
 import platform
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -73,6 +74,12 @@ class Ollama:
         if self._process is not None:
             terminate_process(self._process)
             self._process = None
+
+    def kill_runner(self) -> None:
+        """Kills the server's child processes, which run its models."""
+        assert self._process is not None
+        for child in run(["pgrep", "-P", str(self._process.pid)]).split():
+            os.kill(int(child), signal.SIGKILL)
 
     def create_models(self) -> None:
         """Imports both models into the server, which must listen on the loopback address."""

@@ -37,7 +37,7 @@ def use():
 
 FIRST_QUESTION = """
 from app.model_client.chat import ModelClient
-from app.model_client.errors import ModelUnavailable
+from app.model_client.errors import CallFailed
 from app.steps.chain import WasteClassification
 
 model = ModelClient(base_url="http://127.0.0.1:1", api_key="-", timeout_seconds=30)
@@ -45,7 +45,7 @@ model = ModelClient(base_url="http://127.0.0.1:1", api_key="-", timeout_seconds=
 def use():
     try:
         model.complete(model="-", name="-", messages=[], answer=WasteClassification)
-    except ModelUnavailable:
+    except CallFailed:
         pass
 """
 

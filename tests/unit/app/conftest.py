@@ -103,6 +103,8 @@ class FakeSteps:
     losses: int = 0
     retries: int = 0
     interruptions: int = 0
+    probed: int = 0
+    given: StepInput = STEP_INPUT
     fault: Exception | None = None
     """The error to raise when the outcome is stored."""
     outputs: dict[Step, dict[str, Any]] = field(default_factory=dict)
@@ -110,6 +112,7 @@ class FakeSteps:
     errors: list[dict[str, str]] = field(default_factory=list)
     released: int = 0
     waits: list[float] = field(default_factory=list)
+    notice: Mapping[str, str] = field(default_factory=dict)
     ended: int = 0
     erased: bool = False
 
@@ -125,7 +128,8 @@ class FakeSteps:
                     retries=self.retries,
                     waits=len(self.waits),
                     interruptions=self.interruptions,
-                    given=STEP_INPUT,
+                    probed=self.probed,
+                    given=self.given,
                 )
             else:
                 yield self.beginning
@@ -144,7 +148,11 @@ class FakeSteps:
         self.retries += uses_retry
         self.released += 1
 
-    def wait(self, lease: Lease, seconds: float, notice: Mapping[str, str], *, is_interrupted: bool) -> FinishResult:
+    def wait(
+        self, lease: Lease, seconds: float, notice: Mapping[str, str], *, has_called: bool, is_interrupted: bool
+    ) -> FinishResult:
+        self.notice = notice
+        self.probed = self.interruptions if has_called else self.probed
         self.interruptions += is_interrupted
         self.waits.append(seconds)
         return self.ending

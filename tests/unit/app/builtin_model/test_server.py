@@ -122,7 +122,7 @@ def test_guesses_reach_the_result_and_choose_its_steps(scan, photo, others):
 def test_bad_image_fails_only_its_scan(scan, given, reason):
     with pytest.raises(StepFailed) as failure:
         scan(**given)
-    assert (failure.value.reason, failure.value.retry_after_seconds) == (reason, 0)
+    assert (failure.value.reason, failure.value.decision.delay_seconds) == (reason, 0)
 
 
 @pytest.mark.parametrize(("wait_seconds", "taken"), [(30, 3), (0.1, 1)], ids=["too many", "too long"])
@@ -131,7 +131,7 @@ def test_overloaded_model_returns_retry_after(scan, model_gate, monkeypatch, wai
     model_gate.clear()
     with ThreadPoolExecutor(8) as pool:
         ended = as_completed([pool.submit(scan, b"can") for _ in range(8)])
-        assert {future.exception().retry_after_seconds for future in islice(ended, 8 - taken)} == {15}
+        assert {future.exception().decision.delay_seconds for future in islice(ended, 8 - taken)} == {15}
         model_gate.set()
         assert [future.result()[1] for future in ended] == [True] * taken
     assert scan(b"can")[1]

@@ -20,7 +20,14 @@ from pydantic import BaseModel, ConfigDict
 
 from app.model_client import transport
 from app.model_client.chat import MISCONFIGURED, ModelClient
-from app.model_client.errors import Cause, ModelMisconfigured, ModelRejected, ModelUnavailable
+from app.model_client.errors import (
+    FAIL,
+    RETRY,
+    UNREACHABLE,
+    Action,
+    CallFailed,
+    Cause,
+)
 from tests.certificates import Authority
 
 PATIENT_SECONDS = 30
@@ -47,6 +54,11 @@ def completion(content: object, refusal: str | None = None, finish_reason: str =
 
 def error(**fields: object) -> bytes:
     return json.dumps({"error": fields}).encode()
+
+
+def nested(code: int, message: str) -> bytes:
+    """Returns llama-server's error as the message of Ollama's."""
+    return error(message=error(code=code, message=message).decode(), type="api_error")
 
 
 def respond_with(status: int, body: bytes, **headers: str) -> Behaviour:
@@ -146,8 +158,8 @@ def call_model(url: str, timeout_seconds: float = PATIENT_SECONDS, key: str = "s
         return complete(client, **given)
 
 
-def failure(url: str, **given: Any) -> Exception:
-    with pytest.raises((ModelUnavailable, ModelRejected)) as failed:
+def failure(url: str, **given: Any) -> CallFailed:
+    with pytest.raises(CallFailed) as failed:
         call_model(url, **given)
     return failed.value
 
@@ -168,7 +180,7 @@ def test_structured_response_is_parsed(server: FakeModelServer) -> None:
     [
         pytest.param(respond_with(500, b"{}"), id="500"),
         pytest.param(respond_with(408, b"{}"), id="408"),
-        pytest.param(respond_with(429, b"{}"), id="429"),
+        *(pytest.param(respond_with(status, b"{}"), id=str(status)) for status in (418, 423, 424, 451, 498, 499)),
         pytest.param(
             respond_with(
                 400, error(message="Timeout while downloading https://example.com/a.jpg", code="invalid_value")
@@ -181,20 +193,18 @@ def test_structured_response_is_parsed(server: FakeModelServer) -> None:
         pytest.param(respond_with(200, completion("I would say: hello")), id="no JSON in the content"),
         pytest.param(respond_with(200, completion('{"wrong": 1}')), id="another form"),
         pytest.param(respond_with(200, completion('{"text": "' + "x" * 2_000_000 + '"}')), id="too long"),
-        pytest.param(disconnect, id="cut off"),
     ],
 )
 def test_invalid_response_is_retryable(server: FakeModelServer, behaviour: Behaviour) -> None:
     server.behaviour = behaviour
-    with pytest.raises(ModelUnavailable):
-        call_model(server.url)
+    assert failure(server.url).decision == RETRY
     assert len(server.requests) == 1, "the client retried, although the task does that"
 
 
 @pytest.mark.parametrize("behaviour", [pytest.param(hanging, id="hangs"), pytest.param(dripping, id="drips")])
 def test_call_has_total_timeout(server: FakeModelServer, behaviour: Behaviour) -> None:
     server.behaviour = behaviour
-    with pytest.raises(ModelUnavailable, match="no answer within"):
+    with pytest.raises(CallFailed, match="no answer within"):
         call_model(server.url, SHORT_SECONDS)
 
 
@@ -212,8 +222,7 @@ def test_call_has_total_timeout(server: FakeModelServer, behaviour: Behaviour) -
 )
 def test_rejected_call_is_not_retried(server: FakeModelServer, behaviour: Behaviour) -> None:
     server.behaviour = behaviour
-    with pytest.raises(ModelRejected):
-        call_model(server.url)
+    assert failure(server.url).decision == FAIL
 
 
 def test_unused_response_fields_are_not_validated(server: FakeModelServer) -> None:
@@ -235,7 +244,7 @@ def test_truncated_response_is_retried_with_higher_limit(server: FakeModelServer
 
 def test_truncated_response_is_retried_only_once(server: FakeModelServer) -> None:
     server.behaviour = respond_with(200, completion('{"text": "he', finish_reason="length"))
-    with pytest.raises(ModelUnavailable, match="token limit"):
+    with pytest.raises(CallFailed, match="token limit"):
         call_model(server.url)
     assert len(server.requests) == 2
 
@@ -250,15 +259,15 @@ def test_truncated_response_is_retried_only_once(server: FakeModelServer) -> Non
         (respond_with(403, b"{}"), Cause.PERMISSION),
         (respond_with(404, error(code="model_not_found")), Cause.ADDRESS),
         (respond_with(302, b"{}", Location="/login"), Cause.ADDRESS),
-        (respond_with(400, error(param="response_format")), Cause.REQUEST),
+        (respond_with(400, error(param="response_format")), Cause.FORMAT),
     ],
 )
 def test_configuration_errors_raise_misconfigured(server: FakeModelServer, behaviour: Behaviour, cause: Cause) -> None:
     server.behaviour = behaviour
-    with pytest.raises(ModelMisconfigured) as misconfigured:
+    with pytest.raises(CallFailed) as misconfigured:
         call_model(server.url)
-    assert misconfigured.value.cause is cause
-    assert misconfigured.value.retry_after_seconds >= 30, "the retry delay is too short for a configuration error"
+    assert misconfigured.value.decision.cause is cause
+    assert misconfigured.value.decision.delay_seconds >= 30, "the retry delay is too short for a configuration error"
 
 
 def test_invalid_key_is_logged_once_until_fixed(server: FakeModelServer, caplog: pytest.LogCaptureFixture) -> None:
@@ -273,7 +282,7 @@ def test_invalid_key_is_logged_once_until_fixed(server: FakeModelServer, caplog:
             401, error(message="Incorrect API key provided: secret", code="invalid_api_key")
         )
         for _ in range(3):
-            with pytest.raises(ModelMisconfigured):
+            with pytest.raises(CallFailed):
                 client.complete(**question)
         assert count_logged() == (1, 1)
         assert "secret" not in caplog.text
@@ -300,21 +309,20 @@ DEFAULT_RETRY_SECONDS = 15
 )
 def test_retry_after_seconds_are_parsed(server: FakeModelServer, message: str, seconds: float) -> None:
     server.behaviour = respond_with(429, b"{}", Retry_After=message)
-    with pytest.raises(ModelUnavailable) as busy:
+    with pytest.raises(CallFailed) as busy:
         call_model(server.url)
-    assert busy.value.retry_after_seconds == seconds
+    assert busy.value.decision.delay_seconds == seconds
 
 
 def test_retry_after_date_is_parsed(server: FakeModelServer) -> None:
     server.behaviour = respond_with(503, b"{}", Retry_After=formatdate(time.time() + 60, usegmt=True))
-    with pytest.raises(ModelUnavailable) as busy:
+    with pytest.raises(CallFailed) as busy:
         call_model(server.url)
-    assert 55 < busy.value.retry_after_seconds <= 60
+    assert 55 < busy.value.decision.delay_seconds <= 60
 
 
 def test_connection_refusal_is_retryable() -> None:
-    with pytest.raises(ModelUnavailable):
-        call_model("http://127.0.0.1:1/v1")
+    assert failure("http://127.0.0.1:1/v1").decision == UNREACHABLE
 
 
 def test_connection_is_reused_until_closed(server: FakeModelServer) -> None:
@@ -357,7 +365,7 @@ def test_tls_certificate_is_verified(server: FakeModelServer, tmp_path: Path, mo
     server.http.socket = context.wrap_socket(server.http.socket, server_side=True)
     server.behaviour = respond_with(200, completion('{"text": "hello"}'))
     url = server.url.replace("http://127.0.0.1", "https://localhost")
-    with pytest.raises(ModelUnavailable, match="certificate"):
+    with pytest.raises(CallFailed, match="certificate"):
         call_model(url)
     monkeypatch.setenv("SSL_CERT_FILE", str(authority.certificate))
     assert call_model(url) == Reply(text="hello")
@@ -381,7 +389,7 @@ def test_environment_proxy_is_used(server: FakeModelServer, monkeypatch: pytest.
     server.behaviour = respond_with(200, completion('{"text": "hello"}'))
     assert call_model("http://me:word@model.example/v1") == Reply(text="hello")
     assert server.paths == ["http://model.example/v1/chat/completions"]
-    with pytest.raises(ModelUnavailable):
+    with pytest.raises(CallFailed):
         call_model("https://model.example/v1")
     assert server.tunnels == [("model.example:443", f"Basic {b64encode(b'me:p@ss').decode()}")]
 
@@ -389,11 +397,11 @@ def test_environment_proxy_is_used(server: FakeModelServer, monkeypatch: pytest.
 @pytest.mark.parametrize(
     ("status", "body", "meaning"),
     [
-        (400, error(message="This response_format type is unavailable now"), Cause.REQUEST),
+        (400, error(message="This response_format type is unavailable now"), Cause.FORMAT),
         (400, error(message="messages[1]: unknown variant `image_url`, expected `text`"), Cause.REQUEST),
         (400, error(message="image_url is only supported by certain models.", param="messages"), Cause.REQUEST),
         (400, b'{"object": "error", "message": "m is not a multimodal model"}', Cause.REQUEST),
-        (422, b'{"message": {"detail": [{"loc": ["body", "response_format"], "msg": "Extra"}]}}', Cause.REQUEST),
+        (422, b'{"message": {"detail": [{"loc": ["body", "response_format"], "msg": "Extra"}]}}', Cause.FORMAT),
         (404, error(message="No endpoints found that support image input"), Cause.REQUEST),
         (500, error(message="image input is not supported - hint: mmproj"), Cause.REQUEST),
         (400, b"[%s]" % error(code=400, message="Not here.", status="FAILED_PRECONDITION"), Cause.PERMISSION),
@@ -401,39 +409,45 @@ def test_environment_proxy_is_used(server: FakeModelServer, monkeypatch: pytest.
         (403, b'{"code": "permission-denied", "error": "It has used all available credits"}', Cause.QUOTA),
         (400, b'{"code": "invalid-argument", "error": "Incorrect API key provided: sk***up."}', Cause.KEY),
         (400, error(code="model_decommissioned"), Cause.ADDRESS),
+        (400, nested(400, "Multimodal data provided, but model does not support multimodal requests."), Cause.REQUEST),
+        (500, nested(500, "image input is not supported - hint: mmproj"), Cause.REQUEST),
+        (400, nested(400, "Failed to load image or audio file"), Cause.INPUT),
+        (503, error(message="Content filter service unavailable"), Cause.NOT_READY),
+        (502, b"no route to the host image-model", Cause.UNREACHABLE),
+        (504, error(message="The safety check timed out"), Cause.UNREACHABLE),
+        (521, error(message="The picture service is down"), Cause.UNREACHABLE),
         (400, NO_URLS, Cause.IMAGE_URL),
         (400, b"""{"error": "'url' field must be a base64 encoded image."}""", Cause.IMAGE_URL),
         (200, b'{"error": "Unexpected endpoint or method."}', Cause.ADDRESS),
         (200, error(code=402), Cause.QUOTA),
         (200, b'{"choices": [%s]}' % error(code=401), Cause.KEY),
-        (200, error(code=400, metadata={"raw": error(param="response_format").decode()}), Cause.REQUEST),
-        (200, error(code=403, message="Your input was flagged"), ModelRejected),
-        (400, error(message="Unable to process input image."), ModelRejected),
-        (400, error(message="Cannot download it: 401 Wrong API key"), ModelRejected),
-        (412, b'{"error": "Fetching image failed"}', ModelRejected),
-        (400, error(message="API key, response_format", param="messages", code="invalid_image"), ModelRejected),
-        (400, error(message="No timeout while downloading", code="invalid_image_url"), ModelRejected),
-        (400, error(message="Timeout while downloading it", code="invalid_image_url"), ModelUnavailable),
-        (400, error(param="response_format", code="json_validate_failed"), ModelUnavailable),
-        (400, error(message="Bad: {'input': {'response_format': 1}}"), ModelUnavailable),
-        (429, error(message="Too many calls with this API key"), ModelUnavailable),
-        (200, error(code=502, message="The image service is down"), ModelUnavailable),
-        (400, b"{}", ModelUnavailable),
-        pytest.param(400, b"[" * 100_000, ModelUnavailable, id="deep"),
+        (200, error(code=400, metadata={"raw": error(param="response_format").decode()}), Cause.FORMAT),
+        (200, error(code=403, message="Your input was flagged"), Cause.INPUT),
+        (400, error(message="Unable to process input image."), Cause.INPUT),
+        (400, error(message="Cannot download it: 401 Wrong API key"), Cause.INPUT),
+        (412, b'{"error": "Fetching image failed"}', Cause.INPUT),
+        (400, error(message="API key, response_format", param="messages", code="invalid_image"), Cause.INPUT),
+        (400, error(message="No timeout while downloading", code="invalid_image_url"), Cause.INPUT),
+        (400, error(message="Timeout while downloading it", code="invalid_image_url"), Cause.OTHER),
+        (400, error(param="response_format", code="json_validate_failed"), Cause.OTHER),
+        (400, error(message="Bad: {'input': {'response_format': 1}}"), Cause.OTHER),
+        (429, error(message="Too many calls with this API key"), Cause.BUSY),
+        (200, error(code=502, message="The image service is down"), Cause.UNREACHABLE),
+        (400, b"{}", Cause.OTHER),
+        pytest.param(400, b"[" * 100_000, Cause.OTHER, id="deep"),
     ],
 )
-def test_provider_errors_are_classified(server: FakeModelServer, status: int, body: bytes, meaning: object) -> None:
+def test_provider_errors_are_classified(server: FakeModelServer, status: int, body: bytes, meaning: Cause) -> None:
     server.behaviour = respond_with(status, body)
-    failed = failure(server.url, picture=ADDRESS)
-    assert (failed.cause if isinstance(failed, ModelMisconfigured) else type(failed)) is meaning
+    assert failure(server.url, picture=ADDRESS).decision.cause is meaning
 
 
 @pytest.mark.parametrize(("status", "code"), [(200, 429), (402, 402)])
 def test_rate_limit_with_other_status_is_retryable(server: FakeModelServer, status: int, code: int) -> None:
     server.behaviour = respond_with(status, error(code=code), Retry_After="3")
-    with pytest.raises(ModelUnavailable) as busy:
+    with pytest.raises(CallFailed) as busy:
         call_model(server.url)
-    assert busy.value.retry_after_seconds == 3
+    assert busy.value.decision.delay_seconds == 3
 
 
 @pytest.mark.parametrize(
@@ -450,7 +464,7 @@ def test_rate_limit_with_other_status_is_retryable(server: FakeModelServer, stat
 def test_echoed_user_text_is_not_alerted_or_logged(server: FakeModelServer, given: dict[str, str], echo: str) -> None:
     server.behaviour = respond_with(400, error(message=f"Bad image: {echo}"))
     failed = failure(server.url, **given)
-    assert (type(failed), str(failed)) == (ModelRejected, "status 400: Bad image: …")
+    assert (failed.decision, str(failed)) == (FAIL, "status 400: Bad image: …")
 
 
 @pytest.mark.parametrize(
@@ -475,7 +489,7 @@ def test_uploads_do_not_clear_image_url_alert(
 ) -> None:
     def alert_after_a_refusal_and_an_answer_to(picture: str) -> float:
         server.behaviour = respond_with(400, NO_URLS)
-        with pytest.raises(ModelMisconfigured):
+        with pytest.raises(CallFailed):
             complete(client, ADDRESS)
         server.behaviour = respond_with(200, completion(HELLO))
         complete(client, picture)
@@ -532,6 +546,10 @@ def test_call_sends_credentials_and_user_agent(
     assert server.headers["User-Agent"] == "Eco2-Scans"
 
 
+RUNNER_KILLED = "an error was encountered while running the model: unexpected EOF"
+RUNNER_GONE = "llama runner process no longer running: -1 "
+
+
 def drop_connection(request: BaseHTTPRequestHandler) -> None:
     request.close_connection = True
 
@@ -547,12 +565,16 @@ def drop_after_headers(request: BaseHTTPRequestHandler) -> None:
     ("behaviour", "is_interrupted"),
     [
         pytest.param(drop_connection, True, id="dropped"),
+        pytest.param(disconnect, True, id="dropped within the body"),
         pytest.param(drop_after_headers, True, id="dropped after the headers"),
         *(pytest.param(respond_with(status, b""), True, id=str(status)) for status in (502, 504, 520, 524)),
         *(pytest.param(respond_with(status, b""), False, id=str(status)) for status in (401, 429, 503, 521, 529)),
         pytest.param(respond_with(502, b'<link type="image/png">'), True, id="page with an image"),
         pytest.param(respond_with(503, b"disconnect/reset before headers."), True, id="Envoy"),
         pytest.param(respond_with(500, error(message="model runner has unexpectedly stopped")), True, id="Ollama"),
+        pytest.param(respond_with(500, error(message=RUNNER_KILLED)), True, id="Ollama's running call"),
+        pytest.param(respond_with(500, error(message=RUNNER_GONE)), False, id="Ollama's queued call"),
+        pytest.param(respond_with(423, b"", Retry_After="1"), False, id="423 with Retry-After"),
         pytest.param(respond_with(500, b"", Retry_After="1"), True, id="500 with Retry-After"),
         pytest.param(respond_with(503, b"", Retry_After="1"), False, id="503 with Retry-After"),
     ],
@@ -561,6 +583,4 @@ def test_wait_is_free_only_if_the_call_never_started(
     server: FakeModelServer, behaviour: Behaviour, is_interrupted: bool
 ) -> None:
     server.behaviour = behaviour
-    with pytest.raises(ModelUnavailable) as failed:
-        call_model(server.url)
-    assert (failed.value.retry_after_seconds > 0, failed.value.is_interrupted) == (True, is_interrupted)
+    assert failure(server.url).decision.action is (Action.INTERRUPT if is_interrupted else Action.WAIT)

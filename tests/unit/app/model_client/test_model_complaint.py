@@ -5,7 +5,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from app.model_client.complaint import SentRequest, read_provider_error
-from app.model_client.errors import ModelMisconfigured, read_error
+from app.model_client.errors import (
+    MISCONFIGURATIONS,
+    CallFailed,
+    decide,
+)
 from app.steps.chain import serialize_prompt_data
 
 FIELDS = st.sampled_from(["error", "message", "code", "param", "metadata", "raw", "detail", "loc", "msg", "choices"])
@@ -22,7 +26,7 @@ GAPS = st.lists(st.sampled_from([*' \n\x01"\\ún캔😀', "%20", " https://a.exa
 def test_any_error_gives_one_short_line(status: int, document: object) -> None:
     complaint = read_provider_error(status, json.dumps({"error": document}).encode(), SentRequest([], ""))
     assert complaint or status == 200
-    line = str(read_error(complaint, None)) if complaint else ""
+    line = str(CallFailed(decide(complaint), complaint.reason)) if complaint else ""
     assert line.isprintable()
     assert len(line) < 320
 
@@ -34,5 +38,5 @@ def test_user_text_is_redacted_in_any_quoting(gap: str, quote: Callable[[str], s
     body = json.dumps({"error": {"message": f"Refused: {quote(text)}"}}).encode()
     complaint = read_provider_error(400, body, SentRequest([{"role": "user", "content": text}], ""))
     assert complaint is not None
-    assert not isinstance(read_error(complaint, None), ModelMisconfigured)
+    assert decide(complaint).cause not in MISCONFIGURATIONS
     assert complaint.reason == "status 400: Refused: …"

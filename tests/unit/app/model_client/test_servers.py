@@ -13,13 +13,14 @@ from pydantic import BaseModel, ValidationError
 from app import clients
 from app.model_client import chat, transport
 from app.model_client.chat import ModelClient
-from app.model_client.errors import Cause, ModelMisconfigured, ModelNotReady, ModelUnavailable, ModelUnreachable
+from app.model_client.errors import (
+    RETRY,
+    Action,
+    CallFailed,
+    Cause,
+)
 from app.model_client.trial import TrialFailed, try_models
 from app.settings import ScanWorkerSettings
-from app.state.record import encode_waiting_notice
-from app.steps.chain import classify_photo
-from app.steps.running import StepFailed
-from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
 
 Json = dict[str, Any]
 Response = tuple[int, Json]
@@ -37,8 +38,10 @@ class Endpoint:
 
     def __init__(self) -> None:
         self.requests: list[Json] = []
+        self.deadlines: list[float] = []
 
-    def post(self, document: bytes, *_: object) -> tuple[Any, bytes]:
+    def post(self, document: bytes, deadline: float, _: int) -> tuple[Any, bytes]:
+        self.deadlines.append(deadline)
         self.requests.append(json.loads(document))
         status, body = self.respond(self.requests[-1])
         return SimpleNamespace(status=status, getheader=lambda _: None), json.dumps(body).encode()
@@ -102,14 +105,14 @@ def test_answer_is_found_in_reasoning_or_before_repetitions(endpoint: Endpoint, 
 )
 def test_draft_is_not_taken_for_the_answer(endpoint: Endpoint, response: Response) -> None:
     endpoint.always(response)
-    with pytest.raises(ModelUnavailable):
+    with pytest.raises(CallFailed):
         ask(connect())
 
 
 @pytest.mark.parametrize(("fields", "tokens"), [({"max_tokens": 512}, 512), ({}, 4096)])
 def test_endless_output_is_not_requested_again_with_a_limit(endpoint: Endpoint, fields: Json, tokens: int) -> None:
     endpoint.always(answer('{"text": "la la la', "length", {"completion_tokens": tokens}))
-    with pytest.raises(ModelUnavailable, match="token limit"):
+    with pytest.raises(CallFailed, match="token limit"):
         ask(connect(**fields))
     assert len(endpoint.requests) == 1
 
@@ -157,15 +160,15 @@ def test_request_fields_are_added_and_null_removes_one(endpoint: Endpoint) -> No
 )
 def test_refused_request_field_is_a_misconfiguration(endpoint: Endpoint, response: Response) -> None:
     endpoint.always(response)
-    with pytest.raises(ModelMisconfigured) as failure:
+    with pytest.raises(CallFailed) as failure:
         ask(connect(temperature=0))
-    assert failure.value.cause is Cause.REQUEST
+    assert failure.value.decision.cause is Cause.REQUEST
 
 
 def test_tokens_of_unusable_answers_are_counted_too(endpoint: Endpoint) -> None:
     for usage in ({"prompt_tokens": 70, "completion_tokens": 5}, {"prompt_tokens": 30, "completion_tokens": -1}, "no"):
         endpoint.always(answer("nonsense", usage=usage))
-        with pytest.raises(ModelUnavailable):
+        with pytest.raises(CallFailed):
             ask(connect(), "counted")
     labels = [{"model": "counted", "form": "said", "kind": kind} for kind in ("prompt", "completion")]
     assert [REGISTRY.get_sample_value("scan_model_tokens_total", label) for label in labels] == [100, 5]
@@ -185,9 +188,9 @@ def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
     endpoint.always(outage)
     for now, alert in ((0, 0), (60, 0), (1000, 0), (1130, 1)):
         monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=lambda now=now: now))
-        with pytest.raises(ModelUnreachable) as failure:
+        with pytest.raises(CallFailed) as failure:
             ask(client)
-        assert (failure.value.retry_after_seconds > 0, read_alert()) == (True, alert)
+        assert (failure.value.decision.delay_seconds > 0, read_alert()) == (True, alert)
     endpoint.always(answer(HELLO))
     assert (ask(client), read_alert()) == ("hello", 0)
 
@@ -201,10 +204,10 @@ def list_forms(endpoint: Endpoint) -> list[str]:
 )
 def test_failed_probe_holds_the_request_back_for_free(endpoint: Endpoint, outage: Response | Exception) -> None:
     endpoint.always(outage)
-    with pytest.raises(ModelUnavailable) as failure:
+    with pytest.raises(CallFailed) as failure:
         connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True)
     assert list_forms(endpoint) == ["probe"]
-    assert (failure.value.retry_after_seconds > 0, failure.value.is_interrupted) == (True, False)
+    assert failure.value.decision.action is Action.HOLD
 
 
 @pytest.mark.parametrize("response", [answer("OK"), refusal(400, "No image."), refusal(404, ""), refusal(500, "")])
@@ -213,32 +216,39 @@ def test_any_other_response_to_a_probe_lets_the_request_through(endpoint: Endpoi
     assert connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True).text == "hello"
 
 
-def test_all_calls_probe_after_an_interruption_but_not_forever(
-    endpoint: Endpoint, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_probe_and_call_each_get_the_whole_timeout(endpoint: Endpoint, clock, monkeypatch: pytest.MonkeyPatch) -> None:
+    def respond_slowly(_: Json) -> Response:
+        clock.now += 20
+        return answer(HELLO)
+
+    monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=clock))
+    endpoint.respond = respond_slowly
+    connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True)
+    assert endpoint.deadlines == [30, 50]
+
+
+def test_refused_probe_does_not_clear_the_alarm(endpoint: Endpoint, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("INFO")
     client = connect()
-    endpoint.always(refusal(502, ""))
-    for now in (0, 20, 40):
-        monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=lambda now=now: now))
-        with pytest.raises(ModelUnreachable):
-            ask(client)
-    endpoint.always(answer(HELLO))
-    assert [ask(client), ask(client)] == ["hello", "hello"]
-    assert list_forms(endpoint) == ["said", "probe", "said", "probe", "said", "said"]
+    endpoint.always(refusal(401, ""))
+    for _ in range(2):
+        with pytest.raises(CallFailed):
+            client.complete(model="m", name="said", messages=[], answer=Reply, probe=True)
+    assert (caplog.text.count("cannot be used"), caplog.text.count("answers again")) == (1, 0)
 
 
 def test_rate_limit_after_a_truncated_answer_is_not_free(endpoint: Endpoint) -> None:
     endpoint.respond = lambda request: refusal(429, "") if "max_tokens" in request else answer("{", "length")
-    with pytest.raises(ModelUnavailable) as failure:
+    with pytest.raises(CallFailed) as failure:
         ask(connect())
-    assert failure.value.is_interrupted
+    assert failure.value.decision.action is Action.INTERRUPT
 
 
 def test_failed_download_of_the_builtin_model_is_no_outage(endpoint: Endpoint) -> None:
     endpoint.always(refusal(502, "The picture's server failed.", code="invalid_image_url"))
-    with pytest.raises(ModelUnavailable) as failure:
+    with pytest.raises(CallFailed) as failure:
         ask(connect())
-    assert failure.value.retry_after_seconds == 0
+    assert failure.value.decision == RETRY
 
 
 def test_connection_timeout_is_an_outage(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -246,23 +256,8 @@ def test_connection_timeout_is_an_outage(monkeypatch: pytest.MonkeyPatch) -> Non
         raise TimeoutError
 
     monkeypatch.setattr(transport.HTTPConnection, "connect", time_out)
-    with closing(connect()) as client, pytest.raises(ModelUnreachable, match="no connection within"):
+    with closing(connect()) as client, pytest.raises(CallFailed, match=r"server is unavailable.*no connection within"):
         ask(client)
-
-
-@pytest.mark.parametrize(
-    ("error", "words"),
-    [
-        (ModelUnavailable("429", 15), "is busy"),
-        (ModelNotReady("503"), "is busy"),
-        (ModelUnreachable("refused"), "cannot be reached"),
-        (ModelMisconfigured(Cause.ADDRESS, "404"), "not set up correctly"),
-    ],
-)
-def test_user_reads_why_the_scan_waits(error: Exception, words: str) -> None:
-    with pytest.raises(StepFailed) as failure:
-        run_with_model(classify_photo, FakeModel(error), STEP_INPUT)
-    assert words in encode_waiting_notice("en", failure.value.wait_cause)["message"]
 
 
 Configure = Callable[..., ScanWorkerSettings]
@@ -291,7 +286,7 @@ def test_defaults_of_compose_download_only_for_a_language_model(configure: Confi
     assert configure(MODEL_BASE_URL="http://model:8000/v1").image_url_downloader == "model"
 
 
-@pytest.mark.parametrize(("timeout", "shutdown", "lease"), [("1", 80, 120), ("60", 80, 120), ("600", 620, 660)])
+@pytest.mark.parametrize(("timeout", "shutdown", "lease"), [("1", 80, 120), ("60", 80, 120), ("600", 620, 1200)])
 def test_shutdown_and_lease_follow_the_timeout(
     configure: Configure, timeout: str, shutdown: int, lease: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -336,6 +331,7 @@ def test_trial_tells_a_weak_model_from_a_blind_one(endpoint: Endpoint, configure
         (refusal(401, "Invalid API key sk-made-up"), "ollama", "Check MODEL_API_KEY"),
         (refusal(404, "model 'eyes' not found"), "ollama", "Set MODEL_VISION"),
         (refusal(500, "image input is not supported"), "ollama", "--mmproj"),
+        (refusal(500, '{"error": {"message": "image input is not supported"}}'), "ollama", "is a vision model"),
         (answer('{"left": "red", "right": "blue"}'), "ollama", "it is unknown whether"),
     ],
 )

@@ -16,6 +16,10 @@ import pytest
 from PIL import Image
 
 from app import addresses, clients, resolver
+from app.model_client.errors import (
+    FAIL,
+    RETRY,
+)
 from app.photos import download as module
 from app.photos.download import DownloadFailed, download_public_url
 from app.settings import ImageDownloader
@@ -140,7 +144,7 @@ def test_worker_sends_the_model_a_small_jpeg(site, sent_to_model):
 def test_worker_passes_on_no_private_or_unusable_url(site, sent_to_model, path):
     with pytest.raises(StepFailed) as failure:
         sent_to_model(site + path)
-    assert (failure.value.reason, failure.value.retryable) == (Reason.MODEL_REJECTED, False)
+    assert (failure.value.reason, failure.value.decision) == (Reason.MODEL_REJECTED, FAIL)
 
 
 @pytest.mark.parametrize(
@@ -172,4 +176,4 @@ def test_private_model_gets_no_url_if_the_download_fails(site, sent_to_model, mo
     monkeypatch.setattr(module, "_SECONDS", 0.3)
     with pytest.raises(StepFailed) as failure:
         sent_to_model(f"{site}/slow", downloader, origin)
-    assert (failure.value.retryable, failure.value.retry_after_seconds) == (True, 0)
+    assert failure.value.decision == RETRY

@@ -1,5 +1,6 @@
 """Tests the stores that search for unfinished scans. The container tests cover their scripts."""
 
+import json
 import math
 from unittest.mock import Mock
 
@@ -11,8 +12,8 @@ from app.state._resuming import ResumingStore
 def fake_redis(*pages, outbox=()):
     """Returns a client whose scripts return these pages, by their cursor."""
 
-    def run_script(args):
-        cursor = int(args[-1])
+    def run_script(_, argv):
+        cursor = int(json.loads(argv[0])[1]["cursor"])
         return b"%d" % ((cursor + 1) % len(pages)), pages[cursor]
 
     entries = [(b"1-0", {b"task_id": task_id}) for task_id in outbox]
@@ -50,9 +51,3 @@ def test_one_caller_claims_the_search_until_the_claim_expires(clock):
     for now, is_claimed in ((0, True), (59, False), (61, True)):
         clock.now = now
         assert store.claim_search(60) is is_claimed
-
-
-def test_absences_are_reported_in_milliseconds():
-    redis = Mock()
-    ResumingStore(redis).report_absences({"a": 1.5, "b": 60})
-    assert redis.register_script().call_args.kwargs["args"][1:] == ["a", 1500, "b", 60_000]

@@ -23,7 +23,7 @@ class FaultyRedis:
     def register_script(self, _: str) -> Any:
         return self._run
 
-    def _run(self, **call: Any) -> bytes:
+    def _run(self, *call: Any) -> bytes:
         self.calls.append(call)
         if self.errors:
             raise self.errors.pop(0)

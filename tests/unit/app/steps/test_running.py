@@ -1,4 +1,5 @@
 from contextlib import suppress
+from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
@@ -6,15 +7,20 @@ from celery.exceptions import Ignore
 from redis.exceptions import ConnectionError
 
 from app import topology
-from app._failures import PermanentFailure, Postponed, RateLimited, ScanFailed, TemporaryFailure
+from app._failures import PermanentFailure, Postponed, ScanFailed, TemporaryFailure, Waiting
+from app.model_client.errors import (
+    BUSY,
+    RETRY,
+    Cause,
+)
 from app.state.record import WORKER_STEPS, FinishResult, Reason, Step, encode_error_field
 from app.state.steps import LeaseResult
 from app.steps.running import ScanStep, StepFailed, StepOutcome, run_step
 from app.topology import WORK_DELIVERY_LIMIT
-from tests.unit.app.conftest import FakeSteps
+from tests.unit.app.conftest import STEP_INPUT, FakeSteps
 
-RETRYABLE = StepFailed(Reason.MODEL_UNAVAILABLE, "500", retryable=True)
-FINAL = StepFailed(Reason.INPUT_EXPIRED, "photo", retryable=False)
+RETRYABLE = StepFailed(Reason.MODEL_UNAVAILABLE, "500", RETRY)
+FINAL = StepFailed(Reason.INPUT_EXPIRED, "photo")
 OUTPUT = {"seen": "can"}
 
 
@@ -133,24 +139,43 @@ def test_step_runs_below_worker_loss_limit() -> None:
 
 
 def rate_limited_step(seconds: float) -> ScanStep:
-    return fake_step(StepFailed(Reason.MODEL_UNAVAILABLE, "429", retryable=True, retry_after_seconds=seconds))
+    return fake_step(StepFailed(Reason.MODEL_UNAVAILABLE, "429", BUSY._replace(delay_seconds=seconds)))
 
 
 @pytest.mark.parametrize(("retry_after", "waited"), [(60, 60), (86_400, topology.SCAN_WAITS[-1].delay.total_seconds())])
 def test_retry_after_waits_regardless_of_retries_left(retry_after: float, waited: float) -> None:
     store = FakeSteps()
-    with pytest.raises(RateLimited) as raised:
+    with pytest.raises(Waiting) as raised:
         run_step(rate_limited_step(retry_after), store, "id", may_retry=False)
     assert (raised.value.seconds, store.waits, store.errors) == (waited, [waited], [])
 
 
-def test_repeated_waits_back_off_to_a_minute() -> None:
+def test_waits_are_random_and_grow_to_a_minute() -> None:
     store = FakeSteps()
-    for _ in range(12):
-        with pytest.raises(RateLimited):
+    for _ in range(300):
+        with pytest.raises(Waiting):
             run_step(rate_limited_step(1), store, "id", may_retry=True)
-    assert store.waits == sorted(store.waits)
-    assert (store.waits[0], store.waits[-1], store.interruptions) == (1, 60, 0)
+    early, late = store.waits[:40], store.waits[100:]
+    assert 1 <= min(early) < 2 < max(early) <= 4
+    assert 1 <= min(late) < 30 < max(late) <= 60
+    assert store.interruptions == 0
+
+
+@pytest.mark.parametrize(
+    ("cause", "words"),
+    [
+        (Cause.BUSY, "is busy"),
+        (Cause.NOT_READY, "is busy"),
+        (Cause.UNREACHABLE, "cannot be reached"),
+        (Cause.ADDRESS, "not set up correctly"),
+    ],
+)
+def test_user_reads_why_the_scan_waits(cause: Cause, words: str) -> None:
+    store = FakeSteps(given=replace(STEP_INPUT, language="en"))
+    failure = StepFailed(Reason.MODEL_UNAVAILABLE, "status", BUSY._replace(cause=cause))
+    with pytest.raises(Waiting):
+        run_step(fake_step(failure), store, "id", may_retry=True)
+    assert words in store.notice["message"]
 
 
 def test_waiting_scan_fails_at_deadline() -> None:

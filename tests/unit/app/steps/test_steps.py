@@ -5,7 +5,12 @@ from typing import Any
 import pytest
 
 from app.character.rewards import Classification, RewardRequest
-from app.model_client.errors import ModelRejected, ModelUnavailable
+from app.model_client.errors import (
+    FAIL,
+    RETRY,
+    CallFailed,
+    Decision,
+)
 from app.rules.advice import advice_for_item
 from app.state.record import Reason, Step
 from app.state.steps import StepInput
@@ -72,20 +77,14 @@ def test_expired_photo_is_not_retried() -> None:
     expired = StepInput(user="u1", outputs={})
     with pytest.raises(StepFailed) as failure:
         vision()("id", expired)
-    assert (failure.value.reason, failure.value.retryable) == (Reason.INPUT_EXPIRED, False)
+    assert (failure.value.reason, failure.value.decision) == (Reason.INPUT_EXPIRED, FAIL)
 
 
-@pytest.mark.parametrize(
-    ("error", "reason", "retryable"),
-    [
-        (ModelUnavailable("500"), Reason.MODEL_UNAVAILABLE, True),
-        (ModelRejected("400"), Reason.MODEL_REJECTED, False),
-    ],
-)
-def test_only_transient_model_errors_are_retryable(error: Exception, reason: Reason, retryable: bool) -> None:
+@pytest.mark.parametrize(("decision", "reason"), [(RETRY, Reason.MODEL_UNAVAILABLE), (FAIL, Reason.MODEL_REJECTED)])
+def test_failed_call_keeps_its_decision(decision: Decision, reason: Reason) -> None:
     with pytest.raises(StepFailed) as failure:
-        vision(error)("id", STEP_INPUT)
-    assert (failure.value.reason, failure.value.retryable) == (reason, retryable)
+        vision(CallFailed(decision, "status"))("id", STEP_INPUT)
+    assert (failure.value.reason, failure.value.decision) == (reason, decision)
 
 
 @pytest.mark.parametrize(("seen", "rule"), [(SEEN, "재활용폐기물_금속류"), (UNKNOWN | {"situation_tags": []}, None)])

@@ -30,7 +30,10 @@ from app.character.service import CharacterService
 from app.events import CONTENT_TYPE, RewardGranted, read_event, write_event
 from app.events.my import User
 from app.events.saving import with_tracing
-from app.model_client.chat import ModelClient, ModelUnavailable
+from app.model_client.chat import ModelClient
+from app.model_client.errors import (
+    CallFailed,
+)
 from app.tasks import scan_chain
 from app.tracing import names
 from app.tracing.spans import start_span
@@ -234,11 +237,11 @@ class Advice(BaseModel):
 
 def test_model_call_span_records_outcome(span_recorder: SpanRecorder) -> None:
     client = ModelClient(base_url="http://127.0.0.1:9/v1?key=hidden", api_key="hidden", timeout_seconds=2)
-    with closing(client) as model, pytest.raises(ModelUnavailable):
+    with closing(client) as model, pytest.raises(CallFailed):
         model.complete(model="m", name="disposal", messages=[{"role": "user", "content": "hidden"}], answer=Advice)
     call = span_recorder.finished()["ask the model"]
     assert call.kind is SpanKind.CLIENT
-    assert call.attributes == {names.STEP: "disposal", names.OUTCOME: "ModelUnreachable"}
+    assert call.attributes == {names.STEP: "disposal", names.OUTCOME: "unreachable"}
 
 
 @contextmanager

@@ -17,7 +17,14 @@ from app._failures import Postponed, ReceiverBusy, TemporaryFailure
 from app.messaging.confirms import PublisherPool
 from app.messaging.publishing import WorkerPublisher
 from app.messaging.unsupported import Unsupported
-from app.model_client.errors import ModelUnreachable
+from app.model_client.errors import (
+    BUSY,
+    INTERRUPTED,
+    RETRY,
+    UNREACHABLE,
+    Action,
+    CallFailed,
+)
 from app.runtime.logs import _NOISY_LOGGERS, configure_logging
 from app.settings import WorkerSettings
 from app.state.record import FinishResult, Reason, Step
@@ -28,7 +35,7 @@ from tests.unit.app.conftest import FakeModel, FakeSteps
 
 TASK = topology.VISION
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
-MODEL_ERROR = StepFailed(Reason.MODEL_UNAVAILABLE, "500", retryable=True)
+MODEL_ERROR = StepFailed(Reason.MODEL_UNAVAILABLE, "500", RETRY)
 
 
 @pytest.fixture
@@ -136,9 +143,9 @@ def test_retry_inside_the_lease_is_published_once(celery, broker, vision, classi
     assert ([sent.place[0] for sent in broker.sent], store.released) == ([TASK.ladder[1].name], 1)
 
 
-@pytest.mark.parametrize(("seconds", "wait"), [(0.5, 1), (3, 4), (20, 30), (60, 65), (180, 180)])
+@pytest.mark.parametrize(("seconds", "wait"), [(3, 4), (20, 30), (60, 65), (180, 180)])
 def test_wait_honours_delay_without_using_retry(celery, broker, vision, classify, seconds, wait):
-    classify.side_effect = StepFailed(Reason.MODEL_UNAVAILABLE, "429", retryable=True, retry_after_seconds=seconds)
+    classify.side_effect = StepFailed(Reason.MODEL_UNAVAILABLE, "429", BUSY._replace(delay_seconds=seconds))
     assert work(celery, vision.delivered(retries=3)) == "acknowledged"
     [published] = broker.sent
     assert (retry_delay(published), published.headers["retries"]) == (timedelta(seconds=wait), 3)
@@ -160,12 +167,21 @@ def test_deferred_step_costs_no_retry(celery, broker, vision, store, lease, rung
 
 
 def test_fourth_interruption_fails_the_scan_and_refusals_do_not_count(celery, broker, store, monkeypatch):
-    model = FakeModel(*[ModelUnreachable("refused"), ModelUnreachable("dropped", is_interrupted=True)] * 4)
+    model = FakeModel(*[CallFailed(UNREACHABLE, "refused"), CallFailed(INTERRUPTED, "dropped")] * 4)
     monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth"))
     tasks.vision_scan.delay(SCAN)
     assert [work(celery, broker.sent.pop().delivered()) for _ in range(8)] == ["acknowledged"] * 7 + ["rejected"]
-    assert [call["probe"] for call in model.calls] == [False] * 2 + [True] * 6
     assert [error["code"] for error in store.errors] == ["model_interrupted"]
+
+
+def test_step_probes_after_an_interruption_until_it_has_sent_its_call(celery, broker, store, monkeypatch):
+    decisions = (UNREACHABLE, INTERRUPTED, UNREACHABLE._replace(action=Action.HOLD), BUSY, INTERRUPTED, BUSY)
+    model = FakeModel(*(CallFailed(decision, "status") for decision in decisions))
+    monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth"))
+    tasks.vision_scan.delay(SCAN)
+    for _ in decisions:
+        work(celery, broker.sent.pop().delivered())
+    assert [call["probe"] for call in model.calls] == [False, False, True, True, False, True]
 
 
 def test_resumed_scan_gets_no_new_retries(celery, broker, vision, classify):

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from app.model_client.errors import Cause, ModelMisconfigured
+from app.model_client.errors import MISCONFIGURATIONS, Action, CallFailed, Cause, Decision
 from app.state.record import STEP_OF_QUEUE
 from eco2._base.errors import CliError
 from eco2._cli.doctor import trial
@@ -103,7 +103,7 @@ def failure(trial_scan: trial.TrialScan) -> str:
 
 
 def refusal(cause: Cause) -> str:
-    return f"the model gpt {trial.REFUSES}{ModelMisconfigured(cause, '401')}"
+    return f"the model gpt {trial.REFUSES}{CallFailed(Decision(Action.WAIT, cause), '401')}"
 
 
 def test_trial_scan_waits_for_reward(api: FakeApi, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -207,7 +207,7 @@ def test_unreadable_or_oversized_photo_is_rejected(tmp_path: Path) -> None:
 
 
 def test_doctor_patterns_match_app_messages() -> None:
-    for cause in set(Cause) - {Cause.IMAGE_URL, Cause.UNREACHABLE}:
+    for cause in MISCONFIGURATIONS.keys() - {Cause.IMAGE_URL}:
         assert sum(words in refusal(cause) for words in trial.MODEL_REMEDIES) == 1, cause
     client = (Path(trial.__file__).parents[3] / "app" / "model_client" / "chat.py").read_text()
     assert all(words in client for words in (trial.REFUSES, trial.ANSWERS_AGAIN, *trial.NO_CONNECTION))
