@@ -101,7 +101,7 @@ def load(settings: Alerts) -> Iterator[Alert]:
         expr=f"{messages_in(queries.WORK_QUEUES)} > {settings.queue_messages}",
         lasting="5m",
         summary="{{ $labels.queue }} has {{ $value }} messages",
-        description="Messages arrive faster than the workers finish them, so waiting times are growing.",
+        description="Messages arrive faster than they are finished. Workers are too few, or the model is saturated.",
     )
     yield warning(
         name="TooManyUnacked",
