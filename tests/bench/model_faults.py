@@ -7,6 +7,7 @@ and two workers from the commit. The API and the workers run on this machine. Ti
 import argparse
 import sys
 import tempfile
+import threading
 import time
 import zlib
 from collections import Counter, defaultdict
@@ -31,7 +32,7 @@ from tests.containers.fragile_model import CRASHES, HARMLESS, FragileModel, Fron
 from tests.containers.local_services import LocalService, run_locally
 
 LIMIT_SECONDS = 300
-"""A scan that has not ended by this time counts as unfinished."""
+"""A scan that has not ended by this time, or half of it after the last fault or upload, counts as unfinished."""
 
 
 @dataclass
@@ -56,8 +57,9 @@ class Lane:
 
     def finish(self) -> str:
         """Waits for the scans, and describes how they have ended."""
+        deadline = max(self.start + LIMIT_SECONDS, time.monotonic() + LIMIT_SECONDS / 2)
         for task_id in self.ids:
-            while self._read_end(task_id) == "unfinished" and time.monotonic() < self.start + LIMIT_SECONDS:
+            while self._read_end(task_id) == "unfinished" and time.monotonic() < deadline:
                 time.sleep(0.5)
         self.seconds = time.monotonic() - self.start
         ends = Counter(map(self._read_end, self.ids))
@@ -93,7 +95,7 @@ def stay_down(lane: Lane, *, has_proxy: bool) -> str:
 
 
 def limit_rate(lane: Lane) -> str:
-    lane.model.reset(Front.HTTP_PROXY, call_seconds=0.5, calls_per_second=1)
+    lane.model.reset(Front.HTTP_PROXY, call_seconds=0.5, probe_seconds=0, calls_per_second=1)
     lane.submit(1)
     lane.wait_for_call()
     lane.model.crash(0)
@@ -120,7 +122,7 @@ def restart(lane: Lane, *, scans: int, times: int = 2) -> str:
 
 
 def fail_at_random(lane: Lane) -> str:
-    """Sends 10 scans per second for 200 s."""
+    """Sends 2,000 scans, 10 per second if the machine keeps up."""
     lane.model.reset(Front.HTTP_PROXY, call_seconds=5, probe_seconds=0.5, error_share=0.1)
     for number in range(2000):
         lane.submit(1)
@@ -173,7 +175,6 @@ def copy_vhost(broker: Broker, name: str) -> None:
 @contextmanager
 def open_lane(application: Application, roots: list[Path], redis_port: int) -> Iterator[Lane]:
     vhost = f"lane-{redis_port}"
-    copy_vhost(application.broker, vhost)
     with ExitStack() as stack:
         stand_in = stack.enter_context(httpx.Client(base_url=application.url("model", 8000), timeout=30))
         model = stack.enter_context(FragileModel(stand_in))
@@ -185,21 +186,30 @@ def open_lane(application: Application, roots: list[Path], redis_port: int) -> I
         yield Lane(model, Scans(stack.enter_context(httpx.Client(base_url=api.url, timeout=30))), workers)
 
 
-def measure(roots: list[Path], name: str, cases: list[str]) -> list[str]:
+def measure(roots: list[Path], name: str, cases: list[str]) -> None:
     redis = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["redis"]
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         application = stack.enter_context(Application(name, folder, for_tests=False))
         application.stop(GATEWAY, WEBHOOKS, *APP_SERVICES[1:], "postgres")
         application.model.call_control_api(vision_seconds=0, answer_seconds=0)
+        application.spare_ports = iter(list(application.spare_ports))  # Threads cannot share a generator.
         ports = [next(application.spare_ports) for _ in cases]
         redis |= {"volumes": ["files:/etc/eco2:ro"], "depends_on": []}
         stores = {f"redis-{port}": redis | {"ports": [f"127.0.0.1:{port}:6379"]} for port in ports}
         stack.enter_context(application.extra_services(stores))
+        for port in ports:
+            copy_vhost(application.broker, f"lane-{port}")
         stack.enter_context(redirect_stdout(StringIO()))  # The services print their logs when they stop.
-        lanes = [stack.enter_context(open_lane(application, roots, port)) for port in ports]
+        all_started = threading.Barrier(len(cases), timeout=LIMIT_SECONDS)
+
+        def run_case(case: str, port: int) -> None:
+            with open_lane(application, roots, port) as lane:
+                all_started.wait()
+                print(f"The model {case}: {CASES[case](lane)}", file=sys.__stdout__, flush=True)
+
         with ThreadPoolExecutor(len(cases)) as threads:
-            return list(threads.map(lambda case, lane: CASES[case](lane), cases, lanes))
+            list(threads.map(run_case, cases, ports))
 
 
 def main() -> None:
@@ -211,8 +221,7 @@ def main() -> None:
     releases = [commit and Release(commit) for commit in (arguments.commit, arguments.beside or arguments.commit)]
     cases = [case for case in CASES if arguments.only in case]
     name = f"eco2-faults-{zlib.crc32(repr(releases).encode()):08x}"
-    results = measure([release.root if release else ROOT for release in releases], name, cases)
-    sys.stdout.writelines(f"The model {case}: {result}\n" for case, result in zip(cases, results, strict=True))
+    measure([release.root if release else ROOT for release in releases], name, cases)
 
 
 if __name__ == "__main__":
