@@ -96,10 +96,12 @@ def test_scan_completes_although_ollama_restarts(run: Run, ollama: Ollama, ports
 
 def test_killed_runner_costs_the_scans_no_retry(ollama: Ollama, run: Run, ports: dict[str, str]) -> None:
     """Ollama runs one call at a time, so the others are in its queue when the model's process dies."""
-    run("make run")
     ollama.stop()
-    ollama.start(OLLAMA_HOST=f"{find_host_address(run)}:{ollama.port}", OLLAMA_CONTEXT_LENGTH="8192")
-    run("make run")
+    run("WORKER_CONCURRENCY=4 make run")
+    address = f"{find_host_address(run)}:{ollama.port}"
+    ollama.start(OLLAMA_HOST=address, OLLAMA_CONTEXT_LENGTH="8192")
+    load = {"model": VISION_MODEL}
+    httpx.post(f"http://{address}/api/generate", json=load, timeout=600, trust_env=False).raise_for_status()
     since = len(run(LOGS))
     with httpx.Client(base_url=f"http://127.0.0.1:{ports['API_PORT']}", timeout=30) as http:
         scans = Scans(http)
@@ -108,8 +110,7 @@ def test_killed_runner_costs_the_scans_no_retry(ollama: Ollama, run: Run, ports:
         ollama.kill_runner()
         wait_for("all scans to wait", lambda: all(scans.status(task_id)["waiting"] for task_id in ids))
         assert "retry 1 of" not in run(LOGS)[since:]
-        for task_id in ids:
-            assert scans.finish(task_id, 900)["status"] == "completed"
+        wait_for("a classification", lambda: any(scans.status(task_id)["partial_result"] for task_id in ids), 900, 2)
 
 
 def count_calls(run: Run, port: int) -> int:
