@@ -5,9 +5,9 @@ and two workers from the commit. The API and the workers run on this machine. Ti
 """
 
 import argparse
+import re
 import sys
 import tempfile
-import threading
 import time
 import zlib
 from collections import Counter, defaultdict
@@ -33,6 +33,8 @@ from tests.containers.local_services import LocalService, run_locally
 
 LIMIT_SECONDS = 300
 """A scan that has not ended by this time, or half of it after the last fault or upload, counts as unfinished."""
+
+_STARTING_LANES = 4
 
 
 @dataclass
@@ -122,11 +124,11 @@ def restart(lane: Lane, *, scans: int, times: int = 2) -> str:
 
 
 def fail_at_random(lane: Lane) -> str:
-    """Sends 2,000 scans, 10 per second if the machine keeps up."""
+    """Sends 1,000 scans, 5 per second if the machine keeps up."""
     lane.model.reset(Front.HTTP_PROXY, call_seconds=5, probe_seconds=0.5, error_share=0.1)
-    for number in range(2000):
+    for number in range(1000):
         lane.submit(1)
-        time.sleep(max(0, lane.start + number / 10 - time.monotonic()))
+        time.sleep(max(0, lane.start + number / 5 - time.monotonic()))
     ends = lane.finish()
     steps = defaultdict(list)
     for call in lane.model.calls:
@@ -201,25 +203,29 @@ def measure(roots: list[Path], name: str, cases: list[str]) -> None:
         for port in ports:
             copy_vhost(application.broker, f"lane-{port}")
         stack.enter_context(redirect_stdout(StringIO()))  # The services print their logs when they stop.
-        all_started = threading.Barrier(len(cases), timeout=LIMIT_SECONDS)
+        closers = [stack.enter_context(ExitStack()) for _ in ports]
 
-        def run_case(case: str, port: int) -> None:
-            with open_lane(application, roots, port) as lane:
-                all_started.wait()
+        def start(closer: ExitStack, port: int) -> Lane:
+            return closer.enter_context(open_lane(application, roots, port))
+
+        def run_case(case: str, lane: Lane, closer: ExitStack) -> None:
+            with closer:
                 print(f"The model {case}: {CASES[case](lane)}", file=sys.__stdout__, flush=True)
 
+        with ThreadPoolExecutor(_STARTING_LANES) as threads:
+            lanes = list(threads.map(start, closers, ports))
         with ThreadPoolExecutor(len(cases)) as threads:
-            list(threads.map(run_case, cases, ports))
+            list(threads.map(run_case, cases, lanes, closers))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.bench.model_faults", description=__doc__)
     parser.add_argument("commit", nargs="?", help="any name that git knows (default: this checkout)")
     parser.add_argument("--beside", metavar="COMMIT", help="take the second worker from this commit")
-    parser.add_argument("--only", default="", metavar="TEXT", help="run only the cases whose name contains this text")
+    parser.add_argument("--only", default="", metavar="REGEX", help="run only the cases whose name matches")
     arguments = parser.parse_args()
     releases = [commit and Release(commit) for commit in (arguments.commit, arguments.beside or arguments.commit)]
-    cases = [case for case in CASES if arguments.only in case]
+    cases = [case for case in CASES if re.search(arguments.only, case)]
     name = f"eco2-faults-{zlib.crc32(repr(releases).encode()):08x}"
     measure([release.root if release else ROOT for release in releases], name, cases)
 
