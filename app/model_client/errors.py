@@ -115,11 +115,15 @@ _CRASH_PHRASES = (
     *("runner has unexpectedly stopped", "encountered while running the model"),
 )
 """Envoy (503), vLLM (500) and Ollama (500) report with these words that the model's process died during the call."""
-_NO_RUNNER_PHRASES = ("runner process no longer running", "runner process has terminated")
-"""Ollama reports with these words that the model's process died before the call could start."""
 _PHOTO_CODES = ("invalid_image", "image_parse_error", "invalid_base64", "content_filter", "content_policy")
 _PHOTO_STEMS = ("image", "picture", "media type", "file uri", "filter", "safety", "moderation", "inappropriate")
 _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
+
+
+def _has_no_runner(error: ProviderError) -> bool:
+    """Ollama's model process died before the call could start. Until Ollama notices, its health check fails."""
+    is_unhealthy = error.message.startswith(("connection refused", "health resp:"))
+    return is_unhealthy or error.has_phrase("process no longer running", "process has terminated")
 
 
 def _only_looks_permanent(error: ProviderError) -> bool:
@@ -173,7 +177,7 @@ _TABLE = (
     # A proxy got no answer. The server behind it was either down already, or has failed during the call.
     _Row({502, 504, 520, 524}, INTERRUPTED),
     _Row(_5XX, INTERRUPTED, _says(*_CRASH_PHRASES)),
-    _Row(_5XX, UNREACHABLE, _says(*_NO_RUNNER_PHRASES)),
+    _Row(_5XX, UNREACHABLE, _has_no_runner),
     # A proxy, such as Cloudflare, has not passed the request on.
     _Row({407, 521, 522, 523, 525, 526, 530}, UNREACHABLE),
     # With 402, running calls hold the remaining credit.

@@ -574,6 +574,7 @@ def drop_after_headers(request: BaseHTTPRequestHandler) -> None:
         pytest.param(respond_with(500, error(message="model runner has unexpectedly stopped")), True, id="Ollama"),
         pytest.param(respond_with(500, error(message=RUNNER_KILLED)), True, id="Ollama's running call"),
         pytest.param(respond_with(500, error(message=RUNNER_GONE)), False, id="Ollama's queued call"),
+        pytest.param(respond_with(500, error(message="connection refused")), False, id="Ollama's health check"),
         pytest.param(respond_with(423, b"", Retry_After="1"), False, id="423 with Retry-After"),
         pytest.param(respond_with(500, b"", Retry_After="1"), True, id="500 with Retry-After"),
         pytest.param(respond_with(503, b"", Retry_After="1"), False, id="503 with Retry-After"),
