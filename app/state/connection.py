@@ -55,7 +55,7 @@ class LuaScript:
     def __call__(self, keys: Keys | None = None, payload: bytes = b"", **args: object) -> Any:
         return self._script(*encode_script_call(keys or {}, payload, args))
 
-    def search(self, **args: object) -> Iterator[Any]:
+    def search(self, **args: Any) -> Iterator[Any]:
         """Yields the findings of a script that takes a SCAN cursor. A finding may repeat."""
         cursor = b""
         while cursor != b"0":

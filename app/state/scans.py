@@ -152,7 +152,7 @@ class ScanStore:
     def _with_failover_retries(self, call: Callable[[], Awaitable[bytes]]) -> Awaitable[bytes]:
         return retry_during_failover(call) if self._has_replicas else call()
 
-    async def _accept_once(self, keys: Keys, photo: bytes, args: Mapping[str, object]) -> bytes:
+    async def _accept_once(self, keys: Keys, photo: bytes, args: Mapping[str, Any]) -> bytes:
         if self._waits_for_disk:
             answer = await self._accept_on_disk(*encode_script_call(keys, photo, args))
             # A pipeline does not wait for replicas. Running the script again does, and it finds the scan that was just
