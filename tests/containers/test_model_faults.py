@@ -84,7 +84,7 @@ def test_rate_limited_scan_reports_waiting_and_completes(
 
 @pytest.mark.long
 def test_waiting_scan_fails_at_deadline(scans: Scans, model: ModelControl, application: Application) -> None:
-    with application.env(WORKER, STATE_TTL_SECONDS="6"), model.set(fault="error429", retry_after_seconds=1):
+    with application.env(WORKER, STATE_TTL_SECONDS="9"), model.set(fault="error429", retry_after_seconds=1):
         task_id, marker = submit(scans, "late")
         end = scans.finish(task_id)
     assert (end["status"], end["error"]["code"], end["waiting"]) == ("failed", "model_unavailable", None)
