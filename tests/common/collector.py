@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from typing import Any
 
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 from app.tracing import names
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 
 NAMES = frozenset(value for name, value in vars(names).items() if name.isupper())
 """All attribute names that a span may have."""
@@ -56,7 +56,7 @@ class Collector(LocalServer):
 
             def log_message(self, format: str, *args: object) -> None: ...
 
-        self.server = ThreadingHTTPServer((host, port), Handler)
+        self.server = QuietServer((host, port), Handler)
         self.endpoint = f"http://{host}:{self.server.server_port}"
 
     @property

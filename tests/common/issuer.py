@@ -3,14 +3,14 @@
 import json
 import time
 import uuid
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from typing import Any
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import rsa
 from jwt.algorithms import RSAAlgorithm
 
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 
 AUDIENCE = "eco2"
 
@@ -47,7 +47,7 @@ class Issuer(LocalServer):
 
             def log_message(self, format: str, *args: object) -> None: ...
 
-        self.server = ThreadingHTTPServer((host, 0), Handler)
+        self.server = QuietServer((host, 0), Handler)
         self.port = self.server.server_port
         self.url = f"http://{host}:{self.port}/"
 

@@ -1,12 +1,22 @@
 """Small local HTTP servers for tests."""
 
 import json
+import ssl
+import sys
 import threading
 from collections.abc import Callable
 from email.message import Message
 from http.server import BaseHTTPRequestHandler, SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Self
+from typing import Any, Self
+
+
+class QuietServer(ThreadingHTTPServer):
+    """Prints no traceback for a client that hangs up, which many tests cause on purpose."""
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        if not isinstance(sys.exception(), ConnectionError | ssl.SSLError):
+            super().handle_error(request, client_address)
 
 
 class LocalServer:
@@ -37,7 +47,7 @@ class Downloads(LocalServer):
                 requests.append(self.path)
 
         self.requests = requests
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), lambda *request: Handler(*request, directory=folder))
+        self.server = QuietServer(("127.0.0.1", 0), lambda *request: Handler(*request, directory=folder))
         self.url = f"http://127.0.0.1:{self.server.server_port}"
 
 
@@ -62,5 +72,5 @@ class ScriptedApi(LocalServer):
             do_POST = do_GET
 
         self.headers = headers
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = QuietServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_port}"

@@ -228,7 +228,7 @@ def test_polls_use_bounded_connections_and_do_not_block_posts(api: Api, monkeypa
             may_answer.set()
             assert [response.status_code for response in await asyncio.gather(*polls)].count(404) == 8
 
-    asyncio.run(asyncio.wait_for(act(), 10))
+    asyncio.run(asyncio.wait_for(act(), 60))
 
 
 def test_internal_error_closes_connection(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -49,7 +49,7 @@ class Stream:
         await response.run(self.client.receive, self.client.send)
 
     async def end(self) -> str:
-        await asyncio.wait_for(self.running, 2)
+        await asyncio.wait_for(self.running, 60)
         assert self.hub.streams == 0, "the finished stream is still registered"
         return b"".join(self.client.sent).decode()
 

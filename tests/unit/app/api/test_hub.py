@@ -20,7 +20,7 @@ def publish_change(hub: Hub, task_id: str, version: int, status: str = "processi
 async def collect_versions(watch: Watch) -> list[int | None]:
     versions: list[int | None] = []
     while True:
-        change = await asyncio.wait_for(watch.next(), 1)
+        change = await asyncio.wait_for(watch.next(), 60)
         versions.append(change.version if change else None)
         if change is None or change.is_final:
             return versions

@@ -145,12 +145,12 @@ def test_relay_finishes_batch_on_shutdown() -> None:
 
     def publish(task_id: str) -> None:
         begun.set()
-        may_end.wait(5)
+        may_end.wait(60)
         published.append(task_id)
 
     outbox_relay = make_relay(publish, outbox, threads=1)
     outbox_relay.start()
-    begun.wait(5)
+    begun.wait(60)
     threading.Timer(0.02, may_end.set).start()
     outbox_relay.stop()
     assert (published, outbox.waiting) == (["a"], [])

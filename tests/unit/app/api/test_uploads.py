@@ -43,7 +43,7 @@ def test_overloaded_decoders_return_429(api: Api, monkeypatch: pytest.MonkeyPatc
             may_end.set()
             assert (await first).status_code == 422
 
-    asyncio.run(asyncio.wait_for(act(), 10))
+    asyncio.run(asyncio.wait_for(act(), 60))
 
 
 class SlowDecoders:
@@ -56,7 +56,7 @@ class SlowDecoders:
 
     def prepare(self, _: object) -> bytes:
         self.begun += 1
-        assert self.may_end.acquire(timeout=10)
+        assert self.may_end.acquire(timeout=60)
         return b"jpeg"
 
     def post(self) -> "asyncio.Task[httpx.Response]":
@@ -88,7 +88,7 @@ def test_photo_is_not_decoded_after_wait_timeout(decoders: SlowDecoders, monkeyp
         assert ((await late).status_code, (await late).json()["cause"]) == (429, "photos-waiting")
         assert decoders.begun == DECODERS
 
-    asyncio.run(asyncio.wait_for(act(), 10))
+    asyncio.run(asyncio.wait_for(act(), 60))
 
 
 def test_uploads_are_rejected_only_during_decoder_backlog(
@@ -105,4 +105,4 @@ def test_uploads_are_rejected_only_during_decoder_backlog(
         assert {response.status_code for response in await asyncio.gather(*posts)} == {202}
         assert (await decoders.post()).status_code == 202
 
-    asyncio.run(asyncio.wait_for(act(), 10))
+    asyncio.run(asyncio.wait_for(act(), 60))

@@ -11,6 +11,7 @@ import httpx
 import pytest
 from aiohttp import web
 
+from app import clients
 from app.builtin_model import admission
 from app.builtin_model.recognition import Recognition
 from app.builtin_model.server import create_app
@@ -21,7 +22,7 @@ from app.rules.advice import Guess, advice_for_item
 from app.state.record import Reason, Step
 from app.steps.chain import classify_photo, write_answer
 from app.steps.running import StepFailed
-from tests.unit.app.conftest import STEP_INPUT, run_with_model
+from tests.unit.app.conftest import STEP_INPUT
 
 METAL = "재활용폐기물_금속류"
 CANS = (Guess(item="drink-can", probability=0.45), Guess(item="beer-can", probability=0.4))
@@ -73,17 +74,19 @@ def url(model_gate, monkeypatch):
 
 
 @pytest.fixture
-def scan(url):
+def scan(url, monkeypatch):
     """Yields a function that runs a scan. It returns the result and whether a rule applies, which a reward requires."""
 
     def run(photo=None, **others):
         given = replace(STEP_INPUT, photo=photo, **others)
-        seen = run_with_model(classify_photo, client, given).output
+        seen = classify_photo("id", given).output
         given = replace(given, outputs={Step.VISION: seen, Step.RULE: {"rule": None}})
-        outcome = run_with_model(write_answer, client, given)
+        outcome = write_answer("id", given)
         return outcome.result, outcome.output["has_rules"]
 
     client = ModelClient(base_url=url, api_key="", timeout_seconds=60)
+    # Several threads may call ``run``, so it must not patch anything itself.
+    monkeypatch.setattr(clients, "models", lambda: clients.Models(client, vision="eyes", answer="mouth"))
     yield run
     client.close()
 

@@ -4,13 +4,13 @@ import hashlib
 import random
 import re
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from types import SimpleNamespace
 
 import pytest
 
 from app.builtin_model import weights
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 
 CHECKPOINT_BYTES = random.Random(0).randbytes(1000)
 KEPT_BYTES = CHECKPOINT_BYTES[:100] + CHECKPOINT_BYTES[600:]
@@ -50,7 +50,7 @@ class FakeModelHub(LocalServer):
                 hub.sent += len(part[: hub.at_once])
                 self.wfile.write(part[: hub.at_once])
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = QuietServer(("127.0.0.1", 0), Handler)
 
 
 @pytest.fixture(autouse=True)

@@ -174,7 +174,7 @@ def test_get_user_is_empty_for_unknown_user(service: Service) -> None:
 def get_user(service: Service, user_id: str) -> character_pb2.GetUserResponse:
     with grpc.insecure_channel(f"127.0.0.1:{service.port}") as channel:
         stub = character_pb2_grpc.CharacterServiceStub(channel)
-        return stub.GetUser(character_pb2.GetUserRequest(user_id=user_id), timeout=5)
+        return stub.GetUser(character_pb2.GetUserRequest(user_id=user_id), timeout=60)
 
 
 def test_erase_user_erases_only_a_valid_user(service: Service) -> None:

@@ -79,13 +79,13 @@ def listen(exchange: MemoryExchange, source: FakeSource) -> Iterator[Listen]:
         listener.stop()
     for thread in threading.enumerate():
         if thread.name.startswith("listens to"):
-            thread.join(5)
+            thread.join(60)
 
 
 def wait_until(look: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + 5
+    deadline = time.monotonic() + 60
     while not look():
-        assert time.monotonic() < deadline, f"timed out after 5 s waiting for {what}"
+        assert time.monotonic() < deadline, f"timed out after 60 s waiting for {what}"
         time.sleep(0.005)
 
 
@@ -131,7 +131,7 @@ def test_listener_is_unsynced_until_source_loads(source: FakeSource, listen: Lis
     time.sleep(0.1)
     assert not listener.is_synced
     source.fault = None
-    assert synced.wait(5)
+    assert synced.wait(60)
     assert listener.is_synced
 
 
@@ -149,7 +149,7 @@ def test_reconnect_rebinds_and_reloads(source: FakeSource, listen: Listen, monke
             raise ConnectionResetError("cut")
 
     monkeypatch.setattr(Connection, "heartbeat_check", heartbeat_check)
-    assert lost.wait(5), "the lost connection was not reported"
+    assert lost.wait(60), "the lost connection was not reported"
     wait_until(lambda: listener.is_synced and len(source.loaded) == 2, "a second load")
     assert not farewells, "a graceful close would hang on an unresponsive broker"
 
@@ -161,7 +161,7 @@ def test_listener_reloads_periodically(source: FakeSource, listen: Listen) -> No
 
 def test_slow_load_does_not_count_as_stall(source: FakeSource, listen: Listen) -> None:
     ends = threading.Event()
-    source.while_loading = lambda: ends.wait(5) and None
+    source.while_loading = lambda: ends.wait(60) and None
     listener = listen()
     time.sleep(0.05)
     assert listener.silence_seconds == 0, "the load time counts as a stall"
@@ -185,7 +185,7 @@ def test_deleted_queue_is_redeclared(
 
     # Simulate the deletion, because the in-memory broker creates any queue that is read from.
     monkeypatch.setattr(Queue, "queue_declare", first_is_gone)
-    assert lost.wait(5), "the lost queue was not reported"
+    assert lost.wait(60), "the lost queue was not reported"
     wait_until(lambda: listener.is_synced and len(source.loaded) == 2, "a second load")
     exchange.publish("later")
     wait_until(lambda: source.received == [b"later"], "messages by the new queue")

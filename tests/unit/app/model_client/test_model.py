@@ -10,7 +10,7 @@ from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from email.utils import formatdate
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -29,6 +29,7 @@ from app.model_client.errors import (
     Cause,
 )
 from tests.certificates import Authority
+from tests.common.servers import QuietServer
 
 PATIENT_SECONDS = 30
 """The timeout for calls that are answered at once. It is long enough for a busy machine."""
@@ -127,7 +128,7 @@ class FakeModelServer:
                 self.send_error(403)
 
         Handler.protocol_version = "HTTP/1.1"
-        self.http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.http = QuietServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=self.http.serve_forever, args=(0.01,), daemon=True).start()
 
     @property

@@ -8,7 +8,7 @@ import ssl
 import time
 from contextlib import suppress
 from functools import partial
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from io import BytesIO
 from urllib.parse import unquote
 
@@ -28,7 +28,7 @@ from app.state.steps import StepInput
 from app.steps._picture import picture_url
 from app.steps.running import StepFailed
 from tests.certificates import Authority
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 
 HOSTS = {"photos.example": "127.0.0.1", "impostor.example": "127.0.0.1", "inside.example": "127.0.0.2"}
 TOO_MUCH = 10 * 1024 * 1024 + 1
@@ -74,7 +74,7 @@ def site(tmp_path_factory):
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(issued.certificate, issued.key)
     local = LocalServer()
-    local.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    local.server = QuietServer(("127.0.0.1", 0), Handler)
     local.server.socket = tls.wrap_socket(local.server.socket, server_side=True)
     resolve = socket.getaddrinfo
     trust = ssl.create_default_context(cafile=authority.certificate)

@@ -1,14 +1,13 @@
 """Tests that spans reach an OTLP collector, and that an unavailable or faulty collector does not affect the app."""
 
 import logging
-import socket
 import threading
 import time
 from collections.abc import Iterator
 from http import HTTPStatus
 
 import pytest
-from opentelemetry.sdk.trace.export import SpanExportResult
+from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
 from opentelemetry.trace import SpanKind
 
 from app import tracing
@@ -90,17 +89,24 @@ def test_export_error_log_hides_password(caplog: pytest.LogCaptureFixture, span_
     assert "hidden" not in caplog.text
 
 
-def test_unresponsive_collector_does_not_block() -> None:
+def test_unresponsive_collector_does_not_block(monkeypatch: pytest.MonkeyPatch) -> None:
+    may_answer = threading.Event()
+    answers = []
+
+    class StuckExporter(SpanExporter):
+        def export(self, spans):
+            answers.append(may_answer.wait(300))
+            return SpanExportResult.FAILURE
+
+    monkeypatch.setattr(sdk, "create_otlp_exporter", lambda _: StuckExporter())
     threads = set(threading.enumerate())
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        tracing.configure_tracing("scan-api", f"http://127.0.0.1:{silent.getsockname()[1]}")
-        start = time.monotonic()
-        for number in range(3000):
-            with start_span(f"span {number}"):
-                pass
-        tracing.close()
-        assert time.monotonic() - start < 5, "the full export queue blocked the caller"
-    # The exporter still retries in the background, where its logging and its use of `random` would disturb other tests.
+    tracing.configure_tracing("scan-api", "http://collector.invalid")
+    for number in range(3000):
+        with start_span(f"span {number}"):
+            pass
+    tracing.close()
+    assert answers == [], "the caller has waited for the collector"
+    may_answer.set()
     for thread in set(threading.enumerate()) - threads:
         thread.join(60)
         assert not thread.is_alive()

@@ -6,7 +6,7 @@ import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from typing import Any
 
 import pytest
@@ -22,7 +22,7 @@ from app.webhooks.secrets import signing_secret
 from app.webhooks.sending import Sender
 from app.webhooks.slots import Slots
 from tests.certificates import Authority
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 from tests.unit.app.webhooks.test_webhooks import WEBHOOK
 
 HOST = "receiver.example"
@@ -51,7 +51,7 @@ class Receiver(LocalServer):
                 self.wfile.write(receiver.answer.replace(b"{request}", f"{self.path} {self.headers}".encode()))
                 receiver.may_close.wait(60)
 
-        class Server(ThreadingHTTPServer):
+        class Server(QuietServer):
             def finish_request(self, request: Any, client_address: Any) -> None:
                 receiver.connections += 1
                 with suppress(OSError), context.wrap_socket(request, server_side=True) as secured:

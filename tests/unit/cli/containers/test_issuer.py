@@ -1,13 +1,13 @@
 """Tests that `make run` reports when the gateway cannot fetch the issuer's keys."""
 
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 
 import jwt
 import pytest
 
 from eco2._base.errors import CliError
 from eco2._cli.containers import issuer
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 
 AUTH_VARIABLES = {
     "AUTH_ISSUER": "https://issuer.example/",
@@ -32,7 +32,7 @@ class FakeGateway(LocalServer):
 
             def log_message(self, format: str, *args: object) -> None: ...
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = QuietServer(("127.0.0.1", 0), Handler)
 
 
 @pytest.fixture(autouse=True)

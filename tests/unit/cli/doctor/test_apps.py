@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import nullcontext
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 
 import pytest
 
@@ -10,7 +10,7 @@ from eco2._cli.doctor import apps, command
 from eco2._engine.kubectl import Object
 from infra.library.celery._pods import WEB_ADDRESS
 from infra.library.kubernetes.labels import labels, selector
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 from tests.unit.cli.doctor.test_deployed import DeployedCluster, ago, terminated_state
 
 TRACEBACK = "Traceback (most recent call last):\n" + '  File "/srv/manage.py", line 10\n' * 40
@@ -32,7 +32,7 @@ class FakeSite(LocalServer):
                     self.send_response_only(site.status)
                     self.end_headers()
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = QuietServer(("127.0.0.1", 0), Handler)
 
 
 @pytest.fixture

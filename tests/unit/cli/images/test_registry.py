@@ -6,7 +6,7 @@ import json
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -31,7 +31,7 @@ from eco2._cli.images.registry import (
 from tests.certificates import Authority
 from tests.common.platforms import closed_port
 from tests.common.registry import Registry, running_registry
-from tests.common.servers import LocalServer
+from tests.common.servers import LocalServer, QuietServer
 
 quick = settings(max_examples=100, derandomize=True, deadline=None)
 DIGEST = "sha256:" + "ab" * 32
@@ -173,7 +173,7 @@ class Server(LocalServer):
             def log_message(self, *_: object) -> None:
                 pass
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = QuietServer(("127.0.0.1", 0), Handler)
         self.host = f"127.0.0.1:{self.server.server_port}"
 
 

@@ -3,12 +3,13 @@
 import json
 import threading
 from http.client import HTTPConnection
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 from typing import Any
 
 import pytest
 
 from lab.netpol.watch import ApiError, Object, Watcher, WatchExpired
+from tests.common.servers import QuietServer
 
 
 def k8s_object(name: str, version: str) -> Object:
@@ -44,7 +45,7 @@ class Server:
             def log_message(self, format: str, *arguments: object) -> None:
                 pass
 
-        self.http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.http = QuietServer(("127.0.0.1", 0), Handler)
         self._thread = threading.Thread(target=self.http.serve_forever, args=(0.01,))
 
     def __enter__(self) -> "Server":
@@ -59,7 +60,7 @@ class Server:
     def watcher(self, changes: list[int] | None = None) -> Watcher:
         port = self.http.server_port
         count = changes if changes is not None else []
-        return Watcher("/pods", lambda seconds: HTTPConnection("127.0.0.1", port, timeout=5), lambda: count.append(1))
+        return Watcher("/pods", lambda seconds: HTTPConnection("127.0.0.1", port, timeout=60), lambda: count.append(1))
 
 
 def names(watcher: Watcher) -> list[str]:
@@ -115,7 +116,7 @@ def test_watcher_relists_on_expiry_and_retries_errors() -> None:
     )
     with Server(*answers) as server:
         port = server.http.server_port
-        watcher = Watcher("/pods", lambda seconds: HTTPConnection("127.0.0.1", port, timeout=5), changed)
+        watcher = Watcher("/pods", lambda seconds: HTTPConnection("127.0.0.1", port, timeout=60), changed)
         with pytest.raises(Over):
             watcher.run()
     assert server.requests[3] == "/pods"

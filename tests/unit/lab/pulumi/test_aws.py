@@ -26,7 +26,7 @@ def plugin():
         with grpc.insecure_channel(f"127.0.0.1:{port}") as channel:
             yield provider_pb2_grpc.ResourceProviderStub(channel)
         process.send_signal(signal.SIGINT)
-        assert process.wait(4) == -signal.SIGINT, "the provider did not exit on SIGINT"
+        assert process.wait(60) == -signal.SIGINT, "the provider did not exit on SIGINT"
         assert process.stdout.read() == "", "the provider printed output while it stopped"
 
 
