@@ -173,7 +173,7 @@ def test_other_context_blocks(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_resources_of_any_provider_are_compared_without_its_plugin(tmp_path: Path) -> None:
     repository = create_small_project(tmp_path, OTHER_PROVIDERS)
-    assert preview_edit(repository, '"a": "1"', '"a": "2"').splitlines()[0].endswith("Changes: 1 other.")
+    assert preview_edit(repository, '"a": "1"', '"a": "2"').splitlines()[0].endswith("Changes: 1 not routine.")
     assert "may replace it" in section(preview_edit(repository, '"read"', '"write"'), Section.NOT_COMPARED)
     report = preview_edit(repository, OTHER_PROVIDERS, "", fails=True)
     assert section(report, Section.DATA_LOSS).count("which may hold data") == 3
