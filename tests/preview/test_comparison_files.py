@@ -48,14 +48,14 @@ def test_only_edited_assets_are_updates(site: Repository) -> None:
     site.append("fn/handler.py", "pass")
     site.append("index.html", "Hello")
     report = site.shell(PREVIEW)
-    assert report.splitlines()[0].endswith("Changes: 2 other.")
+    assert report.splitlines()[0].endswith("Changes: 1 not routine, 1 other.")
     assert "Function resize\n    code: the content changes" in report
 
 
 def test_assets_that_git_ignores_are_updates(site: Repository) -> None:
     site.write(".gitignore", "fn\nindex.html\n")
     report = site.shell(f"git rm --quiet -r --cached fn index.html && {COMMIT} && {PREVIEW}")
-    assert report.splitlines()[0].endswith("Changes: 2 other.")
+    assert report.splitlines()[0].endswith("Changes: 1 not routine, 1 other.")
 
 
 def test_changed_charts_and_manifests_need_a_review(site: Repository) -> None:

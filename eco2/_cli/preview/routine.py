@@ -82,6 +82,7 @@ _ROUTINE = (
     _Row("policy/PodDisruptionBudget", "new spec.*", applications.selects_applications),
     _Row("autoscaling/* keda.sh/ScaledObject", "new spec.*", applications.scales_application),
     _Row("docker-build:index:Image docker:index/image:Image", "*"),
+    _Row("aws:lambda/function:Function", "code sourceCodeHash s3Key imageUri environment* memorySize timeout"),
     _Row("core/Namespace core/PersistentVolumeClaim core/Service core/ServiceAccount random:*", "new"),
     _Row("networking.k8s.io/NetworkPolicy", "new", _is_in_own_namespace),
     _Row(f"{_QUEUE} {_EXCHANGE} rabbitmq.com/Vhost", "new"),
